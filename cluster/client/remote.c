@@ -15,6 +15,8 @@
  * is only one early ping for a request. */
 #define PING_AFTER_MS 6000
 #define EARLY_PING_AFTER_MS 1000
+#define DATA_BYTES 512 /* more at once are no frames of control */
+#define LARGE_BYTES (32 * KIB) /* a request above it may need long to reach a majority */
 
 struct remote {
     struct remote_options options;
@@ -358,6 +360,20 @@ static void await_end(const struct remote_stream *stream, int64_t until_ms)
         remote_turn(stream->remote, deadline_left_ms(until_ms));
 }
 
+/* The default timeout does not end a call that a slow link delays: it begins again when a part of
+ * the response arrives, and a large request is left to the timeout of the server. */
+static void await_response(const struct remote_stream *stream, const struct request *request)
+{
+    struct remote *remote = stream->remote;
+    bool is_large = remote->is_patience_default && request->message.size > LARGE_BYTES;
+    int64_t until_ms = is_large ? DEADLINE_NONE : request->until_ms;
+    while (!stream->has_ended && deadline_left_ms(until_ms)) {
+        remote_turn(remote, deadline_left_ms(until_ms));
+        if (remote->is_patience_default && until_ms != DEADLINE_NONE && remote->came.size > DATA_BYTES)
+            until_ms = deadline_after_ms(remote->options.command_timeout_ms);
+    }
+}
+
 /* Leaves a frozen server while there is time to send the request to another one. */
 static void ping_early(const struct remote_stream *stream, int64_t until_ms)
 {
@@ -380,7 +396,7 @@ static enum err_code exchange(struct remote *remote, const struct request *reque
     remote_stream_send(&stream, request->message, true);
     if (request->is_repeatable && remote_has_alternative(remote))
         ping_early(&stream, request->until_ms);
-    await_end(&stream, request->until_ms);
+    await_response(&stream, request);
     if (!stream.has_ended)
         code = err_set(err, ERR_TIMEOUT, "no answer from \"%s\" in time%s", remote_endpoint(remote),
                        remote->is_probing ? "; " FROZEN_ADVICE : "");

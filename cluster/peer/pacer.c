@@ -7,6 +7,8 @@
 #define MARKS_IN_FLIGHT 4
 #define PROBE_IDLE_NS (500 * NS_PER_MS)
 #define PROBE_BUSY_NS (5 * NS_PER_S)
+#define BEHIND_NS (100 * NS_PER_MS)
+#define DISTANCE_STEP_NS 50000
 #define SAMPLE_NS NS_PER_S         /* of a saturated link, within twice that time */
 #define STALL_NS (500 * NS_PER_MS) /* no acknowledgement for longer: the receiver is at fault */
 
@@ -23,7 +25,17 @@ static int64_t half_life_ns(const struct pacer *pacer)
 
 uint64_t pacer_limit(const struct pacer *pacer, int64_t now_ns)
 {
-    return PACER_BYTES_MIN + flight_allowance(&pacer->flight, half_life_ns(pacer), now_ns);
+    int64_t half_life = half_life_ns(pacer);
+    uint64_t allowance = flight_allowance(&pacer->flight, half_life, now_ns);
+    if (!pacer->is_yielding)
+        return PACER_BYTES_MIN + allowance;
+    return PACER_BYTES_MIN / 2 + allowance * (uint64_t)(pacer->distance_ns * 1024 / half_life) / 1024;
+}
+
+bool pacer_is_behind(const struct pacer *pacer, int64_t now_ns)
+{
+    return pacer->waits_since_ns && now_ns - pacer->waits_since_ns >= BEHIND_NS &&
+           now_ns - pacer->flight.delivered_ns <= STALL_NS + pacer_round_trip_ns(pacer);
 }
 
 uint64_t pacer_space(const struct pacer *pacer, int64_t now_ns)
@@ -75,6 +87,9 @@ static void end_probe(struct pacer *pacer, int64_t now_ns)
     int64_t took_ns = now_ns > pacer->probed_ns ? now_ns - pacer->probed_ns : 1;
     pacer->round_trips_ns[1] = pacer->round_trips_ns[0];
     pacer->round_trips_ns[0] = took_ns < ROUND_TRIP_MAX_NS ? took_ns : ROUND_TRIP_MAX_NS;
+    int64_t grown_ns = pacer->distance_ns + pacer->distance_ns / 32 + DISTANCE_STEP_NS;
+    bool is_shortest = !pacer->distance_ns || pacer->round_trips_ns[0] < grown_ns;
+    pacer->distance_ns = is_shortest ? pacer->round_trips_ns[0] : grown_ns;
     pacer->probe = 0;
     pacer->is_paused = false;
 }

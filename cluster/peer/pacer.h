@@ -9,10 +9,14 @@
  * mark that is sent while no other one is in flight. A connection that is never idle pauses for a
  * probe, at times that all connections of a member share, because they may share a link.
  *
+ * Connections that share a link do not get equal parts of it, and a follower that falls behind
+ * cannot serve. So a connection can yield: it keeps only in flight what its distance needs. That
+ * costs it nothing on a link of its own, and most of its part on a shared one.
+ *
  * Invariants
  *   P1  acknowledged <= marked <= sent.
  *   P2  While bulk data waits, a mark is in flight. So no timer is needed.
- *   P3  With nothing in flight, PACER_BYTES_MIN may be written.
+ *   P3  With nothing in flight, half of PACER_BYTES_MIN may be written.
  *
  * No I/O and no clock. Zeroed memory is a new connection.
  */
@@ -34,6 +38,8 @@ struct pacer {
     uint64_t probe;            /* the position of the probe in flight; 0: none */
     int64_t probed_ns;         /* when the last one was sent */
     int64_t round_trips_ns[2]; /* of the last two; 0: none */
+    int64_t distance_ns;       /* the shortest one; it grows slowly with longer ones */
+    bool is_yielding;          /* set by the owner */
     bool is_paused;            /* bulk data waits until a probe is acknowledged */
 
     struct pacer_sample {
@@ -50,6 +56,8 @@ uint64_t pacer_limit(const struct pacer *pacer, int64_t now_ns);
 uint64_t pacer_space(const struct pacer *pacer, int64_t now_ns);
 /* Returns the round-trip time without queues; 0: not known. */
 int64_t pacer_round_trip_ns(const struct pacer *pacer);
+/* Returns true if the link delivers, and bulk data has waited for it for a while. */
+bool pacer_is_behind(const struct pacer *pacer, int64_t now_ns);
 
 /* Returns true if a mark must be written before anything else, and takes it for a probe. */
 bool pacer_begin_probe(struct pacer *pacer, int64_t now_ns);

@@ -3,7 +3,8 @@
  * While all that is queued fits the pacer's limit, it is written in order. Otherwise
  *   - urgent messages (peer_queue.h) and small frames of the member are written at once;
  *   - other messages and frames wait for space, and take turns;
- *   - a frame that is large for the link is written in parts, with urgent frames between them.
+ *   - a frame that is large for the link is written in parts, with urgent frames between them;
+ *   - a connection with a shorter backlog of messages yields to one that is behind (pacer.h).
  *
  * Peers below LEVEL_PACING know neither marks nor parts, so their connections have no limit.
  */
@@ -217,6 +218,24 @@ static bool writer_init(struct writer *writer, struct peers *peers, struct peer 
     return true;
 }
 
+static size_t backlog_bytes(const struct peer *peer)
+{
+    const struct connection *connection = peer->lanes[PEER_RAFT].connection;
+    return peer->messages.bytes + connection->parted.size - connection->parted_offset;
+}
+
+static bool must_yield(const struct writer *writer)
+{
+    for (size_t i = 0; writer->connection->channel == PEER_RAFT && i < writer->peers->count; i++) {
+        const struct peer *other = writer->peers->table[i];
+        const struct connection *connection = other->lanes[PEER_RAFT].connection;
+        if (connection && pacer_is_behind(&connection->pacer, writer->now_ns) &&
+            backlog_bytes(other) > backlog_bytes(writer->peer))
+            return true;
+    }
+    return false;
+}
+
 void lane_flush(struct peers *peers, struct peer *peer, enum peer_channel channel)
 {
     struct writer writer;
@@ -224,6 +243,7 @@ void lane_flush(struct peers *peers, struct peer *peer, enum peer_channel channe
         !stream_has_space(&writer))
         return;
     writer.now_ns = peers_now(peers);
+    writer.connection->pacer.is_yielding = must_yield(&writer);
     if (writer.pacer && pacer_begin_probe(writer.pacer, writer.now_ns))
         write_mark(&writer);
     do {

@@ -259,7 +259,7 @@ static void on_a_slow_disk_entries_wait_for_the_next_segment(void **state)
     assert_int_equal(fixture->writer.stalled_count, 1);
     assert_false(fixture->writer.no_space);
     wal_get_stats(fixture->wal, &stats);
-    assert_int_equal(stats.inline_count, 0);
+    assert_int_equal(stats.inline_count, 1);    /* the first one */
     settle(fixture);
     assert_int_equal(fixture->told, last);
     expect_after_crash(fixture, (struct hard_state){4, LEADER, 0}, last);

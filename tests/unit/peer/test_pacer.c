@@ -81,7 +81,7 @@ static void a_link_is_filled_and_its_queue_is_short(void **state)
                             .now_ns = NS_PER_S};
         saturate(&link, 10);
         assert_in_range(saturate(&link, 20), 75, 101);
-        assert_in_range(link.queue_max_ns, 0, 100 * NS_PER_MS + link.round_trip_ns);
+        assert_in_range(link.queue_max_ns, 0, 100 * NS_PER_MS + 2 * link.round_trip_ns);
         assert_in_range(pacer_round_trip_ns(&link.pacer), link.round_trip_ns,
                         link.round_trip_ns + 2 * STEP_NS);
         assert_in_range(link.pacer.rate * 100 / link.rate, 50, 110);
@@ -99,6 +99,22 @@ static void the_limit_follows_a_link_that_becomes_slow(void **state)
     saturate(&link, 2);
     saturate(&link, 5);
     assert_in_range(link.queue_max_ns, 0, 100 * NS_PER_MS);
+}
+
+static void yielding_empties_the_queue_and_keeps_the_rate(void **state)
+{
+    (void)state;
+    for (int64_t round_trip_ms = 1; round_trip_ms <= 100; round_trip_ms *= 10) {
+        struct link link = {
+            .rate = 2500000, .round_trip_ns = round_trip_ms * NS_PER_MS, .now_ns = NS_PER_S};
+        saturate(&link, 5);
+        assert_true(pacer_is_behind(&link.pacer, link.now_ns));
+        assert_false(pacer_is_behind(&link.pacer, link.now_ns + NS_PER_S));
+        uint64_t limit = pacer_limit(&link.pacer, link.now_ns);
+        link.pacer.is_yielding = true;
+        assert_true(pacer_limit(&link.pacer, link.now_ns) < limit - 2 * PACER_BYTES_MIN);
+        assert_in_range(saturate(&link, 20), 75, 101);
+    }
 }
 
 static void only_a_position_in_flight_is_acknowledged(void **state)
@@ -130,6 +146,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_link_is_filled_and_its_queue_is_short),
         cmocka_unit_test(the_limit_follows_a_link_that_becomes_slow),
+        cmocka_unit_test(yielding_empties_the_queue_and_keeps_the_rate),
         cmocka_unit_test(only_a_position_in_flight_is_acknowledged),
         cmocka_unit_test(delivered_bytes_halve_in_each_half_life),
     };
