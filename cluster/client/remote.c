@@ -15,7 +15,7 @@
  * is only one early ping for a request. */
 #define PING_AFTER_MS 6000
 #define EARLY_PING_AFTER_MS 1000
-#define DATA_BYTES 512 /* more at once are no frames of control */
+#define DATA_BYTES 512         /* more at once are no frames of control */
 #define LARGE_BYTES (32 * KIB) /* a request above it may need long to reach a majority */
 
 struct remote {
@@ -369,7 +369,8 @@ static void await_response(const struct remote_stream *stream, const struct requ
     int64_t until_ms = is_large ? DEADLINE_NONE : request->until_ms;
     while (!stream->has_ended && deadline_left_ms(until_ms)) {
         remote_turn(remote, deadline_left_ms(until_ms));
-        if (remote->is_patience_default && until_ms != DEADLINE_NONE && remote->came.size > DATA_BYTES)
+        if (remote->is_patience_default && until_ms != DEADLINE_NONE &&
+            remote->came.size > DATA_BYTES)
             until_ms = deadline_after_ms(remote->options.command_timeout_ms);
     }
 }

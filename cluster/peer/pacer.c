@@ -29,7 +29,8 @@ uint64_t pacer_limit(const struct pacer *pacer, int64_t now_ns)
     uint64_t allowance = flight_allowance(&pacer->flight, half_life, now_ns);
     if (!pacer->is_yielding)
         return PACER_BYTES_MIN + allowance;
-    return PACER_BYTES_MIN / 2 + allowance * (uint64_t)(pacer->distance_ns * 1024 / half_life) / 1024;
+    return PACER_BYTES_MIN / 2 +
+           allowance * (uint64_t)(pacer->distance_ns * 1024 / half_life) / 1024;
 }
 
 bool pacer_is_behind(const struct pacer *pacer, int64_t now_ns)

@@ -74,6 +74,8 @@ function ofField(status, name, text) {
   if (name === "clock_behind_s")
     return {isUrgent: false, text: `The clock of this host is ${text} s behind.`, advice: "Synchronize it:",
       command: "timedatectl set-ntp true"};
+  if (name === "slow disk" || name === "slow link")
+    return {isUrgent: false, text: sentence(`${name}: ${text}`), advice: "Saves take longer."};
   // These name their remedy themselves.
   if (["older disk", "waiting", "refused", "transfer", "scrub"].includes(name) || name.startsWith("peer "))
     return {isUrgent: false, text: sentence(`${name}: ${text}`)};
