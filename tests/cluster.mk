@@ -39,7 +39,7 @@ tests_unit_peer_test_frame_LDADD = libcluster.a libraft.a libbase.a $(CMOCKA_LIB
 
 UNIT += tests/unit/peer/test_peer tests/unit/peer/test_peer_queue tests/unit/peer/test_peer_faults
 PEER_LDADD = libsimnet.a libcluster.a libraft.a libbase.a $(CMOCKA_LIBS)
-EXTRA_DIST += tests/unit/peer/peer_fixture.h
+EXTRA_DIST += tests/unit/peer/peer_fixture.h tests/unit/peer/stranger.h
 tests_unit_peer_test_peer_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_peer_test_peer_LDADD = $(PEER_LDADD)
 UNIT += tests/unit/peer/test_peer_trust

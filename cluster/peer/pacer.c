@@ -78,9 +78,10 @@ bool pacer_rest(struct pacer *pacer, bool is_waiting, int64_t now_ns)
     if (!pacer->waits_since_ns)
         pacer->waits_since_ns = now_ns | 1;
     bool is_new_period = now_ns / PROBE_BUSY_NS != pacer->probed_ns / PROBE_BUSY_NS;
-    if (is_new_period && now_ns - pacer->probed_ns >= PROBE_IDLE_NS && !pacer->probe)
-        pacer->is_paused = true;
-    return pacer->acknowledged == pacer->marked;
+    bool pauses = is_new_period && now_ns - pacer->probed_ns >= PROBE_IDLE_NS && !pacer->probe &&
+                  !pacer->is_paused;
+    pacer->is_paused |= pauses; /* a mark ends the data, so that none is ahead of the probe */
+    return pauses || pacer->acknowledged == pacer->marked;
 }
 
 static void end_probe(struct pacer *pacer, int64_t now_ns)

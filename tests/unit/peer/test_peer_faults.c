@@ -1,114 +1,10 @@
 /* What members do when the other side, or the net, is not as it should be: frames that are wrong,
  * hellos of others, connections that break, and 10,000 messages through all of it. */
-#include "tests/unit/peer/peer_fixture.h"
+#include "tests/unit/peer/stranger.h"
 
 #include "proto/base/crc32c.h"
 #include "proto/base/rand.h"
 #include "tests/unit/raft/message_types.h"
-
-#define STRANGER 9      /* a host that speaks by hand */
-
-static uint64_t stranger_host = STRANGER;
-
-/* --- a stranger ------------------------------------------------------------------------------- */
-
-static struct {
-    struct net_stream *stream;      /* NULL: ended */
-    struct net_listener *listener;
-    struct frame_reader reader;
-    uint32_t kind;                  /* of the last frame */
-    struct frame_hello hello;
-    uint32_t why;
-    char text[ERR_TEXT_SIZE];
-    size_t frames, accepted;
-} stranger;
-
-static void stranger_connected(void *context)
-{
-    (void)context;
-}
-
-static void stranger_read(void *context, struct bytes from)
-{
-    (void)context;
-    for (bool whole = true; whole;) {
-        struct frame_header header;
-        struct bytes body;
-        assert_ok(frame_next(&stranger.reader, &from, &whole, &header, &body, NULL));
-        if (!whole)
-            return;
-        stranger.frames++;
-        stranger.kind = header.kind;
-        if (header.kind == FRAME_HELLO)
-            assert_ok(frame_hello_decode(body, &stranger.hello));
-        else if (header.kind == FRAME_REFUSED)
-            assert_ok(frame_refused_decode(body, &stranger.why, stranger.text));
-    }
-}
-
-static void stranger_closed(void *context, const struct err *why)
-{
-    (void)context;
-    (void)why;
-    stranger.stream = NULL;
-}
-
-static const struct net_events stranger_events = {
-    .connected = stranger_connected, .read = stranger_read, .closed = stranger_closed};
-
-static void stranger_write(struct buf *bytes)
-{
-    assert_non_null(stranger.stream);
-    assert_ok(net_write(sim_net_host(sim, stranger_host), stranger.stream, bytes));
-    run_ms(5);
-}
-
-static const struct frame_hello good_hello = {
-    .version = FRAME_VERSION, .cluster_id = CLUSTER, .from = 2, .to = 1, .generation = 1002};
-
-/* Says hello to member 1. */
-static void stranger_hello(const struct frame_hello *hello)
-{
-    const struct net_handler handler = {&stranger_events, NULL};
-    struct buf buf = {0};
-    frame_reader_release(&stranger.reader);
-    memset(&stranger, 0, sizeof(stranger));
-    assert_ok(net_connect(sim_net_host(sim, stranger_host), "one", &handler, &stranger.stream, NULL));
-    frame_hello_encode(hello, &buf);
-    stranger_write(&buf);
-}
-
-static void stranger_end(void)
-{
-    if (stranger.stream)
-        net_close(sim_net_host(sim, stranger_host), stranger.stream);
-    run_ms(5);
-    assert_null(stranger.stream);
-    frame_reader_release(&stranger.reader);
-}
-
-static void expect_refusal(enum peer_refusal why, const char *text)
-{
-    assert_int_equal(stranger.kind, FRAME_REFUSED);
-    assert_int_equal(stranger.why, why);
-    assert_string_equal(stranger.text, text);
-    run_ms(5);
-    assert_null(stranger.stream);   /* and closed */
-}
-
-static int setup_one(void **state)
-{
-    setup_empty(state);
-    member_start(1);
-    return 0;
-}
-
-static int teardown_stranger(void **state)
-{
-    frame_reader_release(&stranger.reader);
-    memset(&stranger, 0, sizeof(stranger));
-    return teardown_all(state);
-}
 
 /* --- hellos that are wrong -------------------------------------------------------------------- */
 
@@ -858,41 +754,6 @@ static void test_deterministic(void **state)
 #define ONE(name) cmocka_unit_test_setup_teardown(name, setup_one, teardown_stranger)
 #define PAIR(name) cmocka_unit_test_setup_teardown(name, setup_pair, teardown_all)
 
-/* --- frames in parts -------------------------------------------------------------------------- */
-
-static void append_stranger_frame(struct buf *to, uint32_t kind, struct bytes body)
-{
-    size_t begin = frame_begin(to);
-    buf_append(to, body);
-    frame_end(to, begin, &(struct frame_header){.kind = kind, .cluster_id = CLUSTER, .from = 2, .to = 1});
-}
-
-/* Parts hold frames of any kind, and some have a flipped bit. Only an intact frame of the member is delivered. */
-static void test_random_parts(void **state)
-{
-    (void)state;
-    struct rand rand;
-    rand_init(&rand, 8);
-    for (int round = 0; round < 400; round++) {
-        struct buf inner = {0}, parts = {0};
-        uint32_t kind = rand_chance(&rand, 1, 2) ? FRAME_OWN : (uint32_t)rand_below(&rand, FRAME_PART + 2);
-        bool is_flipped = rand_chance(&rand, 1, 3), is_fine = kind == FRAME_OWN && !is_flipped;
-        size_t delivered = members[1].frame_count;
-        append_stranger_frame(&inner, kind, BYTES_LITERAL("8 bytes!"));
-        inner.data[rand_below(&rand, inner.size)] ^= (uint8_t)(is_flipped << rand_below(&rand, 8));
-        for (size_t at = 0, size; at < inner.size; at += size) {
-            size = 1 + rand_below(&rand, inner.size - at);
-            append_stranger_frame(&parts, FRAME_PART, bytes_of(inner.data + at, size));
-        }
-        stranger_hello(&good_hello);
-        stranger_write(&parts);
-        assert_int_equal(members[1].frame_count, delivered + is_fine);
-        assert_int_equal(stranger.kind, is_fine ? FRAME_HELLO : FRAME_REFUSED);
-        stranger_end();
-        buf_release(&inner);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -902,7 +763,6 @@ int main(void)
         ONE(test_wrong_frame),
         ONE(test_wrong_channel),
         ONE(test_wrong_sums),
-        ONE(test_random_parts),
         ONE(test_wrong_message),
         ONE(test_types_that_arrive),
         ONE(test_forwarded),

@@ -1,5 +1,5 @@
 /* Connections with a limit on the data in flight: what passes, what waits, and frames in parts. */
-#include "tests/unit/peer/peer_fixture.h"
+#include "tests/unit/peer/stranger.h"
 
 #include "cluster/peer/pacer.h"
 #include "proto/base/mem.h"
@@ -138,6 +138,42 @@ static void each_kind_of_traffic_arrives_whole_and_in_its_order(void **state)
     buf_release(&sent);
 }
 
+static void append_stranger_frame(struct buf *to, uint32_t kind, struct bytes body)
+{
+    size_t begin = frame_begin(to);
+    buf_append(to, body);
+    frame_end(to, begin,
+              &(struct frame_header){.kind = kind, .cluster_id = CLUSTER, .from = 2, .to = 1});
+}
+
+/* Parts hold frames of any kind, and some have a flipped bit. Only an intact frame of the member is
+ * delivered. */
+static void random_parts_are_joined_or_refused(void **state)
+{
+    (void)state;
+    struct rand rand;
+    rand_init(&rand, 8);
+    for (int round = 0; round < 400; round++) {
+        struct buf inner = {0}, parts = {0};
+        uint32_t kind =
+            rand_chance(&rand, 1, 2) ? FRAME_OWN : (uint32_t)rand_below(&rand, FRAME_PART + 2);
+        bool is_flipped = rand_chance(&rand, 1, 3), is_fine = kind == FRAME_OWN && !is_flipped;
+        size_t delivered = members[1].frame_count;
+        append_stranger_frame(&inner, kind, BYTES_LITERAL("8 bytes!"));
+        inner.data[rand_below(&rand, inner.size)] ^= (uint8_t)(is_flipped << rand_below(&rand, 8));
+        for (size_t at = 0, size; at < inner.size; at += size) {
+            size = 1 + rand_below(&rand, inner.size - at);
+            append_stranger_frame(&parts, FRAME_PART, bytes_of(inner.data + at, size));
+        }
+        stranger_hello(&good_hello);
+        stranger_write(&parts);
+        assert_int_equal(members[1].frame_count, delivered + is_fine);
+        assert_int_equal(stranger.kind, is_fine ? FRAME_HELLO : FRAME_REFUSED);
+        stranger_end();
+        buf_release(&inner);
+    }
+}
+
 #define PACED(name) cmocka_unit_test_setup_teardown(name, setup_paced, teardown_all)
 
 int main(void)
@@ -147,6 +183,8 @@ int main(void)
         PACED(a_dropped_backlog_leaves_the_connection_usable),
         cmocka_unit_test_teardown(an_older_peer_gets_whole_frames_without_a_limit, teardown_all),
         PACED(each_kind_of_traffic_arrives_whole_and_in_its_order),
+        cmocka_unit_test_setup_teardown(random_parts_are_joined_or_refused, setup_one,
+                                        teardown_stranger),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
