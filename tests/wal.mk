@@ -25,6 +25,10 @@ UNIT += tests/unit/wal/test_wal_sweep
 tests_unit_wal_test_wal_sweep_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_wal_test_wal_sweep_LDADD = $(WAL_TEST_LIBS)
 
+UNIT += tests/unit/wal/test_gap
+tests_unit_wal_test_gap_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_wal_test_gap_LDADD = $(WAL_TEST_LIBS)
+
 UNIT += tests/unit/wal/test_segment
 tests_unit_wal_test_segment_CFLAGS = $(UNIT_CFLAGS) -pthread
 tests_unit_wal_test_segment_LDADD = $(WAL_TEST_LIBS)

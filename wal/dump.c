@@ -5,7 +5,6 @@
 
 #include "wal/recover.h"
 
-#define SCAN_SIZE (256 * 1024)
 #define HERE "."                /* the folder, seen from a disk that is rooted in it */
 
 struct dump {
@@ -85,10 +84,17 @@ static const char *chain_text(const struct dump *dump, const struct record *reco
     return fault ? record_fault_text(fault) : "ok";
 }
 
+static const char *name_of(const struct record *record)
+{
+    if (record->type == RECORD_OPEN && record->kind == RECORD_OPEN_COVERED)
+        return "covered";
+    return record_is_note(record) ? "note" : record_type_name(record->type);
+}
+
 static void print_record(struct dump *dump, const struct record *record)
 {
     buf_append_format(&dump->line, "%" PRIu64 " %" PRIu64 " %s opening=%" PRIu32,
-                      record->segment, record->offset, record_is_note(record) ? "note" : record_type_name(record->type),
+                      record->segment, record->offset, name_of(record),
                       record->opening);
     describe_payload(&dump->line, record);
     buf_append_format(&dump->line, " checksum=%08" PRIx32 " ok, chain: %s", record->checksum,
@@ -98,48 +104,14 @@ static void print_record(struct dump *dump, const struct record *record)
 
 /* --- one segment --- */
 
-/* The next place from offset on where a record of this segment stands; the end of the file without
- * one. */
-static enum err_code find_record(struct dump *dump, struct reader *reader, uint64_t offset,
-                                 uint64_t *ret_offset, struct err *err)
-{
-    while (offset + RECORD_HEADER_SIZE <= reader->size) {
-        struct bytes bytes;
-        struct record record;
-        enum record_fault fault;
-        enum err_code code = reader_get(reader, offset, SCAN_SIZE, &bytes, err);
-        if (code)
-            return code;
-        size_t at = 0;
-        while (at + RECORD_HEADER_SIZE <= bytes.size &&
-               !record_claims_place(bytes.data + at, reader->segment, offset + at))
-            at += RECORD_ALIGN;
-        bool claim = at + RECORD_HEADER_SIZE <= bytes.size;
-        offset += at;
-        if (!claim && at == 0)
-            break;
-        if (!claim)
-            continue;
-        code = recover_record_at(reader, offset, dump->seed, &record, &fault, err);
-        if (code)
-            return code;
-        if (!fault) {
-            *ret_offset = offset;
-            return ERR_OK;
-        }
-        offset += RECORD_ALIGN;
-    }
-    *ret_offset = reader->size;
-    return ERR_OK;
-}
-
 static enum err_code print_gap(struct dump *dump, struct reader *reader, uint64_t offset,
                                enum record_fault fault, uint64_t *ret_next, struct err *err)
 {
-    uint64_t next;
-    enum err_code code = find_record(dump, reader, offset + RECORD_ALIGN, &next, err);
+    struct record_place found = {.offset = offset + RECORD_ALIGN, .seed = dump->seed};
+    enum err_code code = gap_find_record(reader, &found, &found, err);
     if (code)
         return code;
+    uint64_t next = found.offset;
     bool unused = next == reader->size &&
                   (fault == RECORD_ABSENT || fault == RECORD_MISPLACED || fault == RECORD_DAMAGED);
     buf_append_format(&dump->line, "%" PRIu64 " %" PRIu64 " %s length=%" PRIu64 " (%s)",
@@ -156,7 +128,7 @@ static enum err_code print_segment(struct dump *dump, struct reader *reader, str
     while (offset < reader->size) {
         struct record record;
         enum record_fault fault;
-        enum err_code code = recover_record_at(reader, offset, dump->seed, &record, &fault, err);
+        enum err_code code = reader_get_record(reader, offset, dump->seed, &record, &fault, err);
         if (code)
             return code;
         if (!fault && (record.segment != reader->segment || record.offset != offset))
@@ -202,8 +174,13 @@ static enum err_code judge(struct dump *dump, struct err *err)
 {
     struct recover recover;
     enum err_code code = recover_read(&recover, dump->disk, HERE, &dump->identity, err);
-    if (!code)
+    if (!code) {
+        char skipped[WAL_SKIPPED_TEXT_SIZE];
+        recover_describe_skipped(&recover, skipped, sizeof skipped);
         recover_release(&recover);
+        if (skipped[0])
+            return err_set(err, ERR_CORRUPT, "%s at a start", skipped);
+    }
     return code == ERR_CONFLICT || code == ERR_INVALID ? err_wrap(err, ERR_CORRUPT, "refused")
                                                        : code;
 }

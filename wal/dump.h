@@ -11,7 +11,7 @@
  * "bad", with its length; reading goes on at the next record that stands there. Names no record's
  * contents.
  * Errors: NOT_FOUND (no folder, or no segment in it), IO, CORRUPT (all was printed, and something
- * below the durable end is bad, or a sealed log is not whole). */
+ * below the durable end is bad, or a sealed log is not whole; the text says if an opening skips it). */
 MUST_USE enum err_code wal_dump(const char *path,
                                 void (*on_line)(void *context, const char *line), void *context,
                                 struct err *err);

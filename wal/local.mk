@@ -7,6 +7,7 @@ libwal_a_SOURCES = \
 	wal/erase.c \
 	wal/flush.c \
 	wal/folder.c wal/folder.h \
+	wal/gap.c wal/gap.h \
 	wal/open.c \
 	wal/prepare.c \
 	wal/reader.c wal/reader.h \

@@ -164,11 +164,11 @@ static void take_over(struct wal *wal, const struct recover *recover)
 }
 
 /* The first flush: raft sees the log only when it is on disk. */
-static enum err_code record_opening(struct wal *wal, uint64_t dropped, struct err *err)
+static enum err_code record_opening(struct wal *wal, const struct recover *recover, struct err *err)
 {
     uint8_t payload[8];
     char name[FOLDER_NAME_SIZE];
-    put_le64(payload, dropped);
+    put_le64(payload, recover->tail_end - recover->end.offset);
     enum err_code code = ERR_OK;
     if (wal->place.segment > 0) {
         folder_name(name, wal->folder, FOLDER_SEGMENT, wal->place.segment);
@@ -180,7 +180,10 @@ static enum err_code record_opening(struct wal *wal, uint64_t dropped, struct er
     if (code)
         return code;
     wal_frame(wal, RECORD_OPEN, 0, bytes_of(payload, sizeof payload), BYTES_EMPTY);
-    return wal_flush(wal, err);
+    /* What showed a gap to be harmless may be in an older segment, which can be released from now on. */
+    if (recover->replay.entry_gap.segment)
+        code = wal_repeat_mark(wal, err);
+    return code ? code : wal_flush(wal, err);
 }
 
 static void describe_drop(const struct recover *recover, struct wal_recovery *recovery)
@@ -210,6 +213,7 @@ static void hand_out(struct recover *recover, struct wal *wal, struct wal_recove
         .opening = wal->place.opening,
     };
     describe_drop(recover, &recovery);
+    recover_describe_skipped(recover, recovery.skipped_text, sizeof recovery.skipped_text);
     buf_release(&replay->note);
     *replay = (struct replay){0};
     *ret_recovery = recovery;
@@ -278,7 +282,7 @@ enum err_code wal_open(const struct wal_options *options, struct wal **ret_wal,
     if (!code) {
         take_over(wal, &recover);
         wal->place.opening = recover.opening_max + 1;
-        code = record_opening(wal, recover.tail_end - recover.end.offset, err);
+        code = record_opening(wal, &recover, err);
     }
     if (code) {
         wal_abandon(wal);

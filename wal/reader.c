@@ -69,3 +69,19 @@ enum err_code reader_get(struct reader *reader, uint64_t offset, size_t size,
     *ret_bytes = bytes_of(reader->window.data + skip, rest < size ? rest : size);
     return ERR_OK;
 }
+
+enum err_code reader_get_record(struct reader *reader, uint64_t offset, uint32_t seed,
+                                struct record *ret_record, enum record_fault *ret_fault,
+                                struct err *err)
+{
+    struct bytes bytes;
+    enum err_code code = reader_get(reader, offset, RECORD_HEADER_SIZE, &bytes, err);
+    if (code)
+        return code;
+    size_t size = bytes.size == RECORD_HEADER_SIZE ? record_claimed_size(bytes.data) : 0;
+    if (size > 0)
+        code = reader_get(reader, offset, size, &bytes, err);
+    if (!code)
+        *ret_fault = record_decode(bytes, seed, ret_record);
+    return code;
+}

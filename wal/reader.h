@@ -5,6 +5,7 @@
 
 #include "proto/base/bytes.h"
 #include "wal/disk.h"
+#include "wal/record.h"
 
 struct overlay {
     uint64_t segment;           /* 0: there is no overlay */
@@ -32,5 +33,9 @@ void reader_close(struct reader *reader);
  * call. Errors: IO. */
 MUST_USE enum err_code reader_get(struct reader *reader, uint64_t offset, size_t size,
                                   struct bytes *ret_bytes, struct err *err);
+/* Decodes the record at offset, without regard to its place in the chain. Errors: IO. */
+MUST_USE enum err_code reader_get_record(struct reader *reader, uint64_t offset, uint32_t seed,
+                                         struct record *ret_record, enum record_fault *ret_fault,
+                                         struct err *err);
 
 #endif

@@ -40,7 +40,7 @@ uint32_t record_seed(const struct wal_identity *identity)
     return (uint32_t)hash_bytes(0, bytes_of(bytes, sizeof bytes));
 }
 
-static uint32_t record_checksum(const uint8_t *record, size_t size, uint32_t seed)
+uint32_t record_checksum(const uint8_t *record, size_t size, uint32_t seed)
 {
     enum record_type type = record[28];
     return crc32c(type == RECORD_HEAD ? 0 : seed, bytes_of(record + 4, size - 4));
@@ -158,18 +158,23 @@ void record_put_head(uint8_t to[RECORD_HEAD_SIZE], const struct record_head *hea
     put_le64(to + 40, head->identity.generation);
 }
 
+struct record_head record_peek_head(const uint8_t payload[RECORD_HEAD_SIZE])
+{
+    return (struct record_head){
+        .version = get_le32(payload + 8),
+        .fresh = get_le32(payload + 12) & 1,
+        .segment_size = get_le64(payload + 16),
+        .identity = {get_le64(payload + 24), get_le64(payload + 32), get_le64(payload + 40)},
+    };
+}
+
 bool record_get_head(const struct record *record, struct record_head *ret_head)
 {
     const uint8_t *at = record->payload.data;
     if (record->type != RECORD_HEAD || record->payload.size != RECORD_HEAD_SIZE ||
         memcmp(at, head_magic, 8) != 0)
         return false;
-    *ret_head = (struct record_head){
-        .version = get_le32(at + 8),
-        .fresh = get_le32(at + 12) & 1,
-        .segment_size = get_le64(at + 16),
-        .identity = {get_le64(at + 24), get_le64(at + 32), get_le64(at + 40)},
-    };
+    *ret_head = record_peek_head(at);
     return true;
 }
 

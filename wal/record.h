@@ -47,6 +47,8 @@ enum record_type {
 #define RECORD_OPEN_NOTE 1
 /* The kind of an OPEN of zeros that only fills its segment (erase.c). */
 #define RECORD_OPEN_PADDING 2
+/* The kind of an empty OPEN which says that the log has no entry above the last mark. */
+#define RECORD_OPEN_COVERED 3
 
 enum record_mark_kind {
     RECORD_MARK_REPLACE = 1,        /* bits: no entry from before stands */
@@ -66,6 +68,9 @@ static inline bool record_may_begin_opening(enum record_type type)
 {
     return record_is_durable_mark(type) || type == RECORD_END;
 }
+
+/* The size of a whole STATE record. No note has it, so a damaged record of this size was no note. */
+#define RECORD_STATE_SIZE (RECORD_HEADER_SIZE + 24)
 
 /* The payload of a HEAD. */
 #define RECORD_HEAD_SIZE 48
@@ -117,6 +122,9 @@ static inline size_t record_size_of(size_t payload_size)
     return RECORD_HEADER_SIZE + (payload_size + RECORD_ALIGN - 1) / RECORD_ALIGN * RECORD_ALIGN;
 }
 
+/* Computes the checksum of a record of this size, padding included. */
+uint32_t record_checksum(const uint8_t *record, size_t size, uint32_t seed);
+
 /* Appends a record with the payload first|second to `to`, and moves the place behind it. */
 void record_append(struct buf *to, struct record_place *place, enum record_type type, uint8_t kind,
                    struct bytes first, struct bytes second);
@@ -137,6 +145,8 @@ void record_pass(struct record_place *place, const struct record *record);
 /* Payloads. The decoders answer false when the payload is not one of that type. */
 void record_put_head(uint8_t to[RECORD_HEAD_SIZE], const struct record_head *head);
 bool record_get_head(const struct record *record, struct record_head *ret_head);
+/* Returns the fields of a HEAD's payload, without any check. */
+struct record_head record_peek_head(const uint8_t payload[RECORD_HEAD_SIZE]);
 void record_put_state(uint8_t to[24], const struct hard_state *state);
 bool record_get_state(const struct record *record, struct hard_state *ret_state);
 /* The entry's payload is borrowed bytes, not a blob: ret_entry->payload stays NULL. */

@@ -29,21 +29,22 @@ static enum err_code open_segment(struct recover *recover, uint64_t number,
     return reader_open(ret_reader, recover->disk, name, number, &recover->overlay, err);
 }
 
-/* The record at offset, if one stands there by itself. */
-static enum err_code read_record(struct reader *reader, uint64_t offset, uint32_t seed,
-                                 struct record *ret_record, enum record_fault *ret_fault,
-                                 struct err *err)
+static void note_skipped(struct recover *recover, const char *file, uint64_t offset, uint64_t size)
 {
-    struct bytes bytes;
-    enum err_code code = reader_get(reader, offset, RECORD_HEADER_SIZE, &bytes, err);
-    if (code)
-        return code;
-    size_t size = bytes.size == RECORD_HEADER_SIZE ? record_claimed_size(bytes.data) : 0;
-    if (size > 0)
-        code = reader_get(reader, offset, size, &bytes, err);
-    if (!code)
-        *ret_fault = record_decode(bytes, seed, ret_record);
-    return code;
+    if (recover->skipped_count++ == 0)
+        snprintf(recover->skipped_first, sizeof recover->skipped_first,
+                 "\"%.100s\" is damaged within %" PRIu64 " bytes from offset %" PRIu64, file, size, offset);
+}
+
+void recover_describe_skipped(const struct recover *recover, char *to, size_t size)
+{
+    char more[64] = "";
+    if (recover->skipped_count > 1)
+        snprintf(more, sizeof more, " (the first of %zu places)", recover->skipped_count);
+    to[0] = 0;
+    if (recover->skipped_count)
+        snprintf(to, size, "%s%s; nothing there is needed any more, so it is skipped",
+                 recover->skipped_first, more);
 }
 
 /* --- the walk --- */
@@ -52,6 +53,13 @@ static bool identity_equal(const struct wal_identity *a, const struct wal_identi
 {
     return a->cluster_id == b->cluster_id && a->member_id == b->member_id &&
            a->generation == b->generation;
+}
+
+static void push_segment(struct recover *recover, struct segment segment)
+{
+    recover->segments = mem_xrealloc(recover->segments, (recover->segment_count + 1) *
+                                                            sizeof *recover->segments);
+    recover->segments[recover->segment_count++] = segment;
 }
 
 static enum err_code check_head(struct recover *recover, const struct record *record,
@@ -77,10 +85,7 @@ static enum err_code check_head(struct recover *recover, const struct record *re
         return corrupt(recover, record->segment,
                        file_size < head.segment_size ? file_size : head.segment_size,
                        "the file does not have the length its head says", err);
-    recover->segments = mem_xrealloc(recover->segments, (recover->segment_count + 1) *
-                                                            sizeof *recover->segments);
-    recover->segments[recover->segment_count++] =
-        (struct segment){record->segment, file_size, 0, head.fresh};
+    push_segment(recover, (struct segment){record->segment, file_size, 0, head.fresh});
     return ERR_OK;
 }
 
@@ -139,13 +144,13 @@ static struct record_place segment_start(const struct recover *recover, uint64_t
 /* Walks one segment to its end or to the first fault. */
 static enum err_code walk_segment(struct recover *recover, struct reader *reader, struct err *err)
 {
-    uint64_t offset = 0;
+    uint64_t offset = reader->segment == recover->end.segment ? recover->end.offset : 0;
     if (reader->size < SEGMENT_SIZE_MIN || reader->size % BLOCK_SIZE != 0)
         return corrupt(recover, reader->segment, reader->size, "the file ends there", err);
     while (offset < reader->size || offset == 0) {
         struct record record;
         enum record_fault fault;
-        enum err_code code = read_record(reader, offset, recover->end.seed, &record, &fault, err);
+        enum err_code code = reader_get_record(reader, offset, recover->end.seed, &record, &fault, err);
         if (code)
             return code;
         struct record_place place = recover->end;
@@ -177,12 +182,15 @@ static void walk_reset(struct recover *recover)
     recover->fault_segment = 0;
     recover->durable_offset = 0;
     recover->tail_end = 0;
+    recover->skipped_count = 0;
 }
 
+/* Walks on from the end so far. */
 static enum err_code walk(struct recover *recover, struct err *err)
 {
-    walk_reset(recover);
     for (size_t i = 0; i < recover->folder.segment_count && !recover->fault_segment; i++) {
+        if (recover->folder.segments[i] < recover->end.segment)
+            continue;
         struct reader reader;
         enum err_code code = open_segment(recover, recover->folder.segments[i], &reader, err);
         if (code)
@@ -195,6 +203,93 @@ static enum err_code walk(struct recover *recover, struct err *err)
     return ERR_OK;
 }
 
+/* --- damage in what was durable --- */
+
+static uint64_t last_segment(const struct recover *recover)
+{
+    return recover->folder.segments[recover->folder.segment_count - 1];
+}
+
+static uint64_t fault_offset(const struct recover *recover)
+{
+    return recover->fault_segment == recover->end.segment ? recover->end.offset : 0;
+}
+
+/* Finds the first intact record at or after the fault; ret_place->segment 0: there is none. */
+static enum err_code find_resumption(struct recover *recover, struct record_place *ret_place,
+                                     struct err *err)
+{
+    struct record_place from = recover->end;
+    from.offset = fault_offset(recover);
+    for (from.segment = recover->fault_segment; from.segment <= last_segment(recover); from.segment++) {
+        struct reader reader;
+        enum err_code code = open_segment(recover, from.segment, &reader, err);
+        if (!code)
+            code = gap_find_record(&reader, &from, ret_place, err);
+        bool found = !code && ret_place->offset < reader.size;
+        reader_close(&reader);
+        if (code || found)
+            return code;
+        from.offset = 0;
+    }
+    ret_place->segment = 0;
+    return ERR_OK;
+}
+
+/* Reads what stands in the place of a head's payload; zeros if the file is too short. */
+static enum err_code peek_head(struct reader *reader, struct record_head *ret_head, struct err *err)
+{
+    struct bytes bytes;
+    enum err_code code = reader_get(reader, RECORD_HEADER_SIZE, RECORD_HEAD_SIZE, &bytes, err);
+    *ret_head = !code && bytes.size == RECORD_HEAD_SIZE ? record_peek_head(bytes.data)
+                                                        : (struct record_head){0};
+    return code;
+}
+
+/* Only its head shows that the last file has not been shortened. */
+static enum err_code take_headless(struct recover *recover, uint64_t number, struct err *err)
+{
+    struct reader reader;
+    struct record_head head;
+    enum err_code code = open_segment(recover, number, &reader, err);
+    if (!code)
+        code = peek_head(&reader, &head, err);
+    if (!code && number == last_segment(recover) && head.segment_size != reader.size)
+        code = corrupt(recover, number, 0, "its head does not confirm the length of the file", err);
+    if (!code)
+        push_segment(recover, (struct segment){number, reader.size, 0, false});
+    reader_close(&reader);
+    return code;
+}
+
+/* Moves the end from the fault to next. Whether the log can do without the bytes in between is
+ * decided when all of it has been walked. */
+static enum err_code skip_to(struct recover *recover, const struct record_place *next, struct err *err)
+{
+    char name[FOLDER_NAME_SIZE];
+    struct gap gap = {recover->fault_segment, fault_offset(recover), .fault = recover->fault};
+    if (gap.fault == RECORD_UNCHAINED)      /* both records are intact: parts of two histories */
+        return corrupt(recover, gap.segment, gap.offset, record_fault_text(gap.fault), err);
+    struct reader reader;
+    enum err_code code = open_segment(recover, gap.segment, &reader, err);
+    if (!code)
+        code = gap_measure(&gap, &reader, next, err);
+    reader_close(&reader);
+    uint64_t last_headless = next->segment - (next->offset == 0);
+    for (uint64_t number = gap.segment + (gap.offset > 0); !code && number <= last_headless; number++)
+        code = take_headless(recover, number, err);
+    if (code)
+        return code;
+    replay_gap(&recover->replay, &gap);
+    note_skipped(recover, folder_name(name, recover->name, FOLDER_SEGMENT, gap.segment), gap.offset, gap.size);
+    recover->end = *next;
+    recover->end_is_seal = false;
+    recover->durable_offset = next->offset;
+    recover->fault = RECORD_FINE;
+    recover->fault_segment = 0;
+    return ERR_OK;
+}
+
 /* --- behind the end --- */
 
 struct scan {
@@ -203,8 +298,7 @@ struct scan {
     uint64_t offset;            /* looking from here on */
     bool fresh;                 /* what is not zero was written by this log */
     uint64_t end;               /* behind the last thing written for this segment */
-    bool durable;               /* a durable mark stands at durable_offset */
-    uint64_t durable_offset;
+    bool durable;               /* a durable mark was found, which ends the scan */
 };
 
 /* A header stands here that names this place: is it a whole record? */
@@ -221,17 +315,15 @@ static enum err_code scan_claim(struct scan *scan, uint64_t offset, struct err *
     uint64_t end = offset + (size ? size : RECORD_HEADER_SIZE);
     end = end < scan->reader.size ? end : scan->reader.size;
     scan->end = end > scan->end ? end : scan->end;
-    code = read_record(&scan->reader, offset, recover->end.seed, &record, &fault, err);
+    code = reader_get_record(&scan->reader, offset, recover->end.seed, &record, &fault, err);
     if (code || fault || record.opening < recover->end.opening)
         return code;
     if ((record.type == RECORD_HEAD) != (offset == 0))
         return ERR_OK;
     if (record.opening > recover->opening_max)
         recover->opening_max = record.opening;
-    if (record_is_durable_mark(record.type) && !scan->durable) {
+    if (record_is_durable_mark(record.type))
         scan->durable = true;
-        scan->durable_offset = offset;
-    }
     return ERR_OK;
 }
 
@@ -292,7 +384,7 @@ static enum err_code scan_file(struct scan *scan, struct err *err)
         bool claim = scan_stretch(scan, bytes, &next);
         if (claim)
             code = scan_claim(scan, next, err);
-        if (code)
+        if (code || scan->durable)
             return code;
         scan->offset = claim ? next + RECORD_ALIGN : next;
     }
@@ -319,8 +411,9 @@ static enum err_code scan_segment(struct recover *recover, uint64_t number, stru
 }
 
 /* Looks behind the end for proof that what should stand there had been on disk. */
-static enum err_code scan_behind(struct recover *recover, struct err *err)
+static enum err_code scan_behind(struct recover *recover, bool *ret_durable, struct err *err)
 {
+    *ret_durable = false;
     recover->tail_end = recover->end.offset;
     for (size_t i = 0; i < recover->folder.segment_count; i++) {
         uint64_t number = recover->folder.segments[i];
@@ -331,13 +424,8 @@ static enum err_code scan_behind(struct recover *recover, struct err *err)
         if (code)
             return code;
         if (scan.durable && !MUTANT(DAMAGE_CUT_OFF)) {
-            char why[160];
-            snprintf(why, sizeof why, "%s, and a later flush began at offset %" PRIu64
-                     " of segment %" PRIu64, record_fault_text(recover->fault),
-                     scan.durable_offset, number);
-            bool in_end = recover->fault_segment == recover->end.segment;
-            return corrupt(recover, recover->fault_segment, in_end ? recover->end.offset : 0, why,
-                           err);
+            *ret_durable = true;
+            break;
         }
         if (number == recover->end.segment)
             recover->tail_end = scan.end;
@@ -387,20 +475,43 @@ static enum err_code ask_disk(struct recover *recover, bool *ret_differs, struct
     return code;
 }
 
+static enum err_code walk_unsealed(struct recover *recover, struct err *err)
+{
+    walk_reset(recover);
+    for (;;) {
+        struct record_place next;
+        bool is_durable = false;
+        enum err_code code = walk(recover, err);
+        if (!code)
+            code = scan_behind(recover, &is_durable, err);
+        if (code || !is_durable)
+            return code;
+        code = find_resumption(recover, &next, err);
+        if (!code && !next.segment)         /* the files are being written */
+            code = corrupt(recover, recover->fault_segment, fault_offset(recover),
+                           record_fault_text(recover->fault), err);
+        if (!code)
+            code = skip_to(recover, &next, err);
+        if (code)
+            return code;
+    }
+}
+
 static enum err_code recover_unsealed(struct recover *recover, struct err *err)
 {
-    enum err_code code = walk(recover, err);
-    if (!code)
-        code = scan_behind(recover, err);
+    enum err_code code = walk_unsealed(recover, err);
     bool differs = false;
     if (!code)
         code = ask_disk(recover, &differs, err);
     if (code || !differs)
         return code;
     uint64_t segment = recover->end.segment, tail_end = recover->tail_end;
-    code = walk(recover, err);
-    if (!code)
-        code = scan_behind(recover, err);
+    size_t skipped_count = recover->skipped_count;
+    code = walk_unsealed(recover, err);
+    /* The record that proved the damage to be no tear may have been in the cache alone. */
+    if (!code && recover->skipped_count < skipped_count)
+        return corrupt(recover, recover->fault_segment, fault_offset(recover),
+                       "a later flush had begun, and has failed", err);
     if (!code && recover->end.segment == segment && recover->tail_end < tail_end)
         recover->tail_end = tail_end;
     return code;
@@ -408,6 +519,7 @@ static enum err_code recover_unsealed(struct recover *recover, struct err *err)
 
 /* --- sealed logs --- */
 
+/* Errors: CORRUPT (no text), IO. */
 static enum err_code read_seal(struct recover *recover, struct seal *ret_seal, struct err *err)
 {
     char name[FOLDER_NAME_SIZE];
@@ -421,10 +533,7 @@ static enum err_code read_seal(struct recover *recover, struct seal *ret_seal, s
     disk_close(recover->disk, file);
     if (code)
         return code;
-    if (!seal_decode(bytes_of(bytes, got), record_seed(&recover->identity), ret_seal))
-        return err_set(err, ERR_CORRUPT, "\"%s\" is damaged at offset 0: it is not the seal of "
-                       "this log", name);
-    return ERR_OK;
+    return seal_decode(bytes_of(bytes, got), record_seed(&recover->identity), ret_seal) ? ERR_OK : ERR_CORRUPT;
 }
 
 static enum err_code check_rest(struct recover *recover, const struct seal *seal, struct err *err)
@@ -445,11 +554,19 @@ static enum err_code check_rest(struct recover *recover, const struct seal *seal
             touched = bytes.data[i] ? offset + i : 0;
         offset += bytes.size;
     }
-    reader_close(&reader);
+    struct record_place found = {.offset = reader.size};
     if (!code && crc != seal->rest)
-        return corrupt(recover, seal->end.segment, touched ? touched : seal->end.offset,
-                       "the unused space behind the seal was changed", err);
-    return code;
+        code = gap_find_record(&reader, &recover->end, &found, err);
+    uint64_t size = reader.size;
+    reader_close(&reader);
+    if (code || crc == seal->rest)
+        return code;
+    if (found.offset < size)
+        return corrupt(recover, seal->end.segment, found.offset, "a record stands behind the seal", err);
+    char name[FOLDER_NAME_SIZE];
+    offset = touched ? touched : seal->end.offset;
+    note_skipped(recover, folder_name(name, recover->name, FOLDER_SEGMENT, seal->end.segment), offset, size - offset);
+    return ERR_OK;
 }
 
 static bool ends_at(const struct recover *recover, const struct seal *seal)
@@ -460,12 +577,64 @@ static bool ends_at(const struct recover *recover, const struct seal *seal)
            recover->end.opening == seal->end.opening;
 }
 
+/* The seal says of the SEAL record all that a record after it would. */
+static bool stops_at_seal_record(const struct recover *recover, const struct seal *seal)
+{
+    return recover->fault_segment == seal->end.segment &&
+           fault_offset(recover) + RECORD_HEADER_SIZE == seal->end.offset;
+}
+
+/* All of a sealed log was durable. */
+static enum err_code walk_sealed(struct recover *recover, const struct seal *seal, struct err *err)
+{
+    walk_reset(recover);
+    for (;;) {
+        struct record_place next;
+        enum err_code code = walk(recover, err);
+        if (code || ends_at(recover, seal) || !recover->fault_segment)
+            return code;
+        if (stops_at_seal_record(recover, seal)) {
+            next = seal->end;
+            next.seed = recover->end.seed;
+            code = skip_to(recover, &next, err);
+            recover->end_is_seal = true;
+            if (next.opening > recover->opening_max)
+                recover->opening_max = next.opening;
+        } else {
+            code = find_resumption(recover, &next, err);
+            if (code || !next.segment)
+                return code;
+            code = skip_to(recover, &next, err);
+        }
+        if (code)
+            return code;
+    }
+}
+
+/* The seal file is damaged. It adds nothing to a log that ends with an intact SEAL record. */
+static enum err_code recover_without_seal(struct recover *recover, struct err *err)
+{
+    char name[FOLDER_NAME_SIZE];
+    enum err_code code = recover_unsealed(recover, err);
+    if (code)
+        return code;
+    folder_path(name, recover->name, "seal");
+    if (!recover->end_is_seal || recover->tail_end != recover->end.offset ||
+        recover->end.segment != last_segment(recover))
+        return err_set(err, ERR_CORRUPT, "\"%s\" is damaged at offset 0: it is not the seal of "
+                       "this log", name);
+    note_skipped(recover, name, 0, SEAL_SIZE);
+    return ERR_OK;
+}
+
 static enum err_code recover_sealed(struct recover *recover, struct err *err)
 {
     struct seal seal;
-    enum err_code code = walk(recover, err);
+    enum err_code code = read_seal(recover, &seal, err);
+    if (code == ERR_CORRUPT)
+        return recover_without_seal(recover, err);
     if (!code)
-        code = read_seal(recover, &seal, err);
+        code = walk_sealed(recover, &seal, err);
     if (code)
         return code;
     size_t count = recover->folder.segment_count;
@@ -475,10 +644,9 @@ static enum err_code recover_sealed(struct recover *recover, struct err *err)
         snprintf(why, sizeof why, "%s, and the log was sealed at offset %" PRIu64
                  " of segment %" PRIu64, record_fault_text(recover->fault), seal.end.offset,
                  seal.end.segment);
-        bool in_end = recover->fault_segment == recover->end.segment;
         return corrupt(recover, recover->fault_segment ? recover->fault_segment
                                                        : seal.end.segment,
-                       in_end ? recover->end.offset : 0, why, err);
+                       fault_offset(recover), why, err);
     }
     recover->tail_end = recover->end.offset;
     return check_rest(recover, &seal, err);
@@ -511,6 +679,19 @@ static enum err_code check_start(const struct recover *recover, struct err *err)
     return corrupt(recover, folder->segments[0], 0, record_fault_text(recover->fault), err);
 }
 
+static enum err_code check_complete(const struct recover *recover, struct err *err)
+{
+    struct gap gap;
+    char text[160];
+    const char *why = replay_end(&recover->replay, &gap);
+    if (!why)
+        return ERR_OK;
+    if (!gap.segment)
+        return corrupt(recover, recover->folder.segments[0], 0, why, err);
+    snprintf(text, sizeof text, "%s, and %s", record_fault_text(gap.fault), why);
+    return corrupt(recover, gap.segment, gap.offset, text, err);
+}
+
 static enum err_code recover_all(struct recover *recover, struct err *err)
 {
     enum err_code code = folder_read(recover->disk, recover->name, &recover->folder, err);
@@ -525,10 +706,7 @@ static enum err_code recover_all(struct recover *recover, struct err *err)
                                   : recover_unsealed(recover, err);
     if (!code)
         code = check_start(recover, err);
-    const char *why = code ? NULL : replay_end(&recover->replay);
-    if (why)
-        return corrupt(recover, recover->folder.segments[0], 0, why, err);
-    return code;
+    return code ? code : check_complete(recover, err);
 }
 
 enum err_code recover_read(struct recover *recover, struct disk *disk, const char *name,
@@ -553,16 +731,17 @@ void recover_release(struct recover *recover)
 
 /* --- a log whose owner is unknown --- */
 
-enum err_code recover_record_at(struct reader *reader, uint64_t offset, uint32_t seed, struct record *ret_record,
-                                enum record_fault *ret_fault, struct err *err)
+/* The identity in a damaged head is right if its seed fits the next record. */
+static enum err_code guess_identity(struct reader *reader, struct record_head *ret_head,
+                                    bool *ret_found, struct err *err)
 {
-    struct bytes bytes;
-    enum err_code code = reader_get(reader, offset, RECORD_HEADER_SIZE, &bytes, err);
-    size_t size = !code && bytes.size == RECORD_HEADER_SIZE ? record_claimed_size(bytes.data) : 0;
-    if (size > 0)
-        code = reader_get(reader, offset, size, &bytes, err);
+    struct record record;
+    enum record_fault fault = RECORD_ABSENT;
+    enum err_code code = peek_head(reader, ret_head, err);
     if (!code)
-        *ret_fault = record_decode(bytes, seed, ret_record);
+        code = reader_get_record(reader, record_size_of(RECORD_HEAD_SIZE),
+                                 record_seed(&ret_head->identity), &record, &fault, err);
+    *ret_found = !code && !fault && record.type != RECORD_HEAD;
     return code;
 }
 
@@ -578,8 +757,10 @@ enum err_code recover_find_identity(struct disk *disk, const char *name, const s
         folder_name(file, name, FOLDER_SEGMENT, folder->segments[i]);
         enum err_code code = reader_open(&reader, disk, file, folder->segments[i], NULL, err);
         if (!code)
-            code = recover_record_at(&reader, 0, 0, &record, &fault, err);
+            code = reader_get_record(&reader, 0, 0, &record, &fault, err);
         bool found = !code && !fault && record_get_head(&record, &head);
+        if (!code && !found)
+            code = guess_identity(&reader, &head, &found, err);
         reader_close(&reader);
         if (found)
             *ret = head.identity;

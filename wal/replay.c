@@ -44,6 +44,17 @@ static void push(struct replay *replay, const struct entry *entry, struct bytes 
     replay->seen_entry = true;
 }
 
+/* A record after a gap shows that the log has reached this index. If the one record in the gap is
+ * needed for that, it was no state and no note. */
+static void note_reached(struct replay *replay, raft_index index)
+{
+    if (!replay->hidden_last || index < replay->hidden_last)
+        return;
+    replay->doubts.state = replay->doubts_if_entry.state;
+    replay->doubts.note = replay->doubts_if_entry.note;
+    replay->hidden_last = 0;
+}
+
 static const char *on_entry(struct replay *replay, const struct record *record)
 {
     struct entry entry;
@@ -58,6 +69,8 @@ static const char *on_entry(struct replay *replay, const struct record *record)
         return "entries are missing before this one";
     if (MUTANT(TAIL_NOT_CUT) && replay->count > 0 && entry.index <= replay->last)
         return NULL;
+    note_reached(replay, entry.index - 1);
+    replay->hidden_last = 0;
     if (replay->count > 0) {
         raft_index first = replay->entries[0].index;
         drop_from(replay, entry.index <= first ? 0 : (size_t)(entry.index - first));
@@ -74,8 +87,12 @@ static const char *on_mark(struct replay *replay, const struct record *record)
         return "the mark is malformed";
     if (mark.index < replay->mark.index)
         return "the mark goes back";
+    replay->doubts.mark = (struct gap){0};
+    if (!(record->kind & RECORD_MARK_REPLACE))
+        note_reached(replay, mark.index);
     if (record->kind & RECORD_MARK_REPLACE) {
         drop_from(replay, 0);
+        replay->hidden_last = 0;
         replay->last = mark.index;
         replay->seen_entry = true;
     } else if (replay->count > 0 && replay->entries[0].index <= mark.index) {
@@ -98,21 +115,53 @@ const char *replay_record(struct replay *replay, const struct record *record)
 {
     switch (record->type) {
     case RECORD_STATE:
+        replay->doubts.state = replay->doubts_if_entry.state = (struct gap){0};
         return record_get_state(record, &replay->state) ? NULL : "the state is malformed";
     case RECORD_ENTRY:
         return on_entry(replay, record);
     case RECORD_MARK:
         return on_mark(replay, record);
     default:
-        if (record_is_note(record))
+        if (record->type == RECORD_OPEN && record->kind == RECORD_OPEN_COVERED)
+            replay->hidden_last = 0;
+        if (record_is_note(record)) {
             buf_assign(&replay->note, record->payload);
+            replay->doubts.note = replay->doubts_if_entry.note = (struct gap){0};
+        }
         return NULL;
     }
 }
 
-const char *replay_end(const struct replay *replay)
+void replay_gap(struct replay *replay, const struct gap *gap)
 {
-    if (replay->count > 0 && replay->entries[0].index != replay->mark.index + 1)
+    if (gap->content == GAP_FRAMING)
+        return;
+    bool is_one = gap->content == GAP_ONE_RECORD;
+    replay->doubts_if_entry = replay->doubts;
+    replay->doubts.mark = *gap;
+    replay->doubts.state = *gap;
+    if (!is_one || gap->size != RECORD_STATE_SIZE)
+        replay->doubts.note = *gap;
+    replay->entry_gap = *gap;
+    replay->hidden_last = is_one && replay->seen_entry ? replay->last + 1 : UINT64_MAX;
+    drop_from(replay, 0);
+    replay->last = replay->mark.index;
+    replay->seen_entry = false;         /* as at the beginning of the oldest segment */
+}
+
+const char *replay_end(const struct replay *replay, struct gap *ret_cause)
+{
+    bool lacks_first = replay->count > 0 && replay->entries[0].index != replay->mark.index + 1;
+    *ret_cause = replay->entry_gap;
+    if (lacks_first && !ret_cause->segment)
         return "entries are missing between the mark and the oldest segment";
-    return NULL;
+    if (!lacks_first && MUTANT(NEEDED_RECORD_SKIPPED))
+        return NULL;
+    if (lacks_first || replay->hidden_last || replay->doubts.mark.segment)
+        return "no later checkpoint covers it";
+    *ret_cause = replay->doubts.state;
+    if (ret_cause->segment)
+        return "it may have held the last vote";
+    *ret_cause = replay->doubts.note;
+    return ret_cause->segment ? "it may have held the last start history" : NULL;
 }

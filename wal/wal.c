@@ -307,6 +307,44 @@ static void append_state(struct wal *wal, const struct hard_state *state)
     wal->state = *state;
 }
 
+static void append_mark(struct wal *wal, const struct snapshot_mark *mark, uint8_t kind)
+{
+    uint8_t fixed[16];
+    put_le64(fixed, mark->index);
+    put_le64(fixed + 8, mark->term);
+    if (mark->configuration)
+        kind |= RECORD_MARK_CONFIGURATION;
+    wal_frame(wal, RECORD_MARK, kind, bytes_of(fixed, 16), blob_bytes(mark->configuration));
+}
+
+static enum err_code reserve_mark(struct wal *wal, const struct snapshot_mark *mark, struct err *err)
+{
+    size_t sizes[] = {record_size_of(mark_payload_size(mark)), RECORD_HEADER_SIZE, RECORD_STATE_SIZE,
+                      record_size_of(wal->note.size)};
+    return wal_reserve(wal, sizes, ARRAY_COUNT(sizes), 0, err);
+}
+
+/* Follows a mark, so that damage before it cannot hide anything but entries that the mark leaves. */
+static void append_summary(struct wal *wal)
+{
+    if (wal->last_index == wal->mark.index)
+        wal_frame(wal, RECORD_OPEN, RECORD_OPEN_COVERED, BYTES_EMPTY, BYTES_EMPTY);
+    if (!hard_state_is_empty(&wal->state))
+        append_state(wal, &wal->state);
+    /* An empty one says that there is none. */
+    wal_frame(wal, RECORD_OPEN, RECORD_OPEN_NOTE, buf_bytes(&wal->note), BYTES_EMPTY);
+}
+
+enum err_code wal_repeat_mark(struct wal *wal, struct err *err)
+{
+    enum err_code code = reserve_mark(wal, &wal->mark, err);
+    if (code)
+        return code;
+    append_mark(wal, &wal->mark, 0);
+    append_summary(wal);
+    return ERR_OK;
+}
+
 static void check_entries(const struct wal *wal, const struct entry *entries, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -371,22 +409,18 @@ enum err_code wal_mark(struct wal *wal, const struct snapshot_mark *mark, struct
     if (size > wal->segment_size / 8)
         return err_set(err, ERR_TOO_BIG, "a configuration of %zu bytes does not fit the log",
                        configuration.size);
-    enum err_code code = wal_reserve(wal, &size, 1, 0, err);
+    enum err_code code = reserve_mark(wal, mark, err);
     if (code)
         return code;
     bool keep = wal_term_of(wal, mark->index) == mark->term;
-    uint8_t kind = (keep ? 0 : RECORD_MARK_REPLACE) |
-                   (mark->configuration ? RECORD_MARK_CONFIGURATION : 0);
-    uint8_t fixed[16];
-    put_le64(fixed, mark->index);
-    put_le64(fixed + 8, mark->term);
-    wal_frame(wal, RECORD_MARK, kind, bytes_of(fixed, 16), configuration);
+    append_mark(wal, mark, keep ? 0 : RECORD_MARK_REPLACE);
     if (!keep)
         replace_all(wal, mark);
     struct blob *copy = mark->configuration ? blob_copy(configuration) : NULL;
     blob_unref(wal->mark.configuration);
     wal->mark = (struct snapshot_mark){mark->index, mark->term, copy};
     forget_terms(wal, mark->index);
+    append_summary(wal);
     active_batch(wal)->mark_index = mark->index;
     if (keep && MUTANT(RELEASE_BEFORE_MARK))
         wal->durable_mark = mark->index;
@@ -397,6 +431,7 @@ enum err_code wal_note(struct wal *wal, struct bytes note, bool is_urgent, struc
 {
     CHECK(note.size > 0 && note.size <= WAL_NOTE_SIZE_MAX);
     size_t size = record_size_of(note.size);
+    CHECK(size != RECORD_STATE_SIZE);
     enum err_code code = wal_reserve(wal, &size, 1, is_urgent ? 0 : 1, err);
     if (code)
         return code;

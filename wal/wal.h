@@ -8,8 +8,8 @@
  *  - What was appended before a wal_flush_begin is on disk when its wal_flush_end returned ERR_OK,
  *    and every later wal_open returns it or refuses the log.
  *  - At most one flush is in flight; appends made meanwhile go to a second buffer and the next flush.
- *  - A bad byte below the durable end is refused with file and offset; above it the tail is cut, and
- *    the recovery says how many bytes.
+ *  - A bad byte below the durable end is refused with file and offset, unless later records replace
+ *    all that it may have been part of. Above that end the tail is cut. The recovery says both.
  *  - No segment is taken out of the log before a mark that covers it is on disk.
  *  - After a flush has ended with an error the log is dead: every later call answers IO, and the member
  *    must stop. There is no way back but wal_abandon and, in a new process, wal_open.
@@ -58,6 +58,8 @@ struct wal_options {
     struct trace *trace;        /* may be NULL; called on the owner's thread */
 };
 
+#define WAL_SKIPPED_TEXT_SIZE 320
+
 /* What an opened log holds. wal_recovery_release frees it. */
 struct wal_recovery {
     struct snapshot_mark mark;  /* the last one; index 0 when there is none */
@@ -68,6 +70,7 @@ struct wal_recovery {
     bool sealed;                /* the last run stopped cleanly */
     uint64_t dropped_bytes;     /* cut from the tail; 0 is none */
     char dropped_text[256];     /* one line about it for the member's log; "" when none */
+    char skipped_text[WAL_SKIPPED_TEXT_SIZE];   /* likewise, about damage that cost nothing */
     uint32_t opening;           /* the number of this opening, from 1 */
 };
 
@@ -82,7 +85,7 @@ void wal_recovery_release(struct wal_recovery *recovery);
  * but IO and NO_SPACE, and those leave a log that the next call opens:
  *   NOT_FOUND  no log is there, and create is not set
  *   CONFLICT   the log is of another cluster, member or generation; the text says which
- *   CORRUPT    bytes that were durable are bad, a segment is missing, or a sealed log has a bad byte
+ *   CORRUPT    bytes that were durable and may still be needed are bad, or a segment is missing
  *   INVALID    segment_size is out of bounds
  *   NO_SPACE   for a new segment
  *   IO         the disk */
@@ -121,7 +124,7 @@ MUST_USE enum err_code wal_mark(struct wal *wal, const struct snapshot_mark *mar
 
 #define WAL_NOTE_SIZE_MAX 4096
 /* Appends a note: bytes of the owner, which replace the last note. It needs no new disk space, as a file would. Only an urgent
- * one takes the last spare segment. Errors: as wal_append. */
+ * one takes the last spare segment. It does not have 17 to 24 bytes (RECORD_STATE_SIZE). Errors: as wal_append. */
 MUST_USE enum err_code wal_note(struct wal *wal, struct bytes note, bool is_urgent, struct err *err);
 /* Returns the last note, also that of an earlier opening; empty: none. Borrowed until the next one. */
 struct bytes wal_get_note(const struct wal *wal);

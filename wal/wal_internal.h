@@ -88,6 +88,8 @@ void wal_cut(struct wal *wal);
  * untouched. Errors: TOO_BIG, NO_SPACE, IO (then the log is dead). */
 MUST_USE enum err_code wal_reserve(struct wal *wal, const size_t *sizes, size_t count,
                                    size_t held_back, struct err *err);
+/* Appends the last mark again, with its summary (FORMAT, 2). Errors: as wal_reserve. */
+MUST_USE enum err_code wal_repeat_mark(struct wal *wal, struct err *err);
 /* Marks the log as dead and says so; answers IO. */
 enum err_code wal_die(struct wal *wal, struct err *err);
 enum err_code wal_say_dead(struct err *err);

@@ -305,6 +305,8 @@ enum err_code opening_log_and_store(struct opening *opening, struct wal_recovery
     enum err_code code = open_wal(opening, false, &options->wal, ret_recovery, err);
     if (code != ERR_OK)
         return code;
+    if (ret_recovery->skipped_text[0])
+        say(opening, LOG_LEVEL_WARNING, "%s; check the disk", ret_recovery->skipped_text);
     code = open_store(opening, options->home, ret_recovery, &options->store, &options->lacks_store,
                       err);
     if (code != ERR_OK)

@@ -106,6 +106,7 @@
     X(TORN_RECORD_TAKEN, "a record's checksum is not looked at")                                   \
     X(TAIL_NOT_CUT, "recovery keeps entries that a later record replaced")                         \
     X(DAMAGE_CUT_OFF, "damage below a durable flush is cut off as if it were a tear")              \
+    X(NEEDED_RECORD_SKIPPED, "a damaged record is skipped though no later one replaces it")        \
     X(COMMIT_GUESSED_AT_START, "everything in the log counts as committed at a start")             \
     X(MARK_BEFORE_DURABLE, "the log is given up for state that is not durable")                    \
     X(CHECKPOINT_NOT_FLUSHED, "a later checkpoint counts as durable and nothing was flushed")      \

@@ -76,12 +76,15 @@ static void walk(struct bytes bytes, uint32_t seed)
         check_payload(&record);
         if (record_check(&record, &place) == RECORD_FINE)
             record_pass(&place, &record);
+        if (record.type == RECORD_SEAL)         /* stands for damage, with its kind as the content */
+            replay_gap(&replay, &(struct gap){1, .size = record.size, .content = record.kind % (GAP_UNKNOWN + 1)});
         if (replay_record(&replay, &record))
             break;
         check_replay(&replay);
         bytes = bytes_skip(bytes, record.size);
     }
-    (void)!replay_end(&replay);
+    struct gap cause;
+    (void)!replay_end(&replay, &cause);
     replay_release(&replay);
 }
 

@@ -8,7 +8,8 @@
  * A damaged host must refuse to start, and say where the damage is. So the places are those of which a
  * member can know: below the last record of the log that says by standing there that all before it was
  * durable. (What follows looks like a tear; one member cannot tell.) Damage to what the log does not
- * use must not keep it from starting.
+ * use must not keep it from starting. A log may also skip a flipped bit, if it then holds exactly what it held
+ * before: such a copy is not damaged, and the host must start.
  */
 #include "tests/sim/fault/faults_internal.h"
 
@@ -19,11 +20,12 @@
 
 #include "proto/base/check.h"
 #include "tests/sim/world/sim_join.h"
-#include "wal/record.h"
+#include "wal/recover.h"
 
 #define SEGMENTS_MAX 8
 #define SEGMENT_NUMBERS 4000    /* what a run may come to */
 #define NAME_SIZE 64
+#define RECENT_SIZE 512         /* the last few records */
 
 /* ---- the atlas ---- */
 
@@ -122,11 +124,16 @@ static size_t segments_of(const struct sim_host *host, char names[SEGMENTS_MAX][
     return found;
 }
 
+static struct wal_identity identity_of(const struct sim_host *host)
+{
+    return (struct wal_identity){host->identity.cluster_id, host->identity.member_id,
+                                 host->identity.generation};
+}
+
 /* Where the last record of a segment stands that proves all before it. */
 static uint64_t proven_size(const struct sim_host *host, const char *name)
 {
-    struct wal_identity identity = {host->identity.cluster_id, host->identity.member_id,
-                                    host->identity.generation};
+    struct wal_identity identity = identity_of(host);
     uint64_t size = 0, proven = 0;
     const uint8_t *bytes = sim_disk_look(host->disk, name, &size);
     struct record record;
@@ -156,7 +163,8 @@ static bool proven_place(struct world *world, const struct sim_host *host, char 
     size_t found = segments_of(host, names);
     if (found == 0)
         return false;
-    size_t place = faults_below(world, found);
+    bool is_recent = faults_below(world, 2);    /* most of a log is not needed any more */
+    size_t place = is_recent ? found - 1 : faults_below(world, found);
     uint64_t size = 0;
     (void)sim_disk_look(host->disk, names[place], &size);
     if (place == found - 1)
@@ -164,7 +172,7 @@ static bool proven_place(struct world *world, const struct sim_host *host, char 
     if (size == 0)
         return false;
     memcpy(name, names[place], NAME_SIZE);
-    *ret_offset = faults_below(world, size);
+    *ret_offset = size - 1 - faults_below(world, is_recent && size > RECENT_SIZE ? RECENT_SIZE : size);
     return true;
 }
 
@@ -187,16 +195,54 @@ static void flip(struct world *world, struct sim_host *host, const char *name, u
     sim_disk_poke(host->disk, name, offset, &byte, 1);
 }
 
+/* Reads a copy of the disk, so that no fault is used up. False: the log is refused. */
+static bool read_log(const struct sim_host *host, struct replay *ret)
+{
+    struct sim_disk *copy = sim_disk_clone(host->disk, 1);
+    struct wal_identity identity = identity_of(host);
+    struct recover recover;
+    struct err err;
+    bool is_accepted = recover_read(&recover, sim_disk_door(copy), "wal", &identity, &err) == ERR_OK;
+    *ret = (struct replay){0};
+    if (is_accepted) {
+        *ret = recover.replay;
+        recover.replay = (struct replay){0};
+        recover_release(&recover);
+    }
+    sim_disk_free(copy);
+    return is_accepted;
+}
+
+static bool logs_equal(const struct replay *a, const struct replay *b)
+{
+    bool is_equal = hard_state_equal(&a->state, &b->state) && a->mark.index == b->mark.index &&
+                    a->mark.term == b->mark.term && a->count == b->count &&
+                    bytes_equal(buf_bytes(&a->note), buf_bytes(&b->note));
+    for (size_t i = 0; is_equal && i < a->count; i++)
+        is_equal = a->entries[i].term == b->entries[i].term &&
+                   bytes_equal(blob_bytes(a->entries[i].payload), blob_bytes(b->entries[i].payload));
+    return is_equal;
+}
+
+/* True: the log is lost. */
 static bool flip_log(struct world *world, struct sim_host *host)
 {
     char name[NAME_SIZE];
     uint64_t offset;
-    if (!proven_place(world, host, name, &offset))
+    struct replay before, after;
+    if (!proven_place(world, host, name, &offset) || !read_log(host, &before))
         return false;
-    note_damage(world, host, name);
-    faults_count(world, WORLD_bit_flips);
     flip(world, host, name, offset);
-    return true;
+    bool is_skipped = read_log(host, &after);
+    faults_count(world, is_skipped ? WORLD_skipped_flips : WORLD_bit_flips);
+    if (!is_skipped)
+        note_damage(world, host, name);
+    else if (!logs_equal(&before, &after))
+        world_fail(world, "host %" PRIu64 " skips offset %" PRIu64 " of %s, and loses what it promised",
+                   host->number, offset, name);
+    replay_release(&before);
+    replay_release(&after);
+    return !is_skipped;
 }
 
 /* It counts when it is read. */

@@ -25,6 +25,7 @@
     X(kills) X(stops) X(power_losses) X(everyone_lost_power) X(deaths_in_io) X(pauses) X(halves)            \
     X(bridges) X(one_ways) X(isolations) X(flaps) X(mends) X(clock_jumps) X(flush_errors)          \
     X(io_errors) X(full_disks) X(slow_disks) X(bit_flips) X(spare_flips) X(latent_errors)          \
+    X(skipped_flips) \
     X(lost_stores) X(refused_starts) X(joins) X(joiners) X(deaths_joining) X(joins_told)           \
     X(joined_after_death) X(joiners_voting) X(removals) X(promotions) X(joint_changes)             \
     X(transfers) X(replaced_hosts) X(installs) X(reopenings) X(restored_folders) X(alarms)         \

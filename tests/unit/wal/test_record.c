@@ -264,14 +264,14 @@ static void test_replay_refuses_what_cannot_be(void **state)
     (void)state;
     struct story story = {.place = first_place()};
     assert_null(tell_entry(&story, 5, 1));
-    assert_non_null(replay_end(&story.replay));
+    assert_non_null(replay_end(&story.replay, &(struct gap){0}));
     assert_non_null(tell_entry(&story, 7, 1));
     assert_non_null(tell_entry(&story, 6, 0));
     assert_non_null(tell(&story, RECORD_ENTRY, 3, 1, 6));
     assert_null(tell_entry(&story, 6, 1));
     assert_non_null(tell_mark(&story, 7, 0));
     assert_null(tell_mark(&story, 5, 0));
-    assert_null(replay_end(&story.replay));
+    assert_null(replay_end(&story.replay, &(struct gap){0}));
     assert_int_equal(story.replay.count, 1);
     assert_non_null(tell_mark(&story, 4, 0));
     assert_non_null(tell_entry(&story, 5, 1));

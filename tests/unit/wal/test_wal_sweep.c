@@ -1,5 +1,5 @@
-/* Every byte of a log altered, one at a time. A sealed log is refused, whatever the byte. One that
- * was not sealed is refused, or it comes back cut above what its flushes prove, with a line that
+/* Every byte of a log altered, one at a time. A sealed log is refused, or it comes back whole and
+ * names the damage. One that was not sealed may also come back cut above what its flushes prove, with a line that
  * says so; it never comes back as something it never was, and a refused one is left as it was.
  *
  * "make check" takes a sample. "make wal-sweep" takes every case, and goes on where it was stopped:
@@ -228,12 +228,12 @@ static void check_refusal(const struct specimen *specimen, const struct err *err
 static void check_recovery(const struct specimen *specimen, size_t file,
                            const struct change *change, const struct wal_recovery *recovery)
 {
-    assert_false(specimen->sealed);
-    assert_true(change->size > 0);
+    assert_true(change->size > 0 || strcmp(specimen->files[file], "wal/seal") == 0);
     size_t from = proven_steps(specimen, file, change);
     assert_true(model_find(specimen->model, recovery, from, &found));
     bool whole = model_view_matches(&specimen->model->now, recovery);
     assert_true(whole || recovery->dropped_bytes > 0);
+    assert_true(!specimen->sealed || (whole && strstr(recovery->skipped_text, specimen->files[file])));
     assert_true((recovery->dropped_bytes > 0) == (recovery->dropped_text[0] != 0));
     if (recovery->entry_count > 0)
         fixture_check_entry(&recovery->entries[recovery->entry_count - 1],
