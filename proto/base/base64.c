@@ -43,11 +43,18 @@ static int digit_of(uint8_t character, bool is_strict)
     return character == '_' || (character == '/' && !is_strict) ? 63 : -1;
 }
 
+static bool is_line_break(uint8_t character)
+{
+    return character == '\n' || character == '\r';
+}
+
 static bool decode(struct bytes from, bool is_strict, struct buf *ret)
 {
     uint32_t bits = 0;
     unsigned count = 0;
     for (size_t i = 0; i < from.size; i++) {
+        if (!is_strict && is_line_break(from.data[i]))
+            continue;
         int digit = digit_of(from.data[i], is_strict);
         if (digit < 0)
             return false;
@@ -63,7 +70,8 @@ static bool decode(struct bytes from, bool is_strict, struct buf *ret)
 
 bool base64_decode(struct bytes from, struct buf *ret)
 {
-    while (from.size && from.data[from.size - 1] == '=')
+    while (from.size &&
+           (from.data[from.size - 1] == '=' || is_line_break(from.data[from.size - 1])))
         from.size--;
     return decode(from, false, ret);
 }

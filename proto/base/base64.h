@@ -6,7 +6,7 @@
 
 /* The standard alphabet, with padding. */
 void base64_encode(struct bytes from, struct buf *ret);
-/* Accepts both alphabets, with or without padding. Returns false for other text. */
+/* Accepts both alphabets, with or without padding and line breaks. Returns false for other text. */
 bool base64_decode(struct bytes from, struct buf *ret);
 
 /* The alphabet for URLs, without padding. */

@@ -33,9 +33,25 @@ static void both_alphabets_round_trip(void **state)
     }
 }
 
+static void line_breaks_are_skipped(void **state)
+{
+    static const char *const wrapped[] = {"Zm9v\nZg==\n", "Zm9v\r\nZg==\r\n",
+                                          "\nZ\nm9vZg\n=\n=", "Zm9vZg\n"};
+    struct buf buf = {0};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(wrapped); i++) {
+        assert_true(base64_decode(bytes_of_text(wrapped[i]), &buf));
+        assert_takes(&buf, "foof");
+    }
+    assert_false(base64_decode(bytes_of_text("Zg==\nZg=="), &buf));
+    assert_false(base64_decode(bytes_of_text("Zm9v Zg=="), &buf));
+    assert_false(base64_decode(bytes_of_text("Z\n"), &buf));
+    buf_release(&buf);
+}
+
 static void a_token_has_one_spelling(void **state)
 {
-    static const char *const others[] = {"Zg==", "Z", "Zh", "+/8", "Z g"};
+    static const char *const others[] = {"Zg==", "Z", "Zh", "+/8", "Z g", "Zg\n"};
     struct buf buf = {0};
     (void)state;
     for (size_t i = 0; i < ARRAY_COUNT(others); i++)
@@ -49,6 +65,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_alphabets_round_trip),
+        cmocka_unit_test(line_breaks_are_skipped),
         cmocka_unit_test(a_token_has_one_spelling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
