@@ -58,6 +58,7 @@ struct api {
     uint64_t header_term;
     struct watch_streams *watch_streams;
     size_t quota_watches, quota_bytes; /* in use by network clients: watch_quota.h */
+    size_t busy_keep_alive_streams;    /* those with a request in progress */
     struct api_counts counts;
     struct call_metrics call_metrics;
 };

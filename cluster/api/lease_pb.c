@@ -7,8 +7,10 @@
 #include "proto/message_pb.h"
 #include "proto/schema/kv.pb-c.h"
 
-/* of one stream, not answered yet: its client may have so many leases due at once */
-#define KEEP_ALIVES_MAX 4096
+/* Keep-alives in progress. The busy streams share them, so that a burst on one does not delay the
+ * others, and all together do not overflow the member's queue. Further ones wait in their stream.
+ */
+#define KEEP_ALIVES_MAX 1024
 
 /* ---- unary ---- */
 
@@ -122,6 +124,18 @@ static void stream_check_end(struct stream *stream)
         rpc_finish(stream->call, GRPC_OK, NULL);
 }
 
+static bool stream_is_full(const struct stream *stream)
+{
+    return stream->count * stream->api->busy_keep_alive_streams >= KEEP_ALIVES_MAX ||
+           rpc_unsent(stream->call) > RPC_UNSENT_LOW;
+}
+
+static void stream_resume(struct rpc_call *call)
+{
+    if (!stream_is_full(*rpc_user(call)))
+        rpc_resume(call);
+}
+
 /* Of a lease that is missing the time is 0. */
 static void kept_send(struct stream *stream, const struct kv_request *request)
 {
@@ -155,6 +169,10 @@ static void on_kept(struct kv_request *request, enum err_code code)
     kv_request_release(request);
     arena_release(&keep->arena);
     free(keep);
+    if (stream->call) {
+        stream->api->busy_keep_alive_streams -= stream->count == 0;
+        stream_resume(stream->call);
+    }
     stream_check_end(stream);
 }
 
@@ -177,10 +195,6 @@ static void stream_message(struct rpc_call *call, struct bytes message)
     arena_release(&arena);
     if (!request)
         return;
-    if (stream->count == KEEP_ALIVES_MAX || rpc_unsent(call) > REPLY_UNSENT_MAX) {
-        reply_fail(call, ERR_BUSY, NULL);
-        return;
-    }
     struct keep_alive *keep = mem_xalloc(sizeof *keep);
     *keep = (struct keep_alive){
         .stream = stream,
@@ -194,7 +208,10 @@ static void stream_message(struct rpc_call *call, struct bytes message)
     }
     guard_set_user(stream->api, &keep->guard, &keep->request);
     list_push_back(&stream->waiting, &keep->link);
+    stream->api->busy_keep_alive_streams += stream->count == 0;
     stream->count++;
+    if (stream_is_full(stream))
+        rpc_pause(call);
     kv_submit(stream->api->kv, &keep->request);
 }
 
@@ -209,6 +226,7 @@ static void stream_ended(struct rpc_call *call)
 {
     struct stream *stream = *rpc_user(call);
     stream->call = NULL;
+    stream->api->busy_keep_alive_streams -= stream->count > 0;
     LIST_FOR_EACH(link, &stream->waiting)
         kv_cancel(stream->api->kv, &container_of(link, struct keep_alive, link)->request);
     stream_check_end(stream);
@@ -220,6 +238,7 @@ static const struct rpc_method methods[] = {
      .begin = stream_begin,
      .message = stream_message,
      .half_closed = stream_half_closed,
+     .drained = stream_resume,
      .ended = stream_ended},
     UNARY_METHOD("/etcdserverpb.Lease/LeaseGrant", grant, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.Lease/LeaseRevoke", revoke, GUARD_USER),

@@ -12,7 +12,7 @@
  *   R1  ended runs exactly once for each call whose begin has run. The call is freed when ended
  *       returns.
  *   R2  No callback runs inside rpc_send or rpc_finish. Callbacks run in rpc_receive, rpc_take,
- *       rpc_tick, rpc_admit, rpc_free and budget_run.
+ *       rpc_tick, rpc_admit, rpc_resume, rpc_free and budget_run.
  *   R3  A method's message callback receives complete messages, in order, each of at most
  *       RPC_MESSAGE_SIZE_MAX.
  *   R4  Memory is bounded by the calls per connection (RPC_CALLS_MAX), by the bytes that a call may
@@ -172,6 +172,12 @@ struct bytes rpc_certificate(const struct rpc_call *call);
 void rpc_authenticate(struct rpc_call *call);
 /* A call that was held begins, unless it was finished; with all that has come meanwhile. */
 void rpc_admit(struct rpc_call *call);
+/* Delivers no further message of a stream, nor its end, and so makes the client wait. Only within
+ * the message callback. */
+void rpc_pause(struct rpc_call *call);
+/* Delivers what has arrived since rpc_pause, until the next one. Does nothing if the call is not
+ * paused. Not within the message callback. */
+void rpc_resume(struct rpc_call *call);
 /* A request header in lower case ("token"); empty: it was not sent. Borrowed until ended. */
 struct bytes rpc_header(const struct rpc_call *call, const char *name);
 /* What is left until the client's deadline, in ms; INT64_MAX: it has none. */

@@ -75,15 +75,34 @@ void rpc_call_start(struct rpc_call *call)
         rpc_call_begin(call);
 }
 
+static void deliver_held(struct rpc_call *call)
+{
+    rpc_frame_go_on(call);
+    if (call->kind == RPC_CALL_LOCAL)
+        rpc_call_wake(call);
+}
+
 void rpc_admit(struct rpc_call *call)
 {
     CHECK(call->is_held);
     call->is_held = false;
     call->user = NULL;
     rpc_call_begin(call);
-    rpc_frame_go_on(call);
-    if (call->kind == RPC_CALL_LOCAL)
-        rpc_call_wake(call);
+    deliver_held(call);
+}
+
+void rpc_pause(struct rpc_call *call)
+{
+    CHECK(!call->method->is_unary);
+    call->is_paused = true;
+}
+
+void rpc_resume(struct rpc_call *call)
+{
+    if (!call->is_paused)
+        return;
+    call->is_paused = false;
+    deliver_held(call);
 }
 
 static void out_free(struct rpc_call *call, struct rpc_out *out)

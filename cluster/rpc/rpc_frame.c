@@ -79,6 +79,8 @@ void rpc_frame_release(struct rpc_call *call)
 
 void rpc_frame_return_window(struct rpc_call *call)
 {
+    if (call->is_paused || call->held.size)
+        return;
     if (call->kind == RPC_CALL_GRPC && !call->method->is_unary && call->unsent <= RPC_UNSENT_LOW &&
         call->window < RPC_WINDOW_SIZE / 2)
         http2_grant(call, RPC_WINDOW_SIZE - call->window);
@@ -218,15 +220,19 @@ static bool take_body(struct rpc_call *call, struct bytes *chunk, struct bytes *
     return part.size == missing;
 }
 
-static void take(struct rpc_call *call, struct bytes chunk)
+/* Returns the rest of chunk if the call was paused. */
+static struct bytes take(struct rpc_call *call, struct bytes chunk)
 {
     struct bytes message;
     while (chunk.size && !call->is_finished) {
+        if (call->is_held || call->is_paused)
+            return chunk;
         if (call->has_message)
             rpc_finish(call, GRPC_INTERNAL, "a unary call has one message");
         else if (take_prefix(call, &chunk) && take_body(call, &chunk, &message))
             on_message(call, message);
     }
+    return BYTES_EMPTY;
 }
 
 /* The body of a plain request over HTTP/2 is admitted like a message of the largest size. */
@@ -249,20 +255,21 @@ void rpc_frame_received(struct rpc_call *call, struct bytes chunk)
     call->rpc->share.moved += chunk.size;
     if (call->kind == RPC_CALL_HTTP)
         take_plain(call, chunk);
-    else if (call->is_held)
-        buf_append(&call->held, chunk);
     else
-        take(call, chunk);
+        buf_append(&call->held, take(call, chunk));
     rpc_call_account(call);
 }
 
 void rpc_frame_go_on(struct rpc_call *call)
 {
-    struct buf held = call->held;
-    call->held = (struct buf){0};
-    take(call, buf_bytes(&held));
+    struct bytes rest = take(call, bytes_skip(buf_bytes(&call->held), call->held_offset));
     rpc_frame_keep_lent(call->rpc);
-    buf_release(&held);
+    if (!rest.size)
+        buf_release(&call->held);
+    call->held_offset = call->held.size - rest.size;
+    rpc_call_account(call);
+    if (!call->is_finished)
+        rpc_frame_return_window(call);
     if (call->is_half_closed)
         rpc_frame_half_closed(call);
 }
@@ -270,7 +277,7 @@ void rpc_frame_go_on(struct rpc_call *call)
 void rpc_frame_half_closed(struct rpc_call *call)
 {
     call->is_half_closed = true;
-    if (call->is_finished || call->is_held)
+    if (call->is_finished || call->is_held || call->is_paused)
         return;
     if (call->kind == RPC_CALL_HTTP) {
         rpc_http_dispatch(call);

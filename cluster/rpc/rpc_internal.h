@@ -56,10 +56,12 @@ struct rpc_call {
     size_t headers_size; /* as HTTP/2 counts them */
     int64_t deadline_ms;
     bool is_grpc, is_post, is_gzip;
-    bool has_begun;  /* ended is owed */
-    bool is_held;    /* until rpc_admit */
-    struct buf held; /* what has come meanwhile: a window at most */
-    int64_t begun;   /* by rpc_host.begun */
+    bool has_begun;     /* ended is owed */
+    bool is_held;       /* until rpc_admit */
+    bool is_paused;     /* until rpc_resume */
+    struct buf held;    /* what has come in either state: a window and a frame at most */
+    size_t held_offset; /* of its first byte that is not delivered */
+    int64_t begun;      /* by rpc_host.begun */
 
     /* what comes */
     uint8_t prefix[RPC_PREFIX_SIZE];
@@ -179,13 +181,13 @@ uint32_t rpc_frame_size(const uint8_t prefix[RPC_PREFIX_SIZE]);
 void rpc_frame_admit_waiting(struct rpc *rpc);
 void rpc_frame_received(struct rpc_call *call, struct bytes chunk);
 void rpc_frame_half_closed(struct rpc_call *call);
-/* Takes what came while the call was held. */
+/* Takes what came while the call was held or paused. */
 void rpc_frame_go_on(struct rpc_call *call);
 /* Copies what a call has borrowed from rpc_receive's bytes. */
 void rpc_frame_keep_lent(struct rpc *rpc);
 /* The call gives up its part of the windows; others may go on. */
 void rpc_frame_release(struct rpc_call *call);
-/* Lets the client of a stream send more, unless it does not take its answers. */
+/* Lets the client of a stream send more, unless messages or responses are waiting. */
 void rpc_frame_return_window(struct rpc_call *call);
 
 /* ---- rpc_nghttp2.c: the session, and what is sent ---- */

@@ -20,7 +20,7 @@ struct rpc_call {
     size_t long_left;          /* of the message that comes in parts */
     size_t part_max;           /* largest part of one */
     size_t unsent;
-    bool is_finished, has_ended;
+    bool is_finished, has_ended, is_paused;
     enum grpc_status status;
     char text[REQUEST_SIZE_MAX / 1024];
     const char *has_leader;
@@ -61,6 +61,14 @@ struct bytes rpc_certificate(const struct rpc_call *call)
 void rpc_admit(struct rpc_call *call)
 {
     (void)call;
+}
+void rpc_pause(struct rpc_call *call)
+{
+    call->is_paused = true;
+}
+void rpc_resume(struct rpc_call *call)
+{
+    call->is_paused = false;
 }
 struct bytes rpc_header(const struct rpc_call *call, const char *name)
 {

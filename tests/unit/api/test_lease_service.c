@@ -132,6 +132,41 @@ static void test_keep_alive(void **state)
     client_free(call);
 }
 
+/* Returns how many keep-alives the stream takes before it pauses. */
+static size_t fill(struct rpc_call *call)
+{
+    Kv__LeaseKeepAliveRequest request = KV__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    size_t count = 0;
+    for (; !call->is_paused && count < SENT_MAX; count++)
+        client_send(call, &request.base);
+    assert_false(call->is_finished);
+    return count;
+}
+
+static void test_keep_alives_wait_in_their_stream(void **state)
+{
+    struct fixture *fixture = *state;
+    struct rpc_call *first = client_call(fixture, SERVICE "LeaseKeepAlive");
+    struct rpc_call *second = client_call(fixture, SERVICE "LeaseKeepAlive");
+    assert_int_equal(fill(first), 1024);
+    assert_int_equal(fill(second), 512);
+    client_free(second);
+    turn(fixture);
+    assert_int_equal(first->count, 1024);
+    assert_int_equal(fill(first), 1024);
+    turn(fixture);
+
+    first->unsent = RPC_UNSENT_LOW + 1; /* its client does not read */
+    assert_int_equal(fill(first), 1);
+    turn(fixture);
+    assert_true(first->is_paused);
+    client_take(first);
+    assert_false(first->is_paused);
+    assert_int_equal(first->count, 2049);
+    assert_int_equal(fixture->api.busy_keep_alive_streams, 0);
+    client_free(first);
+}
+
 static void test_keep_alive_ends(void **state)
 {
     struct fixture *fixture = *state;
@@ -141,13 +176,6 @@ static void test_keep_alive_ends(void **state)
     client_end(call); /* with one on its way */
     turn(fixture);
     assert_int_equal(call->count, 0);
-    client_free(call);
-
-    call = client_call(fixture, SERVICE "LeaseKeepAlive");
-    for (int i = 0; i < 5000; i++) /* a flood ends it */
-        client_send(call, &request.base);
-    assert_status(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
-    turn(fixture);
     client_free(call);
 
     fixture->direct.has_no_leader = true;
@@ -163,6 +191,7 @@ int main(void)
         API_TEST(test_life),
         API_TEST(test_grants_that_are_refused),
         API_TEST(test_keep_alive),
+        API_TEST(test_keep_alives_wait_in_their_stream),
         API_TEST(test_keep_alive_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

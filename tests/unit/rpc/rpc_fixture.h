@@ -96,6 +96,12 @@ static void on_chat(struct rpc_call *call, struct bytes message)
     blob_unref(body);
 }
 
+static void on_chat_paused(struct rpc_call *call, struct bytes message)
+{
+    on_chat(call, message);
+    rpc_pause(call);
+}
+
 static void on_chat_ended(struct rpc_call *call)
 {
     seen.half_closed++;
@@ -133,6 +139,7 @@ static void on_drained(struct rpc_call *call)
 static const struct rpc_method methods[] = {
     {"/t/Echo", on_begin, on_echo, .ended = on_ended, .is_unary = true},
     {"/t/Chat", on_begin, on_chat, on_chat_ended, on_drained, .ended = on_ended},
+    {"/t/Pause", on_begin, on_chat_paused, on_chat_ended, .ended = on_ended},
     {"/t/Refuse", on_begin, on_refused, .ended = on_ended, .is_unary = true},
     {"/t/Silent", on_begin, on_recorded, .drained = on_drained, .ended = on_ended},
     {"/t/Large", on_begin, on_large, .turn = on_turn, .ended = on_ended, .is_unary = true},

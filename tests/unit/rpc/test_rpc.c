@@ -268,6 +268,39 @@ static void test_held(void **state)
     }
 }
 
+/* The client is never more than a window ahead, also with a message that is larger than one. */
+static void test_paused(void **state)
+{
+    enum { COUNT = 300, WINDOW = 65535 };
+    static uint8_t message[100000];
+    struct client client;
+    (void)state;
+    for (size_t piece = 0; piece < 800; piece += 777) {
+        client_open(&client, NULL);
+        client.piece = piece;
+        int32_t id = client_begin(&client, "/t/Pause", NULL, NULL);
+        size_t ends[COUNT];
+        for (size_t i = 0; i < COUNT; i++) {
+            put_le64(message, i);
+            client_send(&client, id, bytes_of(message, i == 100 ? sizeof(message) : 1000),
+                        i == COUNT - 1);
+            ends[i] = answer_of(&client, id)->request.size;
+        }
+        for (size_t i = 0; i < COUNT; i++) {
+            pump(&client);
+            assert_int_equal(seen.messages, i + 1);
+            assert_int_equal(get_le64(seen.last.data), i);
+            assert_true(answer_of(&client, id)->sent <= ends[i] + WINDOW);
+            assert_int_equal(seen.half_closed, 0);
+            rpc_resume(seen.call);
+        }
+        pump(&client);
+        assert_int_equal(seen.half_closed, 1);
+        assert_string_equal(answer_of(&client, id)->grpc_status, "0");
+        client_close(&client);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -276,6 +309,7 @@ int main(void)
         cmocka_unit_test(test_unknown_method), cmocka_unit_test(test_compression),
         cmocka_unit_test(test_gzip),           cmocka_unit_test(test_message_count),
         cmocka_unit_test(test_no_grpc),        cmocka_unit_test(test_many_headers),
+        cmocka_unit_test(test_paused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
