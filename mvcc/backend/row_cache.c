@@ -2,6 +2,7 @@
  * that a look in vain, and the choice of a place, touch one line of memory and not the rows. */
 #include "mvcc/backend/row_cache.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
@@ -28,7 +29,9 @@ struct row_cache {
 
 struct row_cache *row_cache_new(void)
 {
-    return mem_xzalloc(sizeof(struct row_cache));
+    struct row_cache *cache = mem_xalloc(sizeof *cache);
+    memset(cache, 0, offsetof(struct row_cache, slots));    /* a slot is read only if its tag is set */
+    return cache;
 }
 
 void row_cache_free(struct row_cache *cache)

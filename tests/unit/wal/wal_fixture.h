@@ -29,8 +29,10 @@ static inline struct entry fixture_entry(raft_index index, raft_term term, size_
     struct entry entry = {term, index, ENTRY_NORMAL, size ? blob_new(size) : NULL};
     struct rand rand;
     rand_init(&rand, index * 1000003 + term);
-    for (size_t i = 0; i < size; i++)
-        entry.payload->data[i] = (uint8_t)rand_u32(&rand);
+    for (size_t i = 0; i < size; i += 8) {
+        uint64_t word = rand_u64(&rand);
+        memcpy(entry.payload->data + i, &word, size - i < 8 ? size - i : 8);
+    }
     return entry;
 }
 
