@@ -94,6 +94,15 @@ AS_IF([test "x$enable_debug" = xyes], [HARDEN_CFLAGS="-fPIE"])
 AC_SUBST([HARDEN_CFLAGS])
 AC_SUBST([HARDEN_LDFLAGS])
 
+# gold links the several hundred test programs in less than half the time.
+TEST_LDFLAGS=
+AS_IF([test -z "$SAN_CFLAGS"],
+      [saved_LDFLAGS=$LDFLAGS
+       LDFLAGS="-fuse-ld=gold $LDFLAGS"
+       AC_LINK_IFELSE([AC_LANG_PROGRAM([])], [TEST_LDFLAGS=-fuse-ld=gold])
+       LDFLAGS=$saved_LDFLAGS])
+AC_SUBST([TEST_LDFLAGS])
+
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
 

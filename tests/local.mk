@@ -89,6 +89,8 @@ include tests/slow.mk
 
 # Unit tests compile three times as fast without optimisation. The libraries that they test keep it.
 tests/unit/%.o: override CFLAGS += -O0 -U_FORTIFY_SOURCE
+tests/unit/%: override LDFLAGS := $(TEST_LDFLAGS) $(LDFLAGS)
+tests/fuzz/%: override LDFLAGS := $(TEST_LDFLAGS) $(LDFLAGS)
 
 # contrib/check runs the tests in three queues, with the longest first, so that no long one is
 # left for the end. Busy tests keep a core at work. Many have load that lasts until their last step,
