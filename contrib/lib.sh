@@ -1,9 +1,10 @@
-# What contrib/run and contrib/check share. Sourced, never run.
+# What contrib/run, contrib/check and .ci/run share. Sourced, never run.
 #
 #   top            the source folder
 #   say TEXT       one line of progress
 #   die TEXT       one line on stderr, exit 1
 #   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is
+#   generate FOLDER  autoreconf, with its output in FOLDER
 #   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER
 #   compile WHAT TARGET  make in the current folder, with progress; ends the script if that fails
 
@@ -105,15 +106,19 @@ compile() { # WHAT TARGET
     die "the build failed; its output is in $PWD/make.out"
 }
 
+generate() { # FOLDER
+    mkdir -p "$1" && [ -w "$1" ] && [ -w "$top" ] || die "cannot write to $top and $1"
+    ( cd "$top" && autoreconf -i ) >"$1/autoreconf.out" 2>&1 || {
+        cat "$1/autoreconf.out" >&2
+        die "autoreconf failed"
+    }
+}
+
 build() {
     folder=$1
     shift
     say "preparing the build in $folder"
-    mkdir -p "$folder" && [ -w "$folder" ] && [ -w "$top" ] || die "cannot write to $top and $folder"
-    ( cd "$top" && autoreconf -i >"$folder/autoreconf.out" 2>&1 ) || {
-        cat "$folder/autoreconf.out" >&2
-        die "autoreconf failed"
-    }
+    generate "$folder"
     cd "$folder"
     if [ ! -f Makefile ]; then
         "$top/configure" "$@" >configure.out 2>&1 || {

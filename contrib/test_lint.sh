@@ -81,17 +81,18 @@ git rm -qf new new.py
 # checks of clang-tidy still see every new file.
 commit
 printf '#define TWICE(a) a * 2\n' >macro.c
+printf 'int _reserved;\n' >reserved.c
 commit
 plant last
 rm last last.py
 commit
 git mv renamed.c again.c
 recent=1
-wants 1 'last.c:5 macro.c:1'
+wants 1 'last.c:5 reserved.c:1 macro.c:1'
 echo 'int changed;' >>again.c
-wants 1 'again.c:5 macro.c:1'
+wants 1 'again.c:5 reserved.c:1 macro.c:1'
 recent=
-git rm -qf again.c last.c macro.c
+git rm -qf again.c last.c macro.c reserved.c
 wants 0 ''
 
 echo 'int  badly_formatted;' >new.h
