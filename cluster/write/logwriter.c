@@ -332,6 +332,16 @@ static void prepare_done(struct worker_job *job)
     writer->progressed(writer);
 }
 
+/* An append can need more spares than the log keeps. No prepare is due then, and none would retry it. */
+static void retry_without_prepare(struct logwriter *writer)
+{
+    stalled_retry(writer);
+    writer->no_space = writer->stalled_count > 0;
+    if (writer->no_space)
+        writer->prepare_not_before_ns = clock_monotonic_ns(writer->clock) + PREPARE_RETRY_NS;
+    writer->progressed(writer);
+}
+
 static void prepare_turn(struct logwriter *writer)
 {
     if (writer->prepare || writer->is_stopping)
@@ -341,6 +351,8 @@ static void prepare_turn(struct logwriter *writer)
         return;
     writer->prepare_not_before_ns = 0;
     writer->prepare = wal_prepare_begin(writer->wal);
+    if (!writer->prepare && (writer->no_space || writer->stalled_count))
+        retry_without_prepare(writer);
     if (!writer->prepare)
         return;
     writer->prepare_job = (struct worker_job){.run = prepare_run, .done = prepare_done};

@@ -148,6 +148,32 @@ static void a_vote_is_not_let_go(void **state)
     expect_after_crash(fixture, (struct hard_state){4, SELF, 0}, 1);
 }
 
+/* The log has all its spares, so no prepare follows the refusal. */
+static void an_append_of_many_segments_is_retried(void **state)
+{
+    struct fixture *fixture = *state;
+    struct entry entries[16];
+    struct raft_message answer = {.type = RAFT_MSG_APP_RESP, .from = SELF, .to = LEADER, .term = 4, .index = 16};
+    queue_state(fixture, 4, LEADER, 0);
+    settle(fixture);
+    sim_disk_limit(fixture->disk, 1);
+    for (size_t i = 0; i < ARRAY_COUNT(entries); i++)
+        entries[i] = fixture_entry(i + 1, 4, fixture_options(NULL).segment_size / 2);
+    assert_ok(logwriter_queue(&fixture->writer,
+                              &(struct raft_message){.type = RAFT_MSG_STORAGE_APPEND, .from = SELF,
+                                                     .entries = entries, .entry_count = ARRAY_COUNT(entries),
+                                                     .responses = &answer, .response_count = 1}));
+    for (size_t i = 0; i < ARRAY_COUNT(entries); i++)
+        blob_unref(entries[i].payload);
+    settle(fixture);
+    assert_true(fixture->writer.no_space && !wal_prepare_is_due(fixture->wal));
+    sim_disk_limit(fixture->disk, 0);
+    settle(fixture);
+    settle(fixture);
+    assert_int_equal(fixture->told, 1);
+    assert_false(fixture->writer.no_space);
+}
+
 static void a_commit_index_is_let_go(void **state)
 {
     struct fixture *fixture = *state;
@@ -283,6 +309,7 @@ int main(void)
         WRITER(a_vote_is_not_let_go),
         WRITER(on_a_slow_disk_entries_wait_for_the_next_segment),
         WRITER(no_segment_is_prepared_after_the_stop),
+        WRITER(an_append_of_many_segments_is_retried),
         WRITER(a_commit_index_is_let_go),
         WRITER(a_commit_index_is_flushed_after_its_response),
         WRITER(a_response_without_entries_waits_for_earlier_ones),
