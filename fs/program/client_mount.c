@@ -550,7 +550,9 @@ static int run(void *context)
     self->mount.events =
         event_loop_new(&(struct event_loop_owner){.turn = turn, .check = check, .context = self});
     struct err err = {0};
-    if (open_mirror(self, &err) == ERR_OK)
+    enum err_code code = open_mirror(self, &err);
+    mount_restart_yield(&self->mount, code);
+    if (code == ERR_OK)
         serve(self);
     else
         *failure = err;

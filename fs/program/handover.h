@@ -77,6 +77,7 @@ enum handover_message {
     HANDOVER_SERVING = 's',   /* with the HANDOVER_MOUNT_FDS, if it can be restarted and is first */
     HANDOVER_UPGRADING = 'u', /* with the new program */
     HANDOVER_ENDING = 'e',    /* deliberately: it must not be restarted */
+    HANDOVER_NO_SPACE = 'n',  /* it cannot start on a full disk, and exits: another one may try */
 };
 
 /* Does nothing without a link. Does not block. */

@@ -19,8 +19,9 @@
 #include "proto/base/mem.h"
 
 #define CRASH_WINDOW_MS 60000
-#define LOOK_MS 1000 /* between two looks for a daemon that cannot end */
-#define REAP_MS 100  /* after its link has ended */
+#define LOOK_MS 1000        /* between two looks for a daemon that cannot end */
+#define REAP_MS 100         /* after its link has ended */
+#define SPACE_RETRY_MS 2000 /* between two starts on a full disk; each one reads the log */
 
 struct keeper {
     struct handover *handover; /* its peer is the daemon */
@@ -30,9 +31,10 @@ struct keeper {
     unsigned device;  /* the minor number of the mount */
     unsigned crash_limit;
     struct buf crashes; /* their times */
+    int64_t full_ms;    /* since then no daemon could start for lack of space; 0: one could */
 
     /* the daemon */
-    bool has_ended, was_stuck, is_ending;
+    bool has_ended, was_stuck, is_ending, lacks_space;
     int status;          /* of waitpid */
     int64_t deadline_ms; /* it has yet to serve; 0: it does, or it is the first */
     int stop_signal;     /* that it was sent; 0: none */
@@ -100,7 +102,7 @@ static bool start_daemon(struct keeper *keeper)
         say(keeper, LOG_LEVEL_ERROR, mem_xformat("cannot run the program: %s", strerror(error)));
         _exit(CMD_FAILED);
     }
-    keeper->has_ended = keeper->was_stuck = false;
+    keeper->has_ended = keeper->was_stuck = keeper->lacks_space = false;
     keeper->status = W_EXITCODE(CMD_FAILED, 0);
     if (child > 0 && keeper->stop_signal)
         kill(child, keeper->stop_signal);
@@ -125,12 +127,17 @@ static bool count_crash(struct keeper *keeper)
 
 /* ---- the end ---- */
 
+static bool is_connected(const struct keeper *keeper)
+{
+    struct pollfd device = {.fd = keeper->handover->fds[HANDOVER_DEVICE]};
+    return poll(&device, 1, 0) == 0;
+}
+
 /* Closing the device is not enough while a thread of a dead daemon is in a write to it. */
 static void release_mount(struct keeper *keeper, bool aborts)
 {
     struct handover *handover = keeper->handover;
-    struct pollfd device = {.fd = handover->fds[HANDOVER_DEVICE]};
-    if (aborts && holds_mount(keeper) && keeper->device && poll(&device, 1, 0) == 0)
+    if (aborts && holds_mount(keeper) && keeper->device && is_connected(keeper))
         (void)remount_abort(handover->mountpoint, keeper->device);
     for (enum handover_fd which = 0; which < HANDOVER_MOUNT_FDS; which++)
         handover_close(handover, which);
@@ -175,6 +182,63 @@ static int end_like_daemon(const struct keeper *keeper)
     return CMD_FAILED;
 }
 
+/* ---- a full disk ---- */
+
+static void pass_signal_on(struct keeper *keeper)
+{
+    struct signalfd_siginfo caught;
+    if (read(keeper->signals, &caught, sizeof(caught)) != sizeof(caught))
+        return;
+    keeper->stop_signal = (int)caught.ssi_signo;
+    if (!keeper->has_ended)
+        kill(keeper->handover->peer, keeper->stop_signal);
+}
+
+/* Does what the daemon would do when it is asked to stop. */
+static void unmount(struct keeper *keeper)
+{
+    const char *mountpoint = keeper->handover->mountpoint;
+    struct err err;
+    release_mount(keeper, true);
+    if (mountpoint_clear(mountpoint, &err) != ERR_OK)
+        daemon_say(keeper->daemon, LOG_LEVEL_WARNING, err.text);
+    mount_note_end(keeper->daemon->data->route, mountpoint);
+    keeper->status = W_EXITCODE(CMD_OK, 0);
+}
+
+/* Waits until the next start is due. Returns false if the mount has ended instead. */
+static bool await_space(struct keeper *keeper)
+{
+    struct pollfd events[] = {{.fd = keeper->handover->fds[HANDOVER_DEVICE]},
+                              {.fd = keeper->signals, .events = POLLIN}};
+    if (!keeper->full_ms) {
+        keeper->full_ms = fs_now_ms();
+        daemon_say(keeper->daemon, LOG_LEVEL_ERROR,
+                   "the new daemon cannot start, because the disk of the data folder has no free "
+                   "space or inodes; the mount waits until some are freed");
+    }
+    if (!keeper->stop_signal)
+        (void)poll(events, ARRAY_COUNT(events), SPACE_RETRY_MS);
+    reap(keeper);
+    pass_signal_on(keeper);
+    expect_progress(keeper);
+    if (keeper->stop_signal)
+        unmount(keeper);
+    else if (!is_connected(keeper))
+        release_mount(keeper, false);
+    return holds_mount(keeper);
+}
+
+/* The full disk may have lost the first line. */
+static void end_waiting(struct keeper *keeper)
+{
+    if (keeper->full_ms)
+        say(keeper, LOG_LEVEL_NOTICE,
+            mem_xformat("the mount has waited %d s for space on the disk of the data folder",
+                        (int)((fs_now_ms() - keeper->full_ms) / 1000)));
+    keeper->full_ms = 0;
+}
+
 /* ---- events ---- */
 
 static void on_serving(struct keeper *keeper, const int *fds)
@@ -186,6 +250,7 @@ static void on_serving(struct keeper *keeper, const int *fds)
         (void)mountpoint_device(handover->mountpoint, &keeper->device);
     }
     keeper->deadline_ms = 0;
+    end_waiting(keeper);
     if (keeper->stop_signal) /* it may have come while the daemon was being replaced */
         kill(handover->peer, keeper->stop_signal);
     if (keeper->daemon->keeps_group)
@@ -212,6 +277,8 @@ static bool receive(struct keeper *keeper)
             expect_progress(keeper);
         } else if (message == HANDOVER_ENDING && !keeper->is_ending) {
             on_ending(keeper);
+        } else if (message == HANDOVER_NO_SPACE) {
+            keeper->lacks_space = true;
         } else if (keeper->deadline_ms) {
             expect_progress(keeper);
         }
@@ -219,13 +286,9 @@ static bool receive(struct keeper *keeper)
     return message < 0;
 }
 
-/* Returns true if another daemon runs. */
-static bool on_link_ended(struct keeper *keeper)
+/* Returns why the keeper gives up after the end of this daemon, or NULL. The caller frees it. */
+static char *note_crash(struct keeper *keeper)
 {
-    handover_close(keeper->handover, HANDOVER_LINK);
-    await_end(keeper, holds_mount(keeper) ? REAP_MS : MOUNT_NOTE_WAIT_MS);
-    if (!holds_mount(keeper))
-        return false;
     bool has_exited = keeper->has_ended && WIFEXITED(keeper->status);
     char *how = has_exited ? mem_xformat("ended with status %d", WEXITSTATUS(keeper->status))
                 : keeper->has_ended ? mem_xformat("died of signal %d", WTERMSIG(keeper->status))
@@ -239,6 +302,17 @@ static bool on_link_ended(struct keeper *keeper)
     else
         say(keeper, LOG_LEVEL_WARNING, mem_xformat("the daemon has %s; restarting it", how));
     free(how);
+    return why;
+}
+
+/* Returns true if another daemon runs. */
+static bool on_link_ended(struct keeper *keeper)
+{
+    handover_close(keeper->handover, HANDOVER_LINK);
+    await_end(keeper, holds_mount(keeper) ? REAP_MS : MOUNT_NOTE_WAIT_MS);
+    if (!holds_mount(keeper) || (keeper->lacks_space && !await_space(keeper)))
+        return false;
+    char *why = keeper->lacks_space ? NULL : note_crash(keeper);
     if (!why && !start_daemon(keeper))
         why = mem_xformat("cannot start another daemon: %s", strerror(errno));
     if (why)
@@ -263,16 +337,6 @@ static bool look(struct keeper *keeper)
         return true;
     }
     return false;
-}
-
-static void pass_signal_on(struct keeper *keeper)
-{
-    struct signalfd_siginfo caught;
-    if (read(keeper->signals, &caught, sizeof(caught)) != sizeof(caught))
-        return;
-    keeper->stop_signal = (int)caught.ssi_signo;
-    if (!keeper->has_ended)
-        kill(keeper->handover->peer, keeper->stop_signal);
 }
 
 static int run(struct keeper *keeper)

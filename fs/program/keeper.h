@@ -4,6 +4,9 @@
  * It ends with the last daemon, and with that one's status or signal. It passes SIGTERM and SIGINT
  * on. It gives up, and the mount then gives errors, when the daemons crash too often, or when one
  * does not come to serve. If the keeper dies, the daemon goes on.
+ *
+ * A daemon that cannot start because the disk is full is no crash. The keeper tries again until
+ * there is space, the mount is unmounted, or a signal ends it. Requests wait meanwhile.
  */
 #ifndef FS_PROGRAM_KEEPER_H
 #define FS_PROGRAM_KEEPER_H

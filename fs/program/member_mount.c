@@ -134,6 +134,7 @@ static int run(void *context)
     struct err err = {0};
     umask(0);
     enum err_code code = serve(self, &err);
+    mount_restart_yield(&self->mount, code);
     mount_end(&self->mount);
     if (code != ERR_OK)
         mount_say(&self->mount, LOG_LEVEL_ERROR, err.text);

@@ -131,5 +131,8 @@ void mount_write_status(void *context, const struct status_writer *to);
 void mount_write_status_for(const struct mount *mount, uid_t uid, const struct status_writer *to);
 /* Notes that a successor has come nearer to serving. */
 void mount_progress(void *context);
+/* Call it with the result of a start. If a restart has failed for lack of space, this ends the
+ * process like a crash, and the keeper tries again. */
+void mount_restart_yield(struct mount *mount, enum err_code code);
 
 #endif

@@ -65,6 +65,15 @@ void mount_restart_begin(struct mount *mount)
         (void)poll(NULL, 0, 1);
 }
 
+void mount_restart_yield(struct mount *mount, enum err_code code)
+{
+    if (code != ERR_NO_SPACE || !mount_is_successor(mount) || !has_keeper(mount) ||
+        mount->is_serving || mount->is_stopping)
+        return;
+    handover_send(mount->handover, HANDOVER_NO_SPACE, NULL, 0);
+    _exit(CMD_FAILED);
+}
+
 enum err_code mount_restart_resume(struct mount *mount, const struct kernel_options *options,
                                    struct err *err)
 {

@@ -2,8 +2,10 @@
 # A disk that is nearly full: who saves is told by the call that writes, not by close alone, which few look at;
 # reading and deleting go on; and when there is room again so does everything.
 . "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/restarts.sh"
 unset CONCORDFS_TEST_SMALL_SEGMENTS
-trap 'status=$?; umount -l "$data" 2>/dev/null; clean_up "$status"' EXIT
+trap 'status=$?; flock -n "$data/lock" true || kill_with_keeper "$data" 2>/dev/null
+    umount -l "$data" 2>/dev/null; clean_up "$status"' EXIT
 
 mkdir -p "$data"
 mount -t tmpfs -o size=700m,mode=700 tmpfs "$data" || skip "no tmpfs can be mounted"
@@ -83,7 +85,34 @@ refuses_after_filling 0 0 'true >"$file"'
 refuses_after_filling 0 0 'truncate -s 100 "$file"'
 grep -q "failed to truncate" "$work/failure" || wrong "only close refuses a larger size"
 stop_mount
-start_mount
+start_mount -o restart=on,restart_limit=3
 is "after a restart" "$(cat "$mnt/new")" text
+
+# No daemon can start after a crash. The keeper waits, and that counts as no further crash.
+crash_on_full_disk() {
+    rm -f "$data/reserve"
+    kill -STOP "$daemon"
+    crash
+    cat /dev/zero >>"$ballast" 2>/dev/null || true
+    kill -CONT "$daemon"
+    until_true "the keeper waits, time $1" has_waited "$1"
+}
+has_waited() { [ "$(grep -c "the mount waits until" "$log")" = "$1" ]; }
+if [ "$(field restart)" = on ]; then
+    await_keeper
+    crash_on_full_disk 1
+    cat "$mnt/new" >"$work/read" &
+    reader=$!
+    rm "$ballast"
+    wait "$reader" || wrong "a read has failed while the keeper waited"
+    is "what it has read" "$(cat "$work/read")" text
+    until_true "the reserve exists" test -e "$data/reserve"
+    crash_on_full_disk 2
+    kill -TERM "$daemon"
+    ends_with 0 "of a keeper that waits"
+    ! is_mounted || die "it is still mounted"
+    rm "$ballast"
+    start_mount
+fi
 stop_mount
 finish
