@@ -88,7 +88,8 @@ struct history_change {
     struct bytes message;   /* for the note */
     struct bytes edits;     /* RESTORE: only key and is_directory count */
     /* RESTORE, from LEVEL_ROLLOUTS on: each file that is written gets the time of the new revision
-     * as its modification time, and a file that differs only in that time is not written. */
+     * as its modification time, and a file that differs only in that time is not written. This
+     * marks a rollback, which the quota never refuses. */
     bool has_new_times;
     /* RESTORE, from LEVEL_ROLLOUTS on: also does HISTORY_UNGUARD. CONFLICT unless that guard
      * exists, and revision is its base. */

@@ -104,7 +104,7 @@ enum rollout_wait {
     ROLLOUT_WAIT_RESULTS, /* of admitted hosts */
     ROLLOUT_WAIT_BAKE,
     ROLLOUT_WAIT_HOSTS, /* no connected host can give it the one success that it needs */
-    ROLLOUT_WAIT_SPACE, /* only UNDOING: the quota or the disks refuse the undo */
+    ROLLOUT_WAIT_SPACE, /* only UNDOING: an alarm refuses the undo */
 };
 
 /* At most a second old. Only hosts that count are included. */

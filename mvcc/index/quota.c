@@ -110,6 +110,11 @@ enum err_code quota_overdraft_begin(struct quota *quota, uint64_t limit, uint64_
     return ERR_OK;
 }
 
+void quota_overdraft_force(struct quota *quota, uint64_t limit, uint64_t bytes)
+{
+    quota->is_overdrawing = !fits(quota->used, limit, bytes, false);
+}
+
 void quota_overdraft_end(struct quota *quota) { quota->is_overdrawing = false; }
 
 uint64_t quota_overdraft(struct quota *quota)

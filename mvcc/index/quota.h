@@ -9,6 +9,9 @@
  * QUOTA_OVERDRAFT_MAX, plus the tombstones of those locks. It falls with every byte that is freed, and ends when a
  * lock fits into the quota again.
  *
+ * A rollback that does not fit adds to the overdraft too, without a limit: the bad change may be what has filled the
+ * quota. The versions that it replaces and copies are freed by the next compaction.
+ *
  * Threads: the writer; quota_get from any thread (what quota_publish made visible last).
  */
 #ifndef MVCC_QUOTA_H
@@ -31,6 +34,8 @@ enum err_code quota_check(const struct quota *quota, uint64_t limit, uint64_t by
  * charges until quota_overdraft_end add to the overdraft. NO_SPACE: the overdraft is used up. */
 enum err_code quota_overdraft_begin(struct quota *quota, uint64_t limit, uint64_t bytes, bool is_alarmed,
                                     struct err *err) MUST_USE;
+/* Likewise for a rollback, which is always admitted. */
+void quota_overdraft_force(struct quota *quota, uint64_t limit, uint64_t bytes);
 void quota_overdraft_end(struct quota *quota);
 uint64_t quota_overdraft(struct quota *quota);              /* as published; any thread */
 /* Returns true if bytes more would fit below limit if there were no history. */

@@ -16,6 +16,18 @@ enum err_code plan_admit(struct txn *txn, const struct plan *plan, struct err *e
                        err);
 }
 
+/* Like plan_admit, but the quota never refuses a rollback (quota.h). */
+static enum err_code admit_change(struct txn *txn, const struct history_change *change,
+                                  const struct plan *plan, struct err *err)
+{
+    if (!change->has_new_times)
+        return plan_admit(txn, plan, err);
+    enum err_code code = alarm_check(txn->store, plan->creates, err);
+    if (!code)
+        quota_overdraft_force(txn->quota, config_current(txn->config)->quota_limit, plan->bytes);
+    return code;
+}
+
 enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, struct bytes key,
                              int64_t lease, struct err *err)
 {
@@ -144,7 +156,7 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
         plan.bytes += guard.size;
     }
     if (!code)
-        code = plan_admit(txn, &plan, err);
+        code = admit_change(txn, change, &plan, err);
     if (!code)
         code = write_plan(txn, change, &plan, err);
     if (!code && guard.size && txn->sub)

@@ -42,6 +42,7 @@ struct rollout_folder {
     struct steps_clock clock;
     struct extent extent;
     enum undo undo;
+    kv_rev restored;  /* the revision of the response to the restore */
     bool lacks_space; /* for the last attempt */
     char undo_error[ROLLOUT_TEXT_SIZE / 2];
 };
@@ -475,6 +476,9 @@ static void work_undoing(struct work *work, bool are_pins_known)
 {
     struct rollout_folder *folder = work->folder;
     const struct kv_item *changed = work->stored->changed;
+    /* At a full quota, the note of the restore may be compacted before it can be read. */
+    if (changed && folder->undo == UNDO_RESTORED && changed->create_revision == folder->restored)
+        folder->undo = UNDO_MARKED;
     if (folder->undo == UNDO_OVERTAKEN || folder->undo == UNDO_IMPOSSIBLE) {
         end_failed(work);
     } else if (changed && folder->undo != UNDO_MARKED &&
@@ -507,6 +511,7 @@ static void end_restore(struct work *work)
     folder->lacks_space = task->code == ERR_NO_SPACE;
     if (!task->code) {
         folder->undo = UNDO_RESTORED;
+        folder->restored = task->request.revision;
     } else if (task->code != ERR_CONFLICT && !was_overtaken && !task_may_retry(task)) {
         folder->undo = UNDO_IMPOSSIBLE;
         (void)snprintf(folder->undo_error, sizeof folder->undo_error,

@@ -1,4 +1,5 @@
 /* Restores and pins, case by case. test_random.c combines them. */
+#include "proto/fleet_range.h"
 #include "tests/unit/history/fixture.h"
 
 static struct kv_name name_of(struct tree *tree, const char *directory, const char *name)
@@ -269,11 +270,40 @@ static void new_times_go_to_the_files_that_are_written(void **state)
     assert_int_equal(newest(tree), restored);
 }
 
+/* It is larger than the reserve, which must stay for the writes that free space. */
+static void a_rollback_overdraws_the_quota(void **state)
+{
+    struct tree *tree = *state;
+    char key[1000];
+    tree->store->level = LEVEL_ROLLOUTS;
+    for (int i = 0; i < 1000; i++) {
+        (void)snprintf(key, sizeof key, "/d/%0200d/%0200d/%0200d", 0, 0, i);
+        assert_ok(put_file(tree, key, B("good")));
+    }
+    struct history_change undo = {
+        .action = HISTORY_RESTORE, .scope = scope_of("/d"), .revision = newest(tree)};
+    assert_ok(apply_op(tree, (struct kv_op){.kind = KV_OP_DELETE,
+                                            .del = {.key = B("/d/"), .range_end = B("/d0")}}));
+    assert_ok(put_file(tree, KV_CONFIG_PREFIX "quota", B("1048576")));
+    uint64_t before = usage(tree).used;
+    assert_err(change(tree, undo), NO_SPACE);
+    undo.has_new_times = true;
+    assert_ok(change(tree, undo));
+    assert_string_equal(tree_value(tree, key), "good");
+    assert_true(usage(tree).overdraft > QUOTA_RESERVE);
+    assert_int_equal(usage(tree).used - usage(tree).overdraft, before);
+    assert_err(put_file(tree, "/other", B("1")), NO_SPACE);
+    assert_ok(put_file(tree, KV_FLEET_PREFIX "record", B("1")));
+    compact_all(tree);
+    assert_true(usage(tree).overdraft < KIB * 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_what_differs_is_written),
         TEST(new_times_go_to_the_files_that_are_written),
+        TEST(a_rollback_overdraws_the_quota),
         TEST(a_file_that_comes_back_is_not_the_one_that_moved),
         TEST(missing_folders_above_get_their_old_mode),
         TEST(a_path_that_did_not_exist_is_deleted_only_on_request),
