@@ -76,6 +76,8 @@ libcluster_a_SOURCES += \
 	cluster/member/storage/snapshotter.c cluster/member/storage/snapshotter.h \
 	cluster/member/storage/space.c cluster/member/storage/space.h \
 	cluster/member/storage/space_quota.c \
+	cluster/member/storage/shortage.c cluster/member/storage/shortage.h \
+	cluster/member/history/disk_round.c cluster/member/history/disk_round.h \
 	cluster/member/storage/transfer.c cluster/member/storage/transfer.h \
 	cluster/member/storage/transfer_in.c \
 	cluster/member/storage/transfer_install.c \

@@ -434,6 +434,7 @@ struct kv_member_status {
     char name[64];
     bool is_voter, is_leader, is_self;
     bool is_low;                                /* its disk is nearly full */
+    bool lacks_inodes;                          /* that is why */
     bool is_lease_reader;                       /* it may hold read leases */
     enum kv_scrub_phase scrub;
     unsigned scrub_percent;                     /* of KV_SCRUB_STORE */
@@ -450,7 +451,7 @@ struct kv_member_status {
 
 /* What an operator must know, beside the log. Of each kind the last one is shown. */
 enum kv_notice { KV_NOTICE_OLDER, KV_NOTICE_WAITING, KV_NOTICE_REFUSED, KV_NOTICE_TRANSFER,
-                 KV_NOTICE_SLOW_DISK, KV_NOTICE_SLOW_LINK, KV_NOTICE_COUNT };
+                 KV_NOTICE_SLOW_DISK, KV_NOTICE_SLOW_LINK, KV_NOTICE_BACKUP, KV_NOTICE_COUNT };
 
 enum kv_read_lease_state {
     KV_READ_LEASE_OFF,                          /* the member was started without reads=lease */

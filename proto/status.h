@@ -7,6 +7,7 @@
 #include "proto/status_report.h"
 
 /* In the status and in the log. */
+#define STATUS_NO_INODES " (no inodes)" /* after the name of a member that is low on disk */
 #define STATUS_QUOTA_FULL "quota full: delete files, or raise the setting \"quota\""
 #define STATUS_FMASK "fmask" /* lines of a mount whose mask keeps other users out */
 #define STATUS_DMASK "dmask"

@@ -141,6 +141,11 @@ tests_unit_cluster_test_retainer_LDADD = $(CLUSTER_LDADD)
 tests_unit_cluster_test_retention_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_retention_LDADD = $(CLUSTER_LDADD)
 
+UNIT += tests/unit/cluster/test_space
+tests_unit_cluster_test_space_SOURCES = tests/unit/cluster/test_space.c tests/sim/door/sim_worker.c
+tests_unit_cluster_test_space_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_space_LDADD = $(CLUSTER_LDADD)
+
 UNIT += tests/unit/cluster/test_node_company
 tests_unit_cluster_test_node_company_SOURCES = tests/unit/cluster/test_node_company.c tests/sim/door/sim_worker.c
 tests_unit_cluster_test_node_company_CFLAGS = $(UNIT_CFLAGS)

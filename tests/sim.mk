@@ -5,6 +5,7 @@ SIM_SOURCES = \
 	tests/sim/check/check_lease.c tests/sim/check/check_log.c tests/sim/check/check_state.c tests/sim/check/check_stop.c \
 	tests/sim/check/check_past.c tests/sim/check/check_scrub.c tests/sim/world/clients_past.c \
 	tests/sim/check/check_stall.c tests/sim/fault/ambush.c tests/sim/fault/ambush.h \
+	tests/sim/check/check_space.c tests/sim/fault/squeeze.c tests/sim/fault/squeeze.h \
 	tests/sim/world/readers.c tests/sim/world/readers.h \
 	tests/sim/check/check_vote.c tests/sim/check/check_watch.c \
 	tests/sim/check/checks.c tests/sim/check/checks.h tests/sim/check/checks_internal.h \

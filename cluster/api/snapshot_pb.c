@@ -54,8 +54,8 @@ static void on_failed(struct backup_receiver *receiver, const struct err *err)
 static void start(struct sending *sending)
 {
     struct err err = {0};
-    if (backup_open(node_backups(sending->api->node), &sending->receiver, &sending->backup, &err) ==
-        ERR_OK)
+    if (backup_open(node_backups(sending->api->node), &sending->receiver, rpc_peer(sending->call),
+                    &sending->backup, &err) == ERR_OK)
         backup_next(sending->backup);
     else
         on_failed(&sending->receiver, &err);

@@ -31,6 +31,7 @@
 #include "cluster/member/storage/reopen.h"
 #include "cluster/member/history/retainer.h"
 #include "cluster/member/history/scrub_progress.h"
+#include "cluster/member/storage/shortage.h"
 #include "cluster/member/storage/snapshotter.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
@@ -85,6 +86,7 @@ struct node {
     struct witness witness;
     struct recovery_notifier recovery_notifier;
     struct space space;
+    struct shortage shortage;
     struct space_quota space_quota;
     struct backups backups;
     struct watches watches;

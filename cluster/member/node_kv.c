@@ -44,6 +44,7 @@ static void member_status(const struct node *node, const struct membership_membe
         .is_leader = raft_leader(common->raft) == member->id,
         .is_self = member->id == common->identity.member_id,
         .is_low = space_is_low(&node->space, member->id),
+        .lacks_inodes = space_lacks_inodes(&node->space, member->id),
         .mismatch = mismatches_get(&node->mismatches, member->id),
         .is_lease_reader = membership_is_lease_reader(&common->membership, member->id),
     };
@@ -75,6 +76,8 @@ static void error_status(const struct node *node, struct kv_status *ret)
         text = common->fault.text;
     else if (common->is_removed)
         text = node->removal.err.text;
+    else if (node_was_refused_room(node) && node->space.lacks_inodes)
+        text = "the disk is full: it has " SPACE_NO_INODES;
     else if (space_is_stalled(&node->space))
         text = "the disk is full: this member waits until space is freed on it";
     else if (node_was_refused_room(node))

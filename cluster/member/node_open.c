@@ -263,8 +263,10 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
         .common = common, .applier = &node->applier, .proposer = &node->proposer};
     node->upgrade =
         (struct upgrade){.common = common, .applier = &node->applier, .proposer = &node->proposer};
-    node->retainer = (struct retainer){
-        .common = common, .proposer = &node->proposer, .space = &node->space, .next_ns = INT64_MAX};
+    node->retainer = (struct retainer){.common = common,
+                                       .proposer = &node->proposer,
+                                       .shortage = &node->shortage,
+                                       .next_ns = INT64_MAX};
     node->reclaimer.common = node->comparer.common = node->backups.common = common;
     node->scrubber = (struct scrubber){.common = common,
                                        .applier = &node->applier,
@@ -278,7 +280,10 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
                                              .snapshotter = &node->snapshotter,
                                              .proposer = &node->proposer,
                                              .is_founder = options->is_founder};
+    node->shortage = (struct shortage){.common = common, .space = &node->space};
+    node->reclaimer.space = node->backups.space = &node->space;
     node->space = (struct space){.common = common,
+                                 .shortage = &node->shortage,
                                  .snapshotter = &node->snapshotter,
                                  .writer = &node->writer,
                                  .applier = &node->applier,

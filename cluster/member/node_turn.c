@@ -43,6 +43,7 @@ static const struct {
     PART(scrub_progress),
     PART(comparer), /* of stores */
     PART(space),    /* on the disks */
+    PART(shortage),
     PART(space_quota),
     PART(backups),
     PART(watches),

@@ -31,7 +31,7 @@
 /* Free space that moving leaves. Migration can wait, so it must not make the disk low. */
 #define SPACE_KEPT ((uint64_t)WRITE_BUFFER_SIZE)
 #define MIGRATION_SPACE (2 * (uint64_t)SPACE_LOW + 2 * STEP_BYTES)
-/* Below this, a member that was low still refuses writes, and a leader deletes history. */
+/* Below this, a member that was low still refuses writes, and history may be deleted. */
 #define TIGHT_SPACE (2 * (uint64_t)SPACE_LOW)
 #define TIGHT_DELETED_MIN ((uint64_t)MIB)
 #define TIGHT_GARBAGE_PARTS 16 /* one of them must be garbage; this bounds the cost of copying */

@@ -116,6 +116,7 @@ struct home_ops {
     enum err_code (*room)(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
                           struct err *err);
     uint64_t (*estimate_free)(struct home *home, uint64_t otherwise);
+    uint64_t (*free_inodes)(struct home *home);
     enum err_code (*reserve)(struct home *home, struct err *err);
     enum err_code (*give_back)(struct home *home, struct err *err);
     enum err_code (*rewrite_select)(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
@@ -279,6 +280,12 @@ static inline MUST_USE enum err_code home_room(struct home *home, uint64_t *ret_
                                                uint64_t *ret_free, struct err *err)
 {
     return home->ops->room(home, ret_total, ret_free, err);
+}
+
+/* Returns how many more files can be created on that disk; UINT64_MAX: no limit is known. */
+static inline uint64_t home_free_inodes(struct home *home)
+{
+    return home->ops->free_inodes(home);
 }
 
 /* Sets HOME_RESERVE_SIZE aside, really allocated; again: OK. It survives a crash. NO_SPACE: that would leave

@@ -287,6 +287,11 @@ static uint64_t estimate_free(struct home *home, uint64_t otherwise)
     return room_estimate(self_of(home)->folder, otherwise);
 }
 
+static uint64_t free_inodes(struct home *home)
+{
+    return room_free_inodes(self_of(home)->folder);
+}
+
 static enum err_code room_check(struct home *home, const struct home_manifest *manifest,
                                 struct err *err)
 {
@@ -653,6 +658,7 @@ static const struct home_ops leveldb_home_ops = {
     .verdict = door_verdict,
     .room = door_room,
     .estimate_free = estimate_free,
+    .free_inodes = free_inodes,
     .reserve = door_reserve,
     .give_back = door_give_back,
     .rewrite_select = door_rewrite_select,

@@ -38,6 +38,23 @@ uint64_t room_estimate(int folder, uint64_t otherwise)
     return fstatvfs(folder, &disk) == 0 ? free_bytes(&disk) : otherwise;
 }
 
+static bool refuses_new_file(int folder)
+{
+    int fd = openat(folder, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+    if (fd >= 0)
+        close(fd);
+    return fd < 0 && errno == ENOSPC;
+}
+
+/* XFS and ZFS derive the number from the free bytes, and some filesystems always report 0. */
+uint64_t room_free_inodes(int folder)
+{
+    struct statvfs disk;
+    if (fstatvfs(folder, &disk) != 0 || disk.f_files == 0 || free_bytes(&disk) < MIB)
+        return UINT64_MAX;
+    return disk.f_favail > 0 || refuses_new_file(folder) ? disk.f_favail : UINT64_MAX;
+}
+
 enum err_code room_measure(const char *folder, uint64_t *ret_total, uint64_t *ret_free,
                            struct err *err)
 {

@@ -19,6 +19,8 @@ enum err_code room_measure(const char *folder, uint64_t *ret_total, uint64_t *re
 /* Returns the free space without waiting for the disk, or otherwise if that fails. On btrfs,
  * recently deleted files may count as used. */
 uint64_t room_estimate(int folder, uint64_t otherwise);
+/* Returns the number of free inodes; UINT64_MAX if they are not limited, or only by the bytes. */
+uint64_t room_free_inodes(int folder);
 
 /* Creates the reserve, unless it is complete. NO_SPACE: less than SPACE_LOW would remain. */
 enum err_code room_reserve(const char *folder, struct err *err) MUST_USE;

@@ -14,6 +14,7 @@
 
 #define RECLAIM_LEAST (64 * MIB) /* less is not worth a pass */
 #define RECLAIM_PIECE (64 * MIB) /* of tables in one step: LevelDB does nothing else meanwhile */
+#define RECLAIM_SHORT_PARTS 16   /* while the disk is short of space, one of them is enough */
 
 struct interval {
     uint8_t from[9], to[9];
@@ -50,12 +51,13 @@ static kv_rev piece_end(struct store *store, kv_rev from, kv_rev end)
     }
 }
 
-bool store_reclaim_is_due(struct store *store)
+bool store_reclaim_is_due(struct store *store, bool is_disk_short)
 {
+    uint64_t parts = is_disk_short ? RECLAIM_SHORT_PARTS : 1;
     uint64_t live = quota_live(store->quota);
     return store->backend->ops->reclaim &&
            (store->reclaim_from ||
-            store->deleted_bytes >= (live > RECLAIM_LEAST ? live : RECLAIM_LEAST));
+            store->deleted_bytes >= (live > RECLAIM_LEAST ? live : RECLAIM_LEAST) / parts);
 }
 
 void store_reclaim_step(struct store *store)

@@ -293,8 +293,9 @@ static inline bool store_compact_pending(struct store *store) { return store_com
 bool store_compact_owes(struct store *store, kv_rev *ret_revision, uint64_t *ret_bytes);
 
 /* Returns true if compactions have deleted so much that its disk space is to be freed by store_reclaim_step, which frees
- * a part of it beside the writer, in about a second. One at a time; not from two threads at once. */
-bool store_reclaim_is_due(struct store *store);
+ * a part of it beside the writer, in about a second. One at a time; not from two threads at once. is_disk_short: far
+ * less is worth it. */
+bool store_reclaim_is_due(struct store *store, bool is_disk_short);
 void store_reclaim_step(struct store *store);
 
 /* ---- history ---- */

@@ -136,6 +136,12 @@
     X(SCRUB_BEFORE_WALK, "a scrub rewrites the store before compaction has deleted the rows")      \
     X(SCRUB_OF_SENDER, "a received store's finished scrub counts for the receiver's log")          \
     X(RESTORE_KEEPS_NEWER, "a restore keeps the keys that its source does not have")               \
+    /* disk space */                                                                               \
+    X(SPACE_DELETES_FOR_ONE, "history is deleted for one disk although a majority has space")      \
+    X(SPACE_DELETES_IN_VAIN, "history is deleted although that cannot end the alarm")              \
+    X(SPACE_LEADER_STAYS, "a leader that is short of space hands over only when it is low")        \
+    X(SPACE_BACKUP_STAYS, "a disk that is short of space does not end a stalled backup")           \
+    X(SPACE_ALARM_STAYS, "a leader does not clear the alarm of an earlier one")                    \
     /* compaction, leases, watches */                                                              \
     X(COMPACTION_GOES_BEYOND, "compaction looks at one revision too many")                         \
     X(COMPACTION_DROPS_TOMBSTONE, "the tombstones of the floor itself go")                         \

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/member/backup/archive.h"
+#include "cluster/member/storage/space.h"
 #include "proto/base/mem.h"
 
 /* Large chunks save hand-offs. Small ones leave cores and disk to the writes of a member that has
@@ -10,6 +11,13 @@
 #define CHUNK_BYTES (1 * MIB)
 #define CHUNK_BUSY_BYTES (16 * KIB)
 #define BUSY_NS (20 * NS_PER_MS) /* after a write */
+/* A receiver shows its progress only by requesting chunks, so a slow one gets small ones: a chunk
+ * is at most this part of what it has taken since it last needed SLOW_NS for one. */
+#define CHUNK_PARTS 8
+#define SLOW_NS (250 * NS_PER_MS)
+
+/* What status says about a backup. */
+enum concern { CONCERN_NONE, CONCERN_STALLED, CONCERN_SPACE };
 
 struct backup {
     struct common *common;
@@ -17,6 +25,10 @@ struct backup {
     bool in_flight;
     raft_index applied;
     int64_t busy_until_ns;
+    char *client;
+    int64_t waits_ns; /* since then the receiver has requested nothing */
+    uint64_t quick_bytes;
+    enum concern concern;
     /* the job's while it is in flight */
     struct worker_job job;
     struct archive_writer *writer;
@@ -39,7 +51,7 @@ static enum err_code check_store(const struct common *common, struct err *err)
 }
 
 enum err_code backup_open(struct backups *backups, struct backup_receiver *receiver,
-                          struct backup **ret, struct err *err)
+                          const char *client, struct backup **ret, struct err *err)
 {
     struct common *common = backups->common;
     enum err_code code = check_store(common, err);
@@ -51,7 +63,10 @@ enum err_code backup_open(struct backups *backups, struct backup_receiver *recei
         *ret = backups->open[i] = mem_xzalloc(sizeof **ret);
         **ret = (struct backup){.common = common,
                                 .receiver = receiver,
+                                .client = mem_xstrdup(client),
+                                .waits_ns = common_now(common),
                                 .writer = archive_writer_new(store_backend(common->store))};
+        backups->space->backup_count++;
         return ERR_OK;
     }
     return err_set(err, ERR_BUSY, "this member sends %d backups already; wait for one of them",
@@ -62,6 +77,9 @@ void backup_close(struct backup *backup)
 {
     if (!backup)
         return;
+    if (backup->concern)
+        common_end_notice(backup->common, KV_NOTICE_BACKUP);
+    backup->concern = CONCERN_NONE;
     backup->receiver = NULL;
     common_wake(backup->common);
 }
@@ -85,12 +103,22 @@ static void on_chunk_read(struct worker_job *job)
 {
     struct backup *backup = container_of(job, struct backup, job);
     backup->in_flight = false;
+    backup->waits_ns = common_now(backup->common);
+    backup->quick_bytes += backup->chunk.size;
     if (!backup->receiver)
         common_wake(backup->common);
     else if (backup->code)
         backup_fail(backup, &backup->err);
     else
         backup->receiver->chunk(backup->receiver, buf_bytes(&backup->chunk), backup->left);
+}
+
+static size_t chunk_size(const struct backup *backup, int64_t now)
+{
+    uint64_t size = backup->quick_bytes / CHUNK_PARTS;
+    if (now < backup->busy_until_ns || size < CHUNK_BUSY_BYTES)
+        return CHUNK_BUSY_BYTES;
+    return size < CHUNK_BYTES ? (size_t)size : CHUNK_BYTES;
 }
 
 void backup_next(struct backup *backup)
@@ -102,18 +130,84 @@ void backup_next(struct backup *backup)
     if (applied != backup->applied)
         backup->busy_until_ns = now + BUSY_NS;
     backup->applied = applied;
-    backup->size = now < backup->busy_until_ns ? CHUNK_BUSY_BYTES : CHUNK_BYTES;
+    if (now >= backup->waits_ns + SLOW_NS)
+        backup->quick_bytes = 0;
+    backup->size = chunk_size(backup, now);
     backup->in_flight = true;
     backup->job = (struct worker_job){.run = chunk_read, .done = on_chunk_read};
     worker_submit(backup->common->worker, WORKER_WORK, &backup->job);
 }
 
+/* ---- receivers that stall ---- */
+
+static void end_stalled(struct backup *backup, bool is_disk_short, int64_t stalled_ns)
+{
+    struct err err;
+    (void)err_set(&err, ERR_TIMEOUT,
+                  "the backup for %s was ended: nothing of it was read for %d s, and it kept "
+                  "deleted data on %s. Check its destination, and save it again",
+                  backup->client, (int)(stalled_ns / NS_PER_S),
+                  is_disk_short ? "a disk that is nearly full" : "the disk");
+    backup_fail(backup, &err);
+    common_notice(backup->common, KV_NOTICE_BACKUP, "%s", err.text);
+}
+
+static void set_concern(struct backup *backup, enum concern concern)
+{
+    struct common *common = backup->common;
+    bool is_shown = common_now(common) < common->notices[KV_NOTICE_BACKUP].until_ns;
+    if (concern == backup->concern && (is_shown || !concern))
+        return;
+    if (concern == CONCERN_SPACE)
+        common_notice(common, KV_NOTICE_BACKUP,
+                      "the disk is nearly full, and the backup for %s keeps deleted data on it "
+                      "until it ends",
+                      backup->client);
+    else if (concern == CONCERN_STALLED)
+        common_notice(common, KV_NOTICE_BACKUP,
+                      "the backup for %s is not being read; it keeps deleted data on the disk, and "
+                      "is ended after %d s",
+                      backup->client, (int)(BACKUP_STALL_MAX_NS / NS_PER_S));
+    else
+        common_end_notice(common, KV_NOTICE_BACKUP);
+    backup->concern = concern;
+}
+
+static void watch_receiver(const struct backups *backups, struct backup *backup)
+{
+    bool is_disk_short = space_is_short(backups->space) && !MUTANT(SPACE_BACKUP_STAYS);
+    int64_t stalled_ns = backup->in_flight ? 0 : common_now(backup->common) - backup->waits_ns;
+    if (stalled_ns >= (is_disk_short ? BACKUP_STALL_NS : BACKUP_STALL_MAX_NS))
+        end_stalled(backup, is_disk_short, stalled_ns);
+    else
+        set_concern(backup, is_disk_short                   ? CONCERN_SPACE
+                            : stalled_ns >= BACKUP_STALL_NS ? CONCERN_STALLED
+                                                            : CONCERN_NONE);
+}
+
+static int64_t next_wake_ns(const void *part)
+{
+    const struct backups *backups = part;
+    int64_t next = INT64_MAX;
+    for (size_t i = 0; i < BACKUPS_MAX; i++) {
+        const struct backup *backup = backups->open[i];
+        if (!backup || !backup->receiver || backup->in_flight)
+            continue;
+        int64_t at = backup->waits_ns +
+                     (backup->concern == CONCERN_STALLED ? BACKUP_STALL_MAX_NS : BACKUP_STALL_NS);
+        next = at < next ? at : next;
+    }
+    return next;
+}
+
 /* ---- the part ---- */
 
-static void backup_free(struct backup **place)
+static void backup_free(struct backups *backups, struct backup **place)
 {
+    backups->space->backup_count--;
     archive_writer_free((*place)->writer);
     buf_release(&(*place)->chunk);
+    free((*place)->client);
     free(*place);
     *place = NULL;
 }
@@ -127,8 +221,10 @@ static bool deliver(void *part)
         struct err err;
         if (backup && backup->receiver && check_store(backups->common, &err))
             backup_fail(backup, &err);
+        if (backup && backup->receiver)
+            watch_receiver(backups, backup);
         if (backup && !backup->receiver && !backup->in_flight) {
-            backup_free(&backups->open[i]);
+            backup_free(backups, &backups->open[i]);
             has_freed = true;
         }
     }
@@ -138,10 +234,7 @@ static bool deliver(void *part)
 static bool uses_store(const void *part)
 {
     const struct backups *backups = part;
-    for (size_t i = 0; i < BACKUPS_MAX; i++)
-        if (backups->open[i])
-            return true;
-    return false;
+    return backups->space->backup_count > 0;
 }
 
 static bool is_idle(const void *part)
@@ -154,11 +247,12 @@ static void release(void *part)
     struct backups *backups = part;
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         if (backups->open[i])
-            backup_free(&backups->open[i]);
+            backup_free(backups, &backups->open[i]);
 }
 
 const struct part_ops backups_part = {
     .deliver = deliver,
+    .next_wake_ns = next_wake_ns,
     .is_idle = is_idle,
     .uses_store = uses_store,
     .release = release,

@@ -5,6 +5,9 @@
  *   - A backup contains the store as of backup_open, regardless of later writes and compactions.
  *   - A backup never prevents a member from stopping or from replacing its store; the backup fails
  *     instead.
+ *   - An open backup keeps all deleted data on the disk. So it fails if its receiver requests
+ *     nothing for BACKUP_STALL_MAX_NS, or for BACKUP_STALL_NS while the disk is short of space. A
+ *     slow one goes on. The log and status name both kinds.
  *
  * Loop thread only.
  */
@@ -15,11 +18,15 @@
 #include "cluster/member/part/part.h"
 
 #define BACKUPS_MAX 4 /* at a time; each keeps old tables on the disk */
+#define BACKUP_STALL_NS (15 * NS_PER_S)
+#define BACKUP_STALL_MAX_NS (300 * NS_PER_S) /* a pipe may wait for a password */
 
 struct backup;
+struct space;
 
 struct backups {
     struct common *common;
+    struct space *space;
     struct backup *open[BACKUPS_MAX];
 };
 
@@ -34,9 +41,10 @@ struct backup_receiver {
     void (*failed)(struct backup_receiver *receiver, const struct err *err);
 };
 
-/* Begins a backup. Errors: BUSY (too many, or the store is being replaced), CLOSING. */
+/* Begins a backup. client: its name in messages; copied. Errors: BUSY (too many, or the store is
+ * being replaced), CLOSING. */
 enum err_code backup_open(struct backups *backups, struct backup_receiver *receiver,
-                          struct backup **ret, struct err *err) MUST_USE;
+                          const char *client, struct backup **ret, struct err *err) MUST_USE;
 /* Asks for the next chunk, unless one is being read. Not after the last one. */
 void backup_next(struct backup *backup);
 /* Ends backup at any time. NULL is fine. */

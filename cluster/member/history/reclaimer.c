@@ -1,5 +1,7 @@
 #include "cluster/member/history/reclaimer.h"
 
+#include "cluster/member/storage/snapshotter.h"
+#include "cluster/member/storage/space.h"
 #include "mvcc/backend/values.h"
 
 static void run(struct worker_job *job)
@@ -9,7 +11,7 @@ static void run(struct worker_job *job)
     reclaimer->code = ERR_OK;
     if (values_collect_is_due(store_backend(store)))
         reclaimer->code = values_collect_step(store_backend(store), &reclaimer->err);
-    else if (store_reclaim_is_due(store))
+    else if (store_reclaim_is_due(store, reclaimer->is_disk_short))
         store_reclaim_step(store);
 }
 
@@ -23,10 +25,15 @@ static void done(struct worker_job *job)
     common_wake(reclaimer->common);
 }
 
-static bool is_due(struct store *store)
+/* A merge needs space before it frees some. */
+static bool is_due(struct reclaimer *reclaimer)
 {
-    return store_backend(store) &&
-           (values_collect_is_due(store_backend(store)) || store_reclaim_is_due(store));
+    struct store *store = reclaimer->common->store;
+    const struct space *space = reclaimer->space;
+    reclaimer->is_disk_short = space_is_short(space) && !space->lacks_inodes &&
+                               space->snapshotter->disk_free >= SPACE_LOW / 2;
+    return store_backend(store) && (values_collect_is_due(store_backend(store)) ||
+                                    store_reclaim_is_due(store, reclaimer->is_disk_short));
 }
 
 bool reclaimer_find_damage(const struct reclaimer *reclaimer, struct err *ret)
@@ -57,7 +64,7 @@ static bool end(void *part)
     if (!common->stopping)
         log_damage(reclaimer);
     if (reclaimer->in_flight || common->stopping || common_store_is_held(common) ||
-        !is_due(common->store))
+        !is_due(reclaimer))
         return false;
     reclaimer->in_flight = true;
     reclaimer->job = (struct worker_job){.run = run, .done = done};

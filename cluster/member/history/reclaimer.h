@@ -10,8 +10,12 @@
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 
+struct space;
+
 struct reclaimer {
     struct common *common;
+    const struct space *space;
+    bool is_disk_short; /* the job reads it */
     struct worker_job job;
     bool in_flight;
     enum err_code code; /* of the job */

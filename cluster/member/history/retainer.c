@@ -72,8 +72,10 @@ static bool is_compacting(const struct retainer *retainer, const struct store_hi
 static void shorten(struct retainer *retainer, const struct store_history *history, int64_t now)
 {
     struct common *common = retainer->common;
-    bool is_disk_low = space_lacks_room(retainer->space) && now >= retainer->disk_ns;
-    struct retention_step step = retention_decide(history, retainer->aged, is_disk_low);
+    uint64_t for_disks = raft_role(common->raft) == RAFT_LEADER
+                             ? disk_round_step(&retainer->round, retainer->shortage, history, now)
+                             : 0;
+    struct retention_step step = retention_decide(history, retainer->aged, for_disks);
     struct entry_request request = {
         .kind = ENTRY_COMPACT, .number = step.reason, .compact.revision = step.revision};
     if (!step.revision || proposer_propose_own(retainer->proposer, common->raft, &request,
@@ -86,8 +88,6 @@ static void shorten(struct retainer *retainer, const struct store_history *histo
     retainer->propose_again_ns = now + RETAINER_PATIENCE_NS;
     if (step.reason == KV_HISTORY_AGE)
         retainer->look_ns = now; /* there may be more than one look finds */
-    if (step.reason == KV_HISTORY_DISK)
-        retainer->disk_ns = now + RETAINER_DISK_NS;
     common_wake(common);
 }
 
@@ -130,8 +130,10 @@ static void retain(struct retainer *retainer, int64_t now)
     bool leads = raft_role(common->raft) == RAFT_LEADER;
     store_history_get(common->store, &history);
     history_warning_check(&retainer->warning, common, &history);
-    if (!leads)
+    if (!leads) {
         retainer->clock_ns = 0;
+        retainer->round.state = DISK_ROUND_IDLE;
+    }
     bool compacts = is_compacting(retainer, &history, now);
     crowd_turn(retainer, &history, compacts, now);
     bool is_ignored = retainer->crowded_ns && now >= retainer->crowded_ns + RETAINER_PATIENCE_NS;
@@ -141,7 +143,6 @@ static void retain(struct retainer *retainer, int64_t now)
         shorten(retainer, &history, now);
     if (leads && history.floor < history.revision) {
         wake_at(retainer, retainer->look_ns, now);
-        wake_at(retainer, retainer->disk_ns, now);
         wake_at(retainer, retainer->propose_again_ns, now);
     }
     if (retainer->crowded_ns)

@@ -20,13 +20,12 @@
 
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
+#include "cluster/member/history/disk_round.h"
 #include "cluster/member/history/history_warning.h"
 #include "cluster/member/history/retention.h"
-#include "cluster/member/storage/space.h"
 #include "cluster/write/propose.h"
 
 #define RETAINER_PATIENCE_NS (1 * NS_PER_S)
-#define RETAINER_DISK_NS (5 * NS_PER_S) /* between two steps for a disk, which is freed later */
 /* of the time that history is kept, between two looks at its age, */
 #define RETAINER_LOOK_PARTS 64
 #define RETAINER_LOOK_MIN_NS (1 * NS_PER_S) /* within these bounds */
@@ -37,7 +36,7 @@
 struct retainer {
     struct common *common;
     struct proposer *proposer;
-    const struct space *space;
+    const struct shortage *shortage;
 
     struct worker_job job; /* looks for the newest revision that is too old */
     bool in_flight;
@@ -50,13 +49,13 @@ struct retainer {
     int64_t clock_ns;         /* as of then; 0: not known, or others lead */
     uint64_t history_s;       /* the setting at the last look */
     int64_t look_ns;          /* when the next one is due */
-    int64_t disk_ns;          /* no step for a disk before that */
     kv_rev proposed;          /* revision of the last ENTRY_COMPACT, */
     raft_term proposed_term;  /* in this term; */
     int64_t propose_again_ns; /* lost if it is not applied by then */
     int64_t crowded_ns;       /* since when requests wait for room; 0: none do */
     int64_t retry_ns;         /* they are proposed again at that time, whatever was freed */
     int64_t next_ns;          /* of the next turn that is due for all this */
+    struct disk_round round;
     struct history_warning warning;
 };
 

@@ -14,16 +14,12 @@ static uint64_t lacking(const struct store_history *history)
     return fits || !fits_live ? 0 : history->used - (history->limit - wanted);
 }
 
-static uint64_t history_bytes(const struct store_history *history)
-{
-    return history->used > history->live ? history->used - history->live : 0;
-}
-
 /* Returns how many bytes of history are above its share. A little is not worth a compaction after
  * every write. */
 static uint64_t excess(const struct store_history *history)
 {
-    uint64_t bytes = history_bytes(history), least = history->limit / RETENTION_LEAST_PARTS;
+    uint64_t bytes = retention_history_bytes(history),
+             least = history->limit / RETENTION_LEAST_PARTS;
     uint64_t room = history->limit > history->live ? history->limit - history->live : 0;
     uint64_t share = room / 4 * RETENTION_SHARE_NUMERATOR;
     return bytes > share && bytes > least ? bytes - share : 0;
@@ -40,7 +36,7 @@ static uint64_t overdrawn(const struct store_history *history)
 static kv_rev step_size(const struct store_history *history, uint64_t needed)
 {
     kv_rev span = (history->gap_end ? history->gap_after : history->revision) - history->floor;
-    uint64_t bytes = history_bytes(history);
+    uint64_t bytes = retention_history_bytes(history);
     double part = bytes ? (double)needed / (double)bytes : 0;
     kv_rev wanted = part < 1 ? (kv_rev)(part * (double)span) : span;
     kv_rev least = span / RETENTION_STEPS;
@@ -48,7 +44,7 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
 }
 
 struct retention_step retention_decide(const struct store_history *history, kv_rev aged,
-                                       bool is_disk_low)
+                                       uint64_t for_disks)
 {
     kv_rev floor = history->floor;
     bool is_at_gap = history->gap_end && floor >= history->gap_after; /* it is passed in one step */
@@ -61,8 +57,8 @@ struct retention_step retention_decide(const struct store_history *history, kv_r
         return (struct retention_step){0};
     if (aged > floor)
         return (struct retention_step){smaller(aged, furthest), KV_HISTORY_AGE};
-    bool helps_disk = is_disk_low && history_bytes(history) >= RETENTION_DISK_LEAST;
-    if (!needed && !helps_disk)
+    needed = needed > for_disks ? needed : for_disks;
+    if (!needed)
         return (struct retention_step){0};
     return (struct retention_step){
         is_at_gap ? furthest : smaller(floor + step_size(history, needed), furthest),

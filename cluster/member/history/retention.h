@@ -8,8 +8,8 @@
  *
  *   - above that share, so that a writer at full speed still has space while a step is in progress;
  *   - below that share, if a write exceeded the quota but would fit without the history;
- *   - while disks are nearly full;
- *   - when file locks have used RETENTION_OVERDRAFT bytes of their overdraft (mvcc/index/quota.h).
+ *   - if that helps disks that are nearly full (shortage.h);
+ *   - when locks or a rollback have overdrawn RETENTION_OVERDRAFT bytes (mvcc/index/quota.h).
  *
  * If live data needs more space than deleting history can free, the write is rejected and the
  * history is kept.
@@ -27,7 +27,6 @@
 #define RETENTION_STEPS 8
 /* history below this part of the quota goes only for a refused write */
 #define RETENTION_LEAST_PARTS 256
-#define RETENTION_DISK_LEAST (1 * MIB) /* less history does not help a full disk */
 /* the rest of the overdraft is for the locks that are taken during the compaction */
 #define RETENTION_OVERDRAFT (QUOTA_OVERDRAFT_MAX / 4)
 /* revisions: a walk of about a second, after which the quota has its bytes */
@@ -38,9 +37,14 @@ struct retention_step {
     enum kv_history_reason reason;
 };
 
+static inline uint64_t retention_history_bytes(const struct store_history *history)
+{
+    return history->used > history->live ? history->used - history->live : 0;
+}
+
 /* Decides the next step. aged: the newest revision that is older than the setting allows, or 0.
- * is_disk_low: disks are nearly full. */
+ * for_disks: the bytes that are to be freed for disks. */
 struct retention_step retention_decide(const struct store_history *history, kv_rev aged,
-                                       bool is_disk_low);
+                                       uint64_t for_disks);
 
 #endif

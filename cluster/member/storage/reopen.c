@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/member/storage/snapshotter.h"
+#include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
 #include "proto/base/mem.h"
 
@@ -120,7 +121,8 @@ static void was_refused(struct reopen *reopen)
 static bool has_room(const struct reopen *reopen)
 {
     const struct snapshotter *measured = reopen->snapshotter;
-    return measured->disk_total == 0 || measured->disk_free >= REOPEN_ROOM;
+    return measured->disk_total == 0 ||
+           (measured->disk_free >= REOPEN_ROOM && measured->free_inodes >= SPACE_INODES_LOW / 2);
 }
 
 static bool work(void *part)

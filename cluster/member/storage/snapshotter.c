@@ -24,6 +24,7 @@ static void find_space(struct snapshotter *snapshotter)
         return;
     snapshotter->found.disk_total = total;
     snapshotter->found.disk_free = free;
+    snapshotter->found.free_inodes = home_free_inodes(common->home);
 }
 
 void snapshotter_measure_disk(struct snapshotter *snapshotter)
@@ -38,6 +39,7 @@ static void take_found(struct snapshotter *snapshotter)
     snapshotter->durable = snapshotter->found.durable;
     snapshotter->disk_total = snapshotter->found.disk_total;
     snapshotter->disk_free = snapshotter->found.disk_free;
+    snapshotter->free_inodes = snapshotter->found.free_inodes;
 }
 
 void snapshotter_note_configuration(struct snapshotter *snapshotter, raft_index index)
@@ -172,6 +174,8 @@ static void done(struct worker_job *job)
     struct snapshotter *snapshotter = container_of(job, struct snapshotter, job);
     struct common *common = snapshotter->common;
     snapshotter->in_flight = false;
+    if (snapshotter->disk_free < SPACE_ENOUGH && snapshotter->found.disk_free >= SPACE_ENOUGH)
+        logwriter_retry_prepare(snapshotter->writer);
     take_found(snapshotter);
     if (common->fault_code == ERR_OK && !common->stopping &&
         mark(snapshotter, snapshotter->durable) != ERR_OK)

@@ -38,7 +38,7 @@ struct snapshotter {
     bool in_flight;
     struct { /* what the job found; its own while it is in flight */
         raft_index durable;
-        uint64_t disk_total, disk_free;
+        uint64_t disk_total, disk_free, free_inodes;
     } found;
     raft_index durable;
     raft_index marked;          /* highest mark handed to the log */
@@ -48,6 +48,7 @@ struct snapshotter {
     int64_t due_ns;             /* of the next look */
     int64_t idle_due_ns;        /* of the next one if nothing happens */
     uint64_t disk_total, disk_free; /* in bytes; total 0: not known */
+    uint64_t free_inodes;           /* as of home_free_inodes */
     struct snapshotter_configuration {
         raft_index index;        /* holds from here on */
         struct blob *encoded;    /* as a mark has it */

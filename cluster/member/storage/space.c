@@ -1,7 +1,9 @@
 #include "cluster/member/storage/space.h"
 
+#include "cluster/member/storage/shortage.h"
 #include "cluster/member/storage/snapshotter.h"
 #include "cluster/member/storage/transfer.h"
+#include "proto/level.h"
 #include "proto/status.h"
 
 enum { SPACE_KIND_WORD = PEER_KIND_OWN + 40 };  /* 1 byte: the sender is low, or is not any more */
@@ -11,9 +13,17 @@ enum { SPACE_KIND_WORD = PEER_KIND_OWN + 40 };  /* 1 byte: the sender is low, or
 static void measure(struct space *space)
 {
     struct common *common = space->common;
-    uint64_t mark = space->is_low ? 2 * (uint64_t)SPACE_LOW : SPACE_LOW;
-    bool is_known = space->snapshotter->disk_total > 0;
-    bool is_low = space_was_refused(space) || (is_known && space->snapshotter->disk_free < mark);
+    const struct snapshotter *measured = space->snapshotter;
+    bool is_known = measured->disk_total > 0;
+    uint64_t mark = space->lacks_bytes ? SPACE_ENOUGH : SPACE_LOW;
+    uint64_t inodes_mark = space->lacks_inodes ? 2 * SPACE_INODES_LOW : SPACE_INODES_LOW;
+    bool lacks_inodes = is_known && measured->free_inodes < inodes_mark;
+    if (lacks_inodes && !space->lacks_inodes)
+        common_say(common, LOG_LEVEL_WARNING, "the disk has %s", SPACE_NO_INODES);
+    space->lacks_inodes = lacks_inodes;
+    space->lacks_bytes = is_known && measured->disk_free < mark;
+    space->lacks_bytes |= space_was_refused(space) && !lacks_inodes;
+    bool is_low = space->lacks_bytes || lacks_inodes;
     if (is_low != space->is_low)
         common_say(common, is_low ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
                    is_low ? "the disk is nearly full" : "there is room on the disk again");
@@ -129,6 +139,11 @@ bool space_is_low(const struct space *space, raft_id id)
     return false;
 }
 
+bool space_lacks_inodes(const struct space *space, raft_id id)
+{
+    return shortage_get(space->shortage, id).obstacle == OBSTACLE_INODES;
+}
+
 /* ---- the alarm ---- */
 
 enum err_code space_refuse(const struct space *space, struct err *err)
@@ -137,7 +152,8 @@ enum err_code space_refuse(const struct space *space, struct err *err)
     struct buf names = {0};
     for (size_t i = 0; i < membership->count; i++)
         if (space_is_low(space, membership->members[i].id) && membership->members[i].name[0])
-            buf_append_format(&names, "%s%s", names.size ? ", " : ": disk nearly full: ", membership->members[i].name);
+            buf_append_format(&names, "%s%s%s", names.size ? ", " : ": disk nearly full: ", membership->members[i].name,
+                              space_lacks_inodes(space, membership->members[i].id) ? STATUS_NO_INODES : "");
     buf_append_u8(&names, 0);
     (void)err_set(err, ERR_NO_SPACE, STORE_NO_SPACE "%s", (const char *)names.data);
     buf_release(&names);
@@ -178,6 +194,8 @@ static void alarm_turn(struct space *space, int64_t now)
     bool is_on_its_way = space->proposed_term == term && space->proposed != is_raised;
     if (wanted == is_raised || is_on_its_way)
         return;
+    if (MUTANT(SPACE_ALARM_STAYS) && is_raised && space->proposed_term != term)
+        return;
     struct entry_request request = {.kind = ENTRY_ALARM, .alarm_raised = wanted};
     if (proposer_propose_own(space->proposer, common->raft, &request,
                              clock_wall_ns(common->clock)) != ERR_OK)
@@ -188,8 +206,9 @@ static void alarm_turn(struct space *space, int64_t now)
     common_wake(common);
 }
 
-/* Returns the voter with room that has most of the log; RAFT_NOBODY: those that answer are no majority. */
-static raft_id find_successor(const struct space *space)
+/* Returns the voter that has most of the log, at least up to index least, and whose disk is no worse than worst.
+ * RAFT_NOBODY: there is none, or those that answer and are not low are no majority. */
+static raft_id find_successor(const struct space *space, enum disk_state worst, raft_index least)
 {
     const struct common *common = space->common;
     struct raft_status status;
@@ -203,19 +222,41 @@ static raft_id find_successor(const struct space *space)
         if (space_is_low(space, id) || !membership_is_voter(&common->membership, id) || !common_hears(common, id, &peer))
             continue;
         with_room++;
+        if (shortage_get(space->shortage, id).state > worst || status.progress[i].match < least)
+            continue;
         best = status.progress[i].match > most ? id : best;
         most = best == id ? status.progress[i].match : most;
     }
     return with_room > common->membership.configuration.voters.count / 2 ? best : RAFT_NOBODY;
 }
 
+/* Returns the successor of a leader that is short of space but not low, once that has lasted so long that the others
+ * have reported their disks: they may be the same one. Members of 0.3 do not report that. */
+static raft_id find_early_successor(struct space *space, int64_t now)
+{
+    struct common *common = space->common;
+    if (!space->early_ns)
+        space->early_ns = now + SPACE_MEMORY_NS + SPACE_PERIOD_NS;
+    if (now < space->early_ns || common->membership.level < LEVEL_GENERATIONS || MUTANT(SPACE_LEADER_STAYS))
+        return RAFT_NOBODY;
+    raft_id to = find_successor(space, DISK_FINE, raft_committed(common->raft));
+    space->early_ns = now + (to == RAFT_NOBODY ? SPACE_PERIOD_NS : SPACE_EARLY_PERIOD_NS);
+    return to;
+}
+
 /* Hands the leadership over if a majority can store without this member. The next leader clears the alarm. */
 static void hand_over(struct space *space, int64_t now)
 {
     struct common *common = space->common;
-    if (!space->is_low || raft_role(common->raft) != RAFT_LEADER || now < space->hand_over_ns)
+    if (!space_is_short(space) || raft_role(common->raft) != RAFT_LEADER) {
+        space->early_ns = 0;
         return;
-    raft_id to = find_successor(space);
+    }
+    if (now < space->hand_over_ns)
+        return;
+    raft_id to = space->is_low ? find_successor(space, DISK_FINE, 0) : find_early_successor(space, now);
+    if (to == RAFT_NOBODY && space->is_low)
+        to = find_successor(space, DISK_TIGHT, 0);
     if (to == RAFT_NOBODY)
         return;
     space->hand_over_ns = now + 4 * common->election_ns;    /* a leader takes no entries while it tries */
@@ -246,16 +287,15 @@ static bool end(void *part)
     return false;
 }
 
-bool space_lacks_room(const struct space *space)
+bool space_is_short(const struct space *space)
 {
     const struct snapshotter *measured = space->snapshotter;
-    return store_alarm(space->common->store) ||
-           (measured->disk_total > 0 && measured->disk_free < 2 * (uint64_t)SPACE_LOW);
+    return space->is_low || (measured->disk_total > 0 && measured->disk_free < SPACE_ENOUGH);
 }
 
 bool space_is_watched(const struct space *space)
 {
-    return space->is_low || space_was_refused(space) || store_alarm(space->common->store);
+    return space_is_short(space) || space_was_refused(space) || store_alarm(space->common->store);
 }
 
 static int64_t next_wake_ns(const void *part)

@@ -2,17 +2,19 @@
  * (design 7, "disk full").
  *
  *     plenty      the reserve is allocated (home.h)
- *     low         free space fell below SPACE_LOW and has not yet reached twice that, or the log
- *                 or store ran out of space. The member notifies the others immediately, and then
- *                 once a second while the condition lasts.
+ *     low         free space fell below SPACE_LOW and has not yet reached SPACE_ENOUGH, or likewise
+ *                 the free inodes, or the log or store ran out of space. The member notifies the
+ *                 others immediately, and then once a second while the condition lasts.
  *     refused     a write ran out of space: the reserve is released, and the log and store retry
  *
  * While the leader or a majority of the voters is low, the leader proposes raising the alarm in the
  * store (store_alarm). All members then reject writes that need space, and still accept writes that
  * free it. If only one of several members is low, the others continue without it: it pauses when it
  * runs out of space, remains a member, and catches up later. A leader that is low therefore
- * transfers leadership if a majority has space. Mounts refuse new data SPACE_NOTICE_NS before the
- * alarm, so that what they have accepted is still saved: a shell ignores an error of close.
+ * transfers leadership if a majority has space. One that stays below SPACE_ENOUGH does so too,
+ * which avoids the alarm. shortage.h decides whether history is deleted. Mounts refuse new data
+ * SPACE_NOTICE_NS before the alarm, so that what they have accepted is still saved: a shell ignores
+ * an error of close.
  *
  * The snapshotter measures free space once a second while entries are being applied or
  * space_is_watched returns true, and otherwise every five seconds. A mount also has it measured
@@ -30,12 +32,20 @@
 #include "cluster/write/propose.h"
 #include "proto/base/limits.h"
 
+struct shortage;
 struct snapshotter;
 struct transfer;
 
 #define SPACE_PERIOD_NS (1 * NS_PER_S)    /* between two frames of a low member */
 #define SPACE_MEMORY_NS (5 * NS_PER_S)    /* a frame counts so long */
 #define SPACE_NOTICE_NS (250 * NS_PER_MS) /* a few times KV_STATUS_AGE_MS, and a save */
+#define SPACE_ENOUGH (2 * (uint64_t)SPACE_LOW)
+/* Free inodes below which a disk is low, until it has twice as many. A merge of tables and the
+ * opening of a store need fewer than half of them. */
+#define SPACE_INODES_LOW 32
+#define SPACE_NO_INODES "almost no free inodes: delete files of other programs (see \"df -i\")"
+/* Between two early hand-overs. A leader takes no entries while it tries one. */
+#define SPACE_EARLY_PERIOD_NS (60 * NS_PER_S)
 /* then the reserve is made, which leaves twice the mark */
 #define SPACE_PLENTY (3 * (uint64_t)SPACE_LOW)
 
@@ -46,9 +56,13 @@ struct space {
     const struct applier *applier;
     struct proposer *proposer;
     const struct transfer *transfer;
+    const struct shortage *shortage;
 
     bool is_low, said_low;
-    bool is_quota_full; /* as last logged */
+    bool lacks_bytes, lacks_inodes; /* why it is low */
+    int64_t early_ns;               /* of an early hand-over; 0: this is no leader that is short */
+    size_t backup_count;            /* open ones, which keep deleted data; backups.c counts them */
+    bool is_quota_full;             /* as last logged */
     int64_t said_ns;
     int64_t hand_over_ns; /* not tried again before */
     struct space_word {
@@ -79,15 +93,16 @@ static inline bool space_was_refused(const struct space *space)
 {
     return space->writer->no_space || space_is_stalled(space);
 }
-/* Returns true if history is to be deleted for the disks: the alarm is raised, or this member's
- * disk is near it. */
-bool space_lacks_room(const struct space *space);
+/* Returns true if this member is low, or has less than SPACE_ENOUGH. */
+bool space_is_short(const struct space *space);
 /* Returns true if the disk is to be measured often although nothing is applied. */
 bool space_is_watched(const struct space *space);
 /* Measures the disk on the loop thread. Returns true if this member is low. */
 bool space_measure_now(struct space *space);
 /* Returns true if the member id, this one or another, is low. */
 bool space_is_low(const struct space *space, raft_id id);
+/* Returns true if the member id is known to be low for lack of inodes. */
+bool space_lacks_inodes(const struct space *space, raft_id id);
 /* Returns true if the alarm is raised for the disks, or soon will be. */
 bool space_expects_alarm(const struct space *space);
 /* Refuses a write while the alarm is raised, and says whose disk it is. Returns NO_SPACE. */

@@ -68,6 +68,7 @@ void checks_after(struct world *world, struct sim_host *host)
     check_count(world, host);
     check_change(world, host);
     check_stall(world, host);
+    check_space(world, host);
     check_state(world, host, false);
     check_scrub(world, host);
     check_count_note(world, host);

@@ -10,6 +10,7 @@
  *   check_history.c   every client's history is linearizable; acknowledged writes survive, and happened once
  *   check_lease.c     no lease ends before its time, every one ends some time after it; its keys end with it
  *   check_stall.c     read leases delay a commit only briefly (world/readers.h checks the reads)
+ *   check_space.c     history is deleted only if that helps a majority of disks; hand-overs, stalled backups, alarms
  *   check_asks.c      who was told that the membership is changed finds it so
  *   check_change.c    what was asked for once changes the membership once at most
  *   check_emptied.c   an emptied voter never takes part again, nor one that has not met the others

@@ -40,6 +40,13 @@ struct seen_host {              /* by number - 1 */
         raft_index index;
         int64_t seen_ns, total_ns;
     } stall;
+    struct seen_space {         /* see check_space.c */
+        int64_t seen_ns, short_ns;      /* of the world: its last step; it last was short of space, or believed so */
+        int64_t low_ns, alarm_ns, lead_ns, backup_ns;   /* how long it has been late with these */
+        bool has_tried;                 /* to hand over, since it leads with too little space */
+        raft_index last;                /* of its log */
+        uint64_t history_max;           /* bytes, as the leader */
+    } space;
 };
 
 struct seen_term {
@@ -98,6 +105,9 @@ struct checks {
     size_t floor_count, floor_capacity;
     struct seen_lease *leases;          /* of the replay: those that have not ended */
     size_t lease_count, lease_capacity;
+    uint64_t short_free_max;            /* the most that a disk had free while it was short; these three: check_space.c */
+    uint64_t frames_again;
+    int64_t frame_again_ns;
     struct buf secrets_found;           /* see check_scrub.c */
     struct rand rand;                   /* which states are looked at: no part of the run */
 };
@@ -135,6 +145,7 @@ int64_t check_lease_bound_ns(const struct world *world, int64_t ttl_s);
 /* True: it was emptied, and nothing else is to be asked of it. */
 bool check_emptied(struct world *world, struct sim_host *host);
 void check_stall(struct world *world, struct sim_host *host);
+void check_space(struct world *world, struct sim_host *host);
 void check_change(struct world *world, struct sim_host *host);
 void check_asks(struct world *world);
 /* A host that joins has been started. */

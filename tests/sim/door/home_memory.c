@@ -18,7 +18,6 @@
 #define ROWS_NAME "rows"
 #define ROWS_HEAD BYTES_LITERAL("rows\1")
 #define BATCH_ROWS 256
-#define ROOM_UNLIMITED ((uint64_t)1 << 50)
 
 struct home_memory {
     struct home home;
@@ -29,6 +28,7 @@ struct home_memory {
     enum home_verdict verdict;
     bool copies_refused, is_full;
     uint64_t free;                      /* beside the reserve */
+    uint64_t free_inodes;
     bool is_reserved;
     bool is_arriving;
     struct home_manifest manifest;      /* of what arrives */
@@ -325,11 +325,13 @@ static uint64_t estimate_free(struct home *home, uint64_t otherwise)
     return self_of(home)->is_full ? 0 : self_of(home)->free;
 }
 
+static uint64_t free_inodes(struct home *home) { return self_of(home)->free_inodes; }
+
 static enum err_code door_room(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
                                struct err *err)
 {
     (void)err;
-    *ret_total = ROOM_UNLIMITED;
+    *ret_total = HOME_MEMORY_UNLIMITED;
     *ret_free = estimate_free(home, 0);
     return ERR_OK;
 }
@@ -357,6 +359,7 @@ static enum err_code door_give_back(struct home *home, struct err *err)
 }
 
 void home_memory_set_free(struct home_memory *self, uint64_t free_bytes) { self->free = free_bytes; }
+void home_memory_set_inodes(struct home_memory *self, uint64_t count) { self->free_inodes = count; }
 
 static enum err_code door_rewrite_select(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
                                          struct err *err)
@@ -395,6 +398,7 @@ static const struct home_ops memory_home_ops = {
     .verdict = door_verdict,
     .room = door_room,
     .estimate_free = estimate_free,
+    .free_inodes = free_inodes,
     .reserve = door_reserve,
     .give_back = door_give_back,
     .rewrite_select = door_rewrite_select,
@@ -408,7 +412,8 @@ struct home_memory *home_memory_new(size_t log_size_max)
 {
     struct home_memory *self = mem_xzalloc(sizeof(*self));
     self->home.ops = &memory_home_ops;
-    self->free = ROOM_UNLIMITED;
+    self->free = HOME_MEMORY_UNLIMITED;
+    self->free_inodes = UINT64_MAX;
     self->log_size_max = log_size_max;
     return self;
 }

@@ -20,7 +20,9 @@ void home_memory_refuse_copies(struct home_memory *memory);
  * current one's backend does as backend_memory_fill says. */
 void home_memory_fill(struct home_memory *memory, bool is_full);
 /* What is free from now on, of which home_reserve takes; without limit until then. */
+#define HOME_MEMORY_UNLIMITED ((uint64_t)1 << 50)
 void home_memory_set_free(struct home_memory *memory, uint64_t free_bytes);
+void home_memory_set_inodes(struct home_memory *memory, uint64_t count);
 /* The power goes; no backend and no copy is open. An unfinished arrival vanishes. Of the current
  * store and of a finished arrival each loses the batches after one that is drawn, at or above its
  * durable one. */

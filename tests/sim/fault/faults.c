@@ -348,6 +348,7 @@ static const struct {
     {SIM_bridge, split_with_a_bridge}, {SIM_one_way, cut_one_way}, {SIM_isolate, isolate},
     {SIM_flap, flap}, {SIM_mend, mend}, {SIM_clock_jump, jump_clock},
     {SIM_flush_error, fail_flush}, {SIM_io_error, fail_call},
+    {SIM_squeeze, squeeze_begin},
     {SIM_full_disk, fill_disk}, {SIM_slow_disk, slow_disk},
     {SIM_bit_flip, damage_flip_bit}, {SIM_spare_flip, damage_spare_log},
     {SIM_latent_error, damage_sector}, {SIM_lost_store, damage_lose_store},
@@ -446,6 +447,7 @@ int64_t faults_next_ns(const struct world *world)
     int64_t next = world->is_healed ? INT64_MAX : world->next_fault_ns;
     next = earliest(next, earliest(world->flapping.next_ns, operator_next_ns(world)));
     next = earliest(next, ambush_next_ns(world));
+    next = earliest(next, squeeze_next_ns(world));
     for (size_t i = 0; i < world->host_count; i++) {
         const struct world_timers *timers = &world->timers[i];
         next = earliest(next, earliest(timers->restart_ns, timers->resume_ns));
@@ -462,6 +464,7 @@ void faults_step(struct world *world)
         step_timers(world, &world->hosts[i]);
     operator_step(world);
     ambush_step(world);
+    squeeze_step(world);
     if (!world->is_healed && due(world->next_fault_ns, world))
         next_fault(world);
 }
@@ -564,6 +567,7 @@ static void mend_all(struct world *world)
 {
     memset(world->cut, 0, sizeof world->cut);
     world->flapping.next_ns = INT64_MAX;
+    squeeze_end(world);
     for (size_t i = 0; i < world->host_count; i++)
         begin_to_heal(world, &world->hosts[i]);
 }

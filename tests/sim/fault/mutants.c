@@ -50,17 +50,19 @@ static int64_t real_ns(void) { return clock_monotonic_ns(clock_system()); }
 
 /* ---- children ---- */
 
-/* These are searched for with the seeds that concentrate on reads. */
-static bool is_of_reads(enum mutant mutant)
+/* Some are searched for with the seeds that concentrate on reads or on space. */
+static bool suits(enum mutant mutant, uint64_t seed)
 {
-    return strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0;
+    if (strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0)
+        return seed % SIM_READ_SEED_STEP == 0;
+    return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || seed % SIM_SPACE_SEED_STEP == 1;
 }
 
 /* With the bug, and with a stderr of its own: a CHECK says there what does not hold. */
 static void start(struct hunt *hunt, size_t place)
 {
     struct sim_params params;
-    while (is_of_reads(hunt->mutant) && hunt->next_seed % SIM_READ_SEED_STEP)
+    while (!suits(hunt->mutant, hunt->next_seed))
         hunt->next_seed++;
     sim_params_draw(&params, hunt->next_seed++);
     int own = dup(STDERR_FILENO), says = memfd_create("stderr", MFD_CLOEXEC);

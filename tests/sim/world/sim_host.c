@@ -416,6 +416,7 @@ void sim_host_copy(struct sim_host *host, struct sim_host *from)
 
 void sim_host_fill(struct sim_host *host, bool is_full)
 {
+    host->is_full = is_full;
     host->full_unmet = is_full && !(host->node && node_was_refused_room(host->node));
     sim_disk_limit(host->disk, is_full ? 1 : 0);
     if (host->memory)

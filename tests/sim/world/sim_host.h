@@ -99,6 +99,7 @@ struct sim_host {
     int64_t suspended_ns;       /* of its own time: how long it stood still before */
     struct sim_host_costs costs;
     int64_t slow_above_ns;      /* its disk became slow, and no flush has taken longer than this yet; or 0 */
+    bool is_full;
     bool full_unmet;            /* its disk became full, and nothing was refused yet */
 
     struct worker worker;

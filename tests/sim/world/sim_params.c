@@ -59,6 +59,26 @@ static void focus_on_reads(struct sim_params *params, struct rand *rand)
     }
 }
 
+/* History is deleted for disks only if there is more than 1 MiB of it, which few other runs have. The checkers
+ * also need a leader that lasts, and that gets no old reports. */
+static void focus_on_space(struct sim_params *params)
+{
+    static const enum sim_param absent[] = {
+        SIM_large_bytes, SIM_compactions, SIM_scrubs, SIM_leases, SIM_past, SIM_again, SIM_old, SIM_half,
+        SIM_bridge, SIM_one_way, SIM_flap, SIM_corrupt, SIM_reset, SIM_ambushes, SIM_readers,
+    };
+    int64_t *value = params->value;
+    for (size_t i = 0; i < ARRAY_COUNT(absent); i++)
+        value[absent[i]] = 0;
+    value[SIM_members] += value[SIM_members] < 3 ? 2 : 0;
+    value[SIM_fault_gap_ms] += 1000;
+    value[SIM_value_bytes] = 16000;
+    value[SIM_uncommitted_bytes] = table[SIM_uncommitted_bytes].high;
+    value[SIM_operations] = 900;
+    value[SIM_think_us] = 100000 * value[SIM_clients];
+    value[SIM_squeeze] = 1000;
+}
+
 void sim_params_draw(struct sim_params *params, uint64_t seed)
 {
     struct rand rand;
@@ -74,6 +94,8 @@ void sim_params_draw(struct sim_params *params, uint64_t seed)
         params->value[SIM_large_bytes] = 0;
     if (seed % SIM_READ_SEED_STEP == 0)
         focus_on_reads(params, &rand);
+    if (seed % SIM_SPACE_SEED_STEP == 1)
+        focus_on_space(params);
 }
 
 bool sim_params_set(struct sim_params *params, const char *text)

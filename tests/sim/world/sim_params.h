@@ -87,6 +87,7 @@
     X(scrubs, 0, 30, "of 1000 operations")                                                         \
     X(readers, 0, 6000, "of 1000 hosts, those on which a process only reads")                      \
     X(read_leases, 0, 3000, "of 1000 starts, those with reads=lease")                              \
+    X(squeeze, 0, 30, "weight of the fault that some disks are nearly full")                       \
     X(ambushes, 0, 200, "a minute: partitions at the instants that endanger reads")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
@@ -94,6 +95,8 @@
 
 /* Multiples of this are the seeds of runs that concentrate on reads. */
 #define SIM_READ_SEED_STEP 4
+/* Multiples of this, plus 1, are those of runs that concentrate on disk space. */
+#define SIM_SPACE_SEED_STEP 16
 
 enum sim_param {
 #define X(name, low, high, text) SIM_##name,

@@ -76,7 +76,7 @@ static bool has_full_disk(const struct world *world)
     for (size_t i = 0; i < world->host_count; i++) {
         const struct node *node = world->hosts[i].node;
         if (node && (node_was_refused_room(node) || store_alarm(node->common.store) ||
-                     node->space.is_low || node->space.low_count))
+                     space_is_short(&node->space) || node->space.low_count))
             return true;
     }
     return false;

@@ -13,6 +13,7 @@
 #define TESTS_SIM_SIM_WORLD_H
 
 #include "tests/sim/fault/ambush.h"
+#include "tests/sim/fault/squeeze.h"
 #include "tests/sim/world/sim_host.h"
 #include "tests/sim/world/sim_params.h"
 
@@ -34,6 +35,7 @@
     X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
+    X(squeezes) X(stalled_backups) X(disk_compactions) \
     X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs) \
     X(suspends) X(ambushes) X(lease_reads) X(lease_stalls)
 
@@ -104,6 +106,7 @@ struct world {
         uint64_t coming;        /* likewise hosts that were to vote */
     } operator;
     uint64_t moved;             /* hosts that have left their first address, a bit each */
+    struct squeeze squeeze;
     uint64_t was_full;          /* hosts whose disk has been full, a bit each */
     struct fault_change *change;    /* of the membership, under way; NULL: none */
     uint64_t added, promoted, removed;  /* whom an answered ask told of, a bit each */

@@ -13,10 +13,10 @@ static struct store_history sample(uint64_t live, uint64_t history)
         .floor = 1000, .revision = 9000, .limit = 2 * GIB, .live = live, .used = live + history};
 }
 
-static void assert_step(const struct store_history *history, kv_rev aged, bool is_disk_low,
+static void assert_step(const struct store_history *history, kv_rev aged, uint64_t for_disks,
                         kv_rev revision, enum kv_history_reason reason)
 {
-    struct retention_step step = retention_decide(history, aged, is_disk_low);
+    struct retention_step step = retention_decide(history, aged, for_disks);
     assert_int_equal(step.revision, revision);
     assert_int_equal(step.reason, revision ? reason : 0);
 }
@@ -25,12 +25,11 @@ static void what_is_young_and_fits_stays(void **state)
 {
     (void)state;
     struct store_history small = sample(GIB, GIB / 2), none = sample(GIB, 0);
-    assert_step(&small, 0, false, 0, 0);
-    assert_step(&small, 1000, false, 0, 0);
-    assert_step(&none, 0, true, 0, 0);
+    assert_step(&small, 0, 0, 0, 0);
+    assert_step(&small, 1000, 0, 0, 0);
     none.revision = none.floor;
     none.limit = 1;
-    assert_step(&none, 2000, true, 0, 0);
+    assert_step(&none, 2000, MIB, 0, 0);
 }
 
 static void the_overdraft_of_locks_is_freed_while_space_is_short(void **state)
@@ -38,22 +37,22 @@ static void the_overdraft_of_locks_is_freed_while_space_is_short(void **state)
     (void)state;
     struct store_history history = sample(3 * GIB, RETENTION_OVERDRAFT + 1);
     history.overdraft = RETENTION_OVERDRAFT;
-    assert_step(&history, 0, false, 0, 0);
+    assert_step(&history, 0, 0, 0, 0);
     history.overdraft++;
-    assert_step(&history, 0, false, history.revision, KV_HISTORY_QUOTA);
+    assert_step(&history, 0, 0, history.revision, KV_HISTORY_QUOTA);
     history.limit = 4 * GIB;
-    assert_step(&history, 0, false, 0, 0);
+    assert_step(&history, 0, 0, 0, 0);
     history.is_alarmed = true;
-    assert_step(&history, 0, false, history.revision, KV_HISTORY_DISK);
+    assert_step(&history, 0, 0, history.revision, KV_HISTORY_DISK);
 }
 
 static void what_is_too_old_goes_in_pieces(void **state)
 {
     (void)state;
     struct store_history history = sample(GIB, 1);
-    assert_step(&history, 1001, false, 1001, KV_HISTORY_AGE);
+    assert_step(&history, 1001, 0, 1001, KV_HISTORY_AGE);
     history.revision = 10 * RETENTION_STEP_MAX;
-    assert_step(&history, 5 * RETENTION_STEP_MAX, false, 1000 + RETENTION_STEP_MAX, KV_HISTORY_AGE);
+    assert_step(&history, 5 * RETENTION_STEP_MAX, 0, 1000 + RETENTION_STEP_MAX, KV_HISTORY_AGE);
 }
 
 static void revisions_that_a_restore_skipped_are_one_step(void **state)
@@ -63,24 +62,24 @@ static void revisions_that_a_restore_skipped_are_one_step(void **state)
     history.gap_after = 9000;
     history.gap_end = 1000009000;
     history.revision = history.gap_end + 50;
-    assert_step(&history, 0, false, 2001, KV_HISTORY_QUOTA);
+    assert_step(&history, 0, 0, 2001, KV_HISTORY_QUOTA);
     history.floor = 9000;
-    assert_step(&history, 0, false, history.gap_end, KV_HISTORY_QUOTA);
-    assert_step(&history, history.revision, false, history.gap_end, KV_HISTORY_AGE);
+    assert_step(&history, 0, 0, history.gap_end, KV_HISTORY_QUOTA);
+    assert_step(&history, history.revision, 0, history.gap_end, KV_HISTORY_AGE);
 }
 
 static void above_its_share_the_oldest_goes(void **state)
 {
     (void)state;
     struct store_history below = sample(GIB, GIB / 4 * 3), above = sample(GIB, GIB / 4 * 3 + 10);
-    assert_step(&below, 0, false, 0, 0);
-    assert_step(&above, 0, false, 2001, KV_HISTORY_QUOTA);
+    assert_step(&below, 0, 0, 0, 0);
+    assert_step(&above, 0, 0, 2001, KV_HISTORY_QUOTA);
     /* Half of the history is above it: half of the revisions go. */
     struct store_history twice = sample(0, 3 * GIB);
-    assert_step(&twice, 0, false, 5001, KV_HISTORY_QUOTA);
+    assert_step(&twice, 0, 0, 5001, KV_HISTORY_QUOTA);
     /* Nearly all of the quota is live: not after every write. */
     struct store_history live = sample(2 * GIB - MIB, MIB);
-    assert_step(&live, 0, false, 0, 0);
+    assert_step(&live, 0, 0, 0, 0);
 }
 
 static void a_refused_write_gets_room_if_history_has_it(void **state)
@@ -88,19 +87,20 @@ static void a_refused_write_gets_room_if_history_has_it(void **state)
     (void)state;
     struct store_history history = sample(2 * GIB - 4 * MIB, 4 * MIB);
     history.refused_bytes = MIB;
-    assert_step(&history, 0, false, 3001, KV_HISTORY_QUOTA);
+    assert_step(&history, 0, 0, 3001, KV_HISTORY_QUOTA);
     history.refused_bytes = 5 * MIB;
-    assert_step(&history, 0, false, 0, 0);
+    assert_step(&history, 0, 0, 0, 0);
     history.refused_bytes = UINT64_MAX;
-    assert_step(&history, 0, false, 0, 0);
+    assert_step(&history, 0, 0, 0, 0);
 }
 
-static void a_full_disk_takes_history_that_is_worth_it(void **state)
+static void disks_get_the_bytes_that_they_want(void **state)
 {
     (void)state;
-    struct store_history history = sample(MIB, MIB), little = sample(MIB, MIB - 1);
-    assert_step(&history, 0, true, 2001, KV_HISTORY_DISK);
-    assert_step(&little, 0, true, 0, 0);
+    struct store_history history = sample(MIB, MIB);
+    assert_step(&history, 0, 1, 2001, KV_HISTORY_DISK);
+    assert_step(&history, 0, MIB / 2, 5001, KV_HISTORY_DISK);
+    assert_step(&history, 0, MIB, history.revision, KV_HISTORY_DISK);
 }
 
 /* Whatever the numbers are: a step lies in the history, and the steps end with room for what
@@ -118,7 +118,7 @@ static void steps_end_with_room(void **state)
         history.revision = history.floor + (kv_rev)rand_below(&rand, 200000);
         history.refused_bytes = rand_below(&rand, 2 * MIB);
         struct retention_step step;
-        while ((step = retention_decide(&history, 0, false)).revision) {
+        while ((step = retention_decide(&history, 0, 0)).revision) {
             assert_true(step.revision > history.floor && step.revision <= history.revision);
             double part = (double)(step.revision - history.floor) /
                           (double)(history.revision - history.floor);
@@ -228,7 +228,7 @@ int main(void)
         cmocka_unit_test(above_its_share_the_oldest_goes),
         cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),
         cmocka_unit_test(a_refused_write_gets_room_if_history_has_it),
-        cmocka_unit_test(a_full_disk_takes_history_that_is_worth_it),
+        cmocka_unit_test(disks_get_the_bytes_that_they_want),
         cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
         cmocka_unit_test(steps_end_with_room),
         cmocka_unit_test(times_are_read_as_people_type_them),

@@ -222,7 +222,7 @@ static uint64_t disk_bytes(const struct store *store)
 
 static void reclaim(struct store *store)
 {
-    while (store_reclaim_is_due(store))
+    while (store_reclaim_is_due(store, false))
         store_reclaim_step(store);
 }
 
@@ -248,7 +248,7 @@ static void deleted_versions_take_no_space(void **state)
         kv_rev revision = store_revision(store);
         assert_int_equal(fixture_compact(store, revision), ERR_OK);
         fixture_walk(store, revision);
-        assert_true(store_reclaim_is_due(store));
+        assert_true(store_reclaim_is_due(store, false));
         reclaim(store);
         assert_true(disk_bytes(store) < ROUND / 2 * MIB);
     }
@@ -264,7 +264,7 @@ static void it_is_due_for_tables_alone(void **state)
     struct member member;
     member_begin(&member);
     member.store->deleted_bytes = 1024 * MIB;
-    assert_false(store_reclaim_is_due(member.store));
+    assert_false(store_reclaim_is_due(member.store, true));
     member_end(&member);
 }
 

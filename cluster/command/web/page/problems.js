@@ -70,14 +70,14 @@ function ofField(status, name, text) {
     return {...warning("Raise it:", QUOTA_COMMAND), text: "History is deleted early, because of the quota."};
   if (name === "history" && text.endsWith("disk nearly full") && Number(field(status, "disk_free")) < LOW_DISK)
     return {isUrgent: false, text: "History was deleted early, because a disk was nearly full.",
-      advice: "That happens whenever the leader has less than 192 MiB free, and during an alarm."};
+      advice: "That happens if a majority of the voters has less than 192 MiB free, and it helps."};
   if (name === "clock_behind_s")
     return {isUrgent: false, text: `The clock of this host is ${text} s behind.`, advice: "Synchronize it:",
       command: "timedatectl set-ntp true"};
   if (name === "slow disk" || name === "slow link")
     return {isUrgent: false, text: sentence(`${name}: ${text}`), advice: "Saves take longer."};
   // These name their remedy themselves.
-  if (["older disk", "waiting", "refused", "transfer", "scrub"].includes(name) || name.startsWith("peer "))
+  if (["older disk", "waiting", "refused", "transfer", "backup", "scrub"].includes(name) || name.startsWith("peer "))
     return {isUrgent: false, text: sentence(`${name}: ${text}`)};
   return name === "advice" || name === "warning" ? {isUrgent: false, text: sentence(text)} : null;
 }

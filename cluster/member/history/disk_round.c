@@ -1,0 +1,46 @@
+#include "cluster/member/history/disk_round.h"
+
+#include "cluster/member/history/retention.h"
+
+static bool is_about(uint64_t bytes, uint64_t other)
+{
+    return bytes >= other - other / 4 && bytes <= other + other / 4;
+}
+
+static void begin_if_wanted(struct disk_round *round, const struct shortage *shortage,
+                            const struct store_history *history, int64_t now)
+{
+    uint64_t bytes = retention_history_bytes(history), wanted = shortage_wanted(shortage, bytes);
+    bool was_in_vain = round->state == DISK_ROUND_WAITING && is_about(wanted, round->wanted);
+    CHECK(wanted <= bytes);
+    if (!wanted) {
+        round->state = DISK_ROUND_IDLE;
+    } else if (!was_in_vain || now >= round->ended_ns + round->pause_ns) {
+        int64_t pause_ns = was_in_vain ? 4 * round->pause_ns : DISK_ROUND_PAUSE_NS;
+        *round = (struct disk_round){
+            .state = DISK_ROUND_DELETING,
+            .history_bytes = bytes,
+            .wanted = wanted,
+            .revision = history->revision,
+            .pause_ns = pause_ns < DISK_ROUND_PAUSE_MAX_NS ? pause_ns : DISK_ROUND_PAUSE_MAX_NS};
+    }
+}
+
+uint64_t disk_round_step(struct disk_round *round, const struct shortage *shortage,
+                         const struct store_history *history, int64_t now)
+{
+    if (round->state == DISK_ROUND_IDLE ||
+        (round->state == DISK_ROUND_WAITING && now >= round->ended_ns + DISK_ROUND_PAUSE_NS))
+        begin_if_wanted(round, shortage, history, now);
+    if (round->state == DISK_ROUND_IDLE)
+        return 0;
+    /* What the round has freed may not be on the disks yet, so it still counts as history. */
+    bool is_wanted = shortage_wanted(shortage, round->history_bytes) > 0;
+    uint64_t bytes = retention_history_bytes(history), kept = round->history_bytes - round->wanted;
+    uint64_t above = is_wanted && bytes > kept ? bytes - kept : 0;
+    if (round->state == DISK_ROUND_DELETING && (!above || history->floor >= round->revision)) {
+        round->state = DISK_ROUND_WAITING;
+        round->ended_ns = now;
+    }
+    return round->state == DISK_ROUND_DELETING || above >= SHORTAGE_HISTORY_MIN ? above : 0;
+}
