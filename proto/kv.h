@@ -370,6 +370,7 @@ struct kv_request {
     const struct history_query *query;          /* of KV_HISTORY_QUERY; else NULL */
     const struct author *author;                /* of a write (author.h); NULL: unknown */
     int64_t timeout_ms;                         /* without progress; 0 = the default (timeo) */
+    bool is_timeout_fixed;                      /* of a read: progress does not extend it */
     bool privileged;                            /* may write inside the system range */
     bool is_guest;                              /* asked for beside the observer's owner (the local
                                                    socket): its changes are told as somebody else's */

@@ -1,13 +1,14 @@
 /* concordfs health: one line and an exit status, in time. A child does the asking: a frozen mount
  * blocks whoever looks at it. */
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "cluster/client/client.h"
+#include "cluster/client/patience.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/units.h"
@@ -15,8 +16,10 @@
 
 #define TIMEOUT_DEFAULT_MS 3000
 #define AGE_MAX_DEFAULT_MS 60000
+#define LINE_SIZE 1024
 #define HEALTHY "healthy: "
 #define UNHEALTHY "unhealthy: "
+#define WAITING "waiting: " /* begins a first line of the child, which explains a timeout */
 
 static const char help[] =
     "usage: concordfs health [--timeout TIME] [--max-age TIME] [DIR]\n"
@@ -108,7 +111,21 @@ static bool judge(struct bytes status, int age_max_ms, struct buf *ret_facts)
            bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
 }
 
-/* Asks the member, and writes the line to standard output in one piece. */
+/* Tells what delays a read of a member that runs. */
+static void announce_read(struct bytes status)
+{
+    struct buf facts = {0};
+    buf_append_format(&facts, "the member runs, but cannot serve a read yet");
+    add_fact(&facts, status, "quorum");
+    add_fact(&facts, status, "slow disk");
+    add_fact(&facts, status, "slow link");
+    if (!bytes_equal(status_find(status, "lag"), BYTES_LITERAL("0")))
+        add_fact(&facts, status, "lag");
+    dprintf(STDOUT_FILENO, WAITING "%.*s", (int)facts.size, (const char *)facts.data);
+    buf_release(&facts);
+}
+
+/* Asks the member, and writes each line to standard output in one piece. */
 static void probe(const struct remote_options *where, int age_max_ms)
 {
     struct client client = {0};
@@ -122,6 +139,8 @@ static void probe(const struct remote_options *where, int age_max_ms)
         code =
             client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
     bool is_healthy = code == ERR_OK && judge(response.status, age_max_ms, &facts);
+    if (is_healthy && !status_is_of_client(response.status))
+        announce_read(response.status);
     if (is_healthy)
         code = client_call(&client, &read, &response, &err);
     if (code == ERR_OK)
@@ -133,12 +152,28 @@ static void probe(const struct remote_options *where, int age_max_ms)
     client_close(&client);
 }
 
+/* Receives the verdict from the child, or makes one after the timeout. */
+static void await_verdict(int fd, int timeout_ms, char line[LINE_SIZE])
+{
+    char reason[LINE_SIZE / 2] = "";
+    int64_t until_ms = deadline_after_ms(timeout_ms);
+    ssize_t size;
+    while (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, deadline_left_ms(until_ms)) == 1 &&
+           (size = read(fd, line, LINE_SIZE - 1)) > 0) {
+        line[size] = '\0';
+        if (strncmp(line, WAITING, strlen(WAITING)) != 0)
+            return;
+        snprintf(reason, sizeof(reason), ": %.*s", (int)sizeof(reason) - 3, line + strlen(WAITING));
+    }
+    snprintf(line, LINE_SIZE, UNHEALTHY "no answer within %d ms%s", timeout_ms, reason);
+}
+
 static int check(const struct remote_options *where, int timeout_ms, int age_max_ms)
 {
-    char line[1024] = "";
+    char line[LINE_SIZE];
     int ends[2];
     struct err err;
-    pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    pid_t child = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 ? fork() : -1;
     if (child < 0)
         return cmd_fail_reading("health", err_set_errno(&err, errno, "cannot start the check"),
                                 &err);
@@ -149,9 +184,7 @@ static int check(const struct remote_options *where, int timeout_ms, int age_max
         _exit(0);
     }
     close(ends[1]);
-    if (poll(&(struct pollfd){.fd = ends[0], .events = POLLIN}, 1, timeout_ms) != 1 ||
-        read(ends[0], line, sizeof(line) - 1) <= 0)
-        snprintf(line, sizeof(line), UNHEALTHY "no answer within %d ms", timeout_ms);
+    await_verdict(ends[0], timeout_ms, line);
     close(ends[0]);
     kill(child, SIGKILL);
     for (char *at = line; *at; at++)

@@ -67,6 +67,8 @@ void daemon_announce(const struct daemon *daemon, const char *line)
 
 void daemon_progress(const struct daemon *daemon, const char *line)
 {
+    if (!line)
+        return;
     if (daemon->ready_fd >= 0)
         send_line(daemon, PROGRESS_MARK, line);
     else if (daemon->foreground)

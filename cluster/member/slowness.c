@@ -11,7 +11,8 @@ enum { KIND_REPORT = PEER_KIND_OWN + 120, REPORT_SIZE = 13 };
 #define REPORT_LIFE_NS (2 * NS_PER_S)
 #define MEASURE_LIFE_NS (30 * NS_PER_S) /* an older flush or rate is forgotten */
 
-#define FLUSH_DELAY_MAX_NS (5 * NS_PER_S) /* in S2 */
+#define FLUSH_MAX_NS (10 * NS_PER_S) /* a longer one is no progress, and adds no more delay */
+#define FAR_SUCCESSOR_NS (50 * NS_PER_MS)
 #define FLUSH_HUNG_NS (2 * NS_PER_S)
 #define HAND_OVER_PAUSE_NS (10 * NS_PER_S)
 #define APPLY_MAX_NS (60 * NS_PER_S) /* a batch that takes longer hangs */
@@ -73,6 +74,9 @@ static void note_progress(struct slowness *slowness, int64_t now)
     int64_t *shared = &slowness->shared_progress_ns;
     if (slowness->writer->flush_took_ns[0] >= FLUSH_SLOW_NS)
         *shared = later(*shared, slowness->writer->flush_ended_ns);
+    int64_t age_ns = logwriter_flush_age_ns(slowness->writer, now);
+    if (age_ns >= NAMED_FLUSH_NS && age_ns < FLUSH_MAX_NS)
+        *shared = now;
     for (size_t i = 0; common->peers && i < peers_count(common->peers); i++) {
         struct peer_status peer;
         peers_status(common->peers, i, &peer);
@@ -195,34 +199,49 @@ static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
     int64_t flush_ns = later(own_flush_ns, time_of(flushes, heard, voters->count / 2));
     struct speed *speed = &common->speed;
     speed->round_trip_ns = later(leader_trip, time_of(trips, heard, voters->count / 2));
-    speed->delay_ns = 2 * speed->round_trip_ns + 4 * shorter(flush_ns, FLUSH_DELAY_MAX_NS);
+    speed->delay_ns = 2 * speed->round_trip_ns + 4 * shorter(flush_ns, FLUSH_MAX_NS);
     speed->is_disk_slow = own_flush_ns >= FLUSH_SLOW_NS;
     speed->is_dispensable = !raft_id_set_contains(voters, self) || steady > voters->count / 2;
+}
+
+/* Finds the nearest voter that has all committed entries, and no slow disk. */
+static bool find_successor(const struct slowness *slowness, struct peer_status *ret)
+{
+    const struct common *common = slowness->common;
+    const struct raft_id_set *voters = &common->membership.configuration.voters;
+    bool is_found = false;
+    for (size_t i = 0; i < voters->count; i++) {
+        struct peer_status peer;
+        if (!common_hears(common, voters->ids[i], &peer) ||
+            raft_match(common->raft, peer.id) < raft_committed(common->raft) ||
+            report_of(slowness, peer.id).flush_ns >= NAMED_FLUSHES_NS ||
+            (is_found && peer.link.round_trip_ns >= ret->link.round_trip_ns))
+            continue;
+        *ret = peer;
+        is_found = true;
+    }
+    return is_found;
 }
 
 /* S4 */
 static void hand_over(struct slowness *slowness, int64_t now)
 {
     struct common *common = slowness->common;
-    const struct raft_id_set *voters = &common->membership.configuration.voters;
     raft_index committed = raft_committed(common->raft);
     if (raft_role(common->raft) != RAFT_LEADER || now < slowness->next_hand_over_ns ||
         logwriter_flush_age_ns(slowness->writer, now) < FLUSH_HUNG_NS ||
         committed <= raftlog_last(&common->raftlog))
         return;
-    for (size_t i = 0; i < voters->count; i++) {
-        struct peer_status peer;
-        if (!common_hears(common, voters->ids[i], &peer) ||
-            raft_match(common->raft, peer.id) < committed ||
-            report_of(slowness, peer.id).flush_ns >= NAMED_FLUSHES_NS)
-            continue;
-        slowness->next_hand_over_ns = now + HAND_OVER_PAUSE_NS;
-        common_say(common, LOG_LEVEL_WARNING,
-                   "a flush of this member's disk does not end: handing the leadership to %s",
-                   common_name_of(common, peer.id));
-        common_failed(common, raft_transfer_leader(common->raft, peer.id));
+    struct peer_status best;
+    if (!find_successor(slowness, &best) ||
+        (best.link.round_trip_ns >= FAR_SUCCESSOR_NS &&
+         logwriter_flush_age_ns(slowness->writer, now) < FLUSH_MAX_NS))
         return;
-    }
+    slowness->next_hand_over_ns = now + HAND_OVER_PAUSE_NS;
+    common_say(common, LOG_LEVEL_WARNING,
+               "a flush of this member's disk does not end: handing the leadership to %s",
+               common_name_of(common, best.id));
+    common_failed(common, raft_transfer_leader(common->raft, best.id));
 }
 
 /* ---- notices ---- */

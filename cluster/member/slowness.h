@@ -11,7 +11,8 @@
  *       an election (ticks.h), and the time after which a request is repeated.
  *   S3  Any flush can be slow. So the loop flushes by itself only on a member that the leader
  *       does not need for its majority.
- *   S4  A leader whose flush hangs while the others commit without it hands the leadership over.
+ *   S4  A leader whose flush hangs while the others commit without it hands the leadership to
+ *       the nearest of them. It waits longer if that one is far, since all saves would be slower.
  *
  * Members below LEVEL_PACING send no reports, and count as fast.
  *

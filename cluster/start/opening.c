@@ -299,18 +299,28 @@ static enum err_code open_generations(struct opening *opening, struct err *err)
     return code == ERR_OK ? code : err_wrap(err, code, "open \"%s\"", folder->path);
 }
 
+/* On a slow disk, the flushes of all steps together exceed the patience of a keeper. */
+static void note_step(const struct opening *opening)
+{
+    if (opening->options.progress)
+        opening->options.progress(opening->options.context, NULL);
+}
+
 enum err_code opening_log_and_store(struct opening *opening, struct wal_recovery *ret_recovery,
                                     struct node_options *options, struct err *err)
 {
+    note_step(opening);
     enum err_code code = open_wal(opening, false, &options->wal, ret_recovery, err);
     if (code != ERR_OK)
         return code;
+    note_step(opening);
     if (ret_recovery->skipped_text[0])
         say(opening, LOG_LEVEL_WARNING, "%s; check the disk", ret_recovery->skipped_text);
     code = open_store(opening, options->home, ret_recovery, &options->store, &options->lacks_store,
                       err);
     if (code != ERR_OK)
         wal_abandon(options->wal);
+    note_step(opening);
     return code;
 }
 

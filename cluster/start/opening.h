@@ -31,7 +31,7 @@ struct opening_options {
     uint64_t segment_size;              /* of a new log; 0: SEGMENT_SIZE_DEFAULT */
     uint64_t (*log_now_ns)(void);       /* of the log's own measurements; NULL: none */
     struct trace *trace;                /* may be NULL */
-    /* Lines for the operator; progress is for a terminal, and may be NULL. */
+    /* Lines for the operator; progress is for a terminal, and may be NULL. A step that has no text has the line NULL. */
     void (*say)(void *context, enum log_level level, const char *line);
     void (*progress)(void *context, const char *line);
     void *context;

@@ -353,7 +353,9 @@ static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_n
     LIST_FOR_EACH_SAFE(link, list) {
         struct kv_request *request = request_of(link);
         int64_t deadline_ns =
-            common_deadline_ns(reads->common, request->submitted_ns, request->deadline_ns);
+            request->is_timeout_fixed
+                ? request->deadline_ns
+                : common_deadline_ns(reads->common, request->submitted_ns, request->deadline_ns);
         if (deadline_ns <= now_ns) {
             list_remove(link);
             proposer_done(reads->proposer, request, ERR_TIMEOUT);
