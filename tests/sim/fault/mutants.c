@@ -55,7 +55,7 @@ static bool suits(enum mutant mutant, uint64_t seed)
 {
     if (strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0)
         return seed % SIM_READ_SEED_STEP == 0;
-    return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || seed % SIM_SPACE_SEED_STEP == 1;
+    return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);
 }
 
 /* With the bug, and with a stderr of its own: a CHECK says there what does not hold. */

@@ -94,7 +94,7 @@ void sim_params_draw(struct sim_params *params, uint64_t seed)
         params->value[SIM_large_bytes] = 0;
     if (seed % SIM_READ_SEED_STEP == 0)
         focus_on_reads(params, &rand);
-    if (seed % SIM_SPACE_SEED_STEP == 1)
+    if (sim_seed_is_of_space(seed))
         focus_on_space(params);
 }
 

@@ -95,8 +95,9 @@
 
 /* Multiples of this are the seeds of runs that concentrate on reads. */
 #define SIM_READ_SEED_STEP 4
-/* Multiples of this, plus 1, are those of runs that concentrate on disk space. */
-#define SIM_SPACE_SEED_STEP 16
+
+/* Runs that concentrate on disk space. They are costly, so none is among the first seeds, which seeds.sh repeats. */
+static inline bool sim_seed_is_of_space(uint64_t seed) { return seed % 16 == 9; }
 
 enum sim_param {
 #define X(name, low, high, text) SIM_##name,
