@@ -230,7 +230,7 @@ static void hand_over(struct slowness *slowness, int64_t now)
     raft_index committed = raft_committed(common->raft);
     if (raft_role(common->raft) != RAFT_LEADER || now < slowness->next_hand_over_ns ||
         logwriter_flush_age_ns(slowness->writer, now) < FLUSH_HUNG_NS ||
-        committed <= raftlog_last(&common->raftlog))
+        committed <= raftlog_last(&common->raftlog) || MUTANT(SLOW_LEADER_STAYS))
         return;
     struct peer_status best;
     if (!find_successor(slowness, &best) ||

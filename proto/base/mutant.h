@@ -5,9 +5,9 @@
  *
  *     if (raft_log_matches(&raft->log, mark) && !MUTANT(SNAPSHOT_OVER_NEWER)) {
  *
- * A point reads as what is right, with the bug beside it. Each bug costs safety and not only progress;
- * its sentence says what a member then does. Nobody but the points looks at the switch, the checkers
- * least of all.
+ * A point reads as what is right, with the bug beside it. Each bug costs safety, except those named
+ * SLOW_*; its sentence says what a member then does. Nobody but the points looks at the switch, the
+ * checkers least of all.
  *
  * Threads: the switch is set before any other thread or child process begins.
  */
@@ -91,6 +91,7 @@
     X(SLOW_HEARTBEAT_WAITS, "heartbeats and votes wait behind bulk data")                          \
     X(SLOW_BYTES_IGNORED, "only a whole message is a sign of life")                                \
     X(SLOW_LOOP_FLUSHES, "the loop of any member flushes by itself")                               \
+    X(SLOW_LEADER_STAYS, "a leader whose flush hangs keeps the leadership")                        \
     X(SLOW_ELECTIONS_COLLIDE, "pre-votes disturb an election")                                     \
     X(SLOW_PROBES_REPEATED, "each heartbeat repeats the entries of a probe")                       \
     X(SLOW_TIMEOUT_FIXED, "an election gets no more time where it is slow")                        \
