@@ -104,11 +104,20 @@ void proposer_submit(struct proposer *proposer, struct kv_request *request)
     }
 }
 
+/* Returns the part of the applied bytes that counts as recent. Entries that travel in one message are applied at once,
+ * however long that took. */
+static uint64_t recent_applied_bytes(const struct proposer *proposer, int64_t now_ns)
+{
+    uint64_t took_ms = (uint64_t)((now_ns - proposer->bulk_applied_sent_ns) / NS_PER_MS);
+    uint64_t recent_ms = (uint64_t)(2 * proposer->bulk_half_life_ns / NS_PER_MS);
+    return took_ms > recent_ms ? proposer->bulk_applied_bytes * recent_ms / took_ms : proposer->bulk_applied_bytes;
+}
+
 uint64_t proposer_bulk_bytes(const struct proposer *proposer, int64_t now_ns)
 {
     if (!proposer->bulk_half_life_ns)
         return 0;
-    return BULK_BYTES_MIN + proposer->bulk_applied_bytes +
+    return BULK_BYTES_MIN + recent_applied_bytes(proposer, now_ns) +
            flight_allowance(&proposer->bulk_flight, proposer->bulk_half_life_ns, now_ns);
 }
 
@@ -127,7 +136,7 @@ static void admit_deferred(struct proposer *proposer, uint64_t limit)
 static void note_applied_bulk(struct proposer *proposer, int64_t now_ns)
 {
     if (proposer->bulk_applied_bytes && proposer->bulk_half_life_ns)
-        flight_note_delivery(&proposer->bulk_flight, proposer->bulk_applied_bytes, proposer->bulk_half_life_ns, now_ns);
+        flight_note_delivery(&proposer->bulk_flight, recent_applied_bytes(proposer, now_ns), proposer->bulk_half_life_ns, now_ns);
     proposer->bulk_applied_bytes = 0;
 }
 
@@ -143,8 +152,10 @@ static void free_slot(struct proposer *proposer, struct proposal *proposal)
 static void close_number(struct proposer *proposer, uint64_t number)
 {
     struct proposal *proposal = slot(proposer, number);
-    if (proposal->is_bulk)
+    if (proposal->is_bulk) {
         proposer->bulk_applied_bytes += proposal->payload->size;
+        proposer->bulk_applied_sent_ns = proposal->sent_ns;
+    }
     free_slot(proposer, proposal);
     proposer->open_count--;
     while (proposer->lowest_open < proposer->next_number &&

@@ -51,6 +51,7 @@ struct proposer {
     int64_t bulk_half_life_ns;          /* of bulk_flight; 0: nothing is deferred */
     struct flight bulk_flight;
     uint64_t bulk_open_bytes, bulk_applied_bytes;       /* the latter: not yet noted in bulk_flight */
+    int64_t bulk_applied_sent_ns;       /* when the last of those was proposed */
     struct proposal ring[PROPOSE_RING_SIZE];
     uint64_t session;                   /* 0: none yet */
     uint64_t next_number, lowest_open;
