@@ -6,6 +6,8 @@
 
 #define PROPOSAL_REPEAT_NS (50 * NS_PER_MS) /* between two looks for such */
 #define PROPOSAL_BACKLOG_NS (10 * NS_PER_S) /* more patience while the leader's entries queue */
+#define PROPOSAL_RATE_MIN (4 * KIB)         /* a second, of large ones to the leader and back */
+#define PROPOSAL_GAP_NS (2 * NS_PER_S)      /* from the last sign of sending to that of its entry */
 /* after the level has risen: by then every lease of a mount was renewed, or has expired */
 #define OWNERLESS_LEASE_NS (3600 * NS_PER_S)
 
@@ -331,10 +333,13 @@ static int64_t lost_before_ns(const struct requests *requests, int64_t now)
         !peers_find(common->peers, raft_leader(common->raft), &leader))
         return now - PROPOSAL_PATIENCE_NS;
     int64_t before_ns = now - PROPOSAL_PATIENCE_NS - common->speed.delay_ns;
-    if (leader.link.sending_ns && leader.link.sending_ns > before_ns)
+    int64_t sending_ns = leader.link.sending_ns, receiving_ns = leader.link.receiving_ns[PEER_RAFT];
+    int64_t slow_ns = sending_ns > receiving_ns ? sending_ns : receiving_ns;
+    uint64_t bulk_bytes = requests->proposer->bulk_open_bytes;
+    if (sending_ns && sending_ns > before_ns)
         before_ns = INT64_MIN;
-    else if (leader.link.receiving_ns[PEER_RAFT] && leader.link.receiving_ns[PEER_RAFT] > before_ns)
-        before_ns -= PROPOSAL_BACKLOG_NS;
+    else if (slow_ns && slow_ns > before_ns - (bulk_bytes ? PROPOSAL_GAP_NS : 0))
+        before_ns -= PROPOSAL_BACKLOG_NS + (int64_t)(bulk_bytes / PROPOSAL_RATE_MIN) * NS_PER_S;
     bool has_lost = requests->lost_ns && leader.connected && requests->lost_ns > before_ns;
     return has_lost ? requests->lost_ns : before_ns;
 }

@@ -6,7 +6,8 @@
  * A proposal that does not appear in the log within PROPOSAL_PATIENCE_NS is proposed again: the
  * message or the leader was lost, or the Raft core was at capacity. Duplicates are harmless
  * (propose.h), but they would flood a slow link. So the time grows with the cluster's delay, and
- * nothing is repeated while this member's own proposals wait for the link.
+ * nothing is repeated while this member's own proposals wait for the link. Large ones get
+ * the time to come back in the leader's entries, too.
  *
  * A transaction that deletes ranges is proposed only after their keys are counted. With more than
  * DELETE_KEYS_MAX keys it would stall all other writes, so it is rejected. Entries from members
