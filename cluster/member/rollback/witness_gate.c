@@ -28,6 +28,16 @@ void gate_connected(struct witness *witness)
     round->connected_ns = now;
 }
 
+/* Returns true if a peer should have answered over the old connection. The question and the answer
+ * may be in the queue of a slow link. */
+static bool is_overdue(const struct witness *witness, const struct peer_status *peer, int64_t now)
+{
+    const struct peer_link *link = &peer->link;
+    int64_t limit_ns = now - witness->common->election_ns - 2 * link->round_trip_ns;
+    return witness->round.began_ns < limit_ns && link->sending_ns < limit_ns &&
+           link->receiving_ns[PEER_RAFT] < limit_ns;
+}
+
 /* Asks a voter, and counts it. */
 static void poll_voter(struct witness *witness, const struct peer_status *peer, int64_t now,
                        struct tally *tally)
@@ -43,8 +53,7 @@ static void poll_voter(struct witness *witness, const struct peer_status *peer, 
         witness_ask(witness, peer->id, round->number);
     else if (!round->is_asked)
         peers_try_now(common->peers, peer->id);
-    else if (peer->connected &&
-             now - round->began_ns > common->election_ns + 2 * peer->link.round_trip_ns)
+    else if (peer->connected && is_overdue(witness, peer, now))
         peers_reconnect(common->peers, peer->id);
     if (peer->connected || peer->tried_ns < round->began_ns || peer->refusal == PEER_REFUSED_DOUBT)
         tally->awaited = peer->id;
