@@ -9,7 +9,7 @@ EXTRA_DIST += tests/sim/door/sim_worker.h
 check_LIBRARIES += libsimnet.a
 libsimnet_a_SOURCES = \
 	tests/sim/door/sim_net.c tests/sim/door/sim_net.h \
-	tests/sim/door/sim_net_faults.c tests/sim/door/sim_net_internal.h
+	tests/sim/door/sim_net_faults.c tests/sim/door/sim_net_rates.c tests/sim/door/sim_net_internal.h
 
 UNIT += tests/unit/cluster/test_pending
 tests_unit_cluster_test_pending_CFLAGS = $(UNIT_CFLAGS)

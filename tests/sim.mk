@@ -6,6 +6,8 @@ SIM_SOURCES = \
 	tests/sim/check/check_past.c tests/sim/check/check_scrub.c tests/sim/world/clients_past.c \
 	tests/sim/check/check_stall.c tests/sim/fault/ambush.c tests/sim/fault/ambush.h \
 	tests/sim/check/check_space.c tests/sim/fault/squeeze.c tests/sim/fault/squeeze.h \
+	tests/sim/check/check_progress.c tests/sim/check/check_progress.h tests/sim/fault/slow.c tests/sim/fault/slow.h \
+	tests/sim/world/slow_run.c tests/sim/world/slow_run.h \
 	tests/sim/world/readers.c tests/sim/world/readers.h \
 	tests/sim/check/check_vote.c tests/sim/check/check_watch.c \
 	tests/sim/check/checks.c tests/sim/check/checks.h tests/sim/check/checks_internal.h \
@@ -22,7 +24,7 @@ SIM_SOURCES = \
 
 check_PROGRAMS += tests/sim/simulate
 tests_sim_simulate_SOURCES = tests/sim/simulate.c tests/sim/door/sim_net.c tests/sim/door/sim_net_faults.c \
-	tests/sim/door/sim_net.h tests/sim/door/sim_net_internal.h $(SIM_SOURCES)
+	tests/sim/door/sim_net_rates.c tests/sim/door/sim_net.h tests/sim/door/sim_net_internal.h $(SIM_SOURCES)
 tests_sim_simulate_LDADD = libsimdisk.a libsimhome.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) \
 	$(NET_LIBS) -lpthread
 
@@ -55,10 +57,11 @@ sim-mutants:
 	@$(SHELL) $(srcdir)/contrib/variant mutants --enable-debug CFLAGS='-O2 -g' CC='$(CC)' -- \
 	  tests/sim/simulate
 	mutants/tests/sim/simulate --mutants $(MUTANTS) $(SIM_FLAGS)
-# Those of reads and read leases; about half a minute after the build.
-.PHONY: sim-read-mutants
-sim-read-mutants:
-	@$(MAKE) sim-mutants MUTANTS="$$(sed -n 's/^ *X(\(READ_[A-Z_]*\),.*/\1/p' $(srcdir)/proto/base/mutant.h | tr '\n' ' ')"
+# Those of reads and read leases, and those of slow links and disks; about a minute after the build.
+.PHONY: sim-read-mutants sim-slow-mutants
+sim-read-mutants sim-slow-mutants:
+	@prefix=$(if $(findstring slow,$@),SLOW,READ); \
+	$(MAKE) sim-mutants MUTANTS="$$(sed -n 's/^ *X(\('$$prefix'_[A-Z_]*\),.*/\1/p' $(srcdir)/proto/base/mutant.h | tr '\n' ' ')"
 soak: tests/sim/simulate
 	@$(SHELL) $(srcdir)/tests/sim/soak tests/sim/simulate $$(($(HOURS) * 3600)) soak.state $(SIM_FLAGS)
 

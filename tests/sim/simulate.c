@@ -29,7 +29,7 @@ struct settings {
     uint64_t seed, seeds, from, twice;
     int64_t seconds;
     size_t jobs;
-    bool has_seed, has_from, trace, no_shrink, mutants;
+    bool has_seed, has_from, trace, no_shrink, mutants, slow;
     const char *folder;
     const char *set[64];
     size_t set_count;
@@ -106,6 +106,8 @@ static bool print_totals(const struct world_totals *sum, bool must, bool in_memo
     missing |= print_counter("resets", sum->net.resets, must);
     missing |= print_counter("corruptions", sum->net.corruptions, must);
     missing |= print_counter("silences", sum->net.silences, must);
+    missing |= print_counter("queued on slow links", sum->net.queued, must);
+    missing |= print_counter("stalled loops", sum->net.stalls, must);
     print_counter("operations", sum->operations, false);
     print_counter("acknowledged", sum->acknowledged, false);
     print_counter("unknown outcomes", sum->unknown, false);
@@ -153,7 +155,7 @@ struct many {
     const struct settings *settings;
     struct run_child children[JOBS_MAX];
     struct world_totals sum;
-    uint64_t next, done, failed;
+    uint64_t next, started, done, failed;
     int64_t begun_ns;
 };
 
@@ -164,7 +166,7 @@ static bool wants_more(const struct many *many)
     const struct settings *settings = many->settings;
     if (settings->seconds)
         return real_ns() - many->begun_ns < settings->seconds * NS_PER_S;
-    return many->next < settings->from + settings->seeds;
+    return many->started < settings->seeds;
 }
 
 static void tell_failure(struct many *many, const struct sim_params *params, struct run_result *result)
@@ -200,7 +202,10 @@ static bool start_next(struct many *many, size_t place)
 {
     if (!wants_more(many))
         return false;
+    while (many->settings->slow && !sim_seed_is_slow(many->next))
+        many->next++;
     struct sim_params params = params_of(many->settings, many->next++);
+    many->started++;
     run_child_start(&many->children[place], &params, many->settings->folder, SECONDS_PER_RUN);
     return true;
 }
@@ -224,7 +229,7 @@ static int run_many(const struct settings *settings)
     }
     double real = (double)(real_ns() - many->begun_ns) / 1e9;
     double simulated = (double)many->sum.simulated_ns / 1e9;
-    bool missing = print_totals(&many->sum, many->done >= COUNTERS_COUNT_FROM,
+    bool missing = print_totals(&many->sum, many->done >= COUNTERS_COUNT_FROM && !settings->slow,
                                 !many->settings->folder);
     const uint64_t *endings = many->sum.endings;
     CHECK(run_endings(&many->sum) + many->failed == many->done);
@@ -296,6 +301,7 @@ static const struct option options[] = {
     {"leveldb", required_argument, NULL, 'l'}, {"no-shrink", no_argument, NULL, 'q'},
     {"help", no_argument, NULL, 'h'},
     {"mutants", no_argument, NULL, 'm'},
+    {"slow", no_argument, NULL, 'w'},
     {NULL, 0, NULL, 0},
 };
 
@@ -313,7 +319,7 @@ static uint64_t number(const char *text)
 static const char usage[] =
     "usage: simulate --seed N | --seeds COUNT | --seconds S | --twice COUNT | --mutants [NAME..]\n"
     "                [--from N] [--jobs J] [--set NAME=VALUE].. [--trace]\n"
-    "                [--leveldb FOLDER] [--no-shrink]\n";
+    "                [--leveldb FOLDER] [--no-shrink] [--slow]\n";
 
 static void help(void)
 {
@@ -327,6 +333,7 @@ static void help(void)
            "                    be equal; with LevelDB the verdicts alone\n"
            "  --mutants [NAME..]  planted bugs, each until a checker notices it, for --seconds S\n"
            "                    at most (240 without it); needs --enable-debug\n"
+           "  --slow            of many runs: only the seeds in which slowness is the only fault\n"
            "  --from N          the first number; without it a fresh one is drawn\n"
            "  --jobs J          processes at a time, up to %d; 2 without it\n"
            "  --set NAME=VALUE  instead of what the number draws; again for another one\n"
@@ -365,6 +372,7 @@ static void take_option(struct settings *settings, int option)
     case 'l': settings->folder = optarg; break;
     case 'q': settings->no_shrink = true; break;
     case 'm': settings->mutants = true; break;
+    case 'w': settings->slow = true; break;
     case 'h': help(); exit(0);
     default: fprintf(stderr, "%s", usage); exit(2);
     }

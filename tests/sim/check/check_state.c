@@ -7,6 +7,7 @@
 #include "proto/base/mem.h"
 
 #define LOOK_CHANCE 24      /* one of so many states */
+#define LOOK_CHANCE_SLOW 400    /* in a slow run, whose stores have megabytes */
 #define VALIDATE_CHANCE 8   /* one of so many of those */
 
 /* Where applied stands, or would. */
@@ -52,11 +53,12 @@ static void compare(struct world *world, struct sim_host *host, raft_index appli
 }
 
 /* States that were looked at on one host are looked at on the others. */
-static bool wants(struct checks *checks, raft_index applied)
+static bool wants(struct world *world, raft_index applied)
 {
+    struct checks *checks = checks_of(world);
     size_t place = place_of(checks, applied);
     bool is_known = place < checks->state_count && checks->states[place].applied == applied;
-    return is_known || rand_below(&checks->rand, LOOK_CHANCE) == 0;
+    return is_known || rand_below(&checks->rand, PARAM(world->params, slow_run) ? LOOK_CHANCE_SLOW : LOOK_CHANCE) == 0;
 }
 
 void check_state(struct world *world, struct sim_host *host, bool always)
@@ -70,7 +72,7 @@ void check_state(struct world *world, struct sim_host *host, bool always)
     if (host->node->transfer.in.state == IN_INSTALLING || !world_serves(world, host) ||
         !store_backend(store) ||        /* no room to open it again */
         host->node->applier.job_code == ERR_CORRUPT ||      /* a bad table: it ends */
-        (!always && (applied == seen->state_checked || !wants(checks, applied))))
+        (!always && (applied == seen->state_checked || !wants(world, applied))))
         return;
     enum err_code code = store_hash(store, &hash, &err);
     if (code == ERR_NO_SPACE)

@@ -48,7 +48,7 @@ struct sim_host *sim_net_host_of(struct sim_net *sim, uint64_t id)
             return sim->hosts[i];
     CHECK(sim->host_count < SIM_NET_HOSTS_MAX && id);
     struct sim_host *host = mem_xzalloc(sizeof(*host));
-    *host = (struct sim_host){{.calls = &sim_calls}, sim, id, sim->host_count, {0}, false};
+    *host = (struct sim_host){.door = {.calls = &sim_calls}, .sim = sim, .id = id, .place = sim->host_count};
     list_init(&host->listeners);
     sim->hosts[sim->host_count++] = host;
     return host;
@@ -107,13 +107,10 @@ static void push_piece(struct net_stream *stream, enum piece_kind kind, struct b
 {
     struct sim_net *sim = stream->host->sim;
     struct piece *piece = mem_xzalloc(sizeof(*piece));
-    int64_t due = sim->now_ns + sim_net_delay(sim);
-    if (due > stream->last_due_ns)
-        stream->last_due_ns = due;
     piece->kind = kind;
-    piece->due_ns = stream->last_due_ns;
     buf_append(&piece->bytes, bytes);
     list_push_back(&stream->pieces, &piece->link);
+    sim_net_schedule(stream, piece);
     stream->under_way += bytes.size;
     sim->counters.pieces++;
     sim->counters.bytes += bytes.size;
@@ -130,6 +127,7 @@ static void piece_free(struct net_stream *stream, struct piece *piece)
 
 static void pieces_clear(struct net_stream *stream)
 {
+    stream->waiting = NULL;
     while (!list_is_empty(&stream->pieces))
         piece_free(stream, container_of(stream->pieces.next, struct piece, link));
 }
@@ -254,6 +252,8 @@ static size_t unsent_of(const struct net_stream *stream)
 static void push_data(struct net_stream *stream, struct bytes bytes)
 {
     struct sim_net *sim = stream->host->sim;
+    for (size_t size = sim_net_piece_size_max(stream); bytes.size > size; bytes = bytes_skip(bytes, size))
+        push_piece(stream, PIECE_DATA, bytes_of(bytes.data, size));
     if (bytes.size > 1 && chance(sim, sim->faults.fragment)) {
         uint64_t cuts = 1 + rand_below(&sim->rand, FRAGMENTS_MAX - 1);
         sim->counters.fragments++;
@@ -445,7 +445,7 @@ static void deliver(struct net_stream *stream)
 
 /* --- time ------------------------------------------------------------------------------------- */
 
-enum event { EVENT_NONE, EVENT_END, EVENT_PIECE, EVENT_SILENCE, EVENT_LINGERED };
+enum event { EVENT_NONE, EVENT_END, EVENT_PIECE, EVENT_SILENCE, EVENT_LINGERED, EVENT_QUEUE };
 
 static void earlier(int64_t due_ns, enum event event, int64_t *next_ns, enum event *ret_event)
 {
@@ -465,6 +465,12 @@ static int64_t silence_ns(const struct net_stream *stream)
     return (since > stream->made_ns ? since : stream->made_ns) + SILENCE_NS;
 }
 
+/* Returns when the loop of host learns of what happens at due_ns. host may be NULL. */
+static int64_t noticed_ns(const struct sim_host *host, int64_t due_ns)
+{
+    return host && host->stalled_until_ns > due_ns ? host->stalled_until_ns : due_ns;
+}
+
 /* What this end does next, if it is before *next_ns, which is then lowered. */
 static enum event next_event(const struct net_stream *stream, int64_t *next_ns)
 {
@@ -472,16 +478,18 @@ static enum event next_event(const struct net_stream *stream, int64_t *next_ns)
     enum event event = EVENT_NONE;
     if (stream->end.is_due &&
         !(stream->end.over_link && sim_net_link_is_cut(sim, stream->far, stream->host)))
-        earlier(stream->end.due_ns, EVENT_END, next_ns, &event);
+        earlier(noticed_ns(stream->host, stream->end.due_ns), EVENT_END, next_ns, &event);
     if (!list_is_empty(&stream->pieces) && !sim_net_link_is_cut(sim, stream->host, stream->far)) {
         const struct piece *piece = container_of(stream->pieces.next, struct piece, link);
         if (stream->state != STREAM_CONNECTING || piece->kind == PIECE_SYN)
-            earlier(piece->due_ns, EVENT_PIECE, next_ns, &event);
+            earlier(noticed_ns(stream->far, piece->due_ns), EVENT_PIECE, next_ns, &event);
     }
+    if (stream->waiting)
+        earlier(sim_net_next_entry_ns(stream), EVENT_QUEUE, next_ns, &event);
     if (stream->state == STREAM_LINGERING)
-        earlier(stream->linger_ns, EVENT_LINGERED, next_ns, &event);
+        earlier(noticed_ns(stream->host, stream->linger_ns), EVENT_LINGERED, next_ns, &event);
     else
-        earlier(silence_ns(stream), EVENT_SILENCE, next_ns, &event);
+        earlier(noticed_ns(stream->host, silence_ns(stream)), EVENT_SILENCE, next_ns, &event);
     return event;
 }
 
@@ -503,6 +511,9 @@ static void happen(struct net_stream *stream, enum event event)
         break;
     case EVENT_LINGERED:
         finish(stream, &why);
+        break;
+    case EVENT_QUEUE:
+        sim_net_enter_queue(stream);
         break;
     case EVENT_NONE:
         break;
@@ -587,6 +598,7 @@ void sim_net_crash(struct sim_net *sim, uint64_t id)
     struct sim_host *host = sim_net_host_of(sim, id);
     bool silent = chance(sim, sim->faults.silent);
     host->dark = silent;
+    host->stalled_until_ns = 0;
     sim->counters.crashes_silent += silent;
     sim->counters.crashes_reset += !silent;
     while (!list_is_empty(&host->listeners))

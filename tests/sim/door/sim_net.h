@@ -23,6 +23,8 @@
  * connect over it, or bytes held for NET_SILENCE_MAX_MS, fail as on a silent net: both ends are
  * told, each when its own link lets it know or its own silence is over.
  *
+ * A slow link has a rate, a queue and a latency; its bytes arrive packet by packet.
+ *
  * One thread at a time.
  */
 #ifndef TESTS_SIM_SIM_NET_H
@@ -58,6 +60,7 @@ struct sim_net_counters {
     uint64_t late, fragments, resets, corruptions, refusals;
     uint64_t frames_lost, frames_doubled, frames_swapped, frames_again;
     uint64_t cuts, held, silences, flaps, crashes_reset, crashes_silent;
+    uint64_t queued, stalls;                /* pieces that waited for a slow link; blocked loops */
 };
 
 /* ---- life ---- */
@@ -95,6 +98,25 @@ void sim_net_reset(struct sim_net *sim, uint64_t a, uint64_t b);
  * door may be used again at once. Not from inside a callback. */
 void sim_net_crash(struct sim_net *sim, uint64_t host);
 
+/* ---- slowness ---- */
+
+struct sim_net_rate {
+    int64_t bytes_per_s;        /* 0: no limit */
+    int64_t queue_ns;           /* the bytes of so much time queue in order; streams take turns for the queue */
+};
+
+/* Sets the rate and the latency of one direction. */
+void sim_net_slow_link(struct sim_net *sim, uint64_t from, uint64_t to, struct sim_net_rate rate, int64_t latency_ns);
+/* Sets a rate that all links from host share. It replaces their own rates. */
+void sim_net_slow_uplink(struct sim_net *sim, uint64_t host, struct sim_net_rate rate);
+/* Removes all rates and latencies. Returns when the bytes that are in their queues have passed. */
+int64_t sim_net_end_slowness(struct sim_net *sim);
+/* Blocks the loop of host until then, or until it crashes: it gets no callback, and what it writes from now on does not
+ * leave earlier. */
+void sim_net_stall(struct sim_net *sim, uint64_t host, int64_t until_ns);
+/* Sets the time at which bytes are written to slow links, without an advance. */
+void sim_net_set_present(struct sim_net *sim, int64_t now_ns);
+
 /* ---- time ---- */
 
 /* When something is due; INT64_MAX: nothing is under way. */
@@ -106,6 +128,8 @@ size_t sim_net_advance(struct sim_net *sim, int64_t now_ns);
 /* ---- looking in ---- */
 
 const struct sim_net_counters *sim_net_counters(const struct sim_net *sim);
+/* Returns the bytes that were written to one direction. */
+uint64_t sim_net_link_bytes(struct sim_net *sim, uint64_t from, uint64_t to);
 /* Open ends of that host; 0: of all. */
 size_t sim_net_streams(const struct sim_net *sim, uint64_t host);
 

@@ -1,5 +1,5 @@
-/* What sim_net.c (the door and time) and sim_net_faults.c (links, tricks on what is written)
- * share. */
+/* What sim_net.c (the door and time), sim_net_faults.c (links, tricks on what is written) and
+ * sim_net_rates.c (slowness) share. */
 #ifndef TESTS_SIM_SIM_NET_INTERNAL_H
 #define TESTS_SIM_SIM_NET_INTERNAL_H
 
@@ -8,6 +8,11 @@
 
 #define SIM_NET_HOSTS_MAX 64
 
+struct sim_bottleneck {
+    struct sim_net_rate rate;
+    int64_t empty_ns;           /* when its queue is */
+};
+
 struct sim_host {
     struct net door;
     struct sim_net *sim;
@@ -15,6 +20,8 @@ struct sim_host {
     size_t place;               /* in sim->hosts, and in the links */
     struct list listeners;
     bool dark;                  /* crashed in silence and not listening again: answers nothing */
+    struct sim_bottleneck uplink;
+    int64_t stalled_until_ns;
 };
 
 struct net_listener {
@@ -30,6 +37,9 @@ struct sim_link {
     int64_t period_ns;          /* of flapping; 0: it does not */
     int64_t next_ns;
     struct buf again;           /* a frame that will come once more */
+    struct sim_bottleneck bottleneck;
+    int64_t latency_ns;
+    uint64_t bytes;             /* written to it */
 };
 
 /* Addresses that anybody has listened at: a connect knows which link it takes. */
@@ -44,7 +54,8 @@ enum piece_kind { PIECE_SYN, PIECE_ACK, PIECE_DATA, PIECE_FIN, PIECE_RESET };
 struct piece {
     struct list link;           /* of the stream that wrote it */
     enum piece_kind kind;
-    int64_t due_ns;
+    int64_t due_ns;             /* INT64_MAX: it waits for a slow link */
+    int64_t written_ns;         /* of such a piece */
     struct buf bytes;
 };
 
@@ -64,6 +75,8 @@ struct net_stream {
     enum stream_state state;
     struct list pieces;         /* written by this end and not yet there */
     size_t under_way;           /* bytes of them */
+    struct piece *waiting;      /* the first of them that waits for a slow link; NULL: none */
+    uint64_t turn;              /* the last one that it had at a queue */
     bool full;                  /* unsent was above 0: drained is owed */
     int64_t last_due_ns;
     int64_t made_ns;
@@ -80,7 +93,9 @@ struct net_stream {
 
 struct sim_net {
     struct rand rand;
-    int64_t now_ns;
+    int64_t now_ns, present_ns;
+    int64_t slow_until_ns;      /* the last piece on a slow link arrives */
+    uint64_t turns;
     struct sim_host *hosts[SIM_NET_HOSTS_MAX];
     size_t host_count;
     struct sim_link links[SIM_NET_HOSTS_MAX][SIM_NET_HOSTS_MAX];        /* from, to */
@@ -109,5 +124,14 @@ int64_t sim_net_cut_since(const struct sim_net *sim, const struct sim_host *a,
 void sim_net_spoil(struct net_stream *stream, struct buf *bytes);
 int64_t sim_net_next_flap_ns(const struct sim_net *sim);
 void sim_net_flap_due(struct sim_net *sim);
+
+/* sim_net_rates.c */
+size_t sim_net_piece_size_max(const struct net_stream *stream);
+/* Gives the last piece of stream its time of arrival, or lets it wait for a slow link. */
+void sim_net_schedule(struct net_stream *stream, struct piece *piece);
+/* Returns when a waiting piece of stream can enter the queue; INT64_MAX: none can. */
+int64_t sim_net_next_entry_ns(const struct net_stream *stream);
+/* Lets that piece enter, or one of a stream whose turn it is. */
+void sim_net_enter_queue(struct net_stream *stream);
 
 #endif

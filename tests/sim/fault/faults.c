@@ -242,10 +242,11 @@ static void mend(struct world *world)
 
 /* ---- clocks and disks ---- */
 
-static void make_quick(struct world *world, struct sim_host *host)
+void faults_make_quick(struct world *world, struct sim_host *host)
 {
     faults_timers(world, host)->quick_ns = INT64_MAX;
     host->slow_above_ns = 0;
+    host->costs.sync_min = PARAM(world->params, sync_us) * 1000;
     host->costs.sync_max =
         (PARAM(world->params, sync_us) + PARAM(world->params, sync_spread_us)) * 1000;
 }
@@ -302,7 +303,7 @@ static void slow_disk(struct world *world)
                                                    : faults_draw_host(world, faults_is_up);
     if (!host)
         return;
-    make_quick(world, host);
+    faults_make_quick(world, host);
     sim_host_slow(host, faults_ms(world, 50, 900));
     faults_timers(world, host)->quick_ns = world->now_ns + faults_ms(world, 100, 5000);
 }
@@ -350,6 +351,7 @@ static const struct {
     {SIM_flush_error, fail_flush}, {SIM_io_error, fail_call},
     {SIM_squeeze, squeeze_begin},
     {SIM_full_disk, fill_disk}, {SIM_slow_disk, slow_disk},
+    {SIM_slow_links, slow_draw_links}, {SIM_slow_flushes, slow_draw_disks}, {SIM_hung_disk, slow_draw_hang},
     {SIM_bit_flip, damage_flip_bit}, {SIM_spare_flip, damage_spare_log},
     {SIM_latent_error, damage_sector}, {SIM_lost_store, damage_lose_store},
     {SIM_emptied, damage_empty},
@@ -415,7 +417,7 @@ static void step_timers(struct world *world, struct sim_host *host)
     if (due(timers->resume_ns, world))
         resume(world, host);
     if (due(timers->quick_ns, world))
-        make_quick(world, host);
+        faults_make_quick(world, host);
     if (due(timers->room_ns, world))
         make_room(world, host);
     if (due(timers->restart_ns, world))
@@ -448,6 +450,7 @@ int64_t faults_next_ns(const struct world *world)
     next = earliest(next, earliest(world->flapping.next_ns, operator_next_ns(world)));
     next = earliest(next, ambush_next_ns(world));
     next = earliest(next, squeeze_next_ns(world));
+    next = earliest(next, slow_next_ns(world));
     for (size_t i = 0; i < world->host_count; i++) {
         const struct world_timers *timers = &world->timers[i];
         next = earliest(next, earliest(timers->restart_ns, timers->resume_ns));
@@ -465,6 +468,7 @@ void faults_step(struct world *world)
     operator_step(world);
     ambush_step(world);
     squeeze_step(world);
+    slow_step(world);
     if (!world->is_healed && due(world->next_fault_ns, world))
         next_fault(world);
 }
@@ -491,7 +495,7 @@ static void begin_to_heal(struct world *world, struct sim_host *host)
         world_crash_host(world, host, false);
     *timers = (struct world_timers){INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX};
     sim_host_resume(host);
-    make_quick(world, host);
+    faults_make_quick(world, host);
     make_room(world, host);
     sim_disk_fail(host->disk, 0, ERR_OK, false);
     sim_disk_stop(host->disk, 0);

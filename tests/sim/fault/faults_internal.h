@@ -19,6 +19,8 @@ bool faults_is_down(struct world *world, const struct sim_host *host);
 void faults_go_down(struct world *world, struct sim_host *host, bool power);
 /* Its disk is full for so long. copies_on_write: then it cannot even overwrite its log. */
 void faults_fill(struct world *world, struct sim_host *host, bool copies_on_write, int64_t span_ns);
+/* Gives its flushes their usual time again. */
+void faults_make_quick(struct world *world, struct sim_host *host);
 /* It makes no step for so long; see sim_host_pause. */
 void faults_pause(struct world *world, struct sim_host *host, bool suspends, int64_t span_ns);
 /* A change of the membership is under way, or some log holds one that is not applied yet: who decides is

@@ -58,11 +58,19 @@ static bool suits(enum mutant mutant, uint64_t seed)
     return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);
 }
 
+/* And these with the seeds of slow runs. */
+static bool is_of_slowness(enum mutant mutant)
+{
+    return strncmp(mutant_name(mutant), "SLOW_", strlen("SLOW_")) == 0;
+}
+
 /* With the bug, and with a stderr of its own: a CHECK says there what does not hold. */
 static void start(struct hunt *hunt, size_t place)
 {
     struct sim_params params;
     while (!suits(hunt->mutant, hunt->next_seed))
+        hunt->next_seed++;
+    while (is_of_slowness(hunt->mutant) != sim_seed_is_slow(hunt->next_seed))
         hunt->next_seed++;
     sim_params_draw(&params, hunt->next_seed++);
     int own = dup(STDERR_FILENO), says = memfd_create("stderr", MFD_CLOEXEC);
@@ -107,7 +115,7 @@ static bool fails_without(const struct sim_params *params, const char *folder)
     return result.failed;
 }
 
-/* No mutant is about progress: what only stands still was not seen by a checker of safety. What counts is the
+/* Only SLOW_* is about progress: what only stands still was not seen by a checker of safety. What counts is the
  * text of a checker, or of a CHECK of the program. */
 static void take_verdict(struct hunt *hunt, size_t place, const struct run_result *result)
 {
@@ -115,7 +123,8 @@ static void take_verdict(struct hunt *hunt, size_t place, const struct run_resul
     take_back(hunt, place, said, sizeof said);
     if (!result->failed)
         return;
-    if (result->is_stuck) {
+    bool has_verdict = result->totals.steps > 0;        /* it was not killed */
+    if (result->is_stuck && !(is_of_slowness(hunt->mutant) && has_verdict)) {
         hunt->stuck++;
     } else if (fails_without(&hunt->children[place].params, hunt->folder)) {
         hunt->unsound++;

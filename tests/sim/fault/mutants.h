@@ -3,7 +3,8 @@
  * process alone.
  *
  * A run that fails counts as a catch when what it broke is safety (or a CHECK of the program), and when the
- * same seed without the bug passes.
+ * same seed without the bug passes. The bugs named SLOW_* cost only progress: they are searched for in slow
+ * runs, where the checkers of progress count too.
  */
 #ifndef TESTS_SIM_MUTANTS_H
 #define TESTS_SIM_MUTANTS_H

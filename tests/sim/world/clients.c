@@ -41,7 +41,7 @@ struct clients *clients_new(struct world *world)
     struct clients *clients = mem_xzalloc(sizeof *clients);
     struct rand rand;
     rand_init(&rand, world->params->seed ^ 0xc11e);
-    clients->client_count = (size_t)PARAM(world->params, clients);
+    clients->client_count = (size_t)(PARAM(world->params, clients) + PARAM(world->params, bulk_clients));
     clients->clients = mem_xzalloc(clients->client_count * sizeof *clients->clients);
     clients->wanted = (size_t)PARAM(world->params, operations);
     for (size_t i = 0; i < clients->client_count; i++) {
@@ -68,6 +68,12 @@ void clients_free(struct clients *clients)
 }
 
 /* ---- what is asked ---- */
+
+/* Returns true for a client that sends only the puts of copies. After the healing it is like the others. */
+static bool is_bulk(const struct world *world, const struct client *client)
+{
+    return client->number > (uint64_t)PARAM(world->params, clients) && !world->clients->healed_ns;
+}
 
 static struct bytes text_in(struct arena *arena, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -136,6 +142,13 @@ static void ask_put(struct world *world, struct client *client, struct operation
         is_huge ? put_op(text_in(&operation->arena, "/huge"), value_of(operation, SIM_HUGE_BYTES), 0)
                 : put_op(draw_key(world, client, &operation->arena),
                          draw_value(world, client, operation), 0);
+    ask_txn(operation, 1, 0, 0);
+}
+
+static void ask_bulk(struct world *world, struct operation *operation)
+{
+    operation->ops[0] = put_op(text_in(&operation->arena, "/bulk/%" PRIu64, operation->tag),
+                               value_of(operation, (size_t)PARAM(world->params, bulk_kib) * KIB), 0);
     ask_txn(operation, 1, 0, 0);
 }
 
@@ -221,7 +234,7 @@ static void ask_quota(struct operation *operation)
 /* After the healing nobody is done before all have written. */
 static bool wants_more(const struct clients *clients)
 {
-    return clients->operation_count < clients->wanted ||
+    return (clients->operation_count < clients->wanted && !clients->is_held) ||
            (clients->healed_ns && !clients_have_written(clients));
 }
 
@@ -371,6 +384,8 @@ static void answered(struct kv_request *request, enum err_code code)
     client->open = NULL;
     client->next_ns = world->now_ns + (int64_t)rand_below(
                           &client->rand, (uint64_t)PARAM(world->params, think_us) * 1000 + 1);
+    if (operation->is_bulk)
+        client->next_ns = world->now_ns;
     if (operation->outcome != OPERATION_DONE)
         client->host = 0;
 }
@@ -386,7 +401,8 @@ static void ask(struct world *world, struct client *client, struct sim_host *hos
                                                                     sizeof *clients->operations);
     }
     clients->operations[clients->operation_count++] = operation;
-    operation->kind = draw_kind(world, client);
+    operation->is_bulk = is_bulk(world, client);
+    operation->kind = operation->is_bulk ? OP_PUT : draw_kind(world, client);
     operation->client = client->number;
     operation->tag = ++clients->tags;
     operation->host = host->number;
@@ -403,7 +419,11 @@ static void ask(struct world *world, struct client *client, struct sim_host *hos
         snprintf(operation->author.program, sizeof operation->author.program, "client-%u", (unsigned)(uint8_t)client->number);
         operation->request.author = &operation->author;
     }
-    fill_in(world, client, operation, host);
+    if (operation->is_bulk)
+        ask_bulk(world, operation);
+    else
+        fill_in(world, client, operation, host);
+    TRACE(world->trace, "client=%" PRIu64 " tag=%" PRIu64 " host=%" PRIu64 " sends", client->number, operation->tag, host->number);
     client->open = operation;
     client->next_ns = INT64_MAX;
     kv_submit(node_kv(host->node), &operation->request);
@@ -435,12 +455,45 @@ static void step_client(struct world *world, struct client *client)
         ask(world, client, host);
 }
 
+static void step_bulk_client(struct world *world, struct client *client)
+{
+    struct clients *clients = world->clients;
+    struct sim_host *host = world_host(world, clients->copy_host);
+    client->next_ns = INT64_MAX;
+    if (clients->copy_count && world_serves(world, host)) {
+        clients->copy_count--;
+        ask(world, client, host);
+    } else {
+        clients->copy_count = 0;
+    }
+}
+
+void clients_copy(struct world *world, uint64_t host, size_t count)
+{
+    struct clients *clients = world->clients;
+    clients->copy_host = host;
+    clients->copy_count = count;
+    for (size_t i = 0; i < clients->client_count; i++)
+        if (is_bulk(world, &clients->clients[i]) && !clients->clients[i].open)
+            clients->clients[i].next_ns = world->now_ns;
+}
+
+bool clients_are_copying(const struct clients *clients)
+{
+    for (size_t i = 0; i < clients->client_count; i++)
+        if (clients->clients[i].open && clients->clients[i].open->is_bulk)
+            return true;
+    return clients->copy_count > 0;
+}
+
+void clients_hold(struct world *world, bool is_held) { world->clients->is_held = is_held; }
+
 void clients_step(struct world *world)
 {
     struct clients *clients = world->clients;
     for (size_t i = 0; i < clients->client_count; i++)
         if (clients->clients[i].next_ns <= world->now_ns && wants_more(clients)) {
-            step_client(world, &clients->clients[i]);
+            (is_bulk(world, &clients->clients[i]) ? step_bulk_client : step_client)(world, &clients->clients[i]);
             return;
         }
     for (size_t i = 0; i < clients->watcher_count; i++)

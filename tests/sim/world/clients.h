@@ -26,6 +26,11 @@ int64_t clients_next_ns(const struct clients *clients);
 void clients_step(struct world *world);
 /* Clients without an open request send none for so long. */
 void clients_delay(struct world *world, int64_t span_ns);
+/* Lets no client send a request, or lets them again. */
+void clients_hold(struct world *world, bool is_held);
+/* Lets the bulk clients send so many large puts to host. If it dies, the rest is not sent. */
+void clients_copy(struct world *world, uint64_t host, size_t count);
+bool clients_are_copying(const struct clients *clients);
 /* All operations have been asked for, none is open, and clients_have_written where all was healed. */
 bool clients_are_done(const struct clients *clients);
 /* After world_heal: they turn to hosts of the core alone, and nobody waits for what was asked before. */

@@ -43,6 +43,7 @@ struct operation {
     struct history_query query;
     kv_time time;                       /* of the query */
     int64_t lease;
+    bool is_bulk;                       /* a large put of a copy */
     struct world *world;
 };
 
@@ -101,6 +102,9 @@ struct clients {
     uint64_t acknowledged, unknown, events;
     int64_t healed_ns;          /* 0: not yet */
     uint64_t tags;
+    bool is_held;               /* no new requests */
+    uint64_t copy_host;
+    size_t copy_count;          /* large puts that are still to be sent */
     bool has_quota;             /* it was set */
     kv_rev pins[PINS_KNOWN];    /* the revisions that read the last ones that were made */
     size_t pin_count;           /* ever */

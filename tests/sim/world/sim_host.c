@@ -17,6 +17,7 @@
 #define WALL_START_NS (1700000000LL * NS_PER_S)
 #define DRAIN_MAX 200           /* jobs that a dying process may still finish */
 #define SYNCS_DYING 12          /* of the store's folder, that it may still ask for: a flip and more */
+#define SLOW_FLUSH_NS (45 * NS_PER_MS)  /* above the flushes of any disk that has no fault */
 #define TURNS_MAX 10000         /* of one host at one instant: more is a loop without an end */
 
 static int64_t draw(struct rand *rand, int64_t min, int64_t max)
@@ -42,13 +43,20 @@ int64_t sim_host_monotonic_ns(const struct sim_host *host)
     return monotonic_at(host, *host->world_now_ns);
 }
 
+/* Returns the time of the world that the running thread has reached. The loop's never goes back. */
+static int64_t thread_now_ns(const struct sim_host *host)
+{
+    int64_t now = *host->world_now_ns;
+    return host->is_in_job ? now + host->spent_ns : now > host->busy_until_ns ? now : host->busy_until_ns;
+}
+
 static int64_t monotonic_ns(struct clock *door)
 {
     struct sim_host *host = container_of(door, struct sim_host, clock);
-    return monotonic_at(host, *host->world_now_ns + host->spent_ns);
+    return monotonic_at(host, thread_now_ns(host));
 }
 
-/* Without spent_ns: all that a turn sends and answers takes effect at the turn's beginning, and read leases are compared
+/* Without the time of flushes: all that a turn sends and answers takes effect at the turn's beginning, and read leases are compared
  * with that. */
 static int64_t boot_ns(struct clock *door)
 {
@@ -59,7 +67,7 @@ static int64_t boot_ns(struct clock *door)
 static int64_t wall_ns(struct clock *door)
 {
     struct sim_host *host = container_of(door, struct sim_host, clock);
-    return WALL_START_NS + *host->world_now_ns + host->wall_offset_ns + host->spent_ns;
+    return WALL_START_NS + thread_now_ns(host) + host->wall_offset_ns;
 }
 
 int64_t sim_host_world_ns(const struct sim_host *host, int64_t ns)
@@ -102,10 +110,28 @@ static struct sim_host *host_of_disk(struct disk *door)
     return container_of(door, struct sim_host, slow_disk);
 }
 
+/* Blocks the thread that runs until end_ns of the world. */
+static void block(struct sim_host *host, int64_t end_ns)
+{
+    if (host->is_in_job) {
+        host->spent_ns = end_ns - *host->world_now_ns;
+        return;
+    }
+    if (end_ns - thread_now_ns(host) >= SLOW_FLUSH_NS && !host->is_dying)
+        sim_net_stall(host->net, host->number, end_ns);
+    host->busy_until_ns = end_ns;
+}
+
 static void spend_sync(struct sim_host *host)
 {
     int64_t spent_ns = draw(&host->rand, host->costs.sync_min, host->costs.sync_max);
-    host->spent_ns += spent_ns;
+    int64_t end_ns = thread_now_ns(host) + spent_ns;
+    bool hangs = host->hung_until_ns > end_ns;
+    end_ns = hangs ? host->hung_until_ns : end_ns;
+    block(host, end_ns);
+    host->counters.hung_flushes += hangs && !host->is_dying;
+    if ((hangs || host->costs.sync_min >= SLOW_FLUSH_NS) && end_ns > host->slow_until_ns)
+        host->slow_until_ns = end_ns;
     if (host->slow_above_ns && spent_ns > host->slow_above_ns && !host->is_dying) {
         host->counters.slow_disks++;
         host->slow_above_ns = 0;
@@ -242,15 +268,15 @@ static void step_job(struct sim_host *host, size_t place)
 {
     struct sim_job *job = &host->jobs[place];
     if (!job->ran) {
-        int64_t spent = host->spent_ns;
         host->spent_ns = 0;
         host->home_faults.is_applying = host->node && job->job == &host->node->applier.job;
+        host->is_in_job = true;
         job->job->run(job->job);
+        host->is_in_job = false;
         host->home_faults.is_applying = false;
         job->ran = true;
         job->due_ns = *host->world_now_ns + host->spent_ns +
                       draw(&host->rand, host->costs.job_min, host->costs.job_max) / 4;
-        host->spent_ns = spent;
         return;
     }
     struct worker_job *done = job->job;
@@ -349,6 +375,7 @@ void sim_host_init(struct sim_host *host, const struct sim_host_options *options
         .clock = {monotonic_ns, wall_ns, boot_ns},
         .worker = {submit},
         .slow_disk = {&slow_calls},
+        .segment_size = SEGMENT_SIZE_MIN,
         .rate = 1000000,
         .due_ns = INT64_MAX,
         .identity = {options->cluster_id, options->number, GENERATION_BASE * options->number, ""},
@@ -482,7 +509,7 @@ static enum err_code open_wal(struct sim_host *host, bool create, struct wal **r
     struct wal_options options = {
         .disk = &host->slow_disk,
         .folder = "wal",
-        .segment_size = SEGMENT_SIZE_MIN,
+        .segment_size = host->segment_size,
         .identity = {host->identity.cluster_id, host->identity.member_id,
                      host->identity.generation},
         .create = create,
@@ -533,8 +560,6 @@ void sim_host_format(struct sim_host *host, const struct membership_member *memb
 bool sim_host_began(struct sim_host *host, enum sim_host_state state)
 {
     host->state = state;
-    host->busy_until_ns = *host->world_now_ns + host->spent_ns;
-    host->spent_ns = 0;
     host->due_ns = *host->world_now_ns;
     return true;
 }
@@ -582,7 +607,7 @@ bool sim_host_start(struct sim_host *host, const struct membership_member *known
     };
     enum err_code code = ERR_OK;
     host->counters.starts++;
-    host->spent_ns = 0;
+    host->busy_until_ns = 0;
     if (host->forms) {
         options.generations = &host->own_generations;
         code = generations_open(&host->own_generations, &host->slow_disk, &err);
@@ -714,7 +739,6 @@ void sim_host_close(struct sim_host *host, bool power, unsigned keep, unsigned t
 {
     CHECK(sim_host_is_stopped(host) && host->job_count == 0);
     sim_host_count_met(host);
-    host->spent_ns = 0;
     end_process(host);
     sim_net_crash(host->net, host->number);
     sim_host_disks_crash(host, power, keep, torn);
@@ -737,7 +761,6 @@ int64_t sim_host_next_ns(const struct sim_host *host)
 static void turn(struct sim_host *host)
 {
     host->due_ns = INT64_MAX;
-    host->spent_ns = 0;
     for (int i = 0; node_turn(host->node); i++)
         CHECK(i < TURNS_MAX);
     int64_t wake_ns = node_next_wake_ns(host->node);
@@ -746,8 +769,6 @@ static void turn(struct sim_host *host)
     int64_t next = sim_host_world_ns(host, wake_ns);
     if (next < host->due_ns)
         host->due_ns = next;
-    host->busy_until_ns = *host->world_now_ns + host->spent_ns;
-    host->spent_ns = 0;
 }
 
 static void note_full(struct sim_host *host)

@@ -6,7 +6,8 @@
  *     sim_host_start       it comes back from what is on its disk
  *
  * Each host has clocks of its own: monotonic time runs at its own rate, wall time may jump. Work that
- * blocks (a flush on the loop) costs time of its own: the host is not due again before it is over.
+ * blocks (a flush on the loop) costs time of its own: the host is not due again before it is over. During
+ * a slow one it also reads nothing from the net, and what it writes afterwards does not leave earlier.
  *
  * A job of a worker is run some time after it was submitted and completed some time after that; jobs of
  * one lane in order, one at a time (two at a time in the lane WORK). What is in flight when the process
@@ -47,6 +48,7 @@ struct sim_host_counters {
     uint64_t starts, refusals, kills, power_losses, faults, installs, reopenings, restored_folders;
     /* What its process met while it lived: */
     struct sim_disk_met disk;
+    uint64_t hung_flushes;
     uint64_t slow_disks, full_disks;    /* one for each time: a flush was, something was refused */
 };
 
@@ -71,6 +73,7 @@ struct sim_host {
     char *folder;
     struct sim_folder *durable; /* what of it a loss of power leaves; NULL in memory */
     size_t log_size_max;        /* of memory */
+    uint64_t segment_size;      /* of the log; its owner may change it before the first start */
     struct node *node;          /* NULL unless UP */
     struct sim_join *join;      /* NULL unless it comes by joining: then it opens as the program does */
     char address[32];           /* its number, unless its owner says otherwise before it starts */
@@ -91,8 +94,8 @@ struct sim_host {
     int64_t offset_ns;
     int64_t rate;               /* millionths: 1000000 is right */
     int64_t wall_offset_ns;
-    int64_t spent_ns;           /* of the world, by what blocks, in this turn or job */
-    int64_t busy_until_ns;      /* of the world */
+    int64_t spent_ns;           /* of the world, by what blocks, in this job */
+    int64_t busy_until_ns;      /* of the world: its loop is blocked */
     int64_t due_ns;             /* of the world: the next turn; INT64_MAX: never */
     bool is_paused;
     int64_t suspended_at_ns;    /* of the world: its monotonic clock stands still since then; 0: it runs */
@@ -100,6 +103,9 @@ struct sim_host {
     struct sim_host_costs costs;
     int64_t slow_above_ns;      /* its disk became slow, and no flush has taken longer than this yet; or 0 */
     bool is_full;
+    int64_t hung_until_ns;      /* of the world: no flush ends earlier */
+    int64_t slow_until_ns;      /* of the world: the last flush ends that hung, or that had to be slow */
+    bool is_in_job;             /* what blocks now blocks a worker, not the loop */
     bool full_unmet;            /* its disk became full, and nothing was refused yet */
 
     struct worker worker;

@@ -36,7 +36,6 @@ void sim_join_prepare(struct sim_host *host, bool stays_learner)
     start->joining.generation = host->identity.generation;
     CHECK(start_keep(start, &host->join->folder, &err) == ERR_OK);
     free(start);
-    host->spent_ns = 0;
 }
 
 /* ---- a start that does not come about ---- */
@@ -50,7 +49,6 @@ static bool fail(struct sim_host *host, enum err_code code, const struct err *er
     host->join->code = code;
     sim_host_resume(host);
     host->due_ns = INT64_MAX;
-    host->spent_ns = 0;
     return sim_host_refused(host, code, err);
 }
 
@@ -124,7 +122,7 @@ bool sim_join_start(struct sim_host *host, size_t log_keep_entries)
     struct sim_join *join = host->join;
     struct err err = {0};
     host->counters.starts++;
-    host->spent_ns = 0;
+    host->busy_until_ns = 0;
     join->code = ERR_OK;
     join->log_keep_entries = log_keep_entries;
     enum err_code code = begin(host, &err);
@@ -142,7 +140,6 @@ void sim_join_ask(struct sim_host *host)
 {
     struct opening *opening = &host->join->opening;
     host->due_ns = INT64_MAX;
-    host->spent_ns = 0;
     opening_turn(opening);
     if (!opening_is_asking(opening)) {
         (void)finish(host);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/check.h"
+#include "proto/base/limits.h"
 #include "proto/base/rand.h"
 
 static const struct {
@@ -34,7 +35,7 @@ static void focus_on_reads(struct sim_params *params, struct rand *rand)
     static const enum sim_param absent[] = {
         SIM_half, SIM_bridge, SIM_one_way, SIM_isolate, SIM_flap, SIM_power_all, SIM_bit_flip, SIM_latent_error,
         SIM_silent_flip, SIM_emptied, SIM_ruin, SIM_corrupt, SIM_reset, SIM_old, SIM_large_bytes, SIM_past, SIM_scrubs,
-        SIM_watchers, SIM_disaster,
+        SIM_watchers, SIM_disaster, SIM_slow_links, SIM_slow_flushes, SIM_hung_disk,
     };
     int64_t *value = params->value;
     for (size_t i = 0; i < ARRAY_COUNT(absent); i++)
@@ -79,6 +80,47 @@ static void focus_on_space(struct sim_params *params)
     value[SIM_squeeze] = 1000;
 }
 
+#define DRAW_FROM(rand, choices) ((choices)[rand_below((rand), ARRAY_COUNT(choices))])
+
+/* The members have the program's own limits, on a net and disks that are fast until the run slows them down. */
+static void focus_on_slowness(struct sim_params *params, struct rand *rand)
+{
+    static const int64_t kbits[] = {256, 500, 1000, 2000, 2000, 5000, 20000};
+    static const int64_t trips_ms[] = {30, 100, 200, 300, 300}, flushes_ms[] = {100, 400, 1000, 1000};
+    static const int64_t values_kib[] = {64, 64, 128, 256, 1024};
+    static const enum sim_param kept[] = {SIM_keys, SIM_watchers, SIM_leases, SIM_fragment, SIM_keep_unsynced, SIM_torn};
+    struct sim_params drawn = *params;
+    int64_t *value = params->value;
+    memset(params->value, 0, sizeof params->value);
+    for (size_t i = 0; i < ARRAY_COUNT(kept); i++)
+        value[kept[i]] = drawn.value[kept[i]];
+    value[SIM_slow_run] = 1;
+    value[SIM_members] = rand_below(rand, 4) ? 3 : 5;
+    value[SIM_clients] = 3;
+    value[SIM_operations] = INT32_MAX;
+    value[SIM_think_us] = 800000;
+    value[SIM_value_bytes] = 200;
+    value[SIM_store_log_kib] = 4096;
+    value[SIM_message_bytes] = MESSAGE_SIZE_MAX;
+    value[SIM_inflight] = INFLIGHT_MESSAGES_MAX;
+    value[SIM_inflight_bytes] = INFLIGHT_BYTES_MAX;
+    value[SIM_uncommitted_bytes] = APPLY_LAG_BYTES_MAX;
+    value[SIM_delay_us] = value[SIM_sync_us] = value[SIM_job_us] = 100;
+    value[SIM_delay_spread_us] = value[SIM_sync_spread_us] = 400;
+    value[SIM_fault_gap_ms] = 60000;
+    /* Half of the runs have one kind of slowness; the others have any two, or all three. */
+    static const int64_t kinds[] = {1, 1, 1, 2, 4, 4, 3, 3, 5, 5, 6, 7};
+    int64_t kind = DRAW_FROM(rand, kinds);
+    value[SIM_slow_kbit] = kind & 1 ? DRAW_FROM(rand, kbits) : 0;
+    value[SIM_slow_trip_ms] = kind & 2 ? DRAW_FROM(rand, trips_ms) : 0;
+    value[SIM_slow_flush_ms] = kind & 4 ? DRAW_FROM(rand, flushes_ms) : 0;
+    value[SIM_slow_uplink] = (int64_t)rand_below(rand, 2);
+    value[SIM_slow_queue_ms] = draw(rand, 20, 2000);
+    value[SIM_fast_hosts] = rand_below(rand, 4) ? 0 : (int64_t)rand_below(rand, 1u << value[SIM_members]) << 1;
+    value[SIM_bulk_kib] = DRAW_FROM(rand, values_kib);
+    value[SIM_bulk_clients] = 1 << rand_below(rand, 6);
+}
+
 void sim_params_draw(struct sim_params *params, uint64_t seed)
 {
     struct rand rand;
@@ -96,6 +138,8 @@ void sim_params_draw(struct sim_params *params, uint64_t seed)
         focus_on_reads(params, &rand);
     if (sim_seed_is_of_space(seed))
         focus_on_space(params);
+    if (sim_seed_is_slow(seed))
+        focus_on_slowness(params, &rand);
 }
 
 bool sim_params_set(struct sim_params *params, const char *text)

@@ -88,7 +88,19 @@
     X(readers, 0, 6000, "of 1000 hosts, those on which a process only reads")                      \
     X(read_leases, 0, 3000, "of 1000 starts, those with reads=lease")                              \
     X(squeeze, 0, 30, "weight of the fault that some disks are nearly full")                       \
-    X(ambushes, 0, 200, "a minute: partitions at the instants that endanger reads")
+    X(ambushes, 0, 200, "a minute: partitions at the instants that endanger reads")                \
+    X(slow_links, 0, 80, "weights of faults: a low rate or a long round trip")                     \
+    X(slow_flushes, 0, 40, "each flush of some or all disks")                                      \
+    X(hung_disk, 0, 30, "for seconds")                                                             \
+    X(slow_run, 0, 0, "1: slowness is the only fault, and has these parameters:")                  \
+    X(fast_hosts, 0, 0, "whose links and disks are not slow, a bit each")                          \
+    X(slow_kbit, 0, 0, "a second, of each link; 0: no limit")                                      \
+    X(slow_uplink, 0, 0, "1: the links from a host share the sum of their rates")                  \
+    X(slow_queue_ms, 0, 0, "of a link")                                                            \
+    X(slow_trip_ms, 0, 0, "a round trip")                                                          \
+    X(slow_flush_ms, 0, 0, "a flush")                                                              \
+    X(bulk_clients, 0, 0, "large writes at a time, of one copy")                                   \
+    X(bulk_kib, 0, 0, "of each")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000
@@ -98,6 +110,9 @@
 
 /* Runs that concentrate on disk space. They are costly, so none is among the first seeds, which seeds.sh repeats. */
 static inline bool sim_seed_is_of_space(uint64_t seed) { return seed % 16 == 9; }
+
+/* Returns true for the seeds of slow runs (slow_run.h). */
+static inline bool sim_seed_is_slow(uint64_t seed) { return seed % 10 == 5; }
 
 enum sim_param {
 #define X(name, low, high, text) SIM_##name,
@@ -123,6 +138,9 @@ static inline uint64_t sim_uncommitted_bytes(const struct sim_params *params)
     int64_t huge = PARAM(params, large_bytes) ? PARAM(params, clients) * 2 * SIM_HUGE_BYTES : 0;
     return (uint64_t)(PARAM(params, uncommitted_bytes) + huge);
 }
+
+/* Returns the slow hosts of a slow run, a bit each. */
+static inline uint64_t sim_slow_hosts(const struct sim_params *params) { return ~(uint64_t)PARAM(params, fast_hosts); }
 
 void sim_params_draw(struct sim_params *params, uint64_t seed);
 /* "name=value". False: no such name, or no number. */

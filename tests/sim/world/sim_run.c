@@ -15,6 +15,7 @@
 #include "tests/sim/check/checks.h"
 #include "tests/sim/fault/faults_internal.h"
 #include "tests/sim/world/clients.h"
+#include "tests/sim/world/slow_run.h"
 
 #define FAULTS_MAX_NS (240 * NS_PER_S)  /* simulated, with faults */
 #define SETTLE_MAX_NS (120 * NS_PER_S)  /* simulated, from healing to the end */
@@ -220,6 +221,14 @@ static bool is_never_reached(struct world *world)
     return false;
 }
 
+/* The faults end, and the bytes and flushes that began slowly are done. From then on the cluster has no more time to recover
+ * than after other faults. */
+static void outlast_slowness(struct world *world)
+{
+    world->next_fault_ns = INT64_MAX;
+    step_until(world, slow_end(world), is_never_reached);
+}
+
 /* False: not in this run. */
 static bool ends_in_ruin(struct world *world)
 {
@@ -335,6 +344,7 @@ static void count_host(struct world_totals *totals, struct sim_host *host)
     totals->faults[WORLD_lost_writes] += host->home_faults.met[SIM_HOME_LOST_WRITE];
     totals->faults[WORLD_unreadable_arrivals] += host->home_faults.met[SIM_HOME_NO_SNAPPY];
     totals->faults[WORLD_slow_disks] += counters->slow_disks;
+    totals->faults[WORLD_hung_flushes] += counters->hung_flushes;
 }
 
 uint64_t run_endings(const struct world_totals *totals)
@@ -345,14 +355,31 @@ uint64_t run_endings(const struct world_totals *totals)
     return sum;
 }
 
+/* Puts the time of the world before each line. */
+struct timed_trace {
+    struct trace trace, *to;
+    const struct world *world;
+};
+
+static void write_timed(struct trace *trace, const char *line)
+{
+    const struct timed_trace *timed = container_of(trace, struct timed_trace, trace);
+    TRACE(timed->to, "%.4f %s", (double)timed->world->now_ns / 1e9, line);
+}
+
 void run_here(const struct sim_params *params, struct trace *trace, const char *folder,
               struct run_result *ret)
 {
     struct world *world = calloc(1, sizeof *world);
     char *own = folder ? folder_new(folder) : NULL;
     CHECK(world);
-    world_init(world, params, trace, own);
-    step_until(world, world->now_ns + FAULTS_MAX_NS, has_asked_all);
+    struct timed_trace timed = {{write_timed}, trace, world};
+    world_init(world, params, trace ? &timed.trace : NULL, own);
+    if (PARAM(params, slow_run))
+        slow_run(world);
+    else
+        step_until(world, world->now_ns + FAULTS_MAX_NS, has_asked_all);
+    outlast_slowness(world);
     if (!world->has_failed && ends_in_ruin(world))
         stay_stopped(world);
     else
@@ -507,7 +534,7 @@ void run_shrink(struct sim_params *params, const char *folder, struct run_result
     bool shrunk = true;
     for (int round = 0; shrunk && round < 6; round++) {
         shrunk = false;
-        for (int param = 0; param < SIM_PARAM_COUNT; param++)
+        for (int param = 0; param < SIM_PARAM_COUNT && !PARAM(params, slow_run); param++)
             shrunk |= shrink_one(params, (enum sim_param)param, folder, ret);
     }
 }

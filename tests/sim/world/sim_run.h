@@ -33,7 +33,7 @@ size_t run_child_wait(struct run_child *children, size_t count, struct run_resul
 
 /* Makes failing parameters smaller while they fail as they did, *ret: in the same words but for numbers and names,
  * or by the same signal. Fewer members, fewer faults, shorter. *params ends as the smallest that was found, *ret as
- * its result. */
+ * its result. A slow run stays as it is, because its checkers take their limits from the parameters. */
 void run_shrink(struct sim_params *params, const char *folder, struct run_result *ret);
 
 #endif

@@ -123,6 +123,8 @@ struct sim_host *world_new_host(struct world *world)
     };
     sim_host_init(host, &options);
     free(folder);
+    if (PARAM(world->params, slow_run))
+        host->segment_size = SEGMENT_SIZE_SMALL;
     int64_t wrong = PARAM(world->params, clock_rate);
     sim_host_set_rate(host, 1000000 - wrong + (int64_t)rand_below(&world->rand, 2 * (uint64_t)wrong + 1));
     host->costs = (struct sim_host_costs){
@@ -426,6 +428,7 @@ bool world_step(struct world *world)
         world->totals.simulated_ns += next - world->now_ns;
         world->now_ns = next;
         world->steps_now = 0;
+        sim_net_set_present(world->net, next);
     }
     if (++world->steps_now > STEPS_AT_ONCE_MAX)
         world_stuck(world, "time stands still: %s", next == host_ns ? "a host turns for ever"

@@ -3,6 +3,7 @@
  *
  *     world_step            the next thing that happens, happens
  *     faults.c              what goes wrong, and when; keeps a quorum of good copies (the atlas)
+ *     slow_run.c            the steps of a run in which slowness is the only fault
  *     clients.c             who writes, reads and watches
  *     check_*.c             what must hold, whatever goes wrong
  *
@@ -13,6 +14,7 @@
 #define TESTS_SIM_SIM_WORLD_H
 
 #include "tests/sim/fault/ambush.h"
+#include "tests/sim/fault/slow.h"
 #include "tests/sim/fault/squeeze.h"
 #include "tests/sim/world/sim_host.h"
 #include "tests/sim/world/sim_params.h"
@@ -32,6 +34,7 @@
     X(transfers) X(replaced_hosts) X(installs) X(reopenings) X(restored_folders) X(alarms)         \
     X(formings) X(emptied_voters) X(asks_granted) X(asks_refused) X(silent_flips) X(fenced)        \
     X(rebuilt_stores) X(elections) X(lease_renewals) X(lease_expiries)         \
+    X(hung_flushes) X(slow_runs) \
     X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
@@ -121,6 +124,7 @@ struct world {
     struct clients *clients;
     struct readers *readers;
     struct ambush ambush;
+    struct slow_faults slow;
     struct world_totals totals;
     uint64_t hash;              /* of everything that happened */
     uint64_t steps_now;         /* at this instant */

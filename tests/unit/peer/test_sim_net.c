@@ -365,6 +365,67 @@ static void test_cut_holds(void **state)
     assert_int_equal(a->closed + b->closed, 0);
 }
 
+static const uint8_t zeros[100000];
+
+static void test_rate_and_latency(void **state)
+{
+    (void)state;
+    struct talker *a, *b;
+    listen_at(two, "two");
+    a = pair(&b);
+    sim_net_slow_link(sim, 1, 2, (struct sim_net_rate){100000, 50 * NS_PER_MS}, 100 * NS_PER_MS);
+    assert_ok(say(a, bytes_of(zeros, sizeof zeros)));
+    assert_ok(say(b, bytes_of(zeros, sizeof zeros)));
+    run_ms(100);
+    assert_int_equal(b->got.size, 0);
+    assert_int_equal(a->got.size, sizeof zeros);
+    run_ms(500);
+    assert_in_range(b->got.size, 45000, 50000);     /* packets have headers */
+    int64_t passed_ns = sim_net_end_slowness(sim);
+    assert_in_range(passed_ns - now, 150 * NS_PER_MS, 170 * NS_PER_MS);
+    run_for(passed_ns - now + NS_PER_MS);
+    assert_int_equal(b->got.size, sizeof zeros);
+    assert_int_equal(sim_net_link_bytes(sim, 1, 2), sizeof zeros);
+}
+
+static void test_shared_uplink(void **state)
+{
+    (void)state;
+    struct talker *b;
+    listen_at(two, "two");
+    listen_at(sim_net_host(sim, 3), "three");
+    struct talker *to_b = pair(&b), *to_c = dial(one, "three");
+    run_ms(10);
+    struct talker *c = &talkers[talker_count - 1];
+    sim_net_slow_uplink(sim, 1, (struct sim_net_rate){100000, 200 * NS_PER_MS});
+    assert_ok(say(to_b, bytes_of(zeros, sizeof zeros)));
+    run_ms(1);
+    assert_ok(say(to_c, bytes_of(zeros, sizeof zeros)));
+    run_ms(200);
+    assert_int_equal(c->got.size, 0);               /* behind the queue */
+    run_ms(800);
+    assert_in_range(b->got.size, 55000, 60000);
+    assert_in_range(c->got.size, 35000, 40000);
+}
+
+static void test_stall(void **state)
+{
+    (void)state;
+    struct talker *a, *b;
+    listen_at(two, "two");
+    a = pair(&b);
+    assert_ok(say(a, BYTES_LITERAL("before")));
+    sim_net_stall(sim, 1, now + NS_PER_S);
+    assert_ok(say(a, BYTES_LITERAL(" after")));
+    assert_ok(say(b, BYTES_LITERAL("unread")));
+    run_ms(999);
+    assert_bytes_equal(buf_bytes(&b->got), BYTES_LITERAL("before"));
+    assert_int_equal(a->got.size, 0);
+    run_ms(2);
+    assert_bytes_equal(buf_bytes(&b->got), BYTES_LITERAL("before after"));
+    assert_bytes_equal(buf_bytes(&a->got), BYTES_LITERAL("unread"));
+}
+
 /* In whichever direction it is silent: neither end hears that its bytes arrived. */
 static void test_silence(void **state)
 {
@@ -701,6 +762,10 @@ static void random_step(struct rand *rand)
         break;
     case 11: case 12: case 13: case 14: run_for((int64_t)rand_below(rand, 20000000)); break;
     case 15: run_ms((int64_t)rand_below(rand, 1500)); break;
+    case 16: sim_net_slow_link(sim, a, b, (struct sim_net_rate){5000, 20 * NS_PER_MS}, 10 * NS_PER_MS); break;
+    case 17: sim_net_slow_uplink(sim, a, (struct sim_net_rate){5000, 0}); break;
+    case 18: sim_net_end_slowness(sim); break;
+    case 19: sim_net_stall(sim, a, now + 50 * NS_PER_MS); break;
     default:
         if (talker && talker->stream) {
             enum err_code code = say(talker, BYTES_LITERAL("a1b2C3d4e5"));
@@ -776,6 +841,9 @@ int main(void)
         TEST(test_room),
         TEST(test_back_pressure),
         TEST(test_cut_holds),
+        TEST(test_rate_and_latency),
+        TEST(test_shared_uplink),
+        TEST(test_stall),
         TEST(test_silence),
         TEST(test_connect_over_a_cut),
         TEST(test_close_over_a_cut),
