@@ -179,27 +179,34 @@ static int64_t time_of(int64_t *times, size_t count, size_t needed)
     return times[(needed < count ? needed : count) - 1];
 }
 
+/* Each side may have to finish another flush first. */
+static int64_t delay_of(int64_t round_trip_ns, int64_t flush_ns)
+{
+    return 2 * round_trip_ns + 4 * shorter(flush_ns, FLUSH_MAX_NS);
+}
+
 /* S2, S3. Of the followers that the leader can do without, those with the lowest ids may block. */
 static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
 {
     struct common *common = slowness->common;
     const struct raft_id_set *voters = &common->membership.configuration.voters;
     raft_id self = common->identity.member_id;
-    int64_t trips[RAFT_MEMBERS_MAX], flushes[RAFT_MEMBERS_MAX], leader_trip = 0;
+    int64_t trips[RAFT_MEMBERS_MAX], delays[RAFT_MEMBERS_MAX], leader_trip = 0;
     size_t heard = 0, steady = 0;
     for (size_t i = 0; i < voters->count; i++) {
         struct peer_status peer;
         if (!common_hears(common, voters->ids[i], &peer))
             continue;
         trips[heard] = peer.link.round_trip_ns;
-        flushes[heard++] = report_of(slowness, peer.id).flush_ns;
+        delays[heard++] = delay_of(peer.link.round_trip_ns,
+                                   later(own_flush_ns, report_of(slowness, peer.id).flush_ns));
         leader_trip = peer.id == common->leader ? peer.link.round_trip_ns : leader_trip;
         steady += peer.id == common->leader || peer.id > self;
     }
-    int64_t flush_ns = later(own_flush_ns, time_of(flushes, heard, voters->count / 2));
     struct speed *speed = &common->speed;
     speed->round_trip_ns = later(leader_trip, time_of(trips, heard, voters->count / 2));
-    speed->delay_ns = 2 * speed->round_trip_ns + 4 * shorter(flush_ns, FLUSH_MAX_NS);
+    speed->delay_ns = later(delay_of(speed->round_trip_ns, own_flush_ns),
+                            time_of(delays, heard, voters->count / 2));
     speed->is_disk_slow = own_flush_ns >= FLUSH_SLOW_NS;
     speed->is_dispensable = !raft_id_set_contains(voters, self) || steady > voters->count / 2;
 }

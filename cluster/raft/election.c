@@ -43,6 +43,14 @@ static enum raft_message_type response_type(enum raft_message_type request)
     return request == RAFT_MSG_VOTE ? RAFT_MSG_VOTE_RESP : RAFT_MSG_PRE_VOTE_RESP;
 }
 
+static void record_vote(struct raft *raft, raft_id from, bool granted)
+{
+    if (raft_id_set_contains(&raft->voted, from))
+        return; /* the first one counts */
+    if (raft_id_set_add(&raft->voted, from) && granted)
+        CHECK(raft_id_set_add(&raft->granted, from));
+}
+
 /* The candidate's vote for itself counts like any other: when it is durable. */
 void raft_campaign_as(struct raft *raft, enum campaign campaign)
 {
@@ -52,6 +60,8 @@ void raft_campaign_as(struct raft *raft, enum campaign campaign)
         raft_become_pre_candidate(raft);
         type = RAFT_MSG_PRE_VOTE;
         term = raft->term + 1;
+        if (raft->config.patient_elections)
+            record_vote(raft, raft->config.id, true);   /* a pre-vote needs no write */
     } else {
         raft_become_candidate(raft);
         term = raft->term;
@@ -143,14 +153,6 @@ void raft_step_vote(struct raft *raft, const struct raft_message *message)
     } else if (grant && withdraws_for(raft, message)) {
         raft_become_follower(raft, raft->term, RAFT_NOBODY);
     }
-}
-
-static void record_vote(struct raft *raft, raft_id from, bool granted)
-{
-    if (raft_id_set_contains(&raft->voted, from))
-        return; /* the first one counts */
-    if (raft_id_set_add(&raft->voted, from) && granted)
-        CHECK(raft_id_set_add(&raft->granted, from));
 }
 
 void raft_step_vote_response(struct raft *raft, const struct raft_message *message)

@@ -123,6 +123,8 @@ static bool waits_for_write(const struct raft *raft, const struct raft_message *
         return false;
     if (MUTANT(ACK_BEFORE_FLUSH) && type == RAFT_MSG_APP_RESP && message->to != raft->config.id)
         return false;
+    if (type == RAFT_MSG_PRE_VOTE_RESP && raft->config.patient_elections && message->to != raft->config.id)
+        return false;       /* it promises nothing */
     return type == RAFT_MSG_APP_RESP || type == RAFT_MSG_VOTE_RESP ||
            type == RAFT_MSG_PRE_VOTE_RESP ||
            (type == RAFT_MSG_VOTE && !raft->config.eager_vote_requests);

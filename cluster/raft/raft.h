@@ -274,7 +274,7 @@ struct raft_config {
     bool short_read_index;
     /* Elections do not disturb each other where messages and flushes are slow. A candidate and its voters ignore
      * pre-votes for an election timeout, as followers of a leader do. Of two members whose pre-votes cross, the one
-     * with the lower id withdraws, unless its log is longer. Not etcd's. */
+     * with the lower id withdraws, unless its log is longer. Pre-votes do not wait for the log. Not etcd's. */
     bool patient_elections;
     /* A probe that is repeated has no entries, because the first one may still be on its way. Not etcd's. */
     bool empty_probes;

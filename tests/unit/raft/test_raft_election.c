@@ -20,7 +20,8 @@ static const struct raft_message *ask(struct fixture *fixture, enum raft_message
     for (size_t i = 0; ready.append && i < ready.append->response_count; i++)
         if (ready.append->responses[i].to == from)
             return &ready.append->responses[i];
-    return NULL;
+    bool is_immediate = fixture->config.patient_elections && type == RAFT_MSG_PRE_VOTE && ready.message_count;
+    return is_immediate ? &ready.messages[0] : NULL;
 }
 
 static void assert_vote(struct fixture *fixture, raft_id from, raft_term term, bool granted)
@@ -272,6 +273,17 @@ static void test_the_lower_id_withdraws(void **state)
     assert_int_equal(raft_role(fixture->raft), RAFT_FOLLOWER);
 }
 
+static void test_a_pre_vote_needs_no_write(void **state)
+{
+    struct fixture *fixture = *state;
+    struct raft_message grant = {.type = RAFT_MSG_PRE_VOTE_RESP, .from = 2, .to = 1, .term = 1};
+    fixture->config.patient_elections = fixture->config.pre_vote = true;
+    start(fixture);
+    assert_ok(raft_campaign(fixture->raft));
+    assert_ok(raft_step(fixture->raft, &grant));
+    assert_int_equal(raft_role(fixture->raft), RAFT_CANDIDATE);
+}
+
 static void test_arriving_bytes_keep_a_leader(void **state)
 {
     struct fixture *fixture = *state;
@@ -337,7 +349,7 @@ int main(void)
         TEST(test_vote_requests_wait),
         TEST(test_a_voter_awaits_the_result), TEST(test_the_lower_id_withdraws),
         TEST(test_arriving_bytes_keep_a_leader), TEST(test_arriving_bytes_keep_a_follower),
-        TEST(test_a_repeated_probe_is_empty),
+        TEST(test_a_repeated_probe_is_empty), TEST(test_a_pre_vote_needs_no_write),
         TEST(test_quorum_is_not_checked),
         TEST(test_heartbeats_in_their_rhythm),
     };
