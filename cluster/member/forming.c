@@ -123,15 +123,14 @@ enum err_code forming_hello(struct forming *forming, raft_id from, uint64_t gene
     const struct membership_member *member = membership_find(&common->membership, from);
     if (!forming->generations)
         return ERR_OK;
-    if (member && member->generation > MEMBER_RESERVED && member->generation != generation)
-        return refuse_another(forming, from, err);
+    common_wake(common);
+    /* The log has this one. Writing it again would block the loops of all voters at once. */
+    if (member && member->generation > MEMBER_RESERVED)
+        return member->generation == generation ? ERR_OK : refuse_another(forming, from, err);
     enum err_code code = generations_meet(forming->generations, from, generation, err);
     if (code == ERR_EXISTS && MUTANT(EMPTIED_IS_MET))
         code = ERR_OK;
-    if (code == ERR_EXISTS)
-        return refuse_another(forming, from, err);
-    common_wake(common);
-    return code;
+    return code == ERR_EXISTS ? refuse_another(forming, from, err) : code;
 }
 
 void forming_refused(struct forming *forming, enum peer_refusal why, const char *text)

@@ -4,9 +4,11 @@
 
 #define QUEUE_NS (10 * NS_PER_MS) /* added to the round trip: it hides the scheduling of hosts */
 #define ROUND_TRIP_MAX_NS NS_PER_S
-#define MARKS_IN_FLIGHT 4
+#define MARKS_IN_FLIGHT 8
 #define PROBE_IDLE_NS (500 * NS_PER_MS)
 #define PROBE_BUSY_NS (5 * NS_PER_S)
+#define PROBE_FAR_NS                                                                               \
+    (50 * NS_PER_MS) /* a pause costs round trips: each such distance adds a period */
 #define BEHIND_NS (100 * NS_PER_MS)
 #define DISTANCE_STEP_NS 50000
 #define SAMPLE_NS NS_PER_S         /* of a saturated link, within twice that time */
@@ -20,7 +22,7 @@ int64_t pacer_round_trip_ns(const struct pacer *pacer)
 
 static int64_t half_life_ns(const struct pacer *pacer)
 {
-    return pacer_round_trip_ns(pacer) + QUEUE_NS;
+    return pacer_round_trip_ns(pacer) * 3 / 2 + QUEUE_NS; /* TCP may need another for a loss */
 }
 
 uint64_t pacer_limit(const struct pacer *pacer, int64_t now_ns)
@@ -77,7 +79,8 @@ bool pacer_rest(struct pacer *pacer, bool is_waiting, int64_t now_ns)
     }
     if (!pacer->waits_since_ns)
         pacer->waits_since_ns = now_ns | 1;
-    bool is_new_period = now_ns / PROBE_BUSY_NS != pacer->probed_ns / PROBE_BUSY_NS;
+    int64_t period_ns = PROBE_BUSY_NS * (1 + pacer->distance_ns / PROBE_FAR_NS);
+    bool is_new_period = now_ns / period_ns != pacer->probed_ns / period_ns;
     bool pauses = is_new_period && now_ns - pacer->probed_ns >= PROBE_IDLE_NS && !pacer->probe &&
                   !pacer->is_paused;
     pacer->is_paused |= pauses; /* a mark ends the data, so that none is ahead of the probe */

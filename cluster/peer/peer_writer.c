@@ -15,7 +15,7 @@
 #include "proto/level.h"
 
 #define SMALL_FRAME_BYTES KIB
-#define PARTS_IN_FLIGHT 4
+#define PARTS_IN_FLIGHT 8
 
 struct writer {
     struct peers *peers;

@@ -117,7 +117,7 @@ uint64_t proposer_bulk_bytes(const struct proposer *proposer, int64_t now_ns)
 {
     if (!proposer->bulk_half_life_ns)
         return 0;
-    return BULK_BYTES_MIN + recent_applied_bytes(proposer, now_ns) +
+    return BULK_BYTES_MIN + proposer->bulk_distance_bytes + recent_applied_bytes(proposer, now_ns) +
            flight_allowance(&proposer->bulk_flight, proposer->bulk_half_life_ns, now_ns);
 }
 

@@ -32,6 +32,7 @@
 #define PROPOSE_BATCH_MAX 256           /* entries in one call of the core */
 #define BULK_REQUEST_BYTES (32 * KIB)   /* a request with larger values is large */
 #define BULK_BYTES_MIN (128ULL * KIB)   /* of large requests, that may always be open */
+#define BULK_DISTANCE_NS (100 * NS_PER_MS)      /* of a round trip; as many more for each */
 #define BULK_QUEUE_NS (150 * NS_PER_MS)
 
 struct proposal {                       /* one open number */
@@ -49,6 +50,7 @@ struct proposer {
     struct list deferred;               /* large kv_requests, oldest first */
     size_t waiting_count, open_count, crowded_count, deferred_count;
     int64_t bulk_half_life_ns;          /* of bulk_flight; 0: nothing is deferred */
+    uint64_t bulk_distance_bytes;       /* more may always be open, so that a long link does not stand idle */
     struct flight bulk_flight;
     uint64_t bulk_open_bytes, bulk_applied_bytes;       /* the latter: not yet noted in bulk_flight */
     int64_t bulk_applied_sent_ns;       /* when the last of those was proposed */

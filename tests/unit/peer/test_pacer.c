@@ -81,7 +81,7 @@ static void a_link_is_filled_and_its_queue_is_short(void **state)
                             .now_ns = NS_PER_S};
         saturate(&link, 10);
         assert_in_range(saturate(&link, 20), 75, 101);
-        assert_in_range(link.queue_max_ns, 0, 100 * NS_PER_MS + 2 * link.round_trip_ns);
+        assert_in_range(link.queue_max_ns, 0, 100 * NS_PER_MS + 3 * link.round_trip_ns);
         assert_in_range(pacer_round_trip_ns(&link.pacer), link.round_trip_ns,
                         link.round_trip_ns + 2 * STEP_NS);
         assert_in_range(link.pacer.rate * 100 / link.rate, 50, 110);
