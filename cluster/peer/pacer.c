@@ -10,6 +10,7 @@
 #define PROBE_FAR_NS                                                                               \
     (50 * NS_PER_MS) /* a pause costs round trips: each such distance adds a period */
 #define BEHIND_NS (100 * NS_PER_MS)
+#define SHARE_RATIO_MAX 32
 #define DISTANCE_STEP_NS 50000
 #define SAMPLE_NS NS_PER_S         /* of a saturated link, within twice that time */
 #define STALL_NS (500 * NS_PER_MS) /* no acknowledgement for longer: the receiver is at fault */
@@ -31,7 +32,9 @@ uint64_t pacer_limit(const struct pacer *pacer, int64_t now_ns)
     uint64_t allowance = flight_allowance(&pacer->flight, half_life, now_ns);
     if (!pacer->is_yielding)
         return PACER_BYTES_MIN + allowance;
-    return PACER_BYTES_MIN / 2 +
+    /* The queue of a narrow link may hold only a few packets. */
+    uint64_t least = PACER_YIELD_BYTES_MIN + allowance / 8;
+    return (least < PACER_BYTES_MIN / 2 ? least : PACER_BYTES_MIN / 2) +
            allowance * (uint64_t)(pacer->distance_ns * 1024 / half_life) / 1024;
 }
 
@@ -39,6 +42,14 @@ bool pacer_is_behind(const struct pacer *pacer, int64_t now_ns)
 {
     return pacer->waits_since_ns && now_ns - pacer->waits_since_ns >= BEHIND_NS &&
            now_ns - pacer->flight.delivered_ns <= STALL_NS + pacer_round_trip_ns(pacer);
+}
+
+bool pacer_may_share(const struct pacer *pacer, const struct pacer *other, int64_t now_ns)
+{
+    int64_t half_life = half_life_ns(pacer);
+    uint64_t rate = flight_allowance(&pacer->flight, half_life, now_ns) * 1000 /
+                    (uint64_t)(half_life / NS_PER_MS);
+    return !other->rate || rate / SHARE_RATIO_MAX <= other->rate;
 }
 
 uint64_t pacer_space(const struct pacer *pacer, int64_t now_ns)

@@ -11,12 +11,12 @@
  *
  * Connections that share a link do not get equal parts of it, and a follower that falls behind
  * cannot serve. So a connection can yield: it keeps only in flight what its distance needs. That
- * costs it nothing on a link of its own, and most of its part on a shared one.
+ * costs it little on a link of its own, and most of its part on a shared one.
  *
  * Invariants
  *   P1  acknowledged <= marked <= sent.
  *   P2  While bulk data waits, a mark is in flight. So no timer is needed.
- *   P3  With nothing in flight, half of PACER_BYTES_MIN may be written.
+ *   P3  With nothing in flight, PACER_YIELD_BYTES_MIN may be written.
  *
  * No I/O and no clock. Zeroed memory is a new connection.
  */
@@ -29,6 +29,7 @@
 #include "proto/base/limits.h"
 
 #define PACER_BYTES_MIN (16ULL * KIB) /* 65 ms at 2 Mbit/s */
+#define PACER_YIELD_BYTES_MIN 1400ULL /* a packet */
 
 struct pacer {
     uint64_t sent, marked, acknowledged; /* positions in the stream */
@@ -58,6 +59,9 @@ uint64_t pacer_space(const struct pacer *pacer, int64_t now_ns);
 int64_t pacer_round_trip_ns(const struct pacer *pacer);
 /* Returns true if the link delivers, and bulk data has waited for it for a while. */
 bool pacer_is_behind(const struct pacer *pacer, int64_t now_ns);
+/* Returns false if the connection is so much faster than the other that they share no bottleneck.
+ */
+bool pacer_may_share(const struct pacer *pacer, const struct pacer *other, int64_t now_ns);
 
 /* Returns true if a mark must be written before anything else, and takes it for a probe. */
 bool pacer_begin_probe(struct pacer *pacer, int64_t now_ns);

@@ -16,6 +16,10 @@
 
 #define SMALL_FRAME_BYTES KIB
 #define PARTS_IN_FLIGHT 8
+#define PART_BYTES_MIN 1200
+
+static_assert(PART_BYTES_MIN + FRAME_MARK_SIZE <= PACER_YIELD_BYTES_MIN,
+              "a part can always follow");
 
 struct writer {
     struct peers *peers;
@@ -105,6 +109,7 @@ static bool take_part(struct writer *writer, uint64_t space, struct buf *ret)
     struct connection *connection = writer->connection;
     struct bytes part = bytes_skip(buf_bytes(&connection->parted), connection->parted_offset);
     uint64_t size_max = pacer_limit(writer->pacer, writer->now_ns) / PARTS_IN_FLIGHT;
+    size_max = size_max > PART_BYTES_MIN ? size_max : PART_BYTES_MIN;
     if (part.size > size_max)
         part.size = size_max < FRAME_MESSAGES_BYTES ? size_max : FRAME_MESSAGES_BYTES;
     if (part.size > space)
@@ -230,7 +235,8 @@ static bool must_yield(const struct writer *writer)
         const struct peer *other = writer->peers->table[i];
         const struct connection *connection = other->lanes[PEER_RAFT].connection;
         if (connection && pacer_is_behind(&connection->pacer, writer->now_ns) &&
-            backlog_bytes(other) > backlog_bytes(writer->peer))
+            backlog_bytes(other) > backlog_bytes(writer->peer) &&
+            pacer_may_share(&writer->connection->pacer, &connection->pacer, writer->now_ns))
             return true;
     }
     return false;

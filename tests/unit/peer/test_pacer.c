@@ -5,7 +5,7 @@
 #include "cluster/peer/pacer.h"
 
 #define STEP_NS (NS_PER_MS / 2)
-#define FRAME_BYTES 4096
+#define FRAME_BYTES 1200
 #define MARKS_MAX 1024
 
 struct link {
@@ -110,6 +110,10 @@ static void yielding_empties_the_queue_and_keeps_the_rate(void **state)
         saturate(&link, 5);
         assert_true(pacer_is_behind(&link.pacer, link.now_ns));
         assert_false(pacer_is_behind(&link.pacer, link.now_ns + NS_PER_S));
+        assert_true(
+            pacer_may_share(&link.pacer, &(struct pacer){.rate = link.rate / 4}, link.now_ns));
+        assert_false(
+            pacer_may_share(&link.pacer, &(struct pacer){.rate = link.rate / 100}, link.now_ns));
         uint64_t limit = pacer_limit(&link.pacer, link.now_ns);
         link.pacer.is_yielding = true;
         assert_true(pacer_limit(&link.pacer, link.now_ns) < limit - 2 * PACER_BYTES_MIN);
