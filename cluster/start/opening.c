@@ -20,7 +20,8 @@ static void say(struct opening *opening, enum log_level level, const char *forma
     va_start(arguments, format);
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    opening->options.say(opening->options.context, level, line);
+    if (opening->options.say)
+        opening->options.say(opening->options.context, level, line);
 }
 
 static struct identity *identity_of(struct opening *opening)
