@@ -356,8 +356,9 @@ static void repeat_lost(struct requests *requests, int64_t now)
 static void expire(struct requests *requests, int64_t now)
 {
     bool has_leader = requests->common->leader != RAFT_NOBODY;
-    int64_t writes =
-        proposer_expire(requests->proposer, now, requests->common->speed.progress_ns, has_leader);
+    /* A stop waits for the open proposals, and must end in time. */
+    int64_t progress_ns = requests->common->stopping ? 0 : requests->common->speed.progress_ns;
+    int64_t writes = proposer_expire(requests->proposer, now, progress_ns, has_leader);
     int64_t reads = reads_expire(requests->reads, now);
     requests->next_expire_ns = writes < reads ? writes : reads;
 }
