@@ -71,14 +71,18 @@ static int64_t set_timeouts(struct ticks *ticks)
     return (int64_t)period * NS_PER_MS;
 }
 
-/* Tells the core of the peers whose large frames are still arriving. */
+/* Tells the core of the peers whose large frames are still arriving, and a leader of those that
+ * acknowledge its own. */
 static void note_signs_of_life(struct ticks *ticks, int64_t now)
 {
     struct common *common = ticks->common;
+    bool leads = raft_role(common->raft) == RAFT_LEADER;
     for (size_t i = 0; common->peers && i < peers_count(common->peers); i++) {
         struct peer_status peer;
         peers_status(common->peers, i, &peer);
-        if (peer.link.receiving_ns[PEER_RAFT] > ticks->ticked_ns && !MUTANT(SLOW_BYTES_IGNORED))
+        bool is_receiving = peer.link.receiving_ns[PEER_RAFT] > ticks->ticked_ns;
+        bool is_sending = leads && peer.link.sending_ns > ticks->ticked_ns;
+        if ((is_receiving || is_sending) && !MUTANT(SLOW_BYTES_IGNORED))
             transport_note_alive(ticks->transport, peer.id);
     }
     ticks->ticked_ns = now;
