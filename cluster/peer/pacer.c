@@ -106,6 +106,8 @@ static void end_probe(struct pacer *pacer, int64_t now_ns)
     int64_t grown_ns = pacer->distance_ns + pacer->distance_ns / 32 + DISTANCE_STEP_NS;
     bool is_shortest = !pacer->distance_ns || pacer->round_trips_ns[0] < grown_ns;
     pacer->distance_ns = is_shortest ? pacer->round_trips_ns[0] : grown_ns;
+    if (pacer->is_probe_clear && pacer->distance_ns < pacer_round_trip_ns(pacer))
+        pacer->distance_ns = pacer_round_trip_ns(pacer);
     pacer->probe = 0;
     pacer->is_paused = false;
 }

@@ -40,6 +40,7 @@ struct pacer {
     int64_t probed_ns;         /* when the last one was sent */
     int64_t round_trips_ns[2]; /* of the last two; 0: none */
     int64_t distance_ns;       /* the shortest one; it grows slowly with longer ones */
+    bool is_probe_clear;       /* set by the owner: no other data queues, so it may grow at once */
     bool is_yielding;          /* set by the owner */
     bool is_paused;            /* bulk data waits until a probe is acknowledged */
 

@@ -242,6 +242,18 @@ static bool must_yield(const struct writer *writer)
     return false;
 }
 
+/* Returns true if a probe cannot meet a queue of this member's, nor one of the peer's. */
+static bool is_link_clear(const struct writer *writer)
+{
+    LIST_FOR_EACH(link, &writer->peers->connections) {
+        const struct connection *other = container_of(link, struct connection, link);
+        if (other->pacer.sent - other->pacer.acknowledged > PACER_BYTES_MIN / 4 ||
+            (other->peer == writer->peer && other->incomplete_ns))
+            return false;
+    }
+    return true;
+}
+
 void lane_flush(struct peers *peers, struct peer *peer, enum peer_channel channel)
 {
     struct writer writer;
@@ -250,8 +262,10 @@ void lane_flush(struct peers *peers, struct peer *peer, enum peer_channel channe
         return;
     writer.now_ns = peers_now(peers);
     writer.connection->pacer.is_yielding = must_yield(&writer);
-    if (writer.pacer && pacer_begin_probe(writer.pacer, writer.now_ns))
+    if (writer.pacer && pacer_begin_probe(writer.pacer, writer.now_ns)) {
+        writer.pacer->is_probe_clear = is_link_clear(&writer);
         write_mark(&writer);
+    }
     do {
         struct buf frame = {0};
         if (!take_frame(&writer, &frame) || !write_frame(&writer, &frame))
