@@ -204,7 +204,7 @@ void check_space(struct world *world, struct sim_host *host)
     check_hand_over(world, host, seen, step_ns);
     check_backup(world, host, seen, step_ns);
     bool is_late = host->node->space.is_low && !host->node->common.stopping &&
-                   free_bytes(host) >= SPACE_ENOUGH;
+                   free_bytes(host) >= SPACE_ENOUGH && world->now_ns >= host->slow_until_ns;
     if (waited_ns(&seen->low_ns, is_late, step_ns) > LOW_MAX_NS + 8 * host->costs.sync_max)
         world_fail(world, "host %" PRIu64 " stays low although its disk has space", host->number);
     seen->seen_ns = world->now_ns;

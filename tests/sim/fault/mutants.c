@@ -50,18 +50,19 @@ static int64_t real_ns(void) { return clock_monotonic_ns(clock_system()); }
 
 /* ---- children ---- */
 
-/* Some are searched for with the seeds that concentrate on reads or on space. */
-static bool suits(enum mutant mutant, uint64_t seed)
-{
-    if (strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0)
-        return seed % SIM_READ_SEED_STEP == 0;
-    return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);
-}
-
-/* And these with the seeds of slow runs. */
 static bool is_of_slowness(enum mutant mutant)
 {
     return strncmp(mutant_name(mutant), "SLOW_", strlen("SLOW_")) == 0;
+}
+
+/* Some are searched for with the seeds that concentrate on reads, on space or on slowness. */
+static bool suits(enum mutant mutant, uint64_t seed)
+{
+    if (is_of_slowness(mutant) != sim_seed_is_slow(seed))
+        return false;
+    if (strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0)
+        return seed % SIM_READ_SEED_STEP == 0;
+    return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);
 }
 
 /* With the bug, and with a stderr of its own: a CHECK says there what does not hold. */
@@ -69,8 +70,6 @@ static void start(struct hunt *hunt, size_t place)
 {
     struct sim_params params;
     while (!suits(hunt->mutant, hunt->next_seed))
-        hunt->next_seed++;
-    while (is_of_slowness(hunt->mutant) != sim_seed_is_slow(hunt->next_seed))
         hunt->next_seed++;
     sim_params_draw(&params, hunt->next_seed++);
     int own = dup(STDERR_FILENO), says = memfd_create("stderr", MFD_CLOEXEC);

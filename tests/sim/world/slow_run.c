@@ -166,10 +166,19 @@ static void copy_steadily(struct world *world)
     check_wire_bytes(world, &span, 0);
 }
 
+/* Returns true if a leader with a slow disk has given way to one with a fast disk. A flush that
+ * begins a segment of the log syncs several times, and may count as hung. */
+static bool has_handed_over(struct world *world, const struct sim_host *former)
+{
+    uint64_t slow = PARAM(world->params, slow_flush_ms) ? sim_slow_hosts(world->params) : 0;
+    return slow & bit(former->number) && !(slow & bit(world_leader(world)->number));
+}
+
 static void restart_follower(struct world *world)
 {
     struct progress_span span;
     struct sim_host *follower = faults_draw_host(world, is_follower);
+    const struct sim_host *leader = world_leader(world);
     progress_begin(world, &span, "when a follower restarts");
     world_crash_host(world, follower, false);
     int64_t puts = start_copy(world, 4);
@@ -177,7 +186,7 @@ static void restart_follower(struct world *world)
     world_start_host(world, follower);
     if (!finish(world, &span, puts))
         return;
-    check_elections(world, &span, 0);
+    check_elections(world, &span, has_handed_over(world, leader));
     check_no_timeouts(world, &span);
     check_wire_bytes(world, &span, 1);
 }
