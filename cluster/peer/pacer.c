@@ -11,6 +11,7 @@
     (50 * NS_PER_MS) /* a pause costs round trips: each such distance adds a period */
 #define BEHIND_NS (100 * NS_PER_MS)
 #define SHARE_RATIO_MAX 32
+#define RISE_NS (50 * NS_PER_MS) /* of the round trip, that is measured again at once */
 #define DISTANCE_STEP_NS 50000
 #define SAMPLE_NS NS_PER_S         /* of a saturated link, within twice that time */
 #define STALL_NS (500 * NS_PER_MS) /* no acknowledgement for longer: the receiver is at fault */
@@ -92,8 +93,12 @@ bool pacer_rest(struct pacer *pacer, bool is_waiting, int64_t now_ns)
         pacer->waits_since_ns = now_ns | 1;
     int64_t period_ns = PROBE_BUSY_NS * (1 + pacer->distance_ns / PROBE_FAR_NS);
     bool is_new_period = now_ns / period_ns != pacer->probed_ns / period_ns;
-    bool pauses = is_new_period && now_ns - pacer->probed_ns >= PROBE_IDLE_NS && !pacer->probe &&
-                  !pacer->is_paused;
+    bool is_due = is_new_period && now_ns - pacer->probed_ns >= PROBE_IDLE_NS;
+    bool is_in_doubt = pacer_round_trip_ns(pacer) < QUEUE_NS &&
+                       pacer->probed_ns < pacer->waits_since_ns &&
+                       now_ns - pacer->waits_since_ns >= BEHIND_NS;
+    bool has_risen = pacer->round_trips_ns[0] > pacer_round_trip_ns(pacer) + RISE_NS;
+    bool pauses = (is_due || is_in_doubt || has_risen) && !pacer->probe && !pacer->is_paused;
     pacer->is_paused |= pauses; /* a mark ends the data, so that none is ahead of the probe */
     return pauses || pacer->acknowledged == pacer->marked;
 }

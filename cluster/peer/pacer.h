@@ -7,7 +7,8 @@
  *
  * The limit needs the round-trip time without the connection's own queue. A probe measures it: a
  * mark that is sent while no other one is in flight. A connection that is never idle pauses for a
- * probe, at times that all connections of a member share, because they may share a link.
+ * probe, at times that all connections of a member share, because they may share a link. It also
+ * pauses once when data begins to wait on a link that seems near, and again if the time has risen.
  *
  * Connections that share a link do not get equal parts of it, and a follower that falls behind
  * cannot serve. So a connection can yield: it keeps only in flight what its distance needs. That
