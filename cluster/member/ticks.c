@@ -43,6 +43,9 @@ static int64_t extension_ns(const struct ticks *ticks)
         return 0;
     if (raft_role(common->raft) == RAFT_LEADER)
         return common->election_ns / 2 + common->speed.delay_ns;
+    if (ticks->elections && raft_role(common->raft) == RAFT_FOLLOWER &&
+        !raft_is_electing(common->raft) && !MUTANT(SLOW_TIMEOUT_STAYS))
+        return common->speed.delay_ns;
     if (!raft_is_electing(common->raft) && !MUTANT(SLOW_TIMEOUT_STAYS))
         return 2 * common->speed.round_trip_ns;
     for (unsigned i = 1; i < ticks->elections && 2 * round_ns <= BACKOFF_MAX_NS; i++)

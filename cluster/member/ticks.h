@@ -5,6 +5,7 @@
  *
  *     follower             two round trips, in which TCP repeats a lost heartbeat
  *     candidate, voter     the delay of disks and links; twice the sum after each failed election
+ *     lost an election     that delay, so that the losers do not all stand again at once
  *     leader               that delay and half the setting, since it waits for both directions
  *
  * So only members that are in an election wait long, and a dead leader is noticed as soon as ever.
