@@ -192,12 +192,15 @@ static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
     const struct raft_id_set *voters = &common->membership.configuration.voters;
     raft_id self = common->identity.member_id;
     int64_t trips[RAFT_MEMBERS_MAX], delays[RAFT_MEMBERS_MAX], leader_trip = 0;
+    int64_t distances[RAFT_MEMBERS_MAX], leader_distance = 0;
     size_t heard = 0, steady = 0;
     for (size_t i = 0; i < voters->count; i++) {
         struct peer_status peer;
         if (!common_hears(common, voters->ids[i], &peer))
             continue;
         trips[heard] = peer.link.round_trip_ns;
+        distances[heard] = peer.link.distance_ns;
+        leader_distance = peer.id == common->leader ? peer.link.distance_ns : leader_distance;
         delays[heard++] = delay_of(peer.link.round_trip_ns,
                                    later(own_flush_ns, report_of(slowness, peer.id).flush_ns));
         leader_trip = peer.id == common->leader ? peer.link.round_trip_ns : leader_trip;
@@ -205,6 +208,7 @@ static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
     }
     struct speed *speed = &common->speed;
     speed->round_trip_ns = later(leader_trip, time_of(trips, heard, voters->count / 2));
+    speed->distance_ns = later(leader_distance, time_of(distances, heard, voters->count / 2));
     speed->delay_ns = later(delay_of(speed->round_trip_ns, own_flush_ns),
                             time_of(delays, heard, voters->count / 2));
     speed->is_disk_slow = own_flush_ns >= FLUSH_SLOW_NS;

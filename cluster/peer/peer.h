@@ -248,6 +248,7 @@ void peers_note_round_trip(struct peers *peers, raft_id id, int64_t took_ns);
 /* Measurements of the link. Times are monotonic; 0: not known, or never. */
 struct peer_link {
     int64_t round_trip_ns;      /* without this member's own queue */
+    int64_t distance_ns;        /* that time without any queue */
     uint64_t rate;              /* bytes per second to the peer, when data last had to wait for long; */
     int64_t rate_ns;            /* that was then */
     int64_t sending_ns;         /* the peer acknowledged data on RAFT, while more had waited for PEER_SLOW_FRAME_NS */

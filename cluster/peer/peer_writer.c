@@ -292,6 +292,7 @@ void lane_acknowledged(struct connection *connection, struct bytes body)
     }
     if (connection->channel == PEER_RAFT) {
         peer->link.round_trip_ns = pacer_round_trip_ns(pacer);
+        peer->link.distance_ns = pacer->distance_ns;
         if (pacer->waits_since_ns && now - pacer->waits_since_ns >= PEER_SLOW_FRAME_NS)
             peer->link.sending_ns = now;
     }

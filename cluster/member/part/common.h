@@ -46,6 +46,7 @@ struct common {
     struct speed {             /* written by slowness.c, which has the rules */
         int64_t progress_ns;   /* S1: when slow work advanced last */
         int64_t round_trip_ns; /* to the leader, or to the fastest majority if that is longer */
+        int64_t distance_ns;   /* the same without queues */
         int64_t delay_ns;      /* S2 */
         bool is_disk_slow;     /* this member's */
         bool is_dispensable; /* S3: the leader has a majority while this member's loop is blocked */
