@@ -73,6 +73,7 @@ libcluster_a_SOURCES += \
 libcluster_a_SOURCES += \
 	cluster/member/storage/comparer.c cluster/member/storage/comparer.h \
 	cluster/member/storage/reopen.c cluster/member/storage/reopen.h \
+	cluster/member/storage/reapply.c cluster/member/storage/reapply.h \
 	cluster/member/storage/snapshotter.c cluster/member/storage/snapshotter.h \
 	cluster/member/storage/space.c cluster/member/storage/space.h \
 	cluster/member/storage/space_quota.c \
@@ -85,6 +86,16 @@ libcluster_a_SOURCES += \
 	cluster/member/storage/transfer_out.c \
 	cluster/member/storage/transfer_start.c \
 	cluster/member/storage/transfer_want.c
+
+# member/damage: finding and repairing damage of the store
+libcluster_a_SOURCES += \
+	cluster/member/damage/store_check.c cluster/member/damage/store_check.h \
+	cluster/member/damage/damage.c cluster/member/damage/damage.h \
+	cluster/member/damage/record.c cluster/member/damage/record.h \
+	cluster/member/damage/store_repair.c cluster/member/damage/store_repair.h \
+	cluster/member/damage/value_repair.c cluster/member/damage/value_repair.h \
+	cluster/member/damage/verifier.c cluster/member/damage/verifier.h
+EXTRA_DIST += cluster/member/damage/README.md
 
 # member/history: retention and compaction
 libcluster_a_SOURCES += \

@@ -6,6 +6,7 @@ libmvcc_a_SOURCES =
 # backend: ordered bytes, and batches of them
 libmvcc_a_SOURCES += \
 	mvcc/backend/backend.h mvcc/backend/backend_leveldb.c mvcc/backend/backend_memory.c \
+	mvcc/backend/findings.c mvcc/backend/findings.h \
 	mvcc/backend/table_fault.c mvcc/backend/table_fault.h \
 	mvcc/backend/batch.c mvcc/backend/batch.h mvcc/backend/order.c mvcc/backend/order.h \
 	mvcc/backend/row_cache.c mvcc/backend/row_cache.h \
@@ -50,6 +51,7 @@ libmvcc_a_SOURCES += \
 	mvcc/store/rollout_marks.c mvcc/store/rollout_marks.h \
 	mvcc/history/feed_window.c mvcc/history/feed_window.h \
 	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \
+	mvcc/store/survey.c mvcc/store/survey.h \
 	mvcc/store/history.c mvcc/store/reclaim.c \
 	mvcc/store/rollback_guards.c mvcc/store/rollback_guards.h \
 	mvcc/store/lease.c mvcc/store/lease.h mvcc/store/lease_rows.c mvcc/store/lease_rows.h \
@@ -68,7 +70,8 @@ libmvcc_a_SOURCES += \
 	mvcc/home/content.c mvcc/home/content.h \
 	mvcc/home/home_internal.h mvcc/home/home_leveldb.c mvcc/home/home_leveldb_copy.c \
 	mvcc/home/home_leveldb_rewrite.c mvcc/home/room.c mvcc/home/room.h \
-	mvcc/home/home_manifest.c mvcc/home/manifest.c mvcc/home/manifest.h \
+	mvcc/home/home_manifest.c mvcc/home/home_leveldb_check.c mvcc/home/table_check.c mvcc/home/table_check.h \
+	mvcc/home/manifest.c mvcc/home/manifest.h \
 	mvcc/home/load.c mvcc/home/load.h \
 	mvcc/home/preflight.c mvcc/home/preflight.h mvcc/home/restore.c mvcc/home/restore.h
 

@@ -436,6 +436,7 @@ struct kv_member_status {
     bool is_voter, is_leader, is_self;
     bool is_low;                                /* its disk is nearly full */
     bool lacks_inodes;                          /* that is why */
+    bool is_damaged;                            /* it reports a damaged store */
     bool is_lease_reader;                       /* it may hold read leases */
     enum kv_scrub_phase scrub;
     unsigned scrub_percent;                     /* of KV_SCRUB_STORE */
@@ -471,6 +472,21 @@ struct kv_read_status {
     uint64_t exclusions;                        /* of holders that lagged, by this member as the leader */
 };
 
+#define KV_DAMAGED_NAMES_MAX 16
+struct kv_damaged_name {
+    char text[256];                             /* the beginning of a key, with '?' for control characters */
+};
+
+/* Damage of this member's store. last_error describes it. */
+struct kv_damage_status {
+    bool is_damaged;                            /* apart from old versions */
+    uint64_t old_versions;                      /* damaged values that only history has */
+    uint64_t file_count;                        /* current files and keys that are known to be affected */
+    const struct kv_damaged_name *names;        /* of the first KV_DAMAGED_NAMES_MAX; like notices */
+    uint64_t repaired_values, repaired_stores;  /* since the start */
+    kv_time verified;                           /* when the last check of the whole store ended; 0: never */
+};
+
 struct kv_status {
     uint64_t cluster_id, member_id, leader_id;
     uint64_t origin_id;                         /* the seed of inode numbers: the cluster's id before any recovery */
@@ -497,6 +513,7 @@ struct kv_status {
     int64_t quorum_lost_ns;                     /* how long ago; 0 when has_quorum */
     uint64_t flushes, log_bytes, entries;       /* since start */
     struct kv_read_status reads;
+    struct kv_damage_status damage;
     kv_time clock;                              /* highest stamp */
     int64_t clock_behind_ns;                    /* this host's clock is so far behind the highest stamp; or 0 */
     unsigned level;                             /* that the cluster uses (proto/level.h) */

@@ -122,6 +122,7 @@ enum socket_member_action {
     SOCKET_MEMBER_UPDATE,
     SOCKET_MEMBER_DEMOTE,
     SOCKET_MEMBER_REPORTS,      /* of hosts (cluster/fleet/reports.h). target: epoch and sequence, in hexadecimal */
+    SOCKET_MEMBER_VERIFY,       /* target: a token in hexadecimal, the same in each poll (cluster/member/damage/verifier.h) */
 };
 
 #define SOCKET_WORD_SIZE 320    /* a name, an id or an address, with its NUL */

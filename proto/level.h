@@ -50,6 +50,9 @@ enum level {
     /* of a peer, whatever the cluster uses: it acknowledges marks, and joins parts of frames
      * (cluster/peer/frame.h) */
     LEVEL_PACING = LEVEL_GENERATIONS,
+    /* the setting verify. A peer that knows this level reports damage, and sends values and its
+     * store for repairs (cluster/member/damage) */
+    LEVEL_REPAIR = LEVEL_GENERATIONS,
 
     LEVEL_KNOWN = LEVEL_GENERATIONS /* the highest one that this program knows */
 };

@@ -55,7 +55,7 @@ libproto_a_SOURCES = \
 	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h \
-	proto/status_report.c proto/status_report.h \
+	proto/status_report.c proto/status_report.h proto/verify.h \
 	proto/companion.h proto/when.c proto/when.h \
 	proto/xattr.c proto/xattr.h
 nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)

@@ -148,7 +148,7 @@ static enum err_code member_decode(struct decoder *decoder, struct bytes from,
     struct wire_field field, *f = &field;
     while (wire_next(c, f)) {
         switch (f->number) {
-        case 1: ret->action = wire_below(c, f, SOCKET_MEMBER_REPORTS); break;
+        case 1: ret->action = wire_below(c, f, SOCKET_MEMBER_VERIFY); break;
         case 2: word_take(c, f, ret->target); break;
         case 3: word_take(c, f, ret->address); break;
         case 4: ret->force = wire_bool(c, f); break;

@@ -177,6 +177,29 @@ static void format_scrub(const struct status_writer *to, const struct kv_member_
     write_pieces(to, "scrub", &value);
 }
 
+static void format_damage(const struct status_writer *to, const struct kv_status *status)
+{
+    const struct kv_damage_status *damage = &status->damage;
+    struct buf value = {0};
+    if (damage->file_count)
+        status_write_number(to, "damaged files", damage->file_count);
+    for (size_t i = 0; i < damage->file_count && i < KV_DAMAGED_NAMES_MAX; i++)
+        status_write_text(to, "damaged file", damage->names[i].text);
+    if (damage->old_versions)
+        buf_append_format(&value, STATUS_DAMAGED_HISTORY, damage->old_versions);
+    write_pieces(to, "damaged history", &value);
+    for (size_t i = 0; i < status->member_count; i++) {
+        if (!status->members[i].is_damaged)
+            continue;
+        buf_append_format(&value, "%s", value.size ? ", " : "");
+        format_name(&value, &status->members[i]);
+    }
+    write_pieces(to, "damaged members", &value);
+    if (damage->verified)
+        status_format_time(&value, damage->verified);
+    write_pieces(to, "verified", &value);
+}
+
 /* "history: since 2026-11-20T09:00:00.000Z, shortened: quota nearly full" */
 static void format_history(const struct status_writer *to, const struct kv_status *status)
 {
@@ -289,6 +312,7 @@ void status_write(const struct status_writer *to, const struct kv_status *status
     format_notices(to, status);
     for (size_t i = 0; i < status->member_count; i++)
         format_scrub(to, &status->members[i]);
+    format_damage(to, status);
     format_advice(to, status);
     if (status->is_exposed)
         status_write_text(to, "warning", STATUS_EXPOSED);

@@ -16,6 +16,10 @@
     "clients need a certificate, but every local user can read their keys on a mount: "            \
     "run \"concordfs put .concordfs/config/client_keys private\""
 
+/* A format, for the number of values. */
+#define STATUS_DAMAGED_HISTORY \
+    "%" PRIu64 " of the old values cannot be read; backups fail until \"concordfs compact\" has deleted that history"
+
 /* A line "scrub: NAME: PHASE" stands for each member that has not finished a scrub. In these phases it makes no progress. */
 #define STATUS_SCRUB_ABSENT "not reachable"
 #define STATUS_SCRUB_NO_SPACE "waiting for disk space"

@@ -77,6 +77,7 @@ include tests/history_store.mk
 include tests/history_mount.mk
 include tests/history_commands.mk
 include tests/scrub.mk
+include tests/damage.mk
 include tests/mirror.mk
 include tests/hosts.mk
 include tests/wait.mk
@@ -105,7 +106,7 @@ BUSY_TESTS = \
 	tests/script/scrub tests/mount/30-torn.sh tests/differ/check.sh tests/mount/96-outlive-client.sh \
 	tests/writers/check.sh tests/script/spellings tests/script/manual tests/mount/93-local-reads.sh
 LONG_TESTS = \
-	tests/script/rollout-nginx \
+	tests/script/rollout-nginx tests/script/damage tests/script/damage-check \
 	tests/mount/99-web.sh tests/script/trust tests/mount/69-disks.sh tests/mount/63-like-ext4.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \
 	tests/script/recovery tests/mount/44-listing.sh tests/script/publish tests/mount/92-client-faults.sh \

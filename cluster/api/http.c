@@ -37,7 +37,7 @@ static bool reads(const struct kv_status *status)
 
 static bool is_sound(const struct kv_status *status)
 {
-    return (status->last_error[0] == '\0' || status->no_space) &&
+    return (status->last_error[0] == '\0' || status->no_space) && !status->damage.is_damaged &&
            !kv_alarms_have(&status->alarms, KV_ALARM_CORRUPT);
 }
 static bool has_leader(const struct kv_status *status)
@@ -98,7 +98,7 @@ static int health_answer(struct api *api, struct bytes query, struct buf *ret)
     kv_status_get(api->kv, &status);
     if (status.no_space && !query_has(query, "exclude", "NOSPACE"))
         reason = "ALARM NOSPACE";
-    else if (kv_alarms_have(&status.alarms, KV_ALARM_CORRUPT) &&
+    else if ((status.damage.is_damaged || kv_alarms_have(&status.alarms, KV_ALARM_CORRUPT)) &&
              !query_has(query, "exclude", "CORRUPT"))
         reason = "ALARM CORRUPT";
     else if (!status.has_quorum && !query_has(query, "serializable", "true"))

@@ -44,6 +44,8 @@ static void alarms_gather(const struct kv_status *status, struct alarm_list *lis
         }
     if (status->no_space && !is_explained)
         alarm_add(list, status->member_id, KV_ALARM_NO_SPACE);
+    if (status->damage.is_damaged)
+        alarm_add(list, status->member_id, KV_ALARM_CORRUPT);
     for (size_t i = 0; i < status->alarms.count; i++)
         alarm_add(list, status->alarms.items[i].member_id, status->alarms.items[i].kind);
 }

@@ -92,6 +92,26 @@ static void store_write(const struct kv_status *status, struct buf *ret)
                        status->is_quota_full);
 }
 
+static void damage_write(const struct kv_damage_status *damage, struct buf *ret)
+{
+    metrics_text_gauge(ret, "concordfs_store_damaged",
+                       "Whether the store is damaged, apart from old versions.",
+                       damage->is_damaged);
+    metrics_text_gauge(ret, "concordfs_damaged_files",
+                       "Files and keys that are known to be unreadable.",
+                       (double)damage->file_count);
+    metrics_text_gauge(ret, "concordfs_damaged_old_versions",
+                       "Damaged values that only the history has.", (double)damage->old_versions);
+    metrics_text_counter(ret, "concordfs_repaired_values_total",
+                         "Damaged values that were fetched from peers.",
+                         (double)damage->repaired_values);
+    metrics_text_counter(ret, "concordfs_repaired_stores_total",
+                         "Damaged stores that were replaced.", (double)damage->repaired_stores);
+    metrics_text_gauge(ret, "concordfs_verified_timestamp_seconds",
+                       "End of the last check of the store; 0: never.",
+                       (double)(damage->verified / NS_PER_S));
+}
+
 static void reads_write(const struct kv_read_status *reads, struct buf *ret)
 {
     metrics_text_counter(ret, "concordfs_read_rounds_total",
@@ -178,6 +198,7 @@ static void member_write(struct node *node, const struct kv_status *status, stru
                      "Batches of applied entries.", node_batches(node));
     history_write(node, status, ret);
     reads_write(&status->reads, ret);
+    damage_write(&status->damage, ret);
     metrics_peers_write(node_peers(node), status->member_id, ret);
     if (mount)
         mount_write(mount, ret);

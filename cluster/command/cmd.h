@@ -27,6 +27,9 @@ enum cmd_exit {
     CMD_REMOVED = 4,        /* mount, serve: it was removed from its cluster, and need not be started again */
 };
 
+/* How released members refuse a socket_member_action that they do not know. */
+#define UNKNOWN_ACTION_TEXT "question about members does not decode"
+
 /* The sections of "concordfs --help", in the order in which they are printed. */
 enum cmd_group {
     CMD_GROUP_FILESYSTEM,
@@ -87,14 +90,14 @@ struct command {
 extern const struct command cmd_serve, cmd_stop, cmd_member, cmd_host, cmd_wait, cmd_status, cmd_health,
     cmd_alarm, cmd_wal, cmd_bench, cmd_get, cmd_put, cmd_del, cmd_ls, cmd_txn, cmd_watch, cmd_compact,
     cmd_lock, cmd_elect, cmd_lease, cmd_auth, cmd_user, cmd_role, cmd_snapshot, cmd_import, cmd_rebuild,
-    cmd_rejoin, cmd_recover;
+    cmd_rejoin, cmd_recover, cmd_verify;
 
 /* For the program's table, in the order of its help. */
 #define CLUSTER_COMMANDS                                                                           \
     &cmd_serve, &cmd_stop, &cmd_member, &cmd_host, &cmd_wait, &cmd_status, &cmd_health,            \
     &cmd_alarm, &cmd_wal, &cmd_bench, &cmd_get, &cmd_put, &cmd_del, &cmd_ls, &cmd_txn, &cmd_watch, \
     &cmd_compact, &cmd_lock, &cmd_elect, &cmd_lease, &cmd_auth, &cmd_user, &cmd_role,              \
-    &cmd_snapshot, &cmd_import, &cmd_rebuild, &cmd_rejoin, &cmd_recover
+    &cmd_snapshot, &cmd_import, &cmd_verify, &cmd_rebuild, &cmd_rejoin, &cmd_recover
 
 /* ---- what the commands share (cmd.c) ---- */
 

@@ -45,9 +45,6 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such member.\n";
 
-/* How released members refuse an action that they do not know. */
-#define UNKNOWN_ACTION_TEXT "question about members does not decode"
-
 struct choices {
     struct flags flags;
     bool force, replaces, is_json;

@@ -12,7 +12,7 @@ static const char help[] =
     "\n"
     "Replaces the store of a stopped member: its next start fetches a new store from the leader. The\n"
     "member keeps its log, vote and identity. It can vote at once, and serves requests when the new\n"
-    "store is complete. Use this for a member whose store is damaged, or that stopped because its store\n"
+    "store is complete. Use this for a member whose store is missing, or that stopped because its store\n"
     "differs from the stores of the other members. The old store stays on the disk until then.\n"
     "\n"
     OPTIONS_HELP

@@ -22,6 +22,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_member.c \
 	cluster/command/cmd_print.c cluster/command/cmd_print.h \
 	cluster/command/cmd_put.c \
+	cluster/command/cmd_verify.c \
 	cluster/command/cmd_rebuild.c \
 	cluster/command/cmd_recover.c \
 	cluster/command/cmd_rejoin.c \

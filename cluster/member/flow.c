@@ -169,7 +169,7 @@ static int64_t next_wake_ns(const void *part)
 
 bool flow_is_done(const struct flow *flow)
 {
-    bool applies = !flow->applier->no_space && may_apply(flow);
+    bool applies = !applier_is_stalled(flow->applier) && may_apply(flow);
     bool flushes = !flow->writer->installing && !logwriter_is_stuck(flow->writer);
     return !proposer_is_waited_for(flow->proposer) && !(flow->writer->must_flush && flushes) &&
            (applier_is_idle(flow->applier) || !applies);

@@ -33,6 +33,8 @@ bool node_is_forming(const struct node *node) { return forming_is_on(&node->form
 bool node_was_met_before(const struct node *node) { return node->forming.was_met_before; }
 bool node_lacks_store(const struct node *node) { return node->transfer.lacks_store; }
 
+void node_verify(struct node *node, uint64_t token, struct buf *ret) { verifier_poll(&node->verifier, token, ret); }
+
 bool node_arrival(const struct node *node, uint64_t *ret_done, uint64_t *ret_whole)
 {
     return transfer_arrival(&node->transfer, ret_done, ret_whole);

@@ -22,7 +22,9 @@
  * that is a fault, and its store is not opened again. A member that lacks a store fetches it from the others and keeps
  * log, vote and identity (transfer.h).
  *
- * A fault (failed write, failed flush, damaged store) ends the member: node_fault has the reason, every request is
+ * A damaged store is repaired from the others while the member serves (damage/store_repair.h).
+ *
+ * A fault (failed write, failed flush, rows that contradict each other) ends the member: node_fault has the reason, every request is
  * answered, and nothing is written any more.
  *
  * While its cluster forms (forming.h) a member ignores raft messages, does not tick and does not vote, until all first
@@ -58,6 +60,7 @@ struct node_options {
     struct store *store;                /* taken */
     struct wal *wal;                    /* taken */
     bool lacks_store;                   /* store only stands for one: see transfer_open_store */
+    const char *lacks_store_text;       /* why; may be NULL. Borrowed for the call */
     struct home *home;                  /* where the store lives; NULL: no snapshots to or from others */
     struct net *net;                    /* NULL: no peers */
     bool is_founder;                    /* it is one of the first members, and had a key pair before: see trust.h */
@@ -225,6 +228,8 @@ bool node_is_forming(const struct node *node);
 bool node_was_met_before(const struct node *node);
 /* Returns true while this member has no store: one is being fetched, and requests wait. */
 bool node_lacks_store(const struct node *node);
+/* See verifier_poll. */
+void node_verify(struct node *node, uint64_t token, struct buf *ret);
 /* See transfer_arrival. */
 bool node_arrival(const struct node *node, uint64_t *ret_done, uint64_t *ret_whole);
 /* Returns true if this member and that one are connected encrypted. */

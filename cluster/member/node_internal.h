@@ -4,6 +4,7 @@
 #define CLUSTER_NODE_INTERNAL_H
 
 #include "cluster/member/backup/backups.h"
+#include "cluster/member/damage/verifier.h"
 #include "cluster/member/mismatch.h"
 #include "cluster/member/prober.h"
 #include "cluster/member/rollback/recovery_notifier.h"
@@ -42,7 +43,7 @@ struct part_calls {
     struct part_call {
         bool (*run)(void *part);
         void *part;
-    } calls[40];
+    } calls[48];
     size_t count;
 };
 
@@ -81,6 +82,11 @@ struct node {
     struct scrubber scrubber;
     struct scrub_progress scrub_progress;
     struct comparer comparer;
+    struct damage damage;
+    struct store_check store_check;
+    struct value_repair value_repair;
+    struct store_repair store_repair;
+    struct verifier verifier;
     struct prober prober;
     struct mismatches mismatches;
     struct witness witness;

@@ -45,6 +45,7 @@ static void member_status(const struct node *node, const struct membership_membe
         .is_self = member->id == common->identity.member_id,
         .is_low = space_is_low(&node->space, member->id),
         .lacks_inodes = space_lacks_inodes(&node->space, member->id),
+        .is_damaged = verifier_is_damaged(&node->verifier, member->id),
         .mismatch = mismatches_get(&node->mismatches, member->id),
         .is_lease_reader = membership_is_lease_reader(&common->membership, member->id),
     };
@@ -82,7 +83,7 @@ static void error_status(const struct node *node, struct kv_status *ret)
         text = "the disk is full: this member waits until space is freed on it";
     else if (node_was_refused_room(node))
         text = "the disk is full: only deleting works";
-    else if (!common->stopping && reclaimer_find_damage(&node->reclaimer, &damage))
+    else if (damage_describe(&node->damage, &damage))
         text = damage.text;
     if (text)
         snprintf(ret->last_error, sizeof ret->last_error, "%s", text);
@@ -183,6 +184,7 @@ static void status(struct kv *kv, struct kv_status *ret)
     snprintf(ret->client_url, sizeof ret->client_url, "%s",
              common->client_url ? common->client_url : "");
     error_status(node, ret);
+    damage_get_status(&node->damage, &ret->damage);
     for (size_t i = 0; i < common->membership.count && i < ARRAY_COUNT(ret->members); i++)
         member_status(node, &common->membership.members[i], &ret->members[ret->member_count++]);
     match_status(node, ret);

@@ -268,6 +268,7 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
                                        .shortage = &node->shortage,
                                        .next_ns = INT64_MAX};
     node->reclaimer.common = node->comparer.common = node->backups.common = common;
+    node->comparer.transfer = &node->transfer;
     node->scrubber = (struct scrubber){.common = common,
                                        .applier = &node->applier,
                                        .writer = &node->writer,
@@ -289,6 +290,25 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
                                  .applier = &node->applier,
                                  .proposer = &node->proposer,
                                  .transfer = &node->transfer};
+}
+
+static void wire_damage_parts(struct node *node)
+{
+    struct common *common = &node->common;
+    node->damage = (struct damage){.common = common, .applier = &node->applier};
+    node->store_check = (struct store_check){
+        .common = common, .damage = &node->damage, .transfer = &node->transfer};
+    node->value_repair = (struct value_repair){
+        .common = common, .damage = &node->damage, .transfer = &node->transfer};
+    node->store_repair = (struct store_repair){.common = common,
+                                               .applier = &node->applier,
+                                               .damage = &node->damage,
+                                               .values = &node->value_repair,
+                                               .verifier = &node->verifier,
+                                               .transfer = &node->transfer,
+                                               .reopen = &node->reopen};
+    node->verifier = (struct verifier){
+        .common = common, .checker = &node->store_check, .repair = &node->store_repair};
 }
 
 /* The stations of a write, once there is a core. */
@@ -342,6 +362,7 @@ static struct node *node_new(const struct node_options *options)
     wire_common(&node->common, options);
     wire_upper_parts(node, options);
     wire_lower_parts(node, options);
+    wire_damage_parts(node);
     proposer_init(&node->proposer, store_clock(node->common.store), node->common.trace);
     pending_init(&node->pending, &node->common.raftlog);
     node->proposer.pending = &node->pending;
@@ -494,6 +515,10 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
     prober_take_hints(&node->prober, options->hints, options->hint_count);
     recovery_notifier_open(&node->recovery_notifier, address ? options->net : NULL);
     snapshotter_open(&node->snapshotter, options->recovery->mark.index);
+    const char *missing =
+        options->lacks_store_text ? options->lacks_store_text : "it cannot be used";
+    damage_open(&node->damage, options->lacks_store ? missing : NULL);
+    store_check_open(&node->store_check);
     node->flow.term = raft_current_term(common->raft);
     if (common->is_alone && !forming_is_on(&node->forming))
         code = common_failed(common, raft_campaign(common->raft));

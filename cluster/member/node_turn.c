@@ -48,6 +48,11 @@ static const struct {
     PART(backups),
     PART(watches),
     PART(fleet_link), /* reports of hosts */
+    PART(damage),     /* of the store; after all that may meet it */
+    PART(store_check),
+    PART(value_repair),
+    PART(store_repair),
+    PART(verifier),
 };
 
 #define PART_COUNT ARRAY_COUNT(parts)

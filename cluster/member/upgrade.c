@@ -58,7 +58,7 @@ static void done(struct worker_job *job)
         upgrade->proposer->level = upgrade->level;
     else if (upgrade->code == ERR_NO_SPACE)
         applier_refused(upgrade->applier);
-    else
+    else if (!applier_stall_if_damaged(upgrade->applier, upgrade->code))
         common_fail(common, upgrade->code, &upgrade->err);
     TRACE(common->trace, "level=%u durable code=%s", upgrade->level, err_name(upgrade->code));
     common_wake(common);
@@ -69,7 +69,7 @@ static bool is_to_keep(const struct upgrade *upgrade)
     const struct common *common = upgrade->common;
     const struct applier *applier = upgrade->applier;
     return common->membership.level > upgrade->proposer->level && !upgrade->in_flight &&
-           !applier->token.held && !applier->no_space && !common->stopping &&
+           !applier->token.held && !applier_is_stalled(applier) && !common->stopping &&
            !common_store_is_held(common);
 }
 

@@ -63,9 +63,14 @@ static void list(struct node *node, const struct status_writer *to)
 static const char *const encryptions[ENCRYPTION_COUNT] = {"accept", "accept", "prefer", "require"};
 
 /* Answers what needs no leader. Returns false if it does. */
-static bool answer_here(const struct node *node, struct socket_member_call *call)
+static bool answer_here(struct node *node, struct socket_member_call *call)
 {
     char key[MEMBER_KEY_TEXT_SIZE];
+    uint64_t token = call->request.action == SOCKET_MEMBER_VERIFY ? strtoull(call->request.target, NULL, 16) : 0;
+    if (token) {
+        node_verify(node, token, &call->text);
+        return true;
+    }
     if (call->request.target[0])
         return false;
     if (call->request.action == SOCKET_MEMBER_ENCRYPT) {
@@ -226,6 +231,7 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
                            call->request.address);
         break;
     case SOCKET_MEMBER_REPORTS: return err_set(&call->err, ERR_NOT_CAPABLE, "this member keeps no reports");
+    case SOCKET_MEMBER_VERIFY: return err_set(&call->err, ERR_INVALID, "a verification needs a token");
     case SOCKET_MEMBER_LIST: CHECK(false);
     }
     enum err_code code = find(node, call, ask);

@@ -135,13 +135,14 @@ struct store_options opening_store_options(const struct opening *opening, const 
 }
 
 static enum err_code open_store(struct opening *opening, struct home *home,
-                                const struct wal_recovery *recovery, struct store **ret,
+                                const struct wal_recovery *recovery, bool has_net, struct store **ret,
                                 bool *ret_lacks, struct err *err)
 {
     const char *path = opening->options.folder->path;
     struct store_options options = opening_store_options(opening, identity_of(opening));
     options.create = !recovery;
-    enum err_code code = transfer_open_store(home, &options, recovery, ret, ret_lacks, err);
+    enum err_code code = (has_net ? transfer_open_or_replace_store : transfer_open_store)(home, &options, recovery, ret,
+                                                                                          ret_lacks, err);
     if ((code == ERR_CORRUPT || code == ERR_IO) && may_be_fetched(opening, recovery) &&
         home_verdict(home) == HOME_SOUND)
         return err_wrap(err, code, "open the store in \"%s\" (the log is whole, and \"concordfs rebuild\" "
@@ -198,7 +199,7 @@ static enum err_code make_log_and_store(struct opening *opening, struct home *ho
     struct wal *wal = NULL;
     struct wal_recovery recovery = {0};
     bool lacks;
-    enum err_code code = open_store(opening, home, NULL, &store, &lacks, err);
+    enum err_code code = open_store(opening, home, NULL, false, &store, &lacks, err);
     if (code == ERR_OK)
         code = open_wal(opening, true, &wal, &recovery, err);
     if (code == ERR_OK && count)
@@ -317,8 +318,8 @@ enum err_code opening_log_and_store(struct opening *opening, struct wal_recovery
     note_step(opening);
     if (ret_recovery->skipped_text[0])
         say(opening, LOG_LEVEL_WARNING, "%s; check the disk", ret_recovery->skipped_text);
-    code = open_store(opening, options->home, ret_recovery, &options->store, &options->lacks_store,
-                      err);
+    code = open_store(opening, options->home, ret_recovery, options->net != NULL, &options->store,
+                      &options->lacks_store, err);
     if (code != ERR_OK)
         wal_abandon(options->wal);
     note_step(opening);
@@ -354,6 +355,8 @@ static enum err_code open_node(struct opening *opening, const struct node_option
         if (options.lacks_store)
             say(opening, LOG_LEVEL_NOTICE,
                 "without a state: waiting for the leader, to fetch it from there");
+        struct err cause = *err;
+        options.lacks_store_text = cause.text;
         code = node_open(ret, &options, err);
     }
     free(client_url);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "mvcc/backend/findings.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/kv_pb.h"
@@ -98,6 +99,7 @@ static size_t batch_take(struct applier *applier)
         struct apply_item *item = &applier->items[applier->batch++];
         item->entry = applier->queue[applier->start++];
         item->want = proposer_wants(applier->proposer, &item->entry);
+        item->is_response_dropped = false;
         item->own = proposer_is_own(applier->proposer, &item->entry);
         applier->count--;
         bytes += payload_size(&item->entry);
@@ -141,9 +143,32 @@ static void fault(struct applier *applier, enum err_code code, const struct err 
     applier->err.code = code;
 }
 
+bool applier_stall_if_damaged(struct applier *applier, enum err_code code)
+{
+    struct backend *backend = store_backend(applier->store);
+    bool is_damage = backend && findings_explain(backend->findings, code);
+    applier->is_damaged |= is_damage;
+    return is_damage;
+}
+
+bool applier_drop_responses(struct applier *applier)
+{
+    bool has_dropped = false;
+    CHECK(applier->is_damaged);
+    for (size_t i = 0; i < applier->batch; i++) {
+        struct apply_item *item = &applier->items[i];
+        has_dropped |= item->want;
+        item->is_response_dropped |= item->want;
+        item->want = false;
+    }
+    return has_dropped;
+}
+
 /* The store did not take it. */
 static void refused(struct applier *applier, enum err_code code, const struct err *err)
 {
+    if (applier_stall_if_damaged(applier, code))
+        return;
     if (code != ERR_NO_SPACE) {
         fault(applier, code, err);
         return;
@@ -253,6 +278,7 @@ static void batch_done(struct applier *applier)
     if (code != ERR_OK)
         fault(applier, code, &applier->job_err);
     for (size_t i = 0; i < applier->batch; i++) {
+        items[i].result.is_response_lost |= items[i].is_response_dropped;
         proposer_answer(applier->proposer, &items[i].result);
         arena_release(&items[i].result.arena);
         applier->bytes -= payload_size(&items[i].entry);
@@ -327,7 +353,7 @@ static void apply_configuration(struct applier *applier)
     enum err_code code = err_kind(verdict) == ERR_KIND_FAULT ? verdict : ERR_OK;
     if (code == ERR_OK)
         code = keep_membership(applier, entry, &err);
-    if (code == ERR_NO_SPACE) {
+    if (code == ERR_NO_SPACE || (code != verdict && applier_stall_if_damaged(applier, code))) {
         refused(applier, code, &err);
         return;
     }
@@ -386,6 +412,24 @@ static void pass_over(struct applier *applier)
     answer_core(applier, last);
 }
 
+/* Returns the entries of a refused batch that the new store lacks to the front of the queue. */
+static void batch_requeue(struct applier *applier)
+{
+    size_t kept = 0;
+    while (kept < applier->batch && applier->items[kept].entry.index <= applier->skip)
+        kept++;
+    size_t more = MUTANT(DAMAGE_DROPS_BATCH) ? 0 : applier->batch - kept;
+    if (!more)
+        return;
+    make_room(applier, more);
+    struct entry *front = &applier->queue[applier->start];
+    memmove(front + more, front, applier->count * sizeof *front);
+    for (size_t i = 0; i < more; i++)
+        front[i] = applier->items[kept + i].entry;
+    applier->count += more;
+    applier->batch = kept;
+}
+
 /* A batch that was refused, and that the new store holds. */
 static void batch_drop(struct applier *applier)
 {
@@ -397,17 +441,17 @@ static void batch_drop(struct applier *applier)
     applier->batch = 0;
     free(applier->configuring);
     applier->configuring = NULL;
-    applier->no_space = false;
+    applier->no_space = applier->is_damaged = false;
     answer_core(applier, last);
 }
 
 void applier_skip(struct applier *applier, struct store *store, raft_index index)
 {
     CHECK(!applier->token.held);
-    CHECK(!applier->batch || applier->items[applier->batch - 1].entry.index <= index);
     applier->store = store;
     applier->is_guarded = store_hides_client_keys(store);      /* observers begin anew */
     applier->skip = index;
+    batch_requeue(applier);
     batch_drop(applier);
     pass_over(applier);
 }
@@ -422,8 +466,8 @@ void applier_restart(struct applier *applier, struct store *store, raft_index in
 
 void applier_resume(struct applier *applier)
 {
-    CHECK(applier->no_space && !applier->token.held);
-    applier->no_space = false;
+    CHECK(applier_is_stalled(applier) && !applier->token.held);
+    applier->no_space = applier->is_damaged = false;
     if (MUTANT(REFUSED_BATCH_LOST))
         applier->batch = 0;
 }
@@ -431,7 +475,7 @@ void applier_resume(struct applier *applier)
 bool applier_turn(struct applier *applier, size_t waiting)
 {
     bool again = applier->batch > 0;
-    if (applier->token.held || applier->token.is_reserved || applier->no_space || applier->code != ERR_OK ||
+    if (applier->token.held || applier->token.is_reserved || applier_is_stalled(applier) || applier->code != ERR_OK ||
         (applier->count == 0 && !again))
         return false;
     if (!again && applier->queue[applier->start].index <= applier->skip) {

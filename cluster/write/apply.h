@@ -11,7 +11,7 @@
  * Order of a batch: entries into the store's batch; batch written; observer; watches; waiters; the core's
  * responses. So nobody hears of what is not yet visible (S3), and the core counts only what is done.
  *
- * Refused by a full disk, the batch stays as it is, nothing is applied, and nobody was told; once the store has
+ * Refused by a full disk or by damage, the batch stays as it is, nothing is applied, and nobody was told; once the store has
  * been opened again (reopen.h) it is done again.
  *
  * Loop thread, except the run of the job.
@@ -36,6 +36,7 @@
 struct apply_item {                     /* of the batch in flight */
     struct entry entry;                 /* holds the queue's reference */
     bool want, own;
+    bool is_response_dropped;           /* it was wanted; see applier_drop_responses */
     struct store_result result;
 };
 
@@ -80,6 +81,7 @@ struct applier {
     size_t batch;
     struct configuring *configuring;    /* the core knows of it, the store does not yet; NULL: none */
     bool no_space;                      /* the store was refused room: see applier_resume */
+    bool is_damaged;                    /* a write has met damage of the store; likewise */
     enum err_code job_code;
     struct err job_err;
 
@@ -102,7 +104,7 @@ enum err_code applier_queue(struct applier *applier, const struct raft_message *
  * something was done inline. */
 bool applier_turn(struct applier *applier, size_t waiting);
 /* The store has been replaced by one that holds everything up to index, and no batch is in flight. What is
- * queued up to there, and a batch that was refused, is passed over, and counts as applied. */
+ * queued up to there, and a batch that was refused, is passed over, and counts as applied. The rest of that batch is queued again. */
 void applier_skip(struct applier *applier, struct store *store, raft_index index);
 /* Likewise; and the core, which restored a snapshot, goes on behind index. */
 void applier_restart(struct applier *applier, struct store *store, raft_index index);
@@ -115,6 +117,13 @@ static inline raft_index applier_take_configuration(struct applier *applier)
 }
 /* A write of the store's was refused for want of room: there is no other until it is opened again. */
 static inline void applier_refused(struct applier *applier) { applier->no_space = true; }
+/* Takes the error of a write of the store's. Returns true if it comes from damage: then there is no other write until the store
+ * is opened again or replaced, and the member goes on. */
+bool applier_stall_if_damaged(struct applier *applier, enum err_code code);
+/* Has the stalled batch applied without its responses, which may be all that needs a damaged value. Their requests end with
+ * SESSION_LOST. Returns false if it has none. */
+bool applier_drop_responses(struct applier *applier);
+static inline bool applier_is_stalled(const struct applier *applier) { return applier->no_space || applier->is_damaged; }
 /* The store can be written again, and holds what was applied. */
 void applier_resume(struct applier *applier);
 /* Applies one entry at once and tells nobody: for a member that does not run. Of applier it needs store, raft, membership and

@@ -29,6 +29,7 @@ static const struct {
     {KV_CONFIG_PREFIX "heartbeat", read_ms},
     {KV_CONFIG_PREFIX "election", read_ms},
     {KV_CONFIG_PREFIX "history", setting_units_parse_time},
+    {KV_CONFIG_PREFIX "verify", setting_units_parse_time},
 };
 
 /* ---- in a txn ---- */
@@ -94,7 +95,7 @@ enum err_code setting_units_convert_put(struct kv_put *put, struct arena *arena,
     for (size_t i = 0; i < ARRAY_COUNT(settings) && !put->ignore_value; i++)
         if (bytes_equal(put->key, bytes_of_text(settings[i].key)) &&
             !settings[i].read(put->value, &number))
-            return config_validate(LEVEL_FILES, bytes_skip(put->key, strlen(KV_CONFIG_PREFIX)),
+            return config_validate(LEVEL_KNOWN, bytes_skip(put->key, strlen(KV_CONFIG_PREFIX)),
                                    put->value, err);
     put->value = decimal(put, arena);
     return ERR_OK;

@@ -55,6 +55,31 @@ groups:
           summary: Log flushes on {{ $labels.instance }} are slow.
           description: Saves wait for this disk. Move other load away from it.
 
+      - alert: ConcordfsStoreDamaged
+        expr: concordfs_store_damaged{job="concordfs"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The store of {{ $labels.instance }} is damaged.
+          description: '"concordfs status" names the files, and "concordfs verify" retries the repair.'
+
+      - alert: ConcordfsHistoryDamaged
+        expr: concordfs_damaged_old_versions{job="concordfs"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Old versions on {{ $labels.instance }} are damaged.
+          description: Its backups fail until "concordfs compact" has deleted them.
+
+      - alert: ConcordfsStoreRepaired
+        expr: >-
+          increase(concordfs_repaired_values_total{job="concordfs"}[1h])
+          + increase(concordfs_repaired_stores_total{job="concordfs"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Damage on {{ $labels.instance }} was repaired from other members.
+          description: Nothing is lost. Check its disk and memory.
+
       - alert: ConcordfsQuotaFull
         expr: concordfs_quota_full{job="concordfs"} == 1
         for: 1m

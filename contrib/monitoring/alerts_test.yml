@@ -117,6 +117,50 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: concordfs_store_damaged{job="concordfs", instance="a"}
+        values: 0x20 1x30
+    alert_rule_test:
+      - {alertname: ConcordfsStoreDamaged, eval_time: 23m}
+      - alertname: ConcordfsStoreDamaged
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: critical}
+            exp_annotations:
+              summary: The store of a is damaged.
+              description: '"concordfs status" names the files, and "concordfs verify" retries the repair.'
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_damaged_old_versions{job="concordfs", instance="a"}
+        values: 0x20 1x30
+    alert_rule_test:
+      - {alertname: ConcordfsHistoryDamaged, eval_time: 23m}
+      - alertname: ConcordfsHistoryDamaged
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: Old versions on a are damaged.
+              description: Its backups fail until "concordfs compact" has deleted them.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_repaired_values_total{job="concordfs", instance="a"}
+        values: 0x20 1x30
+      - series: concordfs_repaired_stores_total{job="concordfs", instance="a"}
+        values: 0x51
+    alert_rule_test:
+      - {alertname: ConcordfsStoreRepaired, eval_time: 20m}
+      - alertname: ConcordfsStoreRepaired
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: Damage on a was repaired from other members.
+              description: Nothing is lost. Check its disk and memory.
+
+  - interval: 1m
+    input_series:
       - series: concordfs_quota_full{job="concordfs", instance="a"}
         values: 0x20 1x30
     alert_rule_test:

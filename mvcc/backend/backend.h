@@ -26,6 +26,7 @@
 struct backend;
 struct backend_snapshot;
 struct backend_iterator;
+struct findings;
 
 /* One row of a batch. Later rows win over earlier ones of the same key. */
 struct backend_op {
@@ -60,11 +61,15 @@ struct backend_ops {
     void (*reclaim)(struct backend *backend, struct bytes from, struct bytes to);
     /* Estimates the disk space of the rows between two keys, deleted ones included. */
     uint64_t (*disk_size)(struct backend *backend, struct bytes from, struct bytes to);
+    /* Stores the values of rows again, beside the writer, and tries to make that durable. Passes over a row that is gone, or
+     * whose value had another size or checksum. */
+    enum err_code (*repair)(struct backend *backend, const struct backend_op *rows, size_t count, struct err *err);
     void (*close)(struct backend *backend);
 };
 
 struct backend {
     const struct backend_ops *ops;
+    struct findings *findings;          /* of this opening (findings.h); may be NULL */
 };
 
 struct backend_iterator_ops {
@@ -83,6 +88,8 @@ struct backend_iterator_ops {
 
 struct backend_iterator {
     const struct backend_iterator_ops *ops;
+    /* Set before a seek: it goes on behind a damaged part of a table. Rows are missing then, or older ones take their place. */
+    bool skips_damage;
 };
 
 static inline void backend_close(struct backend *backend)
@@ -132,6 +139,11 @@ void backend_memory_fill(struct backend_memory *memory, bool is_full);
 void backend_memory_trim(struct backend_memory *memory);
 /* Returns true if text is part of any value that is still kept, also of a deleted or replaced row. */
 bool backend_memory_contains(struct backend_memory *memory, struct bytes text);
+/* Makes a row that exists unreadable. is_value: only its present value, until that is repaired; else the row and all that is
+ * written to it, as in a damaged table. */
+void backend_memory_damage(struct backend_memory *memory, struct bytes key, bool is_value);
+/* Returns true if a row is damaged in that way. */
+bool backend_memory_is_damaged(struct backend_memory *memory, bool is_value);
 /* Loses every batch after the first keep; keep is at or above durable (CHECKed). No backend is open. */
 void backend_memory_crash(struct backend_memory *memory, uint64_t keep);
 

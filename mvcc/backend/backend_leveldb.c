@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "mvcc/backend/backend.h"
+#include "mvcc/backend/findings.h"
 #include "mvcc/backend/values.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -50,6 +51,7 @@ struct leveldb_backend {
 struct leveldb_iterator {
     struct backend_iterator iterator;
     leveldb_iterator_t *it;
+    struct findings *findings;
     bool is_valid;
 };
 
@@ -78,6 +80,15 @@ static enum err_code error_of(char *text, const char *what, struct err *err)
     err_set_path(err, code, "%s: %s", what, text);
     leveldb_free(text);
     return code;
+}
+
+/* The same for an open store, which notes damage. */
+static enum err_code error_noted(struct findings *findings, char *text, const char *what, struct err *err)
+{
+    struct err why;
+    if (error_of(text, what, &why) == ERR_CORRUPT)
+        findings_add_table(findings, &why);
+    return err_set(err, why.code, "%s", why.text);
 }
 
 /* ---- the folder ---- */
@@ -201,7 +212,7 @@ static enum err_code leveldb_door_get(struct backend *backend,
     char *value = leveldb_get(self->db, snapshot ? snapshot->options : self->read,
                               (const char *)key.data, key.size, &size, &text);
     if (text)
-        return error_of(text, "read a row of the store", err);
+        return error_noted(backend->findings, text, "read a row of the store", err);
     if (!value)
         return ERR_NOT_FOUND;
     buf_append(ret, bytes_of(value, size));
@@ -213,7 +224,7 @@ static enum err_code batch_hand_over(struct leveldb_backend *self, struct err *e
 {
     char *text = NULL;
     leveldb_write(self->db, self->write, self->batch, &text);
-    return text ? error_of(text, "write to the store", err) : ERR_OK;
+    return text ? error_noted(self->backend.findings, text, "write to the store", err) : ERR_OK;
 }
 
 static enum err_code leveldb_door_write(struct backend *backend, const struct backend_op *ops,
@@ -364,6 +375,7 @@ static void leveldb_door_close(struct backend *backend)
     leveldb_readoptions_destroy(self->read);
     leveldb_writeoptions_destroy(self->write);
     leveldb_writebatch_destroy(self->batch);
+    findings_free(backend->findings);
     close(self->lock);
     free(self->folder);
     free(self);
@@ -382,7 +394,7 @@ static void check_position(struct backend_iterator *iterator)
     struct leveldb_iterator *self = container_of(iterator, struct leveldb_iterator, iterator);
     char *text = NULL;
     leveldb_iter_get_error(self->it, &text);
-    self->is_valid = !text && leveldb_iter_valid(self->it);
+    self->is_valid = (!text || iterator->skips_damage) && leveldb_iter_valid(self->it);
     if (text)
         leveldb_free(text);
 }
@@ -435,7 +447,8 @@ static enum err_code leveldb_door_iter_status(const struct backend_iterator *ite
 {
     char *text = NULL;
     leveldb_iter_get_error(it_of(iterator), &text);
-    return text ? error_of(text, "read rows of the store", err) : ERR_OK;
+    struct findings *findings = container_of(iterator, const struct leveldb_iterator, iterator)->findings;
+    return text ? error_noted(findings, text, "read rows of the store", err) : ERR_OK;
 }
 
 static void leveldb_door_iter_free(struct backend_iterator *iterator)
@@ -463,6 +476,7 @@ static struct backend_iterator *leveldb_door_iterator_new(struct backend *backen
     struct leveldb_backend *self = self_of(backend);
     struct leveldb_iterator *iterator = mem_xzalloc(sizeof(*iterator));
     iterator->iterator.ops = &leveldb_iterator_ops;
+    iterator->findings = backend->findings;
     iterator->it = leveldb_create_iterator(self->db, snapshot ? snapshot->options : self->read);
     return &iterator->iterator;
 }
@@ -538,6 +552,7 @@ enum err_code backend_leveldb_open(struct backend **ret,
         return code;
     struct leveldb_backend *self = mem_xzalloc(sizeof(*self));
     self->backend.ops = &leveldb_ops;
+    self->backend.findings = findings_new();
     self->lock = lock;
     self->folder = mem_xstrdup(options->folder);
     options_set(self, options);

@@ -10,11 +10,14 @@
 #include <stdlib.h>
 
 #include "mvcc/backend/backend.h"
+#include "mvcc/backend/findings.h"
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/hash.h"
 #include "proto/base/limits.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 #define LEVEL_MAX 16
 #define LOG_SIZE_DEFAULT (64 * KIB)
@@ -22,7 +25,7 @@
 struct version {
     struct version *older;
     uint64_t number;                    /* of the batch that wrote it */
-    bool is_delete;
+    bool is_delete, is_damaged;
     size_t size;
     uint8_t data[];
 };
@@ -31,6 +34,7 @@ struct node {
     struct version *newest;
     struct bytes key;                   /* stands behind the tower */
     int height;
+    bool is_damaged;
     struct node *next[];
 };
 
@@ -61,6 +65,8 @@ struct memory_iterator {
     struct backend_snapshot snapshot;   /* its own */
     struct node *node;
     const struct version *version;
+    struct findings *findings;
+    struct err failure;
 };
 
 static struct backend_memory *memory_of(struct backend *backend)
@@ -239,6 +245,42 @@ void backend_memory_fill(struct backend_memory *memory, bool is_full)
     pthread_rwlock_unlock(&memory->lock);
 }
 
+void backend_memory_damage(struct backend_memory *memory, struct bytes key, bool is_value)
+{
+    pthread_rwlock_wrlock(&memory->lock);
+    struct node *node = node_of(memory, key);
+    CHECK(version_at(node, memory->batches));
+    *(is_value ? &node->newest->is_damaged : &node->is_damaged) = true;
+    pthread_rwlock_unlock(&memory->lock);
+}
+
+bool backend_memory_is_damaged(struct backend_memory *memory, bool is_value)
+{
+    bool is_found = false;
+    pthread_rwlock_rdlock(&memory->lock);
+    for (const struct node *node = memory->head->next[0]; node && !is_found; node = node->next[0])
+        is_found = is_value ? node->newest && node->newest->is_damaged : node->is_damaged;
+    pthread_rwlock_unlock(&memory->lock);
+    return is_found;
+}
+
+/* version: NULL, or the one whose value is read. */
+static enum err_code damage_check(struct findings *findings, const struct node *node, const struct version *version,
+                                  struct err *err)
+{
+    struct err why;
+    if (node->is_damaged) {
+        err_set(&why, ERR_CORRUPT, "a table is damaged");
+        findings_add_table(findings, &why);
+    } else if (version && version->is_damaged) {
+        err_set(&why, ERR_CORRUPT, "a value is damaged");
+        findings_add_value(findings, node->key, (uint32_t)version->size, crc32c(0, bytes_of(version->data, version->size)), &why);
+    } else {
+        return ERR_OK;
+    }
+    return err_set(err, ERR_CORRUPT, "%s", why.text);
+}
+
 /* With the lock held. */
 static enum err_code room_check(struct backend_memory *memory, struct err *err)
 {
@@ -258,19 +300,21 @@ static void log_replace(struct backend_memory *memory)
 static enum err_code memory_get(struct backend *backend, const struct backend_snapshot *snapshot,
                                 struct bytes key, struct buf *ret, struct err *err)
 {
-    (void)err;
     struct backend_memory *memory = memory_of(backend);
     struct node *below[LEVEL_MAX];
     pthread_rwlock_rdlock(&memory->lock);
     find_below(memory, key, below);
     const struct node *node = below[0]->next[0];
     const struct version *version = NULL;
-    if (node && bytes_equal(node->key, key))
+    enum err_code code = ERR_OK;
+    if (node && bytes_equal(node->key, key)) {
         version = version_at(node, snapshot ? snapshot->number : memory->batches);
-    if (version)
+        code = damage_check(backend->findings, node, version, err);
+    }
+    if (version && !code)
         buf_append(ret, bytes_of(version->data, version->size));
     pthread_rwlock_unlock(&memory->lock);
-    return version ? ERR_OK : ERR_NOT_FOUND;
+    return code || version ? code : ERR_NOT_FOUND;
 }
 
 static void row_write(struct backend_memory *memory, const struct backend_op *op, uint64_t horizon)
@@ -369,6 +413,23 @@ static enum err_code memory_forget_logs(struct backend *backend, struct err *err
     return ERR_OK;
 }
 
+static enum err_code memory_repair(struct backend *backend, const struct backend_op *rows, size_t count, struct err *err)
+{
+    struct backend_memory *memory = memory_of(backend);
+    pthread_rwlock_wrlock(&memory->lock);
+    enum err_code code = room_check(memory, err);
+    for (size_t i = 0; !code && i < count; i++) {
+        struct version *version = node_of(memory, rows[i].key)->newest;
+        if (!version || !version->is_damaged || version->size != rows[i].value.size ||
+            (crc32c(0, bytes_of(version->data, version->size)) != crc32c(0, rows[i].value) && !MUTANT(DAMAGE_TRUSTS_PEER)))
+            continue;
+        memcpy(version->data, rows[i].value.data, version->size);
+        version->is_damaged = false;
+    }
+    pthread_rwlock_unlock(&memory->lock);
+    return code;
+}
+
 static void memory_close(struct backend *backend)
 {
     struct memory_backend *self = container_of(backend, struct memory_backend, backend);
@@ -376,6 +437,7 @@ static void memory_close(struct backend *backend)
     self->memory->is_open = false;
     if (self->owns_memory)
         backend_memory_free(self->memory);
+    findings_free(backend->findings);
     free(self);
 }
 
@@ -386,10 +448,19 @@ static struct memory_iterator *iterator_of(const struct backend_iterator *iterat
     return (struct memory_iterator *)container_of(iterator, struct memory_iterator, iterator);
 }
 
+/* Returns true if the iterator stays on node. A damaged row ends the iteration, even a deleted one. */
+static bool stops_at(struct memory_iterator *self, const struct node *node)
+{
+    self->version = version_at(node, self->snapshot.number);
+    if (damage_check(self->findings, node, NULL, &self->failure) == ERR_OK)
+        return self->version != NULL;
+    return !self->iterator.skips_damage;
+}
+
 static void forward(struct memory_iterator *self, struct node *node)
 {
     self->version = NULL;
-    while (node && !(self->version = version_at(node, self->snapshot.number)))
+    while (node && !stops_at(self, node))
         node = node->next[0];
     self->node = node;
 }
@@ -409,7 +480,7 @@ static void backward(struct memory_iterator *self, struct node *node)
 {
     struct node *below[LEVEL_MAX];
     self->version = NULL;
-    while (node != self->memory->head && !(self->version = version_at(node, self->snapshot.number))) {
+    while (node != self->memory->head && !stops_at(self, node)) {
         find_below(self->memory, node->key, below);
         node = below[0];
     }
@@ -450,7 +521,8 @@ static void memory_iterator_previous(struct backend_iterator *iterator)
 
 static bool memory_iterator_valid(const struct backend_iterator *iterator)
 {
-    return iterator_of(iterator)->node != NULL;
+    const struct memory_iterator *self = iterator_of(iterator);
+    return self->node && (!self->failure.code || iterator->skips_damage);
 }
 
 static struct bytes memory_iterator_key(const struct backend_iterator *iterator)
@@ -460,16 +532,17 @@ static struct bytes memory_iterator_key(const struct backend_iterator *iterator)
 
 static struct bytes memory_iterator_value(const struct backend_iterator *iterator)
 {
-    const struct version *version = iterator_of(iterator)->version;
-    return bytes_of(version->data, version->size);
+    struct memory_iterator *self = iterator_of(iterator);
+    if (damage_check(self->findings, self->node, self->version, &self->failure) != ERR_OK)
+        return BYTES_EMPTY;
+    return bytes_of(self->version->data, self->version->size);
 }
 
 static enum err_code memory_iterator_status(const struct backend_iterator *iterator,
                                             struct err *err)
 {
-    (void)iterator;
-    (void)err;
-    return ERR_OK;
+    const struct err *failure = &iterator_of(iterator)->failure;
+    return failure->code ? err_set(err, failure->code, "%s", failure->text) : ERR_OK;
 }
 
 static void memory_iterator_free(struct backend_iterator *iterator)
@@ -497,6 +570,7 @@ static struct backend_iterator *memory_iterator_new(struct backend *backend,
     struct memory_iterator *self = mem_xzalloc(sizeof(*self));
     self->iterator.ops = &memory_iterator_ops;
     self->memory = memory_of(backend);
+    self->findings = backend->findings;
     snapshot_start(self->memory, &self->snapshot, snapshot);
     return &self->iterator;
 }
@@ -511,6 +585,7 @@ static const struct backend_ops memory_ops = {
     .log_exists = memory_log_exists,
     .flush = memory_flush,
     .forget_logs = memory_forget_logs,
+    .repair = memory_repair,
     .close = memory_close,
 };
 
@@ -521,6 +596,7 @@ struct backend *backend_memory_open(struct backend_memory *memory)
         backend_memory_crash(memory, memory->durable);
     struct memory_backend *self = mem_xzalloc(sizeof(*self));
     self->backend.ops = &memory_ops;
+    self->backend.findings = findings_new();
     self->memory = memory;
     memory->is_open = true;
     return &self->backend;

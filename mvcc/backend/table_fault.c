@@ -109,9 +109,10 @@ static bool replace(char *page, const char *line, const char *path)
                        mmap(page, page_size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1,
                             0) != MAP_FAILED;
     struct iovec parts[] = {part_of("concordfs: the disk cannot read a part of \""), part_of(path),
-                            part_of(is_replaced ? "\"; the rest is served. Stop this member"
-                                                : "\", so this member ends. Check the disk"),
-                            part_of(" and run \"concordfs rebuild\", or restore a backup\n")};
+                            part_of(is_replaced ? "\"; the rest is served"
+                                                : "\", so this member ends. Check the disk and run "
+                                                  "\"concordfs rebuild\", or restore a backup"),
+                            part_of("\n")};
     (void)!writev(STDERR_FILENO, parts, 4);
     return is_replaced;
 }

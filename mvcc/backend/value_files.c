@@ -61,8 +61,6 @@ struct value_files {
     struct list holds, retired; /* the latter by epoch */
     uint64_t epoch;
     _Atomic uint64_t unreadable; /* the file that was logged last */
-    _Atomic uint64_t damaged;    /* the file of damage; 0: none */
-    struct err damage;
 };
 
 /* ---- names ---- */
@@ -222,8 +220,6 @@ static enum err_code delete_file(struct value_files *files, uint64_t number, str
     struct open_file *file = find_open(files, number);
     if (file && !file->users)
         close_file(files, file);
-    if (files->damaged == number)
-        files->damaged = 0;
     pthread_mutex_unlock(&files->lock);
     value_file_name(number, name);
     if (unlinkat(files->folder_fd, name, 0) == 0 || errno == ENOENT)
@@ -458,30 +454,9 @@ enum err_code value_files_sync(struct value_files *files, struct err *err)
 static enum err_code fail_damaged(struct value_files *files, const struct value_pointer *pointer,
                                   const char *why, struct err *err)
 {
-    struct err damage = {0};
-    err_set_path(&damage, ERR_CORRUPT,
-                 "the value at byte %" PRIu64 " of '%s/%06" PRIu64 ".val' is damaged: %s",
-                 pointer->offset, files->folder, pointer->file, why);
-    pthread_mutex_lock(&files->lock);
-    if (!files->damaged) {
-        files->damage = damage;
-        files->damaged = pointer->file;
-    }
-    pthread_mutex_unlock(&files->lock);
-    if (err)
-        *err = damage;
-    return ERR_CORRUPT;
-}
-
-bool value_files_damage(struct value_files *files, struct err *ret)
-{
-    if (!files->damaged)
-        return false;
-    pthread_mutex_lock(&files->lock);
-    if (ret)
-        *ret = files->damage;
-    pthread_mutex_unlock(&files->lock);
-    return true;
+    return err_set_path(err, ERR_CORRUPT,
+                        "the value at byte %" PRIu64 " of '%s/%06" PRIu64 ".val' is damaged: %s",
+                        pointer->offset, files->folder, pointer->file, why);
 }
 
 /* Logs the same line as table_fault.c: readers only pass the error on. */
@@ -490,8 +465,7 @@ static enum err_code fail_unreadable(struct value_files *files, const struct val
 {
     struct err line;
     err_set_path(&line, ERR_CORRUPT,
-                 "the disk cannot read a part of \"%s/%06" PRIu64 ".val\"; the rest is served. "
-                 "Stop this member and run \"concordfs rebuild\", or restore a backup",
+                 "the disk cannot read a part of \"%s/%06" PRIu64 ".val\"; the rest is served",
                  files->folder, pointer->file);
     if (atomic_exchange(&files->unreadable, pointer->file) != pointer->file)
         log_write(LOG_LEVEL_WARNING, false, line.text);

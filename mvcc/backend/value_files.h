@@ -64,10 +64,6 @@ enum err_code value_files_sync(struct value_files *files, struct err *err) MUST_
 enum err_code value_files_read(struct value_files *files, const struct value_pointer *pointer,
                                uint8_t *to, struct err *err) MUST_USE;
 
-/* Returns true if a read has found damage in a file that was not deleted since. ret: NULL, or
- * receives the error of the first such read. */
-bool value_files_damage(struct value_files *files, struct err *ret);
-
 /* Keeps files from being deleted if they are retired after it was taken. */
 struct value_hold {
     struct list link;

@@ -11,7 +11,9 @@
 #include <stdlib.h>
 
 #include "mvcc/backend/batch.h"
+#include "mvcc/backend/findings.h"
 #include "mvcc/backend/values_internal.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
 
 /* No list of pieces begins like this, and other values of column v are longer than a pointer. */
@@ -89,6 +91,16 @@ static struct bytes encode_pointer(const struct value_pointer *pointer, struct a
 
 /* ---- reading ---- */
 
+enum err_code values_read(struct values *values, struct bytes key,
+                          const struct value_pointer *pointer, uint8_t *to, struct err *err)
+{
+    struct err why;
+    enum err_code code = value_files_read(values->files, pointer, to, &why);
+    if (code == ERR_CORRUPT)
+        findings_add_value(values->backend.findings, key, pointer->size, pointer->crc, &why);
+    return code ? err_set(err, code, "%s", why.text) : ERR_OK;
+}
+
 /* Appends the value to ret. If it is in a file and arena is set, it goes there and to *ret_read
  * instead. */
 static enum err_code get_value(struct values *values, const struct backend_snapshot *snapshot,
@@ -105,7 +117,7 @@ static enum err_code get_value(struct values *values, const struct backend_snaps
     if (!code && values_decode_pointer(key, bytes_skip(buf_bytes(ret), start), &pointer)) {
         ret->size = start;
         uint8_t *to = arena ? arena_alloc(arena, pointer.size) : buf_extend(ret, pointer.size);
-        code = value_files_read(values->files, &pointer, to, err);
+        code = values_read(values, key, &pointer, to, err);
         if (code)
             ret->size = start;
         else if (arena)
@@ -177,6 +189,7 @@ static struct backend_iterator *rows_for_seek(struct backend_iterator *iterator)
     struct values_iterator *self = iterator_of(iterator);
     free(self->failure);
     self->failure = NULL;
+    self->rows->skips_damage = iterator->skips_damage;
     return self->rows;
 }
 
@@ -225,8 +238,8 @@ static struct bytes load_value(struct values_iterator *self, const struct value_
         return buf_bytes(&self->value);
     self->loaded = *pointer;
     buf_clear(&self->value);
-    err.code = value_files_read(self->values->files, pointer,
-                                buf_extend(&self->value, pointer->size), &err);
+    err.code = values_read(self->values, self->rows->ops->key(self->rows), pointer,
+                           buf_extend(&self->value, pointer->size), &err);
     if (err.code) {
         buf_clear(&self->value);
         self->failure = mem_xrealloc(self->failure, sizeof err);
@@ -283,7 +296,7 @@ static struct backend_iterator *iterator_new(struct backend *backend,
 {
     struct values *values = self_of(backend);
     struct values_iterator *self = mem_xalloc(sizeof *self);
-    *self = (struct values_iterator){.iterator = {&iterator_ops}, .values = values};
+    *self = (struct values_iterator){.iterator.ops = &iterator_ops, .values = values};
     value_files_hold(values->files, &self->hold, snapshot ? &held_of(snapshot)->hold : NULL);
     self->rows = values->tables->ops->iterator_new(values->tables, tables_of(snapshot));
     return &self->iterator;
@@ -469,6 +482,29 @@ enum err_code values_make_durable(struct values *values, struct err *err)
     return err_set(err, ERR_BUSY, "the store does not become durable beside its writer");
 }
 
+/* The damaged bytes become garbage of their file. */
+static enum err_code repair(struct backend *backend, const struct backend_op *rows, size_t count,
+                            struct err *err)
+{
+    struct values *values = self_of(backend);
+    struct buf stored = {0};
+    enum err_code code = ERR_OK;
+    for (const struct backend_op *row = rows; !code && row < rows + count; row++) {
+        struct value_pointer pointer;
+        buf_clear(&stored);
+        code = values->tables->ops->get(values->tables, NULL, row->key, &stored, err);
+        struct value_move move = {row->key, buf_bytes(&stored), row->value};
+        if (!code && values_decode_pointer(row->key, move.stored, &pointer) &&
+            pointer.size == row->value.size && pointer.crc == crc32c(0, row->value))
+            code = values_move(values, &move, 1, err);
+        code = code == ERR_NOT_FOUND ? ERR_OK : code;
+    }
+    buf_release(&stored);
+    if (!code)
+        code = values_make_durable(values, err);
+    return code == ERR_BUSY ? ERR_OK : code;
+}
+
 /* LevelDB merges even a tiny new table with all of its level 1, which has up to 10 MiB. */
 static bool is_checkpoint_due(struct values *values)
 {
@@ -553,12 +589,6 @@ uint64_t values_disk_size(struct backend *backend)
     return size;
 }
 
-bool values_damage(struct backend *backend, struct err *ret)
-{
-    struct values *values = values_of(backend);
-    return values && value_files_damage(values->files, ret);
-}
-
 enum err_code values_verify(struct backend *backend, struct err *err)
 {
     struct backend_snapshot *snapshot = backend->ops->snapshot_new(backend, true);
@@ -597,6 +627,7 @@ static const struct backend_ops values_ops = {
     .forget_logs = forget_logs,
     .reclaim = reclaim,
     .disk_size = disk_size,
+    .repair = repair,
     .close = close_values,
 };
 
@@ -623,6 +654,7 @@ enum err_code values_open(struct backend **ret, const struct values_options *opt
 {
     struct values *values = mem_xzalloc(sizeof *values);
     values->backend.ops = &values_ops;
+    values->backend.findings = options->tables->findings;
     values->tables = options->tables;
     values->may_end_log = options->may_end_log;
     values->folder = mem_xstrdup(options->folder);

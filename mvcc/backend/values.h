@@ -21,7 +21,8 @@
  *   V5  Format. No value file is written before values_enable, so older releases can open or
  *       receive the store until then.
  *   V6  Damage. Each read verifies the checksum in the pointer. A wrong checksum, a bad sector, and
- *       a short or missing file are CORRUPT for the rows concerned. Other rows are still served.
+ *       a short or missing file are CORRUPT for the rows concerned, and are noted in findings.h.
+ *       Other rows are still served. A repair appends the value again.
  *   V7  Full disk. A failed append or sync fails the write, and each later one, as in backend.h.
  *       forget_logs deletes the values whose pointers were lost with LevelDB's log. The collector
  *       copies nothing unless there is space for it.
@@ -67,9 +68,6 @@ enum err_code values_get(struct backend *backend, const struct backend_snapshot 
 /* Returns true if values_get is the better way to read this row. */
 bool values_may_hold(const struct backend *backend, struct bytes key);
 
-/* Returns true if a damaged value was found since the opening, by a read or by the collector, and
- * its file still belongs to the store. ret: NULL, or receives the error. Does not block. */
-bool values_damage(struct backend *backend, struct err *ret);
 /* Reads all rows of any backend, and thus verifies their checksums. CORRUPT, IO. */
 enum err_code values_verify(struct backend *backend, struct err *err) MUST_USE;
 

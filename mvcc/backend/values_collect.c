@@ -270,7 +270,7 @@ static enum err_code move_row(struct step *step, struct bytes key, struct bytes 
         return ERR_OK;
     step->bytes += pointer.size;
     uint8_t *value = arena_alloc(&collector->arena, pointer.size);
-    why.code = value_files_read(step->values->files, &pointer, value, &why);
+    why.code = values_read(step->values, key, &pointer, value, &why);
     if (!why.code)
         return add_move(step->values, key, arena_copy(&collector->arena, stored),
                         bytes_of(value, pointer.size), err);
@@ -307,12 +307,11 @@ static enum err_code move_step(struct values *values, bool *ret_is_last, struct 
 /* ---- SURVEY ---- */
 
 /* A failed read records the damage. */
-static void report_lost(struct values *values, const struct value_pointer *pointer)
+static void report_lost(struct values *values, struct bytes key,
+                        const struct value_pointer *pointer)
 {
-    if (value_files_damage(values->files, NULL))
-        return;
     uint8_t *value = mem_xalloc(pointer->size);
-    (void)!value_files_read(values->files, pointer, value, NULL);
+    (void)!values_read(values, key, pointer, value, NULL);
     free(value);
 }
 
@@ -333,7 +332,7 @@ static enum err_code survey_row(struct step *step, struct bytes key, struct byte
         return ERR_OK;
     struct candidate *file = find_candidate(&collector->pass, pointer.file);
     if (!file || pointer.offset + pointer.size > file->extent.size)
-        report_lost(step->values, &pointer);
+        report_lost(step->values, key, &pointer);
     if (!file)
         return ERR_OK;
     if (!file->live)

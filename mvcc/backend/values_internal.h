@@ -36,6 +36,11 @@ struct values *values_of(const struct backend *backend);
 /* Returns true if this row of the tables is a pointer. */
 bool values_decode_pointer(struct bytes key, struct bytes stored, struct value_pointer *ret);
 
+/* As value_files_read, for the row with this key. Notes damage. */
+enum err_code values_read(struct values *values, struct bytes key,
+                          const struct value_pointer *pointer, uint8_t *to,
+                          struct err *err) MUST_USE;
+
 /* A row of the tables as it was read, and its value. */
 struct value_move {
     struct bytes key, stored, value;

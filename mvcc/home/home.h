@@ -95,6 +95,13 @@ struct home_rewrite {
     bool has_erased_values;
 };
 
+/* The progress of verifying the current store's tables, in the order of their numbers. Zeroed memory begins it. */
+struct home_check {
+    uint64_t done, last;                /* the table that was verified last; the newest one at the beginning */
+    uint64_t bytes;                     /* read so far */
+    bool is_done;
+};
+
 struct home_ops {
     enum err_code (*open)(struct home *home, bool create, struct backend **ret, struct err *err);
     enum err_code (*copy_open)(struct home *home, struct backend *backend, struct home_copy **ret,
@@ -124,6 +131,9 @@ struct home_ops {
     enum err_code (*rewrite_merge)(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
                                    struct err *err);
     enum err_code (*sweep)(struct home *home, struct backend *backend, struct err *err);
+    enum err_code (*check_step)(struct home *home, struct backend *backend, struct home_check *check, struct err *err);
+    enum err_code (*note_read)(struct home *home, struct buf *ret, struct err *err);
+    enum err_code (*note_write)(struct home *home, struct bytes note, struct err *err);
 };
 
 struct home {
@@ -228,6 +238,28 @@ static inline MUST_USE enum err_code home_judge(struct home *home, enum home_ver
 static inline enum home_verdict home_verdict(const struct home *home)
 {
     return home->ops->verdict(home);
+}
+
+/* ---- looking for damage in the current store; any thread, beside everything but home_flip ---- */
+
+/* Verifies the list of tables and one more table, and advances check. After CORRUPT the next call goes on behind the
+ * damage; after IO it tries the same again. */
+static inline MUST_USE enum err_code home_check_step(struct home *home, struct backend *backend, struct home_check *check,
+                                                     struct err *err)
+{
+    return home->ops->check_step(home, backend, check, err);
+}
+
+/* The note is a small file that ends with the store, and is not part of its copies. Appends it to ret. NOT_FOUND. */
+static inline MUST_USE enum err_code home_note_read(struct home *home, struct buf *ret, struct err *err)
+{
+    return home->ops->note_read(home, ret, err);
+}
+
+/* Replaces the note in one durable step. One call at a time. */
+static inline MUST_USE enum err_code home_note_write(struct home *home, struct bytes note, struct err *err)
+{
+    return home->ops->note_write(home, note, err);
 }
 
 /* ---- erasing deleted rows from the files of the current store, whose open backend is given ----

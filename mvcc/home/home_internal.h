@@ -43,6 +43,16 @@ struct manifest;
 /* Lists the tables that an open store has now. CORRUPT, TOO_BIG, IO. */
 enum err_code leveldb_tables_read(const char *store, struct manifest *ret, struct err *err) MUST_USE;
 
+/* Refuses a MANIFEST of which LevelDB would silently read only a part, and then delete the newer tables. CORRUPT. */
+enum err_code leveldb_check_before_open(const char *store, struct err *err) MUST_USE;
+
+/* home_leveldb_check.c */
+
+/* Verifies the table of that size at path. CORRUPT, NOT_FOUND, IO. */
+enum err_code leveldb_check_table(const char *path, uint64_t size, struct err *err) MUST_USE;
+/* As home_check_step, for the open store in a folder. */
+enum err_code leveldb_check_step(const char *store, struct home_check *check, struct err *err) MUST_USE;
+
 /* home_leveldb_rewrite.c: as the calls of home.h, for the open store in a folder. */
 
 enum err_code leveldb_rewrite_select(const char *store, struct backend *backend, uint64_t free_bytes,

@@ -48,6 +48,7 @@
 #define ARRIVAL "arrival"
 #define VERDICT "verdict"
 #define COPIES "copies"
+#define NOTE "CHECK"                    /* in the folder of a store */
 
 enum arrival_state {
     ARRIVAL_NONE,
@@ -163,7 +164,35 @@ static enum err_code door_open(struct home *home, bool create, struct backend **
 {
     char *folder = store_path(self_of(home), self_of(home)->current);
     struct backend_leveldb_options options = {.folder = folder, .create = create};
-    enum err_code code = backend_leveldb_open(ret, &options, err);
+    enum err_code code = leveldb_check_before_open(folder, err);
+    if (!code)
+        code = backend_leveldb_open(ret, &options, err);
+    free(folder);
+    return code;
+}
+
+static enum err_code door_check_step(struct home *home, struct backend *backend, struct home_check *check, struct err *err)
+{
+    (void)backend;
+    char *folder = store_path(self_of(home), self_of(home)->current);
+    enum err_code code = leveldb_check_step(folder, check, err);
+    free(folder);
+    return code;
+}
+
+static enum err_code door_note_read(struct home *home, struct buf *ret, struct err *err)
+{
+    char *folder = store_path(self_of(home), self_of(home)->current), *path = mem_xformat("%s/" NOTE, folder);
+    enum err_code code = files_read(path, ret, err);
+    free(path);
+    free(folder);
+    return code;
+}
+
+static enum err_code door_note_write(struct home *home, struct bytes note, struct err *err)
+{
+    char *folder = store_path(self_of(home), self_of(home)->current);
+    enum err_code code = files_replace(folder, NOTE, note, err);
     free(folder);
     return code;
 }
@@ -458,7 +487,6 @@ static enum err_code file_compare(const struct leveldb_home *self, size_t i, str
     uint32_t crc;
     char *path = arrival_file(self, i);
     enum err_code code = files_sum(path, &size, &crc, err);
-    free(path);
     if (!code && size != file->size)
         code = err_set(err, ERR_CORRUPT,
                        "'%s' has arrived with %" PRIu64 " bytes, its sender has %" PRIu64,
@@ -466,6 +494,9 @@ static enum err_code file_compare(const struct leveldb_home *self, size_t i, str
     if (!code && crc != file->crc)
         code = err_set(err, ERR_CORRUPT, "'%s' has arrived with other bytes than its sender has",
                        file->name);
+    if (!code && strstr(file->name, ".ldb"))
+        code = leveldb_check_table(path, size, err);
+    free(path);
     return code;
 }
 
@@ -664,6 +695,9 @@ static const struct home_ops leveldb_home_ops = {
     .rewrite_select = door_rewrite_select,
     .rewrite_merge = door_rewrite_merge,
     .sweep = door_sweep,
+    .check_step = door_check_step,
+    .note_read = door_note_read,
+    .note_write = door_note_write,
 };
 
 /* ---- a start ---- */

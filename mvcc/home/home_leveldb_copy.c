@@ -143,7 +143,16 @@ enum err_code leveldb_tables_read(const char *store, struct manifest *ret, struc
         }
         version_release(&version);
     }
-    return code == ERR_NOT_FOUND ? err_set_path(err, ERR_IO, "the store in '%s' has no MANIFEST", store) : code;
+    return code == ERR_NOT_FOUND ? err_set_path(err, ERR_CORRUPT, "the store in '%s' has no MANIFEST", store) : code;
+}
+
+enum err_code leveldb_check_before_open(const char *store, struct err *err)
+{
+    struct version version;
+    struct err why;
+    enum err_code code = version_read(store, &version, &why);
+    version_release(&version);
+    return code == ERR_CORRUPT && strstr(why.text, MANIFEST_WRONG_SIZE) ? err_set(err, code, "%s", why.text) : ERR_OK;
 }
 
 /* ---- links ---- */

@@ -168,7 +168,7 @@ static enum err_code edit_read(struct reader *reader, struct bytes edit, struct 
 
 /* ---- fragments ---- */
 
-static uint32_t unmask(uint32_t masked)
+uint32_t leveldb_crc_unmask(uint32_t masked)
 {
     uint32_t rotated = masked - CRC_MASK_DELTA;
     return rotated >> 17 | rotated << 15;
@@ -187,6 +187,17 @@ static enum err_code fragment_take(struct reader *reader, uint8_t kind, struct b
     return reader->in_record ? ERR_OK : edit_read(reader, buf_bytes(&reader->record), err);
 }
 
+/* The checksum does not cover the size, and a size that is too large looks like an unfinished fragment. Returns true if
+ * the checksum fits with a smaller size. */
+static bool is_whole_earlier(struct bytes fragment)
+{
+    uint32_t crc = 0, expected = leveldb_crc_unmask(get_le32(fragment.data));
+    for (size_t i = FRAGMENT_HEAD - 1; i < fragment.size; i++)
+        if ((crc = crc32c(crc, bytes_of(fragment.data + i, 1))) == expected)
+            return true;
+    return false;
+}
+
 /* The next fragment. *ret_more is false when what is left is no whole one. */
 static enum err_code fragment_read(struct reader *reader, bool *ret_more, struct err *err)
 {
@@ -203,8 +214,8 @@ static enum err_code fragment_read(struct reader *reader, bool *ret_more, struct
     if (FRAGMENT_HEAD + size > room)
         return damaged(reader, "a fragment leaves its block", err);
     if (reader->from.size - reader->at < FRAGMENT_HEAD + size)
-        return ERR_OK;
-    if (crc32c(0, bytes_of(head + 6, 1 + size)) != unmask(get_le32(head)))
+        return is_whole_earlier(bytes_skip(reader->from, reader->at)) ? damaged(reader, MANIFEST_WRONG_SIZE, err) : ERR_OK;
+    if (crc32c(0, bytes_of(head + 6, 1 + size)) != leveldb_crc_unmask(get_le32(head)))
         return damaged(reader, "a checksum does not fit", err);
     enum err_code code = fragment_take(reader, head[6], bytes_of(head + FRAGMENT_HEAD, size), err);
     reader->at += FRAGMENT_HEAD + size;

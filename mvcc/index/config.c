@@ -11,6 +11,8 @@
 #include "proto/base/units.h"
 #include "proto/level.h"
 
+#define VERIFY_DEFAULT_S (7LL * 24 * 3600)
+
 /* Below LEVEL_FILES a file has to fit into one request. */
 #define FILE_SIZE_WHOLE_LIMIT (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX - XATTR_SIZE_MAX - 4 * KIB)
 
@@ -23,6 +25,7 @@
     X("rename_bytes", rename_bytes_max, RENAME_BYTES_MAX_DEFAULT, 0, 1024LL * MIB)                 \
     X("heartbeat", heartbeat_ms, HEARTBEAT_DEFAULT_MS, 5, 60000)                                   \
     X("election", election_ms, ELECTION_DEFAULT_MS, 25, 300000)                                    \
+    X("verify", verify_s, VERIFY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600)                            \
     X("history", history_s, HISTORY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600)
 
 struct setting {
@@ -139,16 +142,29 @@ static bool in_bounds(const struct setting *setting, uint64_t value)
     return value >= setting->smallest && value <= setting->largest;
 }
 
-static bool is_time(const struct setting *setting)
+static bool is_in_seconds(const struct setting *setting)
 {
     return setting->place == offsetof(struct store_settings, history_s) ||
+           setting->place == offsetof(struct store_settings, verify_s);
+}
+
+static unsigned level_needed(const struct setting *setting)
+{
+    if (setting->place == offsetof(struct store_settings, verify_s))
+        return LEVEL_REPAIR;
+    return setting->words[0] ? LEVEL_MOUNTS : LEVEL_FIRST;
+}
+
+static bool is_time(const struct setting *setting)
+{
+    return is_in_seconds(setting) ||
            setting->place == offsetof(struct store_settings, heartbeat_ms) ||
            setting->place == offsetof(struct store_settings, election_ms);
 }
 
 static const char *accepted_forms(const struct setting *setting)
 {
-    if (setting->place == offsetof(struct store_settings, history_s))
+    if (is_in_seconds(setting))
         return "a time, for example 30d, 12h, 90m, or a number of seconds";
     if (is_time(setting))
         return "a time, for example 500ms, 1.5s, or a number of milliseconds";
@@ -164,7 +180,7 @@ enum err_code config_validate(unsigned level, struct bytes name, struct bytes va
     if (!setting)
         return err_set(err, ERR_INVALID, "there is no setting \"%.*s\"",
                        (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
-    if (setting->words[0] && level < LEVEL_MOUNTS)
+    if (level < level_needed(setting))
         return err_set(err, ERR_INVALID, "setting \"%s\" needs a newer version of concordfs on every member", setting->name);
     if (setting->words[0] && !parse(setting, value, &number))
         return err_set(err, ERR_INVALID, "setting \"%s\" must be \"%s\" or \"%s\"", setting->name, setting->words[0],

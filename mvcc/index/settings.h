@@ -9,6 +9,7 @@ struct store_settings {
     uint64_t file_size_max, quota_limit, rename_keys_max, rename_bytes_max;
     uint64_t heartbeat_ms, election_ms, history_s;
     uint64_t has_private_keys, deletes_compacted; /* client_keys, client_compaction: 0 or 1 */
+    uint64_t verify_s;                            /* between checks of the store; 0: none */
     /* the default of quota_limit that a leader has proposed; 0: none has */
     uint64_t quota_of_disks;
 };

@@ -142,3 +142,16 @@ enum err_code store_reattach(struct store *store, const struct store_options *op
         store_detach(store);
     return code;
 }
+
+enum err_code store_catch_up(struct store *store, const struct store_options *options, const struct store_replay *replay,
+                             struct err *err)
+{
+    raft_index durable;
+    struct store *other = store_new(options->backend);
+    enum err_code code = replay_into(other, options, replay, store, &durable, err);
+    if (!code && !MUTANT(DAMAGE_CATCH_UP_NOT_DURABLE))
+        code = store_checkpoint(other, err);
+    other->backend = NULL;              /* borrowed */
+    store_close(other);
+    return code;
+}

@@ -109,6 +109,11 @@ struct store_replay {
 enum err_code store_reattach(struct store *store, const struct store_options *options,
                              const struct store_replay *replay, struct err *err) MUST_USE;
 
+/* Brings an adopted store in options->backend, which is borrowed, to the position of this one, durably. replay has the entries
+ * behind that store's. The writer alone. Errors as above; this store does not change. */
+enum err_code store_catch_up(struct store *store, const struct store_options *options, const struct store_replay *replay,
+                             struct err *err) MUST_USE;
+
 /* The state a core starts from. Any thread. */
 raft_index store_applied(struct store *store);          /* published */
 raft_term store_applied_term(struct store *store);

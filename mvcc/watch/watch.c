@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "mvcc/backend/values.h"
+#include "mvcc/backend/findings.h"
 #include "mvcc/store/store_internal.h"
 #include "mvcc/watch/watch_read.h"
 #include "proto/base/check.h"
@@ -452,7 +452,7 @@ static void groups_clear(struct watch_tell *tell)
 
 bool watch_hub_survives(const struct watch_hub *hub, enum err_code code)
 {
-    return code == ERR_CORRUPT && values_damage(hub->store->backend, NULL);
+    return code && findings_explain(hub->store->backend->findings, code);
 }
 
 static enum err_code batch_tell(struct watch_hub *hub, kv_rev from, struct err *err)

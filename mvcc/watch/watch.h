@@ -82,7 +82,7 @@ enum err_code watch_hub_turn(struct watch_hub *hub, bool may_read, enum watch_wo
 void watch_hub_read(struct watch_hub *hub);
 /* Tells what it found. IO, CORRUPT. */
 enum err_code watch_hub_read_done(struct watch_hub *hub, struct err *err) MUST_USE;
-/* Returns true if code, an error of a turn or a reading, comes from a damaged value file. The watches of that
+/* Returns true if code, an error of a turn or a reading, comes from damage of the store. The watches of that
  * reading then end with CORRUPT, and the hub can go on. */
 bool watch_hub_survives(const struct watch_hub *hub, enum err_code code);
 /* Between WATCH_READ and watch_hub_read_done. */

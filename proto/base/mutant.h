@@ -143,6 +143,15 @@
     X(SPACE_LEADER_STAYS, "a leader that is short of space hands over only when it is low")        \
     X(SPACE_BACKUP_STAYS, "a disk that is short of space does not end a stalled backup")           \
     X(SPACE_ALARM_STAYS, "a leader does not clear the alarm of an earlier one")                    \
+    /* damaged stores */                                                                           \
+    X(DAMAGE_TRUSTS_PEER, "a value from a peer is stored without comparing its checksum")          \
+    X(DAMAGE_FORGOTTEN, "a start forgets the damage that was found")                               \
+    X(DAMAGE_SKIPS_VALUES, "a check does not read the values")                                     \
+    X(DAMAGE_CHECK_RESUMED, "verify continues a check that began before it")                       \
+    X(DAMAGE_NO_CATCH_UP, "a fetched store replaces a newer one as it is")                         \
+    X(DAMAGE_CATCH_UP_NOT_DURABLE, "the entries replayed into a fetched store are not flushed")    \
+    X(DAMAGE_DROPS_BATCH, "the batch that met damage counts as applied after a repair")            \
+    X(DAMAGE_READ_SUCCEEDS, "a read that has waited for a repair in vain returns no error")        \
     /* compaction, leases, watches */                                                              \
     X(COMPACTION_GOES_BEYOND, "compaction looks at one revision too many")                         \
     X(COMPACTION_DROPS_TOMBSTONE, "the tombstones of the floor itself go")                         \

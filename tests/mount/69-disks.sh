@@ -24,7 +24,7 @@ serves_around_bad_sectors() {
     mount -o loop "$work/image" "$work/disk"
     start_mount
     fails_with "input/output error" cat "$mnt/small-0600"
-    grep -q "\"$table\"; the rest is served.*concordfs rebuild" "$log" || wrong "the log does not name the table"
+    grep -q "\"$table\"; the rest is served" "$log" || wrong "the log does not name the table"
     silent "a file in the rest of the table" cmp "$work/small-1100" "$mnt/small-1100"
     fails_with "input/output error" cat "$mnt/3"
     grep -q "\"$values\"; the rest is served" "$log" || wrong "the log does not name the value file"

@@ -153,7 +153,8 @@ static void step_done(struct worker_job *job)
     note_freed(compaction);
     if (compaction->code == ERR_NO_SPACE)
         applier_refused(compaction->applier);
-    else if (compaction->code != ERR_OK)
+    else if (compaction->code != ERR_OK &&
+             !applier_stall_if_damaged(compaction->applier, compaction->code))
         common_fail(common, compaction->code, &compaction->err);
     common_wake(common);
 }
@@ -171,8 +172,8 @@ static void step_start(struct compaction *compaction)
 static bool may_walk(const struct compaction *compaction)
 {
     struct common *common = compaction->common;
-    return !compaction->in_flight && !compaction->applier->no_space && !common->stopping &&
-           !common_store_is_held(common);
+    return !compaction->in_flight && !applier_is_stalled(compaction->applier) &&
+           !common->stopping && !common_store_is_held(common);
 }
 
 /* Returns true if the mount has copied what its open files need from the next walk. */

@@ -36,33 +36,10 @@ static bool is_due(struct reclaimer *reclaimer)
                                     store_reclaim_is_due(store, reclaimer->is_disk_short));
 }
 
-bool reclaimer_find_damage(const struct reclaimer *reclaimer, struct err *ret)
-{
-    const struct common *common = reclaimer->common;
-    struct err damage;
-    if (common_store_is_held(common) || !values_damage(store_backend(common->store), &damage))
-        return false;
-    (void)err_set(ret, ERR_CORRUPT, "%s; the rest is served. %s", damage.text,
-                  common->is_alone ? "Restore a backup"
-                                   : "Stop this member and run \"concordfs rebuild\"");
-    return true;
-}
-
-static void log_damage(struct reclaimer *reclaimer)
-{
-    struct err damage;
-    bool is_damaged = reclaimer_find_damage(reclaimer, &damage);
-    if (is_damaged && !reclaimer->has_logged_damage)
-        common_say(reclaimer->common, LOG_LEVEL_WARNING, "%s", damage.text);
-    reclaimer->has_logged_damage = is_damaged;
-}
-
 static bool end(void *part)
 {
     struct reclaimer *reclaimer = part;
     struct common *common = reclaimer->common;
-    if (!common->stopping)
-        log_damage(reclaimer);
     if (reclaimer->in_flight || common->stopping || common_store_is_held(common) ||
         !is_due(reclaimer))
         return false;

@@ -1,6 +1,6 @@
 /* Reclaims the disk space of rows deleted by compaction, in chunks and concurrently with the
  * store's writer. Each member does this independently; mvcc/store/reclaim.c explains when and why.
- * Also runs the collector of the value files (mvcc/backend/values.h), and reports damage in them.
+ * Also runs the collector of the value files (mvcc/backend/values.h).
  *
  * Loop thread only, except for the job's run function.
  */
@@ -20,12 +20,8 @@ struct reclaimer {
     bool in_flight;
     enum err_code code; /* of the job */
     struct err err;
-    bool has_logged_damage;
 };
 
 extern const struct part_ops reclaimer_part;
-
-/* Returns true if a value file is known to be damaged. ret receives which one, and what to do. */
-bool reclaimer_find_damage(const struct reclaimer *reclaimer, struct err *ret);
 
 #endif

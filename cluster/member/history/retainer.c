@@ -1,5 +1,7 @@
 #include "cluster/member/history/retainer.h"
 
+#include "mvcc/backend/findings.h"
+
 /* ---- the age of the history ---- */
 
 static void look(struct worker_job *job)
@@ -13,7 +15,8 @@ static void looked(struct worker_job *job)
 {
     struct retainer *retainer = container_of(job, struct retainer, job);
     retainer->in_flight = false;
-    if (retainer->code != ERR_OK)
+    if (retainer->code != ERR_OK &&
+        !findings_explain(store_backend(retainer->common->store)->findings, retainer->code))
         common_fail(retainer->common, retainer->code, &retainer->err);
     common_wake(retainer->common);
 }

@@ -104,7 +104,8 @@ static void on_step_failed(struct scrubber *scrubber)
     enum err_code code = scrubber->code;
     if (code == ERR_NO_SPACE && scrubber->has_token)
         applier_refused(scrubber->applier);
-    else if (code != ERR_BUSY && scrubber->has_token)
+    else if (code != ERR_BUSY && scrubber->has_token &&
+             !applier_stall_if_damaged(scrubber->applier, code))
         common_fail(common, code, &scrubber->err);
     else if (!scrubber->retry_ns)
         common_say(common, LOG_LEVEL_WARNING, "the scrub waits: %s", scrubber->err.text);
@@ -255,7 +256,7 @@ static bool end(void *part)
     struct common *common = scrubber->common;
     if (!is_due(scrubber))
         return false;
-    if (scrubber->applier->no_space) /* a merge may have failed unnoticed */
+    if (applier_is_stalled(scrubber->applier)) /* a merge may have failed unnoticed */
         restart(scrubber);
     else if (!common_store_is_held(common) && common_now(common) >= scrubber->retry_ns)
         advance(scrubber);

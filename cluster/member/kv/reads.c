@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "mvcc/backend/findings.h"
 #include "proto/base/mem.h"
 
 #define READ_ROUND_PATIENCE_NS (500 * NS_PER_MS) /* then it is asked again, with a new id */
@@ -23,6 +24,7 @@ void reads_init(struct reads *reads)
     list_init(&reads->confirmed);
     list_init(&reads->early);
     list_init(&reads->lengthy);
+    list_init(&reads->damaged);
 }
 
 static void release(void *part)
@@ -103,7 +105,8 @@ struct read_job {
     kv_time now;
     size_t steps; /* 0: it is the long one */
     enum err_code code;
-    size_t size; /* in pending_bytes */
+    size_t size;      /* in pending_bytes */
+    uint64_t repairs; /* common->repair.count before it ran */
 };
 
 static void read_run(struct worker_job *base)
@@ -118,6 +121,13 @@ static void read_run(struct worker_job *base)
  * have. */
 static void read_end(struct reads *reads, struct kv_request *request, enum err_code code)
 {
+    struct common *common = reads->common;
+    if (code && !common->is_alone && !common->repair.is_stuck &&
+        findings_explain(store_backend(common->store)->findings, code)) {
+        request->stage = STAGE_READ;
+        list_push_back(&reads->damaged, &request->link);
+        return;
+    }
     if (!applier_has_told(reads->applier, request->revision)) {
         raft_index applied = store_applied(reads->common->store);
         if (applied > reads->index) /* the store may be opened again, with less in it */
@@ -149,6 +159,8 @@ static void read_done(struct worker_job *base)
     struct reads *reads = job->reads;
     reads->jobs--;
     reads->ended_bytes += job->size;
+    if (job->code == ERR_CORRUPT && job->repairs < reads->repairs)
+        reads->repairs = job->repairs; /* the repair may have overtaken it */
     if (!job->steps)
         reads->has_lengthy = false;
     if (job->code == ERR_BUSY)
@@ -163,7 +175,8 @@ static void read_submit(struct reads *reads, struct kv_request *request, kv_time
 {
     struct read_job *job = mem_xzalloc(sizeof *job);
     *job = (struct read_job){
-        {.run = read_run, .done = read_done}, reads, request, now, steps, ERR_OK, 0};
+        {.run = read_run, .done = read_done}, reads, request, now, steps, ERR_OK, 0,
+        reads->common->repair.count};
     request->stage = STAGE_READ_JOB;
     reads->jobs++;
     worker_submit(reads->common->worker, WORKER_READ, &job->job);
@@ -311,6 +324,37 @@ static bool give_up_round(struct reads *reads)
     return age_ns > READ_ROUND_PATIENCE_NS + 2 * common->speed.round_trip_ns + earlier_ns;
 }
 
+static void fail_list(struct reads *reads, struct list *list, enum err_code code)
+{
+    struct list *link;
+    while ((link = list_pop_front(list)))
+        proposer_done(reads->proposer, request_of(link), code);
+}
+
+static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_ns);
+
+/* Ends or repeats the reads that damage holds up. */
+static void follow_repair(struct reads *reads)
+{
+    struct common *common = reads->common;
+    if (reads->repairs != common->repair.count) {
+        reads->repairs = common->repair.count;
+        LIST_FOR_EACH(link, &reads->damaged) {
+            arena_clear(&request_of(link)->arena);
+            request_of(link)->err = (struct err){0};
+        }
+        list_splice_back(&reads->confirmed, &reads->damaged);
+    }
+    if (!list_is_empty(&reads->damaged)) /* a deadline may have passed on a worker */
+        (void)expire_list(reads, &reads->damaged, common_now(common));
+    if (!common->repair.is_stuck)
+        return;
+    fail_list(reads, &reads->damaged, MUTANT(DAMAGE_READ_SUCCEEDS) ? ERR_OK : ERR_CORRUPT);
+    if (common->is_alone && reads->applier->is_damaged && raft_committed_in_term(common->raft) &&
+        !is_current(reads))
+        fail_list(reads, &reads->waiting, ERR_CORRUPT); /* the replay of its log has stalled */
+}
+
 static bool answer(void *part)
 {
     struct reads *reads = part;
@@ -318,6 +362,7 @@ static bool answer(void *part)
     bool served = false;
     reads->pending_bytes -= reads->ended_bytes;
     reads->ended_bytes = 0;
+    follow_repair(reads);
     if (!reads->applier->is_writing)
         list_splice_back(&reads->confirmed, &reads->early);
     if (is_current(reads)) {
@@ -356,9 +401,13 @@ static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_n
             request->is_timeout_fixed
                 ? request->deadline_ns
                 : common_deadline_ns(reads->common, request->submitted_ns, request->deadline_ns);
+        if (list == &reads->damaged && !request->is_timeout_fixed)
+            deadline_ns = deadline_after_progress(request->submitted_ns, request->deadline_ns,
+                                                  reads->common->repair.progress_ns);
         if (deadline_ns <= now_ns) {
             list_remove(link);
-            proposer_done(reads->proposer, request, ERR_TIMEOUT);
+            proposer_done(reads->proposer, request,
+                          list == &reads->damaged ? ERR_CORRUPT : ERR_TIMEOUT);
         } else if (deadline_ns < next) {
             next = deadline_ns;
         }
@@ -368,7 +417,8 @@ static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_n
 
 int64_t reads_expire(struct reads *reads, int64_t now_ns)
 {
-    struct list *lists[] = {&reads->waiting, &reads->asking, &reads->confirmed, &reads->early};
+    struct list *lists[] = {&reads->waiting, &reads->asking, &reads->confirmed, &reads->early,
+                            &reads->damaged};
     int64_t next = INT64_MAX;
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
         int64_t due = expire_list(reads, lists[i], now_ns);
@@ -382,11 +432,9 @@ static void fail(void *part)
     struct reads *reads = part;
     struct list *lists[] = {&reads->waiting, &reads->asking, &reads->confirmed, &reads->early,
                             &reads->lengthy};
-    for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
-        struct list *link;
-        while ((link = list_pop_front(lists[i])))
-            proposer_done(reads->proposer, request_of(link), ERR_CLOSING);
-    }
+    for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
+        fail_list(reads, lists[i], ERR_CLOSING);
+    fail_list(reads, &reads->damaged, ERR_CORRUPT);
 }
 
 /* Returns true if a linearizable read that has just arrived needs no round. */

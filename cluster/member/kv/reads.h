@@ -16,6 +16,8 @@
  *     a worker    no limit            one at a time, in the order in which they were found to be
  *                                     long; the other thread stays free for short reads
  *
+ * A read that meets damage waits while a repair from the peers makes progress, and is served again.
+ *
  * Results are queued on the proposer's list, so no callback runs inside reads_submit.
  */
 #ifndef CLUSTER_READS_H
@@ -38,6 +40,8 @@ struct reads {
     struct list asking;      /* those of the round in flight */
     struct list confirmed;   /* wait for applied >= index */
     struct list early;       /* to be served again: observers were not told of that revision */
+    struct list damaged;     /* have met damage, and wait for its repair */
+    uint64_t repairs;        /* common->repair.count when they were served */
     struct blob *context;    /* of the round in flight; NULL: none */
     uint64_t context_count;  /* ids are never used again */
     raft_index index;        /* of confirmed */

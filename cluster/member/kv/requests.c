@@ -141,8 +141,8 @@ static bool may_read_large(const struct kv_compare *compare)
             (compare->result != KV_EQUAL && compare->result != KV_NOT_EQUAL));
 }
 
-/* An entry that needs a damaged value stops the member, again at each start. The only member cannot
- * fetch another store, so it refuses to compare such a value. */
+/* An entry that needs a damaged value stalls the writer, again at each start. The only member
+ * cannot fetch another store, so it refuses to compare such a value. */
 static enum err_code check_compared(struct requests *requests, struct kv_request *request)
 {
     const struct common *common = requests->common;
@@ -183,6 +183,9 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
     enum err_code code = ERR_OK;
     if (common_is_ending(requests->common))
         return ERR_CLOSING;
+    if (requests->applier->is_damaged && requests->common->is_alone && proposer_takes(request))
+        return err_set(&request->err, ERR_CORRUPT,
+                       "the store is damaged, and nothing can be saved; see \"concordfs status\"");
     if (request->kind == KV_RANGE)
         code = kv_validate_range(&request->range, &request->err);
     else if (request->kind == KV_TXN)

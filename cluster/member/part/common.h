@@ -68,6 +68,14 @@ struct common {
     bool stopping;            /* written by node_stop */
     enum err_code fault_code; /* written by common_fail */
     struct err fault;
+    struct {
+        /* these two are written by damage.c */
+        bool is_needed; /* damage of the store is known */
+        uint64_t count; /* grows whenever some of it is gone */
+        /* and these by store_repair.c */
+        bool is_stuck; /* no repair is in sight */
+        int64_t progress_ns;
+    } repair;
     struct notice {
         char text[ERR_TEXT_SIZE];
         int64_t until_ns;

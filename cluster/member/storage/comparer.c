@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cluster/member/storage/transfer.h"
+
 enum { DIVERGENCE_KIND_WORD = PEER_KIND_OWN + 32 };
 
 /* Sends this member's position to the others. asks: they answer with their own one there. */
@@ -71,10 +73,18 @@ static bool has_company(const struct comparer *comparer)
     return common_has_peers(comparer->common) && comparer->common->membership.count > 1;
 }
 
+/* What stands for a missing store has a position too. Two members that told it would outvote the
+ * one that is intact. */
+static bool may_tell(const struct comparer *comparer)
+{
+    return !comparer->transfer->lacks_store;
+}
+
 /* Returns true if this member leads and has applied more than it has told the others. */
 static bool has_news(const struct comparer *comparer)
 {
-    return has_company(comparer) && raft_role(comparer->common->raft) == RAFT_LEADER &&
+    return has_company(comparer) && may_tell(comparer) &&
+           raft_role(comparer->common->raft) == RAFT_LEADER &&
            comparer->divergence.last > comparer->told;
 }
 
@@ -85,7 +95,7 @@ static bool end(void *part)
     struct store_position position;
     int64_t now = common_now(comparer->common);
     if (comparer->wanted && comparer->wanted <= divergence->last) {
-        if (divergence_find(divergence, comparer->wanted, &position))
+        if (may_tell(comparer) && divergence_find(divergence, comparer->wanted, &position))
             tell(comparer, position, false);
         comparer->wanted = 0;
         judge(comparer);

@@ -17,8 +17,11 @@
 #include "cluster/member/part/part.h"
 #include "cluster/write/divergence.h"
 
+struct transfer;
+
 struct comparer {
     struct common *common;
+    const struct transfer *transfer;
     struct divergence divergence; /* the applier adds positions */
     raft_index wanted;            /* to be told when it is applied here; 0: none */
     raft_index told;              /* by this member, as a leader */

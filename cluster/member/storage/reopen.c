@@ -1,12 +1,10 @@
 #include "cluster/member/storage/reopen.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
-#include "cluster/member/storage/snapshotter.h"
+#include "cluster/member/storage/reapply.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
-#include "proto/base/mem.h"
 
 /* Room for what opening and replay write: a write buffer that becomes a table, and the log of the
  * next one. */
@@ -18,35 +16,6 @@ static void wait_for_room(struct reopen *reopen, int64_t due_ns)
     reopen->due_ns = due_ns;
 }
 
-/* ---- the replay ---- */
-
-/* Gathers the applied entries that are in memory; the tables hold all before them. */
-static void gather(struct reopen *reopen)
-{
-    struct common *common = reopen->common;
-    raft_index first = raftlog_first(&common->raftlog), applied = store_applied(common->store);
-    reopen->count = applied >= first ? (size_t)(applied - first + 1) : 0;
-    reopen->entries = mem_xalloc((reopen->count + 1) * sizeof *reopen->entries);
-    reopen->configurations = mem_xzalloc((reopen->count + 1) * sizeof *reopen->configurations);
-    for (size_t i = 0; i < reopen->count; i++) {
-        reopen->entries[i] = *raftlog_get(&common->raftlog, first + i);
-        blob_ref(reopen->entries[i].payload);
-        if (reopen->entries[i].type != ENTRY_NORMAL)
-            reopen->configurations[i] = snapshotter_membership_at(reopen->snapshotter, first + i);
-    }
-}
-
-static void release(struct reopen *reopen)
-{
-    for (size_t i = 0; i < reopen->count; i++)
-        blob_unref(reopen->entries[i].payload);
-    free(reopen->entries);
-    free(reopen->configurations);
-    reopen->entries = NULL;
-    reopen->configurations = NULL;
-    reopen->count = 0;
-}
-
 /* ---- the job ---- */
 
 static void run(struct worker_job *job)
@@ -54,7 +23,6 @@ static void run(struct worker_job *job)
     struct reopen *reopen = container_of(job, struct reopen, job);
     struct common *common = reopen->common;
     struct store_options options = common_store_options(common);
-    struct store_replay replay = {reopen->entries, reopen->configurations, reopen->count};
     reopen->code = reopen->is_requested ? store_checkpoint(common->store, &reopen->err) : ERR_OK;
     if (reopen->code != ERR_OK)
         return;
@@ -62,7 +30,7 @@ static void run(struct worker_job *job)
         store_detach(common->store);
     reopen->code = home_open(common->home, false, &options.backend, &reopen->err);
     if (reopen->code == ERR_OK)
-        reopen->code = store_reattach(common->store, &options, &replay, &reopen->err);
+        reopen->code = store_reattach(common->store, &options, &reopen->replay, &reopen->err);
 }
 
 static void done(struct worker_job *job)
@@ -70,7 +38,7 @@ static void done(struct worker_job *job)
     struct reopen *reopen = container_of(job, struct reopen, job);
     struct common *common = reopen->common;
     token_give(&reopen->applier->token);
-    release(reopen);
+    reapply_release(&reopen->replay);
     bool was_requested = reopen->is_requested;
     reopen->is_requested = false;
     reopen->is_detached = reopen->code != ERR_OK && !store_backend(common->store);
@@ -84,10 +52,15 @@ static void done(struct worker_job *job)
     if (reopen->code == ERR_NO_SPACE) {
         applier_refused(reopen->applier);
     } else if (reopen->code == ERR_OK && !was_requested) {
-        applier_resume(reopen->applier);
-        common_say(common, LOG_LEVEL_NOTICE,
-                   "there is room on the disk again: the store goes on behind entry %" PRIu64,
+        common_say(common, LOG_LEVEL_NOTICE, "%s: the store goes on behind entry %" PRIu64,
+                   reopen->applier->no_space ? "there is room on the disk again" : "after damage",
                    store_applied(common->store));
+        applier_resume(reopen->applier);
+    } else if (applier_stall_if_damaged(reopen->applier, reopen->code)) {
+        reopen->state = REOPEN_FINE; /* the checkpoint has met it */
+    } else if (reopen->code == ERR_CORRUPT && reopen->is_detached && !common->is_alone &&
+               common->repair.is_needed) {
+        reopen->state = REOPEN_LOST;
     } else if (reopen->code != ERR_OK) {
         common_fail(common, reopen->code, &reopen->err);
     }
@@ -97,7 +70,7 @@ static void done(struct worker_job *job)
 static void begin(struct reopen *reopen)
 {
     reopen->state = REOPEN_RUNNING;
-    gather(reopen);
+    reopen->replay = reapply_gather(reopen->snapshotter);
     token_take(&reopen->applier->token);
     reopen->job = (struct worker_job){.run = run, .done = done};
     worker_submit(reopen->common->worker, WORKER_APPLY, &reopen->job);
@@ -131,7 +104,7 @@ static bool work(void *part)
     struct common *common = reopen->common;
     int64_t now = common_now(common);
     if (reopen->state == REOPEN_WANTED && reopen->is_requested &&
-        (reopen->applier->no_space || common->stopping))
+        (applier_is_stalled(reopen->applier) || common->stopping))
         reopen_end(reopen);
     if (reopen->state == REOPEN_FINE && reopen->applier->no_space)
         was_refused(reopen);
@@ -165,6 +138,13 @@ void reopen_request(struct reopen *reopen)
         return;
     reopen->state = REOPEN_WANTED;
     reopen->is_requested = true;
+}
+
+void reopen_after_repair(struct reopen *reopen)
+{
+    if (reopen->state == REOPEN_FINE && !reopen->applier->no_space)
+        reopen->state = REOPEN_WANTED;
+    common_wake(reopen->common);
 }
 
 void reopen_end(struct reopen *reopen)

@@ -1,4 +1,4 @@
-/* Opens the store again after the disk was full.
+/* Opens the store again after the disk was full, or after the writer has met damage.
  *
  * A backend that was refused room writes nothing more until it is opened again, and then has only the content of its
  * tables. The entries applied behind them are in memory, down to the last checkpoint (raftlog.h), and are applied again.
@@ -14,7 +14,8 @@
  *       |--> WAITING, with nothing to read: there was no room after all
  *     FINE        the batch that was refused is done again
  *
- * A scrub enters WANTED from FINE (reopen_request). The job then begins with a checkpoint.
+ * A scrub enters WANTED from FINE (reopen_request). The job then begins with a checkpoint. So does a repair, without the
+ * checkpoint (reopen_after_repair). A damaged store that does not open again is LOST: the member waits for another one.
  *
  * A store that arrives from another member meanwhile takes its place, and it is FINE.
  *
@@ -36,7 +37,7 @@ struct transfer;
 
 #define REOPEN_PERIOD_NS (1 * NS_PER_S)         /* between two looks whether there is room */
 
-enum reopen_state { REOPEN_FINE, REOPEN_WAITING, REOPEN_WANTED, REOPEN_RUNNING };
+enum reopen_state { REOPEN_FINE, REOPEN_WAITING, REOPEN_WANTED, REOPEN_RUNNING, REOPEN_LOST };
 
 struct reopen {
     struct common *common;
@@ -50,9 +51,7 @@ struct reopen {
     bool is_requested;                  /* by reopen_request; the job reads it */
     uint64_t times;                     /* it was opened again */
     struct worker_job job;
-    struct entry *entries;              /* with a reference on each payload; these three are the job's */
-    struct bytes *configurations;       /* the snapshotter's */
-    size_t count;
+    struct store_replay replay;         /* the job's */
     enum err_code code;
     struct err err;
 };
@@ -63,6 +62,8 @@ extern const struct part_ops reopen_part;
 bool reopen_holds_store(const struct reopen *reopen);
 /* Closes and opens the store soon, unless that is due already. times then grows. */
 void reopen_request(struct reopen *reopen);
+/* The same for a writer that was stalled by damage. */
+void reopen_after_repair(struct reopen *reopen);
 /* Ends all this: another store has taken the place of this one. */
 void reopen_end(struct reopen *reopen);
 

@@ -178,6 +178,7 @@ static void done(struct worker_job *job)
         logwriter_retry_prepare(snapshotter->writer);
     take_found(snapshotter);
     if (common->fault_code == ERR_OK && !common->stopping &&
+        !transfer_needs_log(snapshotter->transfer) &&
         mark(snapshotter, snapshotter->durable) != ERR_OK)
         common_fail(common, snapshotter->writer->code, &snapshotter->writer->err);
     common_wake(common);
@@ -237,7 +238,7 @@ void snapshotter_release_log(struct snapshotter *snapshotter)
 enum err_code snapshotter_finish(struct snapshotter *snapshotter, struct err *err)
 {
     struct common *common = snapshotter->common;
-    if (snapshotter->transfer->lacks_store || snapshotter->applier->no_space ||
+    if (snapshotter->transfer->lacks_store || applier_is_stalled(snapshotter->applier) ||
         !store_backend(common->store))
         return wal_flush(common->wal, err);
     enum err_code code = store_checkpoint(common->store, err);

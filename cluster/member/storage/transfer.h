@@ -31,6 +31,10 @@
  * No mark is written: the log still begins where it did. The old store stays until the flip. A snapshot that the core
  * receives meanwhile is taken instead.
  *
+ * A member with a damaged store fetches one in the same way, from any member, but goes on applying (transfer_want_store). If
+ * it has passed the new store by then, the missing entries are applied to that, durably, before the flip. So the applied index
+ * never goes back, and a failure before the flip costs nothing.
+ *
  * Invariants
  *   - One copy goes out and one arrives at a time; a second one is BUSY, raft asks again.
  *   - The core gets a snapshot only when its payload is durable here (I3). A finished arrival that the core then
@@ -85,8 +89,8 @@ struct transfer_out {
     struct blob *configuration, *manifest;      /* of the snapshot */
     raft_id to;
     uint32_t failures;                          /* copies in a row that could not be made or stored */
-    bool must_verify;                           /* the last copy did not arrive: the store may be damaged */
-    bool is_damaged;                            /* the job's: it is */
+    uint64_t rejections;                        /* copies that their receivers gave up: the store may be damaged */
+    bool is_refusing;                           /* a copy was wanted of a damaged store */
     int64_t hand_over_ns;                       /* not tried again before */
     bool needs_token;                           /* the checkpoint did not come about without it */
     int64_t again_ns;                           /* no copy is begun before */
@@ -126,6 +130,8 @@ struct transfer_in {
     struct store_mark mark;                     /* what the arrival's own rows say */
     bool is_fetched;                            /* the core does not know of it */
     bool install_wanted;
+    bool is_behind;                             /* of the store that it replaces; then the job applies: */
+    struct store_replay replay;
     bool is_flipped;                            /* the store is in place, and not opened yet */
     int64_t install_ns;                         /* not before, since the disk was full; 0: now */
 };
@@ -142,6 +148,7 @@ struct transfer {
     struct transfer_in in;
     struct raft_message *next;  /* a MsgSnap that waits until what was fetched is discarded; NULL: none */
     bool lacks_store;           /* what node->common.store is stands for the log's mark, and has nothing in it */
+    bool wants_store;           /* in place of a damaged one */
     int64_t wanted_ns;          /* when a leader was asked last */
     raft_term led_term;         /* in which it leads without one, */
     size_t asked_members;        /* for a store, while nobody leads */
@@ -170,10 +177,16 @@ void transfer_install(struct transfer *transfer);
 /* Returns true while the store is missing or being replaced, or is about to be replaced: no part may begin to read
  * or write it. */
 bool transfer_holds_store(const struct transfer *transfer);
+/* Says whether a store is wanted in place of the present one. If not, one that arrives for that reason is discarded. */
+static inline void transfer_want_store(struct transfer *transfer, bool is_wanted) { transfer->wants_store = is_wanted; }
+/* Requests a store from that member, once. */
+void transfer_request_store(struct transfer *transfer, raft_id from);
+/* Returns true while the log should get no mark, because a store that is older than the present one may arrive. */
+bool transfer_needs_log(const struct transfer *transfer);
 /* Returns true if the core has restored a snapshot whose store waits to be installed. */
 bool transfer_is_restoring(const struct transfer *transfer);
 /* Another store has taken the place of the missing one. */
-static inline void transfer_has_store(struct transfer *transfer) { transfer->lacks_store = false; }
+static inline void transfer_has_store(struct transfer *transfer) { transfer->lacks_store = transfer->wants_store = false; }
 /* Tells how much of a state that arrives as tables is written, in bytes, and its whole size. Returns false if none
  * arrives. */
 bool transfer_arrival(const struct transfer *transfer, uint64_t *ret_done, uint64_t *ret_whole);
@@ -188,5 +201,10 @@ bool transfer_arrival(const struct transfer *transfer, uint64_t *ret_done, uint6
 enum err_code transfer_open_store(struct home *home, const struct store_options *options,
                                   const struct wal_recovery *recovery, struct store **ret,
                                   bool *ret_lacks, struct err *err) MUST_USE;
+/* The same for a member that can reach its peers. If its store is too damaged to start from, and it is not the only one, that
+ * is fetched too. With *ret_lacks, err has the reason. */
+enum err_code transfer_open_or_replace_store(struct home *home, const struct store_options *options,
+                                             const struct wal_recovery *recovery, struct store **ret,
+                                             bool *ret_lacks, struct err *err) MUST_USE;
 
 #endif

@@ -310,6 +310,10 @@ static void fetching_turn(struct transfer *transfer)
 {
     struct transfer_in *in = &transfer->in;
     int64_t now = common_now(transfer->common);
+    if (!in->work.in_flight && in->is_fetched && !transfer_takes_store(transfer)) {
+        transfer_in_give_up(transfer, "it is not needed any more");
+        return;
+    }
     if (in->work.in_flight || in->arrived_count)
         return;
     struct peer_status sender;

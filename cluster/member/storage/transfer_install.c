@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#include "cluster/member/storage/reapply.h"
+
 /* ---- finishing ---- */
 
 static void finish_run(struct worker_job *job)
@@ -80,12 +82,26 @@ bool transfer_is_restoring(const struct transfer *transfer)
     return transfer->in.state == IN_MARKED && !transfer->in.is_fetched;
 }
 
+static enum err_code catch_up(struct transfer *transfer, struct err *err)
+{
+    struct common *common = transfer->common;
+    struct store_options options = common_store_options(common);
+    enum err_code code = home_incoming_open(common->home, &options.backend, err);
+    if (code == ERR_OK)
+        code = store_catch_up(common->store, &options, &transfer->in.replay, err);
+    backend_close(options.backend);
+    return code;
+}
+
 static void install_run(struct worker_job *job)
 {
     struct transfer *transfer = transfer_of_in(job);
     struct common *common = transfer->common;
     struct transfer_job *work = &transfer->in.work;
     struct store_options options = common_store_options(common);
+    if (transfer->in.is_behind && (work->code = catch_up(transfer, &work->err)) != ERR_OK)
+        return;
+    transfer->in.is_behind = false;
     if (store_backend(common->store))
         store_detach(common->store);
     if (!transfer->in.is_flipped)
@@ -104,6 +120,14 @@ static void install_done(struct worker_job *job)
     struct transfer_in *in = &transfer->in;
     in->work.in_flight = false;
     token_give(&transfer->applier->token);
+    reapply_release(&in->replay);
+    if (in->is_behind) {
+        common_notice(common, KV_NOTICE_TRANSFER, "the store of %s cannot be used: %s",
+                      common_name_of(common, in->message->from), in->work.err.text);
+        transfer_in_discard(transfer);
+        common_wake(common);
+        return;
+    }
     if (in->work.code == ERR_NO_SPACE) {
         TRACE(common->trace, "install waits: %s", in->work.err.text);
         in->state = IN_MARKED;
@@ -127,6 +151,11 @@ void transfer_install_begin(struct transfer *transfer)
     struct transfer_in *in = &transfer->in;
     in->install_wanted = false;
     in->state = IN_INSTALLING;
+    in->is_behind = in->is_fetched && !in->is_flipped &&
+                    in->mark.applied < store_applied(transfer->common->store) &&
+                    !MUTANT(DAMAGE_NO_CATCH_UP);
+    if (in->is_behind)
+        in->replay = reapply_gather(transfer->snapshotter);
     token_take(&transfer->applier->token);
     transfer_job_start(transfer, &in->work, WORKER_APPLY, install_run, install_done);
 }

@@ -69,6 +69,10 @@ void transfer_install_begin(struct transfer *transfer);
 
 /* ---- transfer_want.c ---- */
 
+static inline bool transfer_takes_store(const struct transfer *transfer)
+{
+    return transfer->lacks_store || transfer->wants_store;
+}
 void transfer_on_offer(struct transfer *transfer, raft_id from, struct cursor *cursor);
 /* Asks for a store while this member lacks one. */
 void transfer_want_turn(struct transfer *transfer);

@@ -4,14 +4,14 @@
  * the snapshot failed. A copy that the core asked for and did not use is closed after the same
  * time.
  *
- * After a receiver has given up, the store is verified before the next copy. If it is damaged, the
- * member goes on serving, but hands the leadership over so that another member sends its store.
+ * After a receiver has given up, the store is checked (damage/store_check.h). While it is damaged,
+ * the member goes on serving, but hands the leadership over so that another member sends its store.
  */
 #include "cluster/member/storage/transfer_internal.h"
 
 #include <inttypes.h>
 
-#include "mvcc/backend/values.h"
+#include "mvcc/backend/findings.h"
 
 #define HAND_OVER_PAUSE_NS (30 * NS_PER_S) /* the next leader's store may be damaged too */
 
@@ -84,9 +84,9 @@ static void copy_run(struct worker_job *job)
     struct common *common = transfer->common;
     struct transfer_out *out = &transfer->out;
     struct backend *backend = store_backend(common->store);
-    out->is_damaged = out->must_verify && values_verify(backend, &out->work.err) == ERR_CORRUPT;
-    if (!out->is_damaged)
-        out->work.code = home_copy_open(common->home, backend, &out->copy, &out->work.err);
+    out->work.code = home_copy_open(common->home, backend, &out->copy, &out->work.err);
+    if (out->work.code == ERR_CORRUPT && !findings_explain(backend->findings, out->work.code))
+        findings_add_table(backend->findings, &out->work.err);
 }
 
 /* Waits longer after each failure, up to 1.6 s, and tells of the first, second, fourth and so
@@ -111,7 +111,8 @@ static bool copy_failed(struct transfer *transfer)
     if (out->work.code == ERR_OK && !out->ending)
         return false;
     TRACE(common->trace, "transfer copy code=%s: %s", err_name(out->work.code), out->work.err.text);
-    if (out->work.code == ERR_CORRUPT)
+    if (out->work.code == ERR_CORRUPT &&
+        !findings_explain(store_backend(common->store)->findings, out->work.code))
         common_fail(common, out->work.code, &out->work.err);
     else if (out->work.code != ERR_OK)
         back_off(transfer, "a member that needs it", bytes_of_text(out->work.err.text));
@@ -175,12 +176,13 @@ static void hand_over(struct transfer *transfer)
 static void refuse_damaged(struct transfer *transfer)
 {
     struct transfer_out *out = &transfer->out;
-    out->again_ns = common_now(transfer->common) + TRANSFER_PATIENCE_NS;
-    common_notice(transfer->common, KV_NOTICE_TRANSFER,
-                  "the store of this member is damaged and cannot be sent; run \"concordfs "
-                  "rebuild\" here if another member has a store, or restore a backup: %s",
-                  out->work.err.text);
-    forget_copy(transfer);
+    out->is_refusing = false;
+    out->again_ns = common_now(transfer->common) + TRANSFER_RETRY_NS / 4;
+    if (!transfer->common->repair.is_needed || transfer->lacks_store)
+        return;
+    if (transfer->common->repair.is_stuck)
+        common_notice(transfer->common, KV_NOTICE_TRANSFER,
+                      "the store of this member is damaged and cannot be sent");
     hand_over(transfer);
 }
 
@@ -190,12 +192,9 @@ static void copy_done(struct worker_job *job)
     struct common *common = transfer->common;
     struct transfer_out *out = &transfer->out;
     out->work.in_flight = false;
-    out->must_verify = out->is_damaged;
-    if (out->work.code == ERR_OK && !out->is_damaged)
+    if (out->work.code == ERR_OK)
         out->work.code = describe(out, &out->work.err);
-    if (out->is_damaged) {
-        refuse_damaged(transfer);
-    } else if (!copy_failed(transfer)) {
+    if (!copy_failed(transfer)) {
         raftlog_hold(&common->raftlog, out->copy->mark.applied);
         to_state(transfer, OUT_READY);
         TRACE(common->trace, "transfer copy index=%" PRIu64 " bytes=%" PRIu64,
@@ -244,6 +243,8 @@ static void checkpoint_done(struct worker_job *job)
     token_give(&transfer->applier->token);
     if (out->work.code == ERR_NO_SPACE)
         applier_refused(transfer->applier);
+    else
+        (void)applier_stall_if_damaged(transfer->applier, out->work.code);
     if (!copy_failed(transfer))
         begin_copy(transfer);
     common_wake(transfer->common);
@@ -255,7 +256,11 @@ static void begin(struct transfer *transfer)
     if (transfer->out.state != OUT_IDLE || !common->home || common->stopping ||
         common_now(common) < transfer->out.again_ns)
         return;
-    to_state(transfer, OUT_CHECKPOINT);
+    if (common->repair.is_needed) {
+        transfer->out.is_refusing = true;
+    } else {
+        to_state(transfer, OUT_CHECKPOINT);
+    }
     common_wake(common);
 }
 
@@ -364,9 +369,7 @@ void transfer_on_wanted(struct transfer *transfer, raft_id from)
 {
     struct common *common = transfer->common;
     struct transfer_out *out = &transfer->out;
-    bool leads = raft_role(common->raft) == RAFT_LEADER;
-    raft_id leader = raft_leader(common->raft);
-    bool may = leads || ((leader == RAFT_NOBODY || leader == from) && !transfer->lacks_store);
+    bool may = raft_role(common->raft) == RAFT_LEADER || !transfer->lacks_store;
     if (!may || !membership_find(&common->membership, from))
         return;
     if (transfer->lacks_store) {
@@ -406,7 +409,7 @@ void transfer_on_done(struct transfer *transfer, raft_id from, struct cursor *cu
     if (cursor->failed || out->state != OUT_SENDING || from != out->to || !out->copy ||
         id != out->copy->manifest.id)
         return;
-    out->must_verify = !arrived;
+    out->rejections += !arrived;
     if (arrived) {
         out->failures = 0;
         common_end_notice(transfer->common, KV_NOTICE_TRANSFER);
@@ -440,6 +443,8 @@ void transfer_out_turn(struct transfer *transfer)
         token_take(&transfer->applier->token);
         transfer_job_start(transfer, &out->work, WORKER_APPLY, checkpoint_run, checkpoint_done);
     }
+    if (out->is_refusing)
+        refuse_damaged(transfer);
     offer(transfer);
     bool is_wanted = raft_role(common->raft) == RAFT_LEADER || out->wanted_by != RAFT_NOBODY;
     if (out->state == OUT_SENDING && (out_is_late(transfer) || !is_wanted))

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/member/storage/transfer_internal.h"
+#include "mvcc/backend/values.h"
 #include "proto/base/mem.h"
 
 /* ---- a store that is there ---- */
@@ -202,4 +203,58 @@ enum err_code transfer_open_store(struct home *home, const struct store_options 
         return code;
     }
     return open_sound(home, options, mark, ret, err);
+}
+
+/* ---- a store that is too damaged to start from ---- */
+
+static bool has_peers(const struct wal_recovery *recovery, raft_id self)
+{
+    struct raft_conf_state configuration = {0};
+    return !recovery->mark.index ||
+           (raft_conf_state_decode(blob_bytes(recovery->mark.configuration), &configuration) == ERR_OK &&
+            has_others(&configuration, self));
+}
+
+/* A store of another member or in an unknown format is CORRUPT too, and must be kept. */
+static bool fails_checksums(struct home *home)
+{
+    struct backend *backend = NULL;
+    enum err_code code = home_open(home, false, &backend, NULL);
+    if (code == ERR_OK)
+        code = values_verify(backend, NULL);
+    backend_close(backend);
+    return code == ERR_CORRUPT;
+}
+
+/* The member reads the leases before it starts. */
+static enum err_code try_leases(struct store *store, struct err *err)
+{
+    struct lessor *lessor = lessor_new();
+    enum err_code code = store_lease_load(store, lessor, 0, err);
+    lessor_free(lessor);
+    return code;
+}
+
+/* No verdict is written, so each start tries the old store again until it has been replaced. */
+enum err_code transfer_open_or_replace_store(struct home *home, const struct store_options *options,
+                                             const struct wal_recovery *recovery, struct store **ret,
+                                             bool *ret_lacks, struct err *err)
+{
+    struct store *store = NULL;
+    enum err_code code = transfer_open_store(home, options, recovery, &store, ret_lacks, err);
+    bool may_replace = home_verdict(home) == HOME_SOUND && has_peers(recovery, options->member_id);
+    if (code == ERR_OK && *ret_lacks)
+        err_set(err, ERR_CORRUPT, "\"concordfs rebuild\" has given it up");
+    else if (code == ERR_OK && may_replace && (code = try_leases(store, err)) != ERR_OK)
+        store_close(store);
+    if (code == ERR_OK)
+        *ret = store;
+    if (code != ERR_CORRUPT || !may_replace || !fails_checksums(home))
+        return code;
+    struct err cause = *err;
+    code = open_lacking(home, options, recovery, ret, err);
+    *ret_lacks = code == ERR_OK;
+    if (code == ERR_OK)
+        *err = cause;
+    return code;
 }

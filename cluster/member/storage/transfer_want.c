@@ -14,7 +14,8 @@ void transfer_on_offer(struct transfer *transfer, raft_id from, struct cursor *c
     struct raft_snapshot snapshot = {0};
     snapshot.mark.index = cursor_le64(cursor);
     snapshot.mark.term = cursor_le64(cursor);
-    if (cursor->failed || !transfer->lacks_store || in->state != IN_IDLE || common->stopping)
+    if (cursor->failed || !transfer_takes_store(transfer) || in->state != IN_IDLE ||
+        common->stopping)
         return;
     snapshot.data = blob_copy(cursor->rest);
     struct raft_message message = {
@@ -67,6 +68,22 @@ static void ask_for_store(struct transfer *transfer, raft_id id)
 {
     TRACE(transfer->common->trace, "store wanted of=%" PRIu64, id);
     (void)!transfer_say(transfer, id, TRANSFER_KIND_WANTED, BYTES_EMPTY);
+}
+
+void transfer_request_store(struct transfer *transfer, raft_id from)
+{
+    transfer->wanted_ns = common_now(transfer->common);
+    ask_for_store(transfer, from);
+}
+
+bool transfer_needs_log(const struct transfer *transfer)
+{
+    const struct common *common = transfer->common;
+    if (transfer->in.is_fetched && transfer->in.state == IN_MARKED)
+        return true;
+    return transfer->wants_store && common->raftlog.bytes < RAFTLOG_HOLD_BYTES &&
+           (transfer->in.is_fetched ||
+            common_now(common) < transfer->wanted_ns + 2 * TRANSFER_RETRY_NS);
 }
 
 /* Leads without a store.
@@ -125,7 +142,11 @@ void transfer_fetched_turn(struct transfer *transfer)
     struct common *common = transfer->common;
     struct transfer_in *in = &transfer->in;
     raft_index index = in->mark.applied;
-    if (index < transfer->snapshotter->marked) {
+    if (!transfer_takes_store(transfer)) {
+        transfer_in_discard(transfer);
+    } else if (index < transfer->snapshotter->marked ||
+               (index < store_applied(common->store) &&
+                !snapshotter_membership_at(transfer->snapshotter, index).size)) {
         TRACE(common->trace, "arrival ends: it is older than the log");
         transfer_in_discard(transfer);
     } else if (logwriter_commit_is_durable(transfer->writer, index)) {

@@ -179,7 +179,7 @@ void check_leases_end(struct world *world, bool is_quiet)
     for (size_t i = 0; i < world->host_count && !world->has_failed; i++) {
         struct sim_host *host = &world->hosts[i];
         if (world_serves(world, host) && (world->core & bit(host->number)) &&
-            store_applied(host->node->common.store) == checks->replayed) {
+            !(world->rotten & bit(host->number)) && store_applied(host->node->common.store) == checks->replayed) {
             check_store(world, host, 0);
             check_store(world, host, SIM_LEASE_OWNER);
         }

@@ -75,7 +75,7 @@ void check_pins(struct world *world)
     for (size_t i = 0; i < world->host_count; i++) {
         const struct sim_host *host = &world->hosts[i];
         if (world_serves(world, host) && (world->core & bit(host->number)) &&
-            !common_store_is_held(&host->node->common))
+            !(world->rotten & bit(host->number)) && !common_store_is_held(&host->node->common))
             check_stored_pins(world, host);
     }
 }

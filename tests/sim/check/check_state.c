@@ -71,6 +71,7 @@ void check_state(struct world *world, struct sim_host *host, bool always)
     uint64_t hash;
     if (host->node->transfer.in.state == IN_INSTALLING || !world_serves(world, host) ||
         !store_backend(store) ||        /* no room to open it again */
+        world->rotten & bit(host->number) || host->node->applier.is_damaged ||
         host->node->applier.job_code == ERR_CORRUPT ||      /* a bad table: it ends */
         (!always && (applied == seen->state_checked || !wants(world, applied))))
         return;

@@ -36,6 +36,7 @@ raft_index checks_committed(const struct world *world) { return world->checks->c
 void checks_started(struct world *world, struct sim_host *host)
 {
     struct seen_host *seen = &checks_of(world)->hosts[host->number - 1];
+    rot_started(world, host);
     if (check_emptied(world, host))
         return;
     seen->checked = raftlog_first(&host->node->common.raftlog) - 1;

@@ -34,6 +34,7 @@ struct home_memory {
     struct home_manifest manifest;      /* of what arrives */
     struct home_position position;
     struct buf arrived;
+    struct buf note;                    /* of the current store */
 };
 
 struct memory_copy {
@@ -302,6 +303,7 @@ static enum err_code door_flip(struct home *home, struct err *err)
     self->current = self->finished;
     self->finished = NULL;
     self->verdict = HOME_SOUND;
+    buf_clear(&self->note);
     self->copies_refused = false;
     backend_memory_fill(self->current, self->is_full);
     return ERR_OK;
@@ -383,6 +385,36 @@ static enum err_code door_sweep(struct home *home, struct backend *backend, stru
     return backend->ops->forget_logs(backend, err);
 }
 
+/* The rows of each column count as one table. */
+static enum err_code door_check_step(struct home *home, struct backend *backend, struct home_check *check, struct err *err)
+{
+    (void)home;
+    struct backend_iterator *rows = backend->ops->iterator_new(backend, NULL);
+    rows->skips_damage = true;
+    rows->ops->seek(rows, bytes_of(&(uint8_t){(uint8_t)(check->done + 1)}, 1));
+    check->is_done = !rows->ops->valid(rows);
+    check->done = check->is_done ? check->done : rows->ops->key(rows).data[0];
+    for (; rows->ops->valid(rows) && rows->ops->key(rows).data[0] == check->done; rows->ops->next(rows))
+        check->bytes += rows->ops->key(rows).size;
+    enum err_code code = rows->ops->status(rows, err);
+    rows->ops->free(rows);
+    return code;
+}
+
+static enum err_code door_note_read(struct home *home, struct buf *ret, struct err *err)
+{
+    buf_append(ret, buf_bytes(&self_of(home)->note));
+    return self_of(home)->note.size ? ERR_OK : err_set(err, ERR_NOT_FOUND, "no note");
+}
+
+static enum err_code door_note_write(struct home *home, struct bytes note, struct err *err)
+{
+    if (self_of(home)->is_full)
+        return room_lacks(err);
+    buf_assign(&self_of(home)->note, note);
+    return ERR_OK;
+}
+
 static const struct home_ops memory_home_ops = {
     .open = door_open,
     .copy_open = door_copy_open,
@@ -404,6 +436,9 @@ static const struct home_ops memory_home_ops = {
     .rewrite_select = door_rewrite_select,
     .rewrite_merge = door_rewrite_merge,
     .sweep = door_sweep,
+    .check_step = door_check_step,
+    .note_read = door_note_read,
+    .note_write = door_note_write,
 };
 
 /* ---- what survives ---- */
@@ -424,6 +459,7 @@ void home_memory_free(struct home_memory *self)
         return;
     (void)!door_incoming_discard(&self->home, NULL);
     backend_memory_free(self->current);
+    buf_release(&self->note);
     free(self);
 }
 

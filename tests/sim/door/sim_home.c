@@ -20,7 +20,10 @@ static enum err_code get(struct backend *backend, const struct backend_snapshot 
     struct sim_home *sim = container_of(backend->ops, struct sim_home, backend_ops);
     if (sim->is_applying && fails(sim, SIM_HOME_BAD_TABLE))
         return err_set(err, ERR_CORRUPT, "a block of a table cannot be read");
-    return sim->real_backend->get(backend, snapshot, key, ret, err);
+    enum err_code code = sim->real_backend->get(backend, snapshot, key, ret, err);
+    if (!code && ret->size && sim->is_serving && fails(sim, SIM_HOME_GARBLED))
+        ret->data[ret->size - 1] ^= 1;
+    return code;
 }
 
 static enum err_code open_store(struct home *home, bool create, struct backend **ret,

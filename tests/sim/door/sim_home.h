@@ -10,6 +10,7 @@ enum sim_home_fault {
     SIM_HOME_NO_LINKS,   /* no copy can be made */
     SIM_HOME_LOST_WRITE, /* a write of an arriving store fails, and no later call says so */
     SIM_HOME_NO_SNAPPY,  /* an arrived store cannot be read */
+    SIM_HOME_GARBLED,    /* a value for a peer changes after it was read */
     SIM_HOME_FAULT_COUNT
 };
 
@@ -17,6 +18,7 @@ struct sim_home {
     unsigned due[SIM_HOME_FAULT_COUNT]; /* so many of the next calls fail */
     uint64_t met[SIM_HOME_FAULT_COUNT];
     bool is_applying; /* its owner runs a batch of entries */
+    bool is_serving;  /* or reads values for a peer */
     struct home_ops ops;
     struct backend_ops backend_ops;
     const struct home_ops *real;

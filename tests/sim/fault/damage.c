@@ -85,14 +85,14 @@ bool damage_is_forming(const struct world *world)
     return false;
 }
 
-static bool may_damage(struct world *world, const struct sim_host *host)
+bool damage_may_add(struct world *world, uint64_t hosts)
 {
     return world_membership(world) && !damage_is_forming(world) && !faults_is_changing(world) &&
-           !breaks_someone(world, world->damaged | world->silent | bit(host->number));
+           !breaks_someone(world, world->damaged | world->silent | hosts);
 }
 
 /* One that never got as far as to be a member has promised nothing, and need not miss it. */
-static bool is_sound(struct world *world, const struct sim_host *host)
+bool damage_is_sound(struct world *world, const struct sim_host *host)
 {
     bool has_begun = !host->join || host->join->identity_stood;
     return has_begun && (host->state == HOST_UP || host->state == HOST_DOWN) &&
@@ -102,8 +102,8 @@ static bool is_sound(struct world *world, const struct sim_host *host)
 /* One that is up goes down first. */
 struct sim_host *damage_draw_victim(struct world *world)
 {
-    struct sim_host *host = faults_draw_host(world, is_sound);
-    if (!host || !may_damage(world, host))
+    struct sim_host *host = faults_draw_host(world, damage_is_sound);
+    if (!host || world->rotten & bit(host->number) || !damage_may_add(world, world->rotten | bit(host->number)))
         return NULL;
     if (host->state == HOST_UP)
         faults_go_down(world, host, faults_below(world, 2));

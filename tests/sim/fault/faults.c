@@ -355,7 +355,7 @@ static const struct {
     {SIM_bit_flip, damage_flip_bit}, {SIM_spare_flip, damage_spare_log},
     {SIM_latent_error, damage_sector}, {SIM_lost_store, damage_lose_store},
     {SIM_emptied, damage_empty},
-    {SIM_silent_flip, silent_damage},
+    {SIM_silent_flip, silent_damage}, {SIM_rot, rot_damage}, {SIM_verify, rot_verify},
     {SIM_add, operator_add}, {SIM_remove, operator_remove}, {SIM_promote, operator_promote},
     {SIM_demote, operator_demote}, {SIM_joint, operator_change_two}, {SIM_transfer, operator_transfer},
     {SIM_stop, stops_ask}, {SIM_move, move_one}, {SIM_store_error, fail_store},
@@ -531,7 +531,7 @@ static uint64_t draw_core(struct world *world)
     if (!membership || damage_is_forming(world) || faults_is_changing(world) || membership->configuration.voters_outgoing.count)
         return core;
     const struct raft_id_set *ids = &membership->configuration.voters;
-    uint64_t behind = hosts_behind(world) | world->silent;
+    uint64_t behind = hosts_behind(world) | world->silent | world->rotten;
     world->needs_snapshot = !damage_leaves_majority(ids, ~core | behind);
     for (size_t i = 0; i < ids->count; i++) {
         uint64_t without = core & ~bit(ids->ids[i]);

@@ -55,6 +55,10 @@ void damage_without_doubtful(const struct world *world, struct raft_id_set *vote
 /* A damaged host was started, or its start refused: what it must do, and say. */
 void damage_check_start(struct world *world, struct sim_host *host);
 
+/* Whether the clusters can do without these hosts, a bit each, beside those that are damaged or silent. */
+bool damage_may_add(struct world *world, uint64_t hosts);
+/* It is a member whose log and store have lost nothing, apart from rot. */
+bool damage_is_sound(struct world *world, const struct sim_host *host);
 /* At rest, and the clusters it is in can do without it; NULL: nobody. */
 struct sim_host *damage_draw_victim(struct world *world);
 

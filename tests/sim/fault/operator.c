@@ -242,7 +242,7 @@ void operator_add(struct world *world)
 void operator_remove(struct world *world)
 {
     const struct membership *membership = world_membership(world);
-    if (!is_settled(world, membership) || world->change || membership->count < 2)
+    if (!is_settled(world, membership) || world->change || membership->count < 2 || world->rotten)
         return;
     uint64_t id = membership->members[faults_below(world, membership->count)].id;
     if (may_remove(world, membership, id))
@@ -311,7 +311,7 @@ void operator_change_two(struct world *world)
         submit(world, &(struct raft_conf_change){0}, (struct purpose){.kind = WORLD_joint_changes});
         return;
     }
-    if (!is_settled(world, membership) || state->learners.count == 0 || voters(membership) < 2)
+    if (!is_settled(world, membership) || state->learners.count == 0 || voters(membership) < 2 || world->rotten)
         return;
     uint64_t in = state->learners.ids[faults_below(world, state->learners.count)];
     uint64_t out = state->voters.ids[faults_below(world, state->voters.count)];

@@ -6,7 +6,7 @@
  * What is damaged and has not shown yet looks like any other store, and a copy of it would be damaged, too.
  * So none is made of it here.
  *
- * Of every majority that can decide, enough stores are sound (may_damage), else the wrong ones are right.
+ * Of every majority that can decide, enough stores are sound (damage_may_add), else the wrong ones are right.
  */
 #include <inttypes.h>
 #include <stdlib.h>

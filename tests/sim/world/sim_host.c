@@ -270,10 +270,11 @@ static void step_job(struct sim_host *host, size_t place)
     if (!job->ran) {
         host->spent_ns = 0;
         host->home_faults.is_applying = host->node && job->job == &host->node->applier.job;
+        host->home_faults.is_serving = host->node && job->job == &host->node->value_repair.serving.job;
         host->is_in_job = true;
         job->job->run(job->job);
         host->is_in_job = false;
-        host->home_faults.is_applying = false;
+        host->home_faults.is_applying = host->home_faults.is_serving = false;
         job->ran = true;
         job->due_ns = *host->world_now_ns + host->spent_ns +
                       draw(&host->rand, host->costs.job_min, host->costs.job_max) / 4;
@@ -617,8 +618,7 @@ bool sim_host_start(struct sim_host *host, const struct membership_member *known
     if (code != ERR_OK)
         return sim_host_refused(host, code, &err);
     struct store_options with = store_options(host, false);
-    code = transfer_open_store(host->home, &with, &recovery, &options.store, &options.lacks_store,
-                               &err);
+    code = transfer_open_or_replace_store(host->home, &with, &recovery, &options.store, &options.lacks_store, &err);
     if (code != ERR_OK)
         wal_abandon(options.wal);
     else

@@ -100,7 +100,9 @@
     X(slow_trip_ms, 0, 0, "a round trip")                                                          \
     X(slow_flush_ms, 0, 0, "a flush")                                                              \
     X(bulk_clients, 0, 0, "large writes at a time, of one copy")                                   \
-    X(bulk_kib, 0, 0, "of each")
+    X(bulk_kib, 0, 0, "of each")                                                                   \
+    X(rot, 0, 200, "of values or a table, which checksums reveal")                                 \
+    X(verify, 0, 40, "an operator runs it")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000

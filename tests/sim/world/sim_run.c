@@ -23,6 +23,7 @@
 #define RUIN_WATCH_NS (15 * NS_PER_S)
 #define STEPS_MAX 30000000
 #define ARRIVAL_NS (10 * NS_PER_S)      /* a round in which it fails and one in which it does not */
+#define REPAIR_NS (25 * NS_PER_S)       /* values that no peer has any more, and then a store */
 #define FORMING_NS (20 * NS_PER_S)      /* connections that back off, both ways, of the last pair */
 #define MOVED_NS (8 * NS_PER_S)         /* a silent old connection ends, and each old address is tried */
 #define FULL_DISK_NS (6 * NS_PER_S)     /* the log's writer looks again every five seconds; slow clocks */
@@ -80,6 +81,14 @@ static bool has_full_disk(const struct world *world)
                      space_is_short(&node->space) || node->space.low_count))
             return true;
     }
+    return false;
+}
+
+static bool is_repairing(const struct world *world)
+{
+    for (size_t i = 0; i < world->host_count; i++)
+        if (world->hosts[i].node && world->core & bit(world->hosts[i].number) && !rot_is_over(world, &world->hosts[i]))
+            return true;
     return false;
 }
 
@@ -143,6 +152,7 @@ static int64_t progress_bound_ns(struct world *world)
            (STEPS_TO_PROGRESS + 2 * rounds) * (message + flush) + PARAM(params, think_us) * 1000 +
            (entry * PARAM(params, clients) > (int64_t)sim_uncommitted_bytes(params) ? 2 * PROPOSAL_PATIENCE_NS : 0) +
            (has_full_disk(world) ? FULL_DISK_NS : 0) + (world->silent ? ARRIVAL_NS : 0) +
+           (is_repairing(world) ? REPAIR_NS : 0) +
            (PARAM(params, read_leases) ? 2 * READ_GRANT_NS : 0) +
            (damage_is_forming(world) ? FORMING_NS : 0) + (world->moved ? MOVED_NS : 0) + PEER_HELLO_MAX_MS * NS_PER_MS;
 }
@@ -172,7 +182,7 @@ static bool is_settled(struct world *world)
             !membership_find(&leader->node->common.membership, host->number))
             continue;
         if (raft_applied(host->node->common.raft) != last || host->job_count ||
-            node_lacks_store(host->node) || !has_scrubbed(world, host))
+            node_lacks_store(host->node) || !rot_is_over(world, host) || !has_scrubbed(world, host))
             return false;
     }
     return !joiners_missing(world);

@@ -313,6 +313,7 @@ void world_release(struct world *world)
 void world_heal(struct world *world)
 {
     world->is_healed = true;
+    world->healed_ns = world->now_ns;
     faults_heal(world);
     set_weather(world);
     clients_heal(world);
@@ -376,6 +377,7 @@ static void step_host(struct world *world, struct sim_host *host)
     if (was_asking && !asked(world, host))
         return;
     silent_after(world, host);
+    rot_after(world, host);
     if (host->join)
         joiners_after(world, host);
     operator_after(world, host);

@@ -14,6 +14,7 @@
 #define TESTS_SIM_SIM_WORLD_H
 
 #include "tests/sim/fault/ambush.h"
+#include "tests/sim/fault/rot.h"
 #include "tests/sim/fault/slow.h"
 #include "tests/sim/fault/squeeze.h"
 #include "tests/sim/world/sim_host.h"
@@ -40,6 +41,7 @@
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
     X(squeezes) X(stalled_backups) X(disk_compactions) \
     X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs) \
+    X(rotten_values) X(rotten_tables) X(stalled_writers) X(repaired_values) X(repaired_stores) X(verifications) \
     X(suspends) X(ambushes) X(lease_reads) X(lease_stalls)
 
 enum world_fault {
@@ -80,6 +82,7 @@ struct world {
     size_t host_count;
     uint64_t cut[64];           /* by host number: whom its frames do not reach, a bit each */
     bool is_healed, is_ruined;
+    int64_t healed_ns;
     bool needs_snapshot;        /* then: progress has to wait for one */
     uint64_t core;              /* of the healed: who is good and connected, a bit each */
     int64_t next_fault_ns;
@@ -99,6 +102,9 @@ struct world {
     uint64_t emptied;           /* of them, those that begin again with an empty folder: they wait and promise
                                  * nothing, until somebody knows better. A bit each */
     uint64_t damaged_logs;      /* of them, those whose log is what was damaged */
+    uint64_t rotten;            /* hosts with damage that checksums reveal (rot.h), a bit each */
+    uint64_t rotten_tables;     /* of them, those that need another store */
+    struct rot_host rot[WORLD_HOSTS_MAX];
     uint64_t silent;            /* hosts with a store in which a row has changed, a bit each */
     const struct backend_memory *silent_stores[WORLD_HOSTS_MAX];    /* of them: which store that is */
     struct {

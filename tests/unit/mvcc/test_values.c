@@ -8,6 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "mvcc/backend/findings.h"
 #include "mvcc/backend/values_internal.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
@@ -311,7 +312,7 @@ static void a_failed_sync_is_never_forgotten(void **state)
 static void a_lost_file_is_found_without_a_read(void **state)
 {
     struct rig *rig = *state;
-    struct err damage;
+    struct findings_report found = {0};
     values_enable(rig->backend);
     put_range(rig->backend, 0, 2, SIZE);
     flush(rig->backend);
@@ -322,9 +323,10 @@ static void a_lost_file_is_found_without_a_read(void **state)
         reopen(rig);
         values_enable(rig->backend);
         assert_ok(collect(rig->backend));
-        assert_int_equal(values_damage(rig->backend, &damage), round > 0);
+        assert_int_equal(findings_take(rig->backend->findings, &found), round > 0);
+        buf_release(&found.values);
     }
-    assert_non_null(strstr(damage.text, "000001.val' is damaged: the file is missing"));
+    assert_non_null(strstr(found.value.text, "000001.val' is damaged: the file is missing"));
 }
 
 static void migration_empties_the_tables(void **state)
@@ -362,10 +364,9 @@ static void damage_costs_only_the_values_concerned(void **state)
         assert_row(rig->backend, NULL, number, SIZE,
                    number == 6 || number == 8 ? ERR_OK : ERR_CORRUPT);
 
-    assert_true(values_damage(rig->backend, NULL));
+    assert_true(findings_explain(rig->backend->findings, ERR_CORRUPT));
     put_range(rig->backend, 7, 11, 0);
     assert_ok(collect(rig->backend));
-    assert_false(values_damage(rig->backend, NULL));
     assert_int_equal(values_disk_size(rig->backend), SIZE);
 }
 

@@ -442,7 +442,7 @@ static void socket_requests_come_back(void **state)
 static void questions_about_members_that_are_refused(void **state)
 {
     uint8_t frames[][12] = {
-        {0x32, 0}, {0x32, 2, 0x08, SOCKET_MEMBER_REPORTS + 1}, {0x32, 2, 0x08, 0}, {0x32, 5, 0x08, 3, 0x12, 1, 0}};
+        {0x32, 0}, {0x32, 2, 0x08, SOCKET_MEMBER_VERIFY + 1}, {0x32, 2, 0x08, 0}, {0x32, 5, 0x08, 3, 0x12, 1, 0}};
     const size_t sizes[] = {2, 4, 4, 7};
     struct socket_request back;
     (void)state;

@@ -59,6 +59,14 @@ function ofField(status, name, text) {
   if (name === "low on disk")
     return {isUrgent: false, text: `Members with a nearly full disk: ${text}. They may be behind.`,
       ...diskAdvice(status)};
+  if (name === "last error" && text.startsWith("the store is damaged"))
+    return {...warning("Check all members, and repair what can be repaired:", "verify"), isUrgent: true,
+      text: sentence(text)};
+  if (name === "damaged file")
+    return {isUrgent: false, text: `This file is damaged: ${text}`};
+  if (name === "damaged members")
+    return {...warning("They repair themselves. To wait for that:", "verify"),
+      text: `Members with a damaged store: ${text}.`};
   if (name === "last error")
     return {...warning("The member's log has more. When it is mended, this succeeds:", "health"), isUrgent: true,
       text: sentence(text)};
@@ -77,7 +85,8 @@ function ofField(status, name, text) {
   if (name === "slow disk" || name === "slow link")
     return {isUrgent: false, text: sentence(`${name}: ${text}`), advice: "Saves take longer."};
   // These name their remedy themselves.
-  if (["older disk", "waiting", "refused", "transfer", "backup", "scrub"].includes(name) || name.startsWith("peer "))
+  if (["older disk", "waiting", "refused", "transfer", "backup", "scrub", "damaged history"].includes(name) ||
+      name.startsWith("peer "))
     return {isUrgent: false, text: sentence(`${name}: ${text}`)};
   return name === "advice" || name === "warning" ? {isUrgent: false, text: sentence(text)} : null;
 }

@@ -1,0 +1,22 @@
+# Tests of damaged stores.
+dist_check_SCRIPTS += tests/script/damage tests/script/damage-check tests/script/damage-trials.py
+TESTS += tests/script/damage tests/script/damage-check
+
+UNIT += tests/unit/mvcc/test_table_check
+tests_unit_mvcc_test_table_check_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_table_check_LDADD = $(MVCC_LIBS)
+
+UNIT += tests/unit/cluster/test_damage_record
+tests_unit_cluster_test_damage_record_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_damage_record_LDADD = $(CLUSTER_LDADD)
+
+FUZZ += tests/fuzz/fuzz_damage
+tests_fuzz_fuzz_damage_SOURCES = tests/fuzz/fuzz_damage.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_damage_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) -lpthread
+tests_fuzz_fuzz_damage_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+# make damage-check TRIALS=300 goes on where it was stopped; a fresh start is after "rm damage-check.results".
+.PHONY: damage-check
+damage-check: all
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FIRST=1 TRIALS='$(or $(TRIALS),30)' \
+	  RESULTS='$(abs_top_builddir)/damage-check.results' $(srcdir)/tests/script/damage-check

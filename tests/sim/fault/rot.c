@@ -1,0 +1,208 @@
+#include "tests/sim/fault/rot.h"
+
+#include <inttypes.h>
+
+#include "proto/base/hash.h"
+#include "tests/sim/fault/faults_internal.h"
+
+#define LOOK_NS (50 * NS_PER_MS)
+#define VALUES_MAX 6 /* at once */
+
+static struct rot_host *rot_of(struct world *world, const struct sim_host *host)
+{
+    return &world->rot[host->number - 1];
+}
+
+static bool is_damaged(const struct sim_host *host, bool is_value)
+{
+    struct backend_memory *rows = host->memory ? home_memory_current(host->memory) : NULL;
+    return rows && backend_memory_is_damaged(rows, is_value);
+}
+
+static void look(struct world *world, const struct sim_host *host)
+{
+    uint64_t own = bit(host->number);
+    bool has_table = is_damaged(host, false);
+    world->rotten_tables = has_table ? world->rotten_tables | own : world->rotten_tables & ~own;
+    world->rotten =
+        has_table || is_damaged(host, true) ? world->rotten | own : world->rotten & ~own;
+}
+
+/* ---- the damage ---- */
+
+static bool may_rot(struct world *world, const struct sim_host *host)
+{
+    return host->memory && home_memory_current(host->memory) && damage_is_sound(world, host) &&
+           home_verdict(host->home) == HOME_SOUND && !(world->rotten_tables & bit(host->number)) &&
+           !(host->node && common_store_is_held(&host->node->common));
+}
+
+static bool is_candidate(const struct world *world, const struct sim_host *host, struct bytes row,
+                         bool is_value)
+{
+    if (!is_value)
+        return true;
+    /* Hosts are added, so the rows are divided by a fixed number. */
+    size_t parts = (size_t)PARAM(world->params, members);
+    return row.size == FINDING_ROW_SIZE && row.data[0] == 'v' &&
+           1 + hash_bytes(0, row) % parts == host->number;
+}
+
+/* Returns false if there is no such row. */
+static bool draw_row(struct world *world, const struct sim_host *host, bool is_value,
+                     struct buf *ret)
+{
+    struct backend *backend = host->node ? store_backend(node_store(host->node))
+                                         : backend_memory_open(home_memory_current(host->memory));
+    struct backend_iterator *rows = backend->ops->iterator_new(backend, NULL);
+    bool wants_name = !is_value && faults_below(world, 2); /* entries read these */
+    uint64_t count = 0;
+    for (rows->ops->seek(rows, BYTES_EMPTY); rows->ops->valid(rows); rows->ops->next(rows)) {
+        struct bytes row = rows->ops->key(rows);
+        if (is_candidate(world, host, row, is_value) && (!wants_name || row.data[0] == 'd') &&
+            faults_below(world, ++count) == 0)
+            buf_assign(ret, row);
+    }
+    rows->ops->free(rows);
+    if (!host->node)
+        backend_close(backend);
+    return count > 0;
+}
+
+void rot_damage(struct world *world)
+{
+    struct sim_host *host = faults_draw_host(world, may_rot);
+    bool is_value = faults_below(world, 3);
+    struct buf row = {0};
+    if (!host || (!is_value && rot_of(world, host)->was_alone) ||
+        !damage_may_add(world,
+                        bit(host->number) | (is_value ? world->rotten_tables : world->rotten)))
+        return;
+    for (uint64_t left = is_value ? 1 + faults_below(world, VALUES_MAX) : 1;
+         left && draw_row(world, host, is_value, &row); left--) {
+        backend_memory_damage(home_memory_current(host->memory), buf_bytes(&row), is_value);
+        faults_count(world, is_value ? WORLD_rotten_values : WORLD_rotten_tables);
+        rot_of(world, host)->damaged_ns = world->now_ns;
+        TRACE(world->trace, "host=%" PRIu64 " damaged: a %s of column %c", host->number,
+              is_value ? "value" : "row", row.data[0]);
+    }
+    buf_release(&row);
+    look(world, host);
+    world->hosts[faults_below(world, world->host_count)].home_faults.due[SIM_HOME_GARBLED] = 1;
+    if (faults_below(world, 2))
+        rot_verify(world);
+}
+
+/* ---- verify ---- */
+
+static void begin_verify(struct world *world, const struct sim_host *host)
+{
+    rot_of(world, host)->token = rand_u64(&world->rand) | 1;
+    rot_of(world, host)->verify_ns = world->now_ns;
+}
+
+void rot_verify(struct world *world)
+{
+    struct sim_host *host = faults_draw_host(world, faults_is_up);
+    if (host)
+        begin_verify(world, host);
+}
+
+static void check_intact(struct world *world, const struct verify_line *line, int64_t verify_ns)
+{
+    /* Damage that only history has is reported with that state. */
+    if (line->text.size && memmem(line->text.data, line->text.size, "old values", 10))
+        return;
+    for (size_t i = 0; i < world->host_count; i++) {
+        const struct sim_host *host = &world->hosts[i];
+        struct membership_member record = sim_host_record(host->number);
+        if (!bytes_equal(line->name, bytes_of_text(record.name)) || !host->node)
+            continue;
+        look(world, host);
+        if (world->rotten & bit(host->number) && rot_of(world, host)->damaged_ns < verify_ns)
+            world_fail(world, "verify reports host %" PRIu64 " as intact, and it is damaged",
+                       host->number);
+    }
+}
+
+static void poll_verify(struct world *world, struct sim_host *host)
+{
+    struct rot_host *rot = rot_of(world, host);
+    struct buf lines = {0};
+    struct verify_line line;
+    bool is_running = false;
+    node_verify(host->node, rot->token, &lines);
+    struct cursor cursor = cursor_of(buf_bytes(&lines));
+    while (verify_line_next(&cursor, &line)) {
+        is_running |= verify_is_running(line.state);
+        if (line.state == VERIFY_INTACT)
+            check_intact(world, &line, rot->verify_ns);
+    }
+    CHECK(!cursor.failed);
+    buf_release(&lines);
+    if (!is_running) {
+        rot->token = 0;
+        faults_count(world, WORLD_verifications);
+    }
+}
+
+/* ---- following the hosts ---- */
+
+void rot_started(struct world *world, struct sim_host *host)
+{
+    struct rot_host *rot = rot_of(world, host);
+    bool was_rotten = world->rotten & bit(host->number);
+    if (rot->damaged_ns)
+        look(world, host);
+    bool is_rotten = world->rotten & bit(host->number);
+    if (rot->has_noted && is_rotten && !host->node->common.repair.is_needed)
+        world_fail(world, "host %" PRIu64 " has forgotten that it is damaged", host->number);
+    /* A crash can bring back a damaged row that was deleted. */
+    int64_t damaged_ns = is_rotten && !was_rotten ? world->now_ns : rot->damaged_ns;
+    *rot = (struct rot_host){.damaged_ns = damaged_ns, .was_alone = rot->was_alone};
+    rot_after(world, host);
+}
+
+static void count_repairs(struct world *world, struct rot_host *rot, const struct node *node)
+{
+    uint64_t *counts = world->totals.faults;
+    counts[WORLD_repaired_values] += node->damage.repaired_values - rot->values;
+    counts[WORLD_repaired_stores] += node->damage.repaired_stores - rot->stores;
+    counts[WORLD_stalled_writers] += node->applier.is_damaged && !rot->is_stalled;
+    rot->values = node->damage.repaired_values;
+    rot->stores = node->damage.repaired_stores;
+    rot->is_stalled = node->applier.is_damaged;
+}
+
+void rot_after(struct world *world, struct sim_host *host)
+{
+    struct rot_host *rot = rot_of(world, host);
+    const struct node *node = host->node;
+    const struct damage *damage = &node->damage;
+    raft_index applied = store_applied(node->common.store);
+    if (applied < rot->applied)
+        world_fail(world, "host %" PRIu64 " went back from entry %" PRIu64 " to %" PRIu64,
+                   host->number, rot->applied, applied);
+    rot->applied = applied;
+    rot->was_alone |= node->common.is_alone;
+    rot->has_noted = (damage_needs_store(damage) || damage->record.values.size) &&
+                     !damage->saving.is_due && !damage->saving.in_flight &&
+                     !damage->saving.err.code;
+    count_repairs(world, rot, node);
+    if (world->now_ns < rot->look_ns || common_is_ending(&node->common))
+        return;
+    rot->look_ns = world->now_ns + LOOK_NS;
+    if (world->rotten & bit(host->number))
+        look(world, host);
+    if (world->is_healed && !rot_is_over(world, host) &&
+        (!rot->token || rot->verify_ns < world->healed_ns) && !world->is_ruined)
+        begin_verify(world, host);
+    if (rot->token)
+        poll_verify(world, host);
+}
+
+bool rot_is_over(const struct world *world, const struct sim_host *host)
+{
+    return !(world->rotten & bit(host->number)) &&
+           (!host->node->common.repair.is_needed || world->silent & bit(host->number));
+}
