@@ -55,6 +55,11 @@ static bool is_of_slowness(enum mutant mutant)
     return strncmp(mutant_name(mutant), "SLOW_", strlen("SLOW_")) == 0;
 }
 
+static bool is_of_damage(enum mutant mutant)
+{
+    return strncmp(mutant_name(mutant), "DAMAGE_", strlen("DAMAGE_")) == 0;
+}
+
 /* Some are searched for with the seeds that concentrate on reads, on space or on slowness. */
 static bool suits(enum mutant mutant, uint64_t seed)
 {
@@ -62,6 +67,8 @@ static bool suits(enum mutant mutant, uint64_t seed)
         return false;
     if (strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0)
         return seed % SIM_READ_SEED_STEP == 0;
+    if (is_of_damage(mutant))
+        return seed % SIM_READ_SEED_STEP != 0 && !sim_seed_is_of_space(seed) && !sim_seed_is_slow(seed);
     return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);
 }
 
@@ -72,6 +79,10 @@ static void start(struct hunt *hunt, size_t place)
     while (!suits(hunt->mutant, hunt->next_seed))
         hunt->next_seed++;
     sim_params_draw(&params, hunt->next_seed++);
+    if (is_of_damage(hunt->mutant)) {
+        params.value[SIM_rot] = 1000;
+        params.value[SIM_verify] = 400;
+    }
     int own = dup(STDERR_FILENO), says = memfd_create("stderr", MFD_CLOEXEC);
     CHECK(own >= 0 && says >= 0 && dup2(says, STDERR_FILENO) >= 0);
     mutant_select(hunt->mutant);
