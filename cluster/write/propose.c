@@ -117,8 +117,10 @@ uint64_t proposer_bulk_bytes(const struct proposer *proposer, int64_t now_ns)
 {
     if (!proposer->bulk_half_life_ns)
         return 0;
-    return BULK_BYTES_MIN + proposer->bulk_distance_bytes + recent_applied_bytes(proposer, now_ns) +
-           flight_allowance(&proposer->bulk_flight, proposer->bulk_half_life_ns, now_ns);
+    uint64_t recent = recent_applied_bytes(proposer, now_ns) +
+                      flight_allowance(&proposer->bulk_flight, proposer->bulk_half_life_ns, now_ns);
+    /* A long link may also be narrow. */
+    return BULK_BYTES_MIN + recent + (2 * recent < proposer->bulk_distance_bytes ? 2 * recent : proposer->bulk_distance_bytes);
 }
 
 /* Moves the deferred requests that fit a limit to the waiting ones. 0: no limit. */

@@ -50,7 +50,7 @@ struct proposer {
     struct list deferred;               /* large kv_requests, oldest first */
     size_t waiting_count, open_count, crowded_count, deferred_count;
     int64_t bulk_half_life_ns;          /* of bulk_flight; 0: nothing is deferred */
-    uint64_t bulk_distance_bytes;       /* more may always be open, so that a long link does not stand idle */
+    uint64_t bulk_distance_bytes;       /* more may be open, up to twice the recent bytes, so that a long link does not stand idle */
     struct flight bulk_flight;
     uint64_t bulk_open_bytes, bulk_applied_bytes;       /* the latter: not yet noted in bulk_flight */
     int64_t bulk_applied_sent_ns;       /* when the last of those was proposed */
