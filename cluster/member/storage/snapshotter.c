@@ -34,9 +34,19 @@ void snapshotter_measure_disk(struct snapshotter *snapshotter)
         snapshotter->disk_free = home_estimate_free(home, snapshotter->disk_free);
 }
 
-static void take_found(struct snapshotter *snapshotter)
+static void run_disk_only(struct worker_job *job)
 {
-    snapshotter->durable = snapshotter->found.durable;
+    find_space(container_of(job, struct snapshotter, job));
+}
+
+static bool uses_store(const void *part)
+{
+    const struct snapshotter *snapshotter = part;
+    return snapshotter->in_flight && snapshotter->job.run != run_disk_only;
+}
+
+static void take_space(struct snapshotter *snapshotter)
+{
     snapshotter->disk_total = snapshotter->found.disk_total;
     snapshotter->disk_free = snapshotter->found.disk_free;
     snapshotter->free_inodes = snapshotter->found.free_inodes;
@@ -88,7 +98,7 @@ static enum err_code on_installed(void *part, bool fetched, struct err *err)
     struct snapshotter *snapshotter = part;
     raft_index applied = store_applied(snapshotter->common->store);
     (void)err;
-    CHECK(!snapshotter->in_flight);
+    CHECK(!uses_store(snapshotter));
     forget_configurations(snapshotter, snapshotter->configuration_count);
     snapshotter_note_configuration(snapshotter, applied);
     snapshotter->durable = applied;
@@ -120,7 +130,7 @@ void snapshotter_open(struct snapshotter *snapshotter, raft_index marked)
     snapshotter->marked = snapshotter->released = marked;
     snapshotter->idle_due_ns = common_now(snapshotter->common) + SNAPSHOTTER_IDLE_PERIOD_NS;
     find_space(snapshotter);
-    take_found(snapshotter);
+    take_space(snapshotter);
 }
 
 static void release(void *part)
@@ -169,30 +179,43 @@ static void run(struct worker_job *job)
     find_space(snapshotter);
 }
 
+static void done_disk_only(struct worker_job *job)
+{
+    struct snapshotter *snapshotter = container_of(job, struct snapshotter, job);
+    snapshotter->in_flight = false;
+    if (snapshotter->disk_free < SPACE_ENOUGH && snapshotter->found.disk_free >= SPACE_ENOUGH)
+        logwriter_retry_prepare(snapshotter->writer);
+    take_space(snapshotter);
+    common_wake(snapshotter->common);
+}
+
 static void done(struct worker_job *job)
 {
     struct snapshotter *snapshotter = container_of(job, struct snapshotter, job);
     struct common *common = snapshotter->common;
-    snapshotter->in_flight = false;
-    if (snapshotter->disk_free < SPACE_ENOUGH && snapshotter->found.disk_free >= SPACE_ENOUGH)
-        logwriter_retry_prepare(snapshotter->writer);
-    take_found(snapshotter);
+    done_disk_only(job);
+    snapshotter->durable = snapshotter->found.durable;
     if (common->fault_code == ERR_OK && !common->stopping &&
         !transfer_needs_log(snapshotter->transfer) &&
         mark(snapshotter, snapshotter->durable) != ERR_OK)
         common_fail(common, snapshotter->writer->code, &snapshotter->writer->err);
-    common_wake(common);
+}
+
+static bool may_use_store(const struct snapshotter *snapshotter)
+{
+    const struct reopen *reopen = snapshotter->reopen;
+    return !transfer_holds_store(snapshotter->transfer) &&
+           (!reopen_holds_store(reopen) || reopen->state == REOPEN_WAITING);
 }
 
 /* Returns INT64_MAX while no look is possible. */
 static int64_t next_look_ns(const struct snapshotter *snapshotter, bool has_grown)
 {
     struct common *common = snapshotter->common;
-    const struct reopen *reopen = snapshotter->reopen;
-    bool waits_for_room = reopen->state == REOPEN_WAITING;
-    if (snapshotter->in_flight || common->stopping || transfer_holds_store(snapshotter->transfer) ||
-        (reopen_holds_store(reopen) && !waits_for_room))
+    if (snapshotter->in_flight || common->stopping)
         return INT64_MAX;
+    if (!may_use_store(snapshotter)) /* a member can be without a store for any length of time */
+        return snapshotter->due_ns;
     bool is_wanted = space_is_watched(snapshotter->space) ||
                      store_applied(common->store) != snapshotter->checked_applied ||
                      snapshotter->durable > snapshotter->marked;
@@ -210,12 +233,16 @@ static bool end(void *part)
     bool has_grown = common->raftlog.bytes - snapshotter->checked_bytes >= SNAPSHOTTER_PERIOD_BYTES;
     if (now < next_look_ns(snapshotter, has_grown))
         return false;
-    snapshotter->checked_bytes = common->raftlog.bytes;
-    snapshotter->checked_applied = store_applied(common->store);
+    if (may_use_store(snapshotter)) {
+        snapshotter->checked_bytes = common->raftlog.bytes;
+        snapshotter->checked_applied = store_applied(common->store);
+        snapshotter->idle_due_ns = now + SNAPSHOTTER_IDLE_PERIOD_NS;
+        snapshotter->job = (struct worker_job){.run = run, .done = done};
+    } else {
+        snapshotter->job = (struct worker_job){.run = run_disk_only, .done = done_disk_only};
+    }
     snapshotter->due_ns = now + SNAPSHOTTER_PERIOD_NS;
-    snapshotter->idle_due_ns = now + SNAPSHOTTER_IDLE_PERIOD_NS;
     snapshotter->in_flight = true;
-    snapshotter->job = (struct worker_job){.run = run, .done = done};
     worker_submit(common->worker, WORKER_WORK, &snapshotter->job);
     return false;
 }
@@ -274,11 +301,6 @@ static bool is_idle(const void *part)
 {
     const struct snapshotter *snapshotter = part;
     return !snapshotter->in_flight;
-}
-
-static bool uses_store(const void *part)
-{
-    return !is_idle(part);
 }
 
 const struct part_ops snapshotter_part = {
