@@ -199,9 +199,13 @@ static void cut_one_way(struct world *world)
 static void isolate(struct world *world)
 {
     struct sim_host *host = faults_below(world, 2) ? world_leader(world) : faults_draw_host(world, faults_is_up);
+    if (host)
+        faults_isolate(world, host);
+}
+
+void faults_isolate(struct world *world, const struct sim_host *host)
+{
     bool has_cut = false;
-    if (!host)
-        return;
     for (uint64_t other = 1; other <= world->host_count; other++)
         if (other != host->number)
             has_cut |= cut_pair(world, host->number, other);

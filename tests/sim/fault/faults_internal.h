@@ -17,6 +17,8 @@ bool faults_runs(struct world *world, const struct sim_host *host);
 bool faults_is_down(struct world *world, const struct sim_host *host);
 /* It dies, and comes back some time later. */
 void faults_go_down(struct world *world, struct sim_host *host, bool power);
+/* Cuts it off from all others, until the net is mended. */
+void faults_isolate(struct world *world, const struct sim_host *host);
 /* Its disk is full for so long. copies_on_write: then it cannot even overwrite its log. */
 void faults_fill(struct world *world, struct sim_host *host, bool copies_on_write, int64_t span_ns);
 /* Gives its flushes their usual time again. */

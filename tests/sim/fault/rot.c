@@ -1,12 +1,17 @@
 #include "tests/sim/fault/rot.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
+#include "mvcc/index/index.h"
 #include "proto/base/hash.h"
+#include "proto/base/mem.h"
 #include "tests/sim/fault/faults_internal.h"
 
 #define LOOK_NS (50 * NS_PER_MS)
-#define VALUES_MAX 6 /* at once */
+#define AIM_NS NS_PER_S
+#define READ_TIMEOUT_MS 10000 /* a member that is cut off gives up the repair sooner */
+#define VALUES_MAX 6          /* at once */
 
 static struct rot_host *rot_of(struct world *world, const struct sim_host *host)
 {
@@ -26,6 +31,65 @@ static void look(struct world *world, const struct sim_host *host)
     world->rotten_tables = has_table ? world->rotten_tables | own : world->rotten_tables & ~own;
     world->rotten =
         has_table || is_damaged(host, true) ? world->rotten | own : world->rotten & ~own;
+}
+
+static void begin_verify(struct world *world, const struct sim_host *host)
+{
+    rot_of(world, host)->token = rand_u64(&world->rand) | 1;
+    rot_of(world, host)->verify_ns = world->now_ns;
+}
+
+/* ---- a read that no peer can help ---- */
+
+struct damaged_read {
+    struct kv_request request;
+    struct world *world;
+    struct sim_host *host;
+};
+
+static void check_read(const struct damaged_read *read)
+{
+    struct kv_range range = read->request.range;
+    struct kv_range_result expected;
+    struct arena arena = {0};
+    struct err err;
+    kv_rev revision;
+    size_t count = read->request.result.range.count;
+    range.keys_only = true;
+    if (!store_range(node_store(read->host->node), &range, &arena, &expected, &revision, &err) &&
+        expected.count != count)
+        world_fail(read->world, "a read on the damaged host %" PRIu64 " returns %zu of %zu keys",
+                   read->host->number, count, expected.count);
+    arena_release(&arena);
+}
+
+static void on_response(struct kv_request *request, enum err_code code)
+{
+    struct damaged_read *read = container_of(request, struct damaged_read, request);
+    const struct sim_host *host = read->host;
+    if (!code && host->node && !host->is_dying && !common_store_is_held(&host->node->common))
+        check_read(read);
+    kv_request_release(request);
+    free(read);
+}
+
+/* Reads all keys at the revision that has written the value of row. */
+static void read_cut_off(struct world *world, struct sim_host *host, struct bytes row)
+{
+    struct damaged_read *read = mem_xalloc(sizeof *read);
+    kv_rev written = revision_decode(row.data + 1).main;
+    kv_rev oldest = store_compact_revision(node_store(host->node));
+    *read = (struct damaged_read){{.kind = KV_RANGE,
+                                   .range = {.key = BYTES_LITERAL("\0"),
+                                             .range_end = BYTES_LITERAL("\0"),
+                                             .revision = written > oldest ? written : oldest,
+                                             .serializable = true},
+                                   .timeout_ms = READ_TIMEOUT_MS,
+                                   .done = on_response},
+                                  world,
+                                  host};
+    faults_isolate(world, host);
+    kv_submit(node_kv(host->node), &read->request);
 }
 
 /* ---- the damage ---- */
@@ -50,17 +114,18 @@ static bool is_candidate(const struct world *world, const struct sim_host *host,
 
 /* Returns false if there is no such row. */
 static bool draw_row(struct world *world, const struct sim_host *host, bool is_value,
-                     struct buf *ret)
+                     uint64_t last_column, struct buf *ret)
 {
     struct backend *backend = host->node ? store_backend(node_store(host->node))
                                          : backend_memory_open(home_memory_current(host->memory));
     struct backend_iterator *rows = backend->ops->iterator_new(backend, NULL);
-    bool wants_name = !is_value && faults_below(world, 2); /* entries read these */
+    bool wants_name =
+        !is_value && last_column >= 'd' && faults_below(world, 2); /* entries read these */
     uint64_t count = 0;
     for (rows->ops->seek(rows, BYTES_EMPTY); rows->ops->valid(rows); rows->ops->next(rows)) {
         struct bytes row = rows->ops->key(rows);
         if (is_candidate(world, host, row, is_value) && (!wants_name || row.data[0] == 'd') &&
-            faults_below(world, ++count) == 0)
+            row.data[0] <= last_column && faults_below(world, ++count) == 0)
             buf_assign(ret, row);
     }
     rows->ops->free(rows);
@@ -69,37 +134,61 @@ static bool draw_row(struct world *world, const struct sim_host *host, bool is_v
     return count > 0;
 }
 
-void rot_damage(struct world *world)
+static void damage_rows(struct world *world, struct sim_host *host, bool is_value,
+                        uint64_t last_column)
 {
-    struct sim_host *host = faults_draw_host(world, may_rot);
-    bool is_value = faults_below(world, 3);
     struct buf row = {0};
-    if (!host || (!is_value && rot_of(world, host)->was_alone) ||
+    if ((!is_value && rot_of(world, host)->was_alone) ||
         !damage_may_add(world,
                         bit(host->number) | (is_value ? world->rotten_tables : world->rotten)))
         return;
     for (uint64_t left = is_value ? 1 + faults_below(world, VALUES_MAX) : 1;
-         left && draw_row(world, host, is_value, &row); left--) {
+         left && draw_row(world, host, is_value, last_column, &row); left--) {
         backend_memory_damage(home_memory_current(host->memory), buf_bytes(&row), is_value);
         faults_count(world, is_value ? WORLD_rotten_values : WORLD_rotten_tables);
         rot_of(world, host)->damaged_ns = world->now_ns;
         TRACE(world->trace, "host=%" PRIu64 " damaged: a %s of column %c", host->number,
               is_value ? "value" : "row", row.data[0]);
     }
-    buf_release(&row);
     look(world, host);
     world->hosts[faults_below(world, world->host_count)].home_faults.due[SIM_HOME_GARBLED] = 1;
+    if (is_value && row.size && world_serves(world, host) && !host->is_paused &&
+        faults_below(world, 8) == 0)
+        read_cut_off(world, host, buf_bytes(&row));
+    buf_release(&row);
+}
+
+void rot_damage(struct world *world)
+{
+    struct sim_host *host = faults_draw_host(world, may_rot);
+    bool is_value = faults_below(world, 3);
+    if (!host)
+        return;
+    if (!is_value && host->node && faults_below(world, 2)) {
+        rot_of(world, host)->aim_until_ns = world->now_ns + AIM_NS;
+        begin_verify(world, host);
+        return;
+    }
+    damage_rows(world, host, is_value, UINT8_MAX);
     if (faults_below(world, 2))
         rot_verify(world);
 }
 
-/* ---- verify ---- */
-
-static void begin_verify(struct world *world, const struct sim_host *host)
+/* The running check misses this damage, and the "verify" that begins now must not. A step of a
+ * check in memory reads one column. */
+static void damage_behind_check(struct world *world, struct sim_host *host)
 {
-    rot_of(world, host)->token = rand_u64(&world->rand) | 1;
-    rot_of(world, host)->verify_ns = world->now_ns;
+    struct rot_host *rot = rot_of(world, host);
+    const struct check_progress *progress = &host->node->damage.record.check;
+    if (world->now_ns >= rot->aim_until_ns || world->is_healed || progress->phase != CHECK_TABLES ||
+        !progress->tables.done || !may_rot(world, host))
+        return;
+    damage_rows(world, host, false, progress->tables.done);
+    begin_verify(world, host);
+    rot->aim_until_ns = rot->look_ns = 0;
 }
+
+/* ---- verify ---- */
 
 void rot_verify(struct world *world)
 {
@@ -119,7 +208,7 @@ static void check_intact(struct world *world, const struct verify_line *line, in
         if (!bytes_equal(line->name, bytes_of_text(record.name)) || !host->node)
             continue;
         look(world, host);
-        if (world->rotten & bit(host->number) && rot_of(world, host)->damaged_ns < verify_ns)
+        if (world->rotten & bit(host->number) && rot_of(world, host)->damaged_ns <= verify_ns)
             world_fail(world, "verify reports host %" PRIu64 " as intact, and it is damaged",
                        host->number);
     }
@@ -189,6 +278,7 @@ void rot_after(struct world *world, struct sim_host *host)
                      !damage->saving.is_due && !damage->saving.in_flight &&
                      !damage->saving.err.code;
     count_repairs(world, rot, node);
+    damage_behind_check(world, host);
     if (world->now_ns < rot->look_ns || common_is_ending(&node->common))
         return;
     rot->look_ns = world->now_ns + LOOK_NS;

@@ -4,6 +4,7 @@
  * Checked here
  *   - A member that "verify" reports as intact has no damage from before that command.
  *   - A start does not forget damage that the member had noted.
+ *   - A read of a damaged value fails, or returns as many keys as the store has.
  *   - The applied index of a process never goes back.
  *   - In the end, no member of the core is damaged (rot_is_over).
  *
@@ -28,6 +29,7 @@ struct rot_host {
     int64_t verify_ns;          /* since then */
     raft_index applied;         /* by its process */
     uint64_t values, stores;    /* that its process has repaired */
+    int64_t aim_until_ns;       /* until then, a table is damaged once a check has passed it */
     bool has_noted, is_stalled; /* as last seen */
     bool was_alone;             /* ever: its log may say so, and it then needs its own store */
 };
