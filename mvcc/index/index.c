@@ -435,7 +435,7 @@ static void cursor_enter_pin(struct index_cursor *cursor, struct bytes key, stru
 void index_cursor_init(struct index_cursor *cursor, const struct view *view, struct bytes key,
                        struct bytes range_end, kv_rev at)
 {
-    *cursor = (struct index_cursor){.view = view, .at = at, .must_seek = true};
+    *cursor = (struct index_cursor){.view = view, .at = at, .must_seek = true, .is_of_one_key = !range_end.size};
     if (kv_is_pin(at))
         cursor_enter_pin(cursor, key, range_end);
     cursor_prefix_append(cursor, &cursor->prefix, key);
@@ -466,6 +466,7 @@ void index_cursor_skip_to(struct index_cursor *cursor, struct bytes key)
     buf_clear(&cursor->prefix);
     cursor_prefix_append(cursor, &cursor->prefix, key);
     cursor->must_seek = true;
+    cursor->has_ended = false;
 }
 
 /* Seeks the newest version at cursor->at of the key whose prefix is set, or what follows it. */
@@ -500,7 +501,6 @@ static void start(struct index_cursor *cursor)
     else
         leave_key(cursor);
     cursor->must_seek = false;
-    cursor->found = false;
 }
 
 /* Takes the row under the iterator; *ret_live: it is what the cursor looks for. Otherwise the iterator
@@ -528,16 +528,19 @@ static enum err_code take_row(struct index_cursor *cursor, bool *ret_live, struc
     *ret_live = !code && !cursor->head.is_tombstone;
     if (*ret_live && cursor->space.size)
         head_show_pinned(&cursor->head);
-    if (!code && !*ret_live)
+    cursor->has_ended = !code && cursor->is_of_one_key;
+    if (!code && !*ret_live && !cursor->has_ended)
         leave_key(cursor);
     return code;
 }
 
 enum err_code index_cursor_next(struct index_cursor *cursor, struct err *err)
 {
-    start(cursor);
+    cursor->found = false;
+    if (!cursor->has_ended)
+        start(cursor);
     buf_clear(&cursor->key);
-    while (view_iterator_valid(cursor->iterator)) {
+    while (!cursor->has_ended && view_iterator_valid(cursor->iterator)) {
         if (bytes_compare(view_iterator_key(cursor->iterator), buf_bytes(&cursor->end)) >= 0)
             return ERR_OK;
         enum err_code code = take_row(cursor, &cursor->found, err);

@@ -101,6 +101,7 @@ struct index_cursor {
     struct buf end;                     /* exclusive row key */
     struct buf space;                   /* of a pin: before each key; at is then its id */
     bool must_seek;                     /* prefix is where to go */
+    bool is_of_one_key, has_ended;      /* it then stays on its row: the next one may be damaged */
 };
 
 /* Over [key, end) as in kv.h: end empty = the one key, "\0" = no end. Borrows the view. Stands before

@@ -1,6 +1,7 @@
 /* One entry at a time: texts of refusals, sorting and filters, times, answers told again, compaction and
  * values with several owners, opening, checkpoints; and the example of mvcc/FORMAT. */
 #include "mvcc/backend/batch.h"
+#include "mvcc/index/index.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 struct world {
@@ -590,6 +591,26 @@ static void test_damaged_rows(void **state)
     world->store = fixture_open(backend_memory_open(world->memory));
 }
 
+static void test_key_before_damage_is_read(void **state)
+{
+    (void)state;
+    struct world world = {.memory = backend_memory_new(0)};
+    struct buf row = {0};
+    struct kv_range_result result;
+    kv_rev revision;
+    world.store = fixture_open(backend_memory_open(world.memory));
+    fixture_put(world.store, BYTES_LITERAL("a"), BYTES_LITERAL("1"));
+    fixture_put(world.store, BYTES_LITERAL("b"), BYTES_LITERAL("2"));
+    index_key_append(&row, BYTES_LITERAL("b"), (struct revision){store_revision(world.store), 0});
+    backend_memory_damage(world.memory, buf_bytes(&row), false);
+    assert_err(store_range(world.store, &(struct kv_range){.key = BYTES_LITERAL("b")}, &world.arena, &result, &revision, NULL), CORRUPT);
+    assert_int_equal(range_of(&world, (struct kv_range){.key = BYTES_LITERAL("a")}).count, 1);
+    store_close(world.store);
+    backend_memory_free(world.memory);
+    arena_release(&world.arena);
+    buf_release(&row);
+}
+
 /* A new store is durable before it is told of; after that a checkpoint makes it so. */
 static void test_checkpoint(void **state)
 {
@@ -657,7 +678,7 @@ int main(void)
         TEST(test_names_above_come_and_go), TEST(test_a_move_is_noted),
         TEST(test_wrong_identity), cmocka_unit_test(test_empty_is_not_created),
         TEST(test_damaged_rows), TEST(test_checkpoint), TEST(test_free_checkpoint),
-        TEST(test_format_example),
+        TEST(test_format_example), cmocka_unit_test(test_key_before_damage_is_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
