@@ -153,20 +153,21 @@ static enum err_code write_zeros(struct disk *disk, struct disk_file *file, uint
 {
     uint8_t *zeros = mem_xzalloc(FOLDER_SLICE_SIZE);
     enum err_code code = ERR_OK;
-    unsigned slow_count = 0;
-    for (uint64_t offset = 0; offset < size && !code && (slow_count < 2 || is_needed); offset += FOLDER_SLICE_SIZE) {
-        uint64_t rest = size - offset, began_ns = zeroing.now_ns ? zeroing.now_ns() : 0;
+    uint64_t began_ns = zeroing.now_ns ? zeroing.now_ns() : 0;
+    bool is_slow = false;
+    for (uint64_t offset = 0; offset < size && !code && (!is_slow || is_needed); offset += FOLDER_SLICE_SIZE) {
+        uint64_t rest = size - offset;
         if (zeroing.stop && atomic_load(zeroing.stop))
             code = err_set(err, ERR_CANCELED, "told to stop");
         else
             code = disk_write(disk, file, offset, zeros,
-                              rest < FOLDER_SLICE_SIZE ? (size_t)rest : FOLDER_SLICE_SIZE, slow_count < 2,
+                              rest < FOLDER_SLICE_SIZE ? (size_t)rest : FOLDER_SLICE_SIZE, !is_slow,
                               err);
-        if (zeroing.now_ns && slow_count < 2)
-            slow_count = zeroing.now_ns() - began_ns >= FOLDER_SLICE_SLOW_NS ? slow_count + 1 : 0;
+        uint64_t took_ns = zeroing.now_ns ? zeroing.now_ns() - began_ns : 0;
+        is_slow |= took_ns >= FOLDER_SLOW_AFTER_NS && took_ns / (offset / FOLDER_SLICE_SIZE + 1) >= FOLDER_SLICE_SLOW_NS;
     }
     free(zeros);
-    return !code && is_needed && slow_count == 2 ? disk_sync(disk, file, err) : code;
+    return !code && is_needed && is_slow ? disk_sync(disk, file, err) : code;
 }
 
 enum err_code folder_make_spare(struct disk *disk, const char *folder, struct spare spare,

@@ -21,7 +21,8 @@
 
 #define FOLDER_NAME_SIZE 512        /* folder and file, with the NUL */
 #define FOLDER_SLICE_SIZE (128 * 1024)    /* whoever flushes on that disk meanwhile waits for one of them */
-#define FOLDER_SLICE_SLOW_NS 50000000     /* two slices in a row that take so long show a slow disk */
+#define FOLDER_SLICE_SLOW_NS 100000000ULL  /* a disk is slow if slices have taken so long on average, */
+#define FOLDER_SLOW_AFTER_NS 4000000000ULL /* and so long together */
 
 /* What can shorten the writing of zeros. Each may be NULL. */
 struct zeroing {

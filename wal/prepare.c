@@ -61,10 +61,11 @@ static size_t missing_spares(const struct wal *wal)
     return wal->spare_count < wanted ? wanted - wal->spare_count : 0;
 }
 
+bool wal_is_in_burst(const struct wal *wal) { return has_segment_to_reuse(wal) && wal->spare_count > 0; }
+
 struct spare wal_plan_spare(struct wal *wal)
 {
-    bool is_burst = has_segment_to_reuse(wal) && wal->spare_count > 0;
-    return (struct spare){.number = wal->spare_next++, .fresh = true, .is_only_reserved = is_burst};
+    return (struct spare){.number = wal->spare_next++, .fresh = true, .is_only_reserved = wal_is_in_burst(wal)};
 }
 
 /* Takes the released segments out of the log's list and gives each its future. */

@@ -253,7 +253,6 @@ static size_t count_cuts(const struct wal *wal, const size_t *sizes, size_t coun
 static enum err_code make_spare_here(struct wal *wal, struct err *err)
 {
     struct spare spare = wal_plan_spare(wal);
-    spare.is_only_reserved = wal->segment_count > 0;    /* the owner waits; that matters once it serves */
     enum err_code code = folder_make_spare(wal->disk, wal->folder, spare,
                                            wal->segment_size, (struct zeroing){.now_ns = wal->now_ns}, err);
     if (code == ERR_NO_SPACE)
@@ -366,9 +365,9 @@ static size_t *record_sizes(const struct entry *entries, size_t count)
     return sizes;
 }
 
-bool wal_append_outruns_prepare(const struct wal *wal, const struct entry *entries, size_t count)
+bool wal_append_outruns_prepare(const struct wal *wal, const struct entry *entries, size_t count, bool is_disk_slow)
 {
-    if (!count || !(wal->prepare || wal_prepare_is_due(wal)))
+    if (!count || !(wal->prepare || wal_prepare_is_due(wal)) || (wal_is_in_burst(wal) && !is_disk_slow))
         return false;
     size_t *sizes = record_sizes(entries, count), cuts = count_cuts(wal, sizes, count + 1);
     free(sizes);

@@ -112,8 +112,9 @@ void wal_abandon(struct wal *wal);
  * taken on a full disk for long. IO: the log is dead. */
 MUST_USE enum err_code wal_append(struct wal *wal, const struct hard_state *state,
                                   const struct entry *entries, size_t count, struct err *err);
-/* Returns true if that call would make a segment itself, and so wait for the disk, although wal_prepare_run has work. */
-bool wal_append_outruns_prepare(const struct wal *wal, const struct entry *entries, size_t count);
+/* Returns true if that call would make a segment itself, although wal_prepare_run has work, and would wait long for
+ * that: for its zeros, or for a slow disk. */
+bool wal_append_outruns_prepare(const struct wal *wal, const struct entry *entries, size_t count, bool is_disk_slow);
 
 /* Appends the mark: all up to mark->index has been replaced by state that is durable already. If the
  * log holds an entry of that index and term, those after it stay; else none does, and the next

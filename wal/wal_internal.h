@@ -101,6 +101,8 @@ void prepare_job_free(struct wal *wal);
 /* Numbers a new spare segment. It is only reserved if the log grows faster than it is released: large flushes gain nothing
  * from written zeros, which would double what the device gets. The one that is held back for a full disk is written. */
 struct spare wal_plan_spare(struct wal *wal);
+/* Returns true if that one would only be reserved. */
+bool wal_is_in_burst(const struct wal *wal);
 
 /* Returns the place of a used spare segment while the log is being erased; spare_count: there is none. */
 size_t wal_find_spare_to_erase(const struct wal *wal);

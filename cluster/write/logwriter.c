@@ -95,9 +95,9 @@ bool logwriter_commit_is_durable(struct logwriter *writer, raft_index index)
 static bool must_await_prepare(const struct logwriter *writer, const struct raft_message *message)
 {
     int64_t age_ns = writer->token.held ? clock_monotonic_ns(writer->clock) - writer->flush_began_ns : 0;
-    return (writer->flush_took_ns[0] >= FLUSH_SLOW_NS || age_ns >= FLUSH_SLOW_NS) && !writer->no_space &&
-           !writer->is_stopping && !message->snapshot &&
-           wal_append_outruns_prepare(writer->wal, message->entries, message->entry_count);
+    bool is_slow = writer->flush_took_ns[0] >= FLUSH_SLOW_NS || age_ns >= FLUSH_SLOW_NS;
+    return !writer->no_space && !writer->is_stopping && !message->snapshot &&
+           wal_append_outruns_prepare(writer->wal, message->entries, message->entry_count, is_slow);
 }
 
 /* Appends to the log's buffer; the message then waits for its flush. NO_SPACE: nothing happened. */

@@ -13,7 +13,7 @@
  * state, flush; then the store is replaced, and only then anything behind it is told (I3, I7). While
  * that goes on nothing is flushed: what comes gathers.
  *
- * On a slow disk the loop does not make segments: entries that need one wait for the worker.
+ * The loop makes a segment only where that is quick. Otherwise entries that need one wait for the worker.
  *
  * A failed write or flush is a fault: the member stops, nothing is retried (I17). A flush
  * that is refused room waits, with all that depends on it, and is run again.

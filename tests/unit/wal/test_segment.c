@@ -93,7 +93,7 @@ static void test_a_slow_disk_gets_few_flushes_of_zeros(void **state)
     uint64_t found_size;
     struct disk_file *file;
     assert_ok(folder_make_spare(disk, "w", (struct spare){.number = 1}, size, slow, NULL));
-    assert_int_equal(clock_reads, 2 * 2);
+    assert_int_equal(clock_reads, 1 + 4);
 
     assert_ok(disk_open(disk, "w/0000000000000001.zero", DISK_WRITE, 0, &file, NULL, NULL));
     assert_ok(disk_write(disk, file, size - 6, "secret", 6, true, NULL));
