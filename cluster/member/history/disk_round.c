@@ -1,10 +1,18 @@
 #include "cluster/member/history/disk_round.h"
 
 #include "cluster/member/history/retention.h"
+#include "cluster/member/storage/space.h"
 
 static bool is_about(uint64_t bytes, uint64_t other)
 {
     return bytes >= other - other / 4 && bytes <= other + other / 4;
+}
+
+static bool has_lasted(struct disk_round *round, int64_t now)
+{
+    if (!round->wanted_ns)
+        round->wanted_ns = now;
+    return now - round->wanted_ns >= DISK_ROUND_CONFIRM_NS;
 }
 
 static void begin_if_wanted(struct disk_round *round, const struct shortage *shortage,
@@ -12,9 +20,13 @@ static void begin_if_wanted(struct disk_round *round, const struct shortage *sho
 {
     uint64_t bytes = retention_history_bytes(history), wanted = shortage_wanted(shortage, bytes);
     bool was_in_vain = round->state == DISK_ROUND_WAITING && is_about(wanted, round->wanted);
+    bool may_be_passing =
+        bytes < SPACE_LOW && !shortage->space->is_low && !shortage->space->low_count;
     CHECK(wanted <= bytes);
     if (!wanted) {
-        round->state = DISK_ROUND_IDLE;
+        *round = (struct disk_round){0};
+    } else if (round->state == DISK_ROUND_IDLE && may_be_passing && !has_lasted(round, now)) {
+        return;
     } else if (!was_in_vain || now >= round->ended_ns + round->pause_ns) {
         int64_t pause_ns = was_in_vain ? 4 * round->pause_ns : DISK_ROUND_PAUSE_NS;
         *round = (struct disk_round){

@@ -3,10 +3,11 @@
  *
  *     IDLE --(disks want history)--> DELETING --(so many bytes are freed)--> WAITING --> IDLE
  *
- * DELETING  Compactions follow each other without a pause. Deleted files are the newest history, so
- *           many steps may free nothing.
- * WAITING   The history stays at the size that was reached, for DISK_ROUND_PAUSE_NS. If the disks
- *           then want as much as before, the round has not helped, and each further pause is four
+ * IDLE      A small history must be wanted for DISK_ROUND_CONFIRM_NS. Another program that fills
+ * the disk passes quickly through the range in which deleting it would help. DELETING  Compactions
+ * follow each other without a pause. Deleted files are the newest history, so many steps may free
+ * nothing. WAITING   The history stays at the size that was reached, for DISK_ROUND_PAUSE_NS. If
+ * the disks then want as much as before, the round has not helped, and each further pause is four
  *           times as long.
  *
  * No I/O and no clock.
@@ -16,6 +17,7 @@
 
 #include "cluster/member/storage/shortage.h"
 
+#define DISK_ROUND_CONFIRM_NS (2 * NS_PER_S)
 #define DISK_ROUND_PAUSE_NS (5 * NS_PER_S)
 #define DISK_ROUND_PAUSE_MAX_NS (3600 * NS_PER_S)
 
@@ -24,7 +26,8 @@ struct disk_round {
     enum { DISK_ROUND_IDLE, DISK_ROUND_DELETING, DISK_ROUND_WAITING } state;
     uint64_t history_bytes, wanted; /* these three: when it began */
     kv_rev revision;
-    int64_t ended_ns; /* of DELETING */
+    int64_t wanted_ns; /* in IDLE: since when; 0: it is not */
+    int64_t ended_ns;  /* of DELETING */
     int64_t pause_ns;
 };
 

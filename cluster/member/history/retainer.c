@@ -135,7 +135,7 @@ static void retain(struct retainer *retainer, int64_t now)
     history_warning_check(&retainer->warning, common, &history);
     if (!leads) {
         retainer->clock_ns = 0;
-        retainer->round.state = DISK_ROUND_IDLE;
+        retainer->round = (struct disk_round){0};
     }
     bool compacts = is_compacting(retainer, &history, now);
     crowd_turn(retainer, &history, compacts, now);

@@ -135,6 +135,17 @@ static void deleted_files_are_freed_at_once(void **state)
     assert_false(status_of(fixture)->is_alarmed);
 }
 
+static void a_disk_that_is_tight_for_a_moment_gets_no_history(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct shortage *shortage = &fixture->node->shortage;
+    struct disk_round round = {0};
+    struct store_history history = {.revision = 1000, .used = 40 * MIB64};
+    leave(fixture, SPACE_LOW + MIB, 6);
+    assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), 0);
+    assert_true(disk_round_step(&round, shortage, &history, NS_PER_S + DISK_ROUND_CONFIRM_NS) > 0);
+}
+
 /* As if a snapshot of the filesystem kept the files. */
 static void rounds_that_free_nothing_become_rare(void **state)
 {
@@ -275,6 +286,7 @@ int main(void)
         OF_THREE(a_member_that_is_gone_has_no_space),
         MEMBER(history_that_cannot_end_the_alarm_stays),
         MEMBER(deleted_files_are_freed_at_once),
+        MEMBER(a_disk_that_is_tight_for_a_moment_gets_no_history),
         MEMBER(rounds_that_free_nothing_become_rare),
         MEMBER(a_disk_without_inodes_is_low),
         MEMBER(a_stalled_backup_is_named_and_ends),
