@@ -3,11 +3,12 @@
  *
  *     IDLE --(disks want history)--> DELETING --(so many bytes are freed)--> WAITING --> IDLE
  *
- * IDLE      A small history must be wanted for DISK_ROUND_CONFIRM_NS. Another program that fills
- * the disk passes quickly through the range in which deleting it would help. DELETING  Compactions
- * follow each other without a pause. Deleted files are the newest history, so many steps may free
- * nothing. WAITING   The history stays at the size that was reached, for DISK_ROUND_PAUSE_NS. If
- * the disks then want as much as before, the round has not helped, and each further pause is four
+ * IDLE      Tight disks must want a small history for DISK_ROUND_CONFIRM_NS. Another program that
+ *           fills a disk passes quickly through the range in which deleting it would help.
+ * DELETING  Compactions follow each other without a pause. Deleted files are the newest history, so
+ *           many steps may free nothing.
+ * WAITING   The history stays at the size that was reached, for DISK_ROUND_PAUSE_NS. If the disks
+ *           then want as much as before, the round has not helped, and each further pause is four
  *           times as long.
  *
  * No I/O and no clock.
