@@ -144,6 +144,7 @@ static void damage_rows(struct world *world, struct sim_host *host, bool is_valu
         return;
     for (uint64_t left = is_value ? 1 + faults_below(world, VALUES_MAX) : 1;
          left && draw_row(world, host, is_value, last_column, &row); left--) {
+        CHECK(row.data);
         backend_memory_damage(home_memory_current(host->memory), buf_bytes(&row), is_value);
         faults_count(world, is_value ? WORLD_rotten_values : WORLD_rotten_tables);
         rot_of(world, host)->damaged_ns = world->now_ns;
