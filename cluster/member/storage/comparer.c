@@ -14,6 +14,7 @@ static void tell(struct comparer *comparer, struct store_position position, bool
     uint8_t frame[DIVERGENCE_WORD_SIZE];
     struct divergence_word word = {asks, raft_current_term(common->raft), position};
     divergence_word_encode(&word, frame);
+    TRACE(common->trace, "position told index=%" PRIu64, position.index);
     common_tell(common, DIVERGENCE_KIND_WORD, bytes_of(frame, sizeof frame));
 }
 

@@ -174,11 +174,42 @@ static void every_member_is_asked_for_a_store(void **state)
     assert_int_equal(count_of(fixture, "store wanted of=7\n"), 0);
 }
 
+/* Returns how often the member responds when its leader asks for its position. */
+static size_t positions_told(struct fixture *fixture, bool lacks_store)
+{
+    struct node *node = fixture->node;
+    struct comparer *comparer = &node->comparer;
+    struct divergence_word word = {.asks = true};
+    uint8_t frame[DIVERGENCE_WORD_SIZE];
+    raft_id leader = node->common.leader;
+    assert_true(divergence_find(&comparer->divergence, comparer->divergence.last, &word.position));
+    divergence_word_encode(&word, frame);
+    buf_clear(&fixture->lines);
+    node->common.leader = SENDER;
+    node->transfer.lacks_store = lacks_store;
+    fixture->tracing = true;
+    node_pass_frame(node, SENDER, comparer_part.frame_first, bytes_of(frame, sizeof frame));
+    settle(fixture);
+    fixture->tracing = false;
+    node->transfer.lacks_store = false;
+    node->common.leader = leader;
+    buf_append_u8(&fixture->lines, 0);
+    return count_of(fixture, "position told");
+}
+
+/* Two of three would outvote the only intact member. */
+static void no_position_is_told_without_a_store(void **state)
+{
+    assert_int_equal(positions_told(*state, false), 1);
+    assert_int_equal(positions_told(*state, true), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         MEMBER(whoever_works_is_waited_for),
         MEMBER(whoever_works_says_so),
+        MEMBER(no_position_is_told_without_a_store),
         cmocka_unit_test_setup_teardown(every_member_is_asked_for_a_store, setup_of_three, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
