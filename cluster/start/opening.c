@@ -147,6 +147,9 @@ static enum err_code open_store(struct opening *opening, struct home *home,
         home_verdict(home) == HOME_SOUND)
         return err_wrap(err, code, "open the store in \"%s\" (the log is whole, and \"concordfs rebuild\" "
                         "has another store fetched from the others)", path);
+    if (code == ERR_CORRUPT && recovery && home_verdict(home) == HOME_SOUND &&
+        (!opening->start.listen[0] || recovery->mark.configuration))     /* it has no peers */
+        return err_wrap(err, code, "open the store in \"%s\" (restore a backup into a new folder)", path);
     if (code == ERR_NOT_FOUND && recovery)
         return err_wrap(err, code, "open the store in \"%s\" (put it back, or %s)", path,
                         may_be_fetched(opening, recovery) ? "fetch it from the others with \"concordfs rebuild\""

@@ -33,14 +33,16 @@ void damage_get_status(const struct damage *damage, struct kv_damage_status *ret
 static const char *remedy(const struct damage *damage)
 {
     const struct common *common = damage->common;
+    if (!common->is_alone && common->repair.is_stuck && damage->old_count)
+        return "no other member has supplied an intact copy yet; compact the damaged history";
     if (!common->is_alone)
         return common->repair.is_stuck ? "no other member has supplied an intact copy yet"
                                        : "it is being repaired from the other members";
     if (damage->applier->is_damaged)
         return "nothing can be saved any more: copy what can be read (mount with reads=local if "
                "necessary), and restore a backup";
-    return damage_needs_store(damage) || !damage->files.count
-               ? "the rest is served: copy it, or restore a backup"
+    return damage_needs_store(damage)
+               ? "the rest is served, but a restart may fail: copy it now, or restore a backup"
                : "the rest is served: overwrite or delete what is damaged, or restore a backup";
 }
 
