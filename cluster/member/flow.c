@@ -12,6 +12,7 @@
 #include "proto/kv_pb.h"
 
 #define INLINE_TIMER_NS (2 * INLINE_SLOW_NS) /* no inline work with a tick due so soon */
+#define PROOF_NS NS_PER_S                    /* after the last flush */
 
 /* ---- what the core hands out ---- */
 
@@ -130,10 +131,23 @@ static bool may_apply(const struct flow *flow)
     return !common_store_is_held(flow->common) && !transfer_is_restoring(flow->transfer);
 }
 
+/* Damage in the last flush looks like a tear, and is cut off (wal/FORMAT). A sole member has no
+ * peer that would restore it, so it flushes the commit index that follows its last entry: that
+ * proves the flush before. Returns INT64_MAX if nothing is to be proven. */
+static int64_t next_proof_ns(const struct flow *flow)
+{
+    const struct logwriter *writer = flow->writer;
+    bool is_wanted = flow->common->is_alone && !flow->common->stopping && !writer->flush &&
+                     !writer->must_flush && writer->commit_appended > writer->commit_flushing;
+    return is_wanted ? writer->flush_ended_ns + PROOF_NS : INT64_MAX;
+}
+
 static bool work(void *part)
 {
     struct flow *flow = part;
     hand_out(flow);
+    if (common_now(flow->common) >= next_proof_ns(flow))
+        logwriter_want_flush(flow->writer);
     transport_flush(flow->transport);
     transport_tell_removed(flow->transport);
     size_t waiting = inline_waiting(flow);
@@ -162,7 +176,8 @@ void flow_gather_faults(struct flow *flow)
 static int64_t next_wake_ns(const void *part)
 {
     const struct flow *flow = part;
-    return flow->hold_commit ? INT64_MAX : logwriter_next_wake_ns(flow->writer);
+    int64_t writer_ns = logwriter_next_wake_ns(flow->writer), proof_ns = next_proof_ns(flow);
+    return flow->hold_commit ? INT64_MAX : proof_ns < writer_ns ? proof_ns : writer_ns;
 }
 
 /* ---- the end ---- */
