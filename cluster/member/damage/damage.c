@@ -211,12 +211,34 @@ void damage_check_ended(struct damage *damage)
 
 /* ---- saving ---- */
 
+static bool has_damage(struct bytes note)
+{
+    struct damage_record record = {0};
+    bool has = damage_record_decode(note, &record) &&
+               (record.broad.has_tables || record.broad.has_unlisted || record.values.size);
+    damage_record_release(&record);
+    return has;
+}
+
+/* An empty note fits on a full disk. Like a note with damage, it makes the next start check the
+ * store. */
+static void save_suspicion(struct home *home)
+{
+    struct buf old = {0};
+    struct err ignored;
+    if (home_note_read(home, &old, &ignored) || (old.size && !has_damage(buf_bytes(&old))))
+        (void)!home_note_write(home, BYTES_EMPTY, &ignored);
+    buf_release(&old);
+}
+
 static void run_save(struct worker_job *job)
 {
     struct damage *damage = container_of(job, struct damage, saving.job);
     struct damage_saving *saving = &damage->saving;
     saving->err.code =
         home_note_write(damage->common->home, buf_bytes(&saving->note), &saving->err);
+    if (saving->err.code == ERR_NO_SPACE && has_damage(buf_bytes(&saving->note)))
+        save_suspicion(damage->common->home);
 }
 
 static void on_saved(struct worker_job *job)
@@ -339,7 +361,7 @@ static void survey(struct damage *damage)
 
 /* ---- the part ---- */
 
-/* Without a readable record the next check is due soon, and finds the damage again. */
+/* If the record is empty or unreadable, a check begins now, and finds the damage again. */
 void damage_open(struct damage *damage, const char *missing)
 {
     struct home *home = damage->common->home;
@@ -348,11 +370,14 @@ void damage_open(struct damage *damage, const char *missing)
     if (missing) {
         err_set(&why, ERR_CORRUPT, "%s", missing);
         damage_add_tables(damage, &why);
-    } else if (home && home_note_read(home, &note, NULL) == ERR_OK && !MUTANT(DAMAGE_FORGOTTEN) &&
-               damage_record_decode(buf_bytes(&note), &damage->record) && damage_is_known(damage)) {
-        on_discovered(damage);
-        on_changed(damage, false);
-        damage->saving.is_due = false;
+    } else if (home && home_note_read(home, &note, NULL) == ERR_OK && !MUTANT(DAMAGE_FORGOTTEN)) {
+        if (!damage_record_decode(buf_bytes(&note), &damage->record)) {
+            damage->discoveries++;
+        } else if (damage_is_known(damage)) {
+            on_discovered(damage);
+            on_changed(damage, false);
+            damage->saving.is_due = false;
+        }
     }
     buf_release(&note);
 }
