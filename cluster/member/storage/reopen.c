@@ -61,6 +61,8 @@ static void done(struct worker_job *job)
     } else if (reopen->code == ERR_CORRUPT && reopen->is_detached && !common->is_alone &&
                common->repair.is_needed) {
         reopen->state = REOPEN_LOST;
+        reopen->applier->is_damaged = true; /* it waits for another store now, not for space */
+        reopen->applier->no_space = false;
     } else if (reopen->code != ERR_OK) {
         common_fail(common, reopen->code, &reopen->err);
     }
