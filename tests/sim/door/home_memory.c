@@ -123,6 +123,7 @@ static enum err_code door_open(struct home *home, bool create, struct backend **
     if (!self->current)
         self->current = backend_memory_new(self->log_size_max);
     *ret = backend_memory_open(self->current);
+    CHECK((*ret)->ops->flush(*ret, err) == ERR_OK); /* as with LevelDB, what an opening finds is durable */
     return ERR_OK;
 }
 
