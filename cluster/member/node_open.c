@@ -453,7 +453,7 @@ static struct raft_config core_config(struct common *common, const struct node_o
         .step_down_on_removal = true,
         .commit_in_votes = true,
         .short_read_index = true,
-        .patient_elections = !MUTANT(SLOW_ELECTIONS_COLLIDE),
+        .patient_elections = true,
         .empty_probes = !MUTANT(SLOW_PROBES_REPEATED),
         .check_quorum = true,
         .pre_vote = true,

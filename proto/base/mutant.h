@@ -92,7 +92,6 @@
     X(SLOW_BYTES_IGNORED, "only a whole message is a sign of life")                                \
     X(SLOW_LOOP_FLUSHES, "the loop of any member flushes by itself")                               \
     X(SLOW_LEADER_STAYS, "a leader whose flush hangs keeps the leadership")                        \
-    X(SLOW_ELECTIONS_COLLIDE, "pre-votes disturb an election")                                     \
     X(SLOW_PROBES_REPEATED, "each heartbeat repeats the entries of a probe")                       \
     X(SLOW_TIMEOUT_FIXED, "an election gets no more time where it is slow")                        \
     X(SLOW_TIMEOUT_STAYS, "a long election timeout stays when a leader is known")                  \

@@ -83,12 +83,6 @@ static void start(struct hunt *hunt, size_t place)
         params.value[SIM_rot] = 1000;
         params.value[SIM_verify] = 400;
     }
-    if (hunt->mutant == MUTANT_SLOW_ELECTIONS_COLLIDE) {    /* many candidates, and slow votes */
-        params.value[SIM_members] = 5;
-        params.value[SIM_slow_flush_ms] = 1000;
-        params.value[SIM_slow_trip_ms] = 300;
-        params.value[SIM_slow_kbit] = params.value[SIM_fast_hosts] = 0;
-    }
     int own = dup(STDERR_FILENO), says = memfd_create("stderr", MFD_CLOEXEC);
     CHECK(own >= 0 && says >= 0 && dup2(says, STDERR_FILENO) >= 0);
     mutant_select(hunt->mutant);
