@@ -532,7 +532,7 @@ void proposer_answer(struct proposer *proposer, struct store_result *result)
     struct proposal *proposal = find(proposer, result->session, result->number);
     if (!proposal)
         return;
-    if (result->code == ERR_SESSION_LOST) {
+    if (result->is_session_unknown) {
         session_lost(proposer);
         return;
     }

@@ -665,6 +665,7 @@ static enum err_code apply_in_session(struct store *store, const struct entry *e
     if (verdict == SESSION_REPEATED)
         return apply_repeated(store, request, want, status, revision, ret, err);
     if (verdict == SESSION_UNKNOWN) {
+        ret->is_session_unknown = true;
         ret->code = err_set(&ret->err, ERR_SESSION_LOST, "the session has expired");
         return ERR_OK;
     }

@@ -169,7 +169,8 @@ struct store_token {
 /* What an entry did, for whoever waits. */
 struct store_result {
     uint64_t session, number;           /* of the request; how its waiter is found */
-    enum err_code code;                 /* OK or a RESULT code; SESSION_LOST for an unknown session */
+    enum err_code code;                 /* OK or a RESULT code; SESSION_LOST if the outcome cannot be told */
+    bool is_session_unknown;            /* with that: no later request of the session is done either */
     bool is_session_open;               /* then session is the new id, number the opener's nonce */
     kv_rev revision;                    /* after the entry */
     kv_time stamp;
