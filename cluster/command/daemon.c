@@ -194,7 +194,7 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     fill_standard_streams();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
-    table_fault_catch(daemon->data->route);
+    table_fault_catch();
     daemon->ready_fd = -1;
     if (daemon->foreground || daemon->is_successor)
         return run(context);

@@ -1,23 +1,114 @@
-/* All but table_fault_catch runs in a signal handler: no stdio, no heap. */
 #include "mvcc/backend/table_fault.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include "proto/base/bytes.h"
 
 #define LINE_SIZE (PATH_MAX + 128)
+#define TABLE_SUFFIX ".ldb"
+
+/* LevelDB maps tables only where addresses have 64 bits. */
+#if UINTPTR_MAX > UINT32_MAX
+
+/* ---- the copy of filter and index ---- */
+
+typedef void *mmap_function(void *, size_t, int, int, int, off_t);
+
+/* The mmap of the C library, or of a preloaded one. A static program has neither. */
+static void *map(void *address, size_t size, int protection, int flags, int fd, off_t offset)
+{
+    static mmap_function *_Atomic next;
+    if (!next) {
+        mmap_function *found;
+        void *symbol = dlsym(RTLD_NEXT, "mmap");
+        memcpy((void *)&found, (const void *)&symbol, sizeof found);
+        next = found;
+    }
+    if (next)
+        return next(address, size, protection, flags, fd, offset);
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+    return (void *)syscall(SYS_mmap, address, size, protection, flags, fd, offset);
+}
+
+static bool is_table(int fd)
+{
+    char link[32], path[PATH_MAX];
+    size_t suffix = strlen(TABLE_SUFFIX);
+    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    ssize_t size = readlink(link, path, sizeof path);
+    return size > (ssize_t)suffix && memcmp(path + size - suffix, TABLE_SUFFIX, suffix) == 0;
+}
+
+/* Returns an offset before which the table has data blocks only. A table ends with filter, list of
+ * filters, index, and a footer that begins with the offset and size of that list and the offset of
+ * the index. The filter has its bits, 4 bytes for each 2 KiB of data, and the size of the bits
+ * (LevelDB's table_format.md). If one of these numbers is damaged, LevelDB uses no filter. */
+static size_t find_data_end(int fd, size_t size)
+{
+    enum { FOOTER_SIZE = 48, FILTER_TAIL_SIZE = 10 };
+    uint8_t footer[FOOTER_SIZE], bits_size[4];
+    if (size < FOOTER_SIZE ||
+        pread(fd, footer, FOOTER_SIZE, (off_t)(size - FOOTER_SIZE)) != FOOTER_SIZE)
+        return 0;
+    struct cursor cursor = cursor_of(bytes_of(footer, FOOTER_SIZE));
+    uint64_t list = cursor_varint(&cursor);
+    (void)cursor_varint(&cursor);
+    uint64_t index = cursor_varint(&cursor);
+    if (index >= size || list > index ||
+        pread(fd, bits_size, 4, (off_t)(list - FILTER_TAIL_SIZE)) != 4)
+        return 0;
+    uint64_t filter_size = get_le32(bits_size) + 4 * (list / 2048 + 2) + FILTER_TAIL_SIZE;
+    return filter_size < list ? list - filter_size : 0;
+}
+
+/* What cannot be read stays zero. That includes the footer, so LevelDB reports the damage. */
+static bool copy_tail(char *table, size_t size, int fd)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), at = find_data_end(fd, size) / page * page;
+    if (map(table + at, size - at, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED,
+            -1, 0) == MAP_FAILED)
+        return false;
+    for (ssize_t count; at < size && (count = pread(fd, table + at, size - at, (off_t)at)) > 0;)
+        at += (size_t)count;
+    return true;
+}
+
+/* Takes the place of the C library's function, because LevelDB's C interface has no other way to
+ * learn that a table is opened. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+void *mmap(void *address, size_t size, int protection, int flags, int fd, off_t offset)
+{
+    void *mapped = map(address, size, protection, flags, fd, offset);
+    if (mapped == MAP_FAILED || protection != PROT_READ || flags != MAP_SHARED || offset ||
+        !is_table(fd) || copy_tail(mapped, size, fd))
+        return mapped;
+    munmap(mapped, size);
+    errno = ENOMEM;
+    return MAP_FAILED;
+}
+
+#if defined(__GLIBC__) && !defined(_FILE_OFFSET_BITS)
+/* The name that a LevelDB calls which was built for large files. */
+__typeof__(mmap64) mmap64 __attribute__((alias("mmap")));
+#endif
+
+#endif
+
+/* ---- the signal handler: no stdio, no heap ---- */
 
 static size_t page_size;
-static const char *data_route;
 
 /* Takes a hexadecimal number, and the character behind it. */
 static uintptr_t take_hex(const char **at)
@@ -59,62 +150,18 @@ static bool find_mapping(uintptr_t address, char line[LINE_SIZE])
     return is_found;
 }
 
-/* Opens the table that the kernel calls path. Another folder may be mounted over that path, so the
- * part below the data folder is opened through the route. */
-static int open_table(const char *path)
-{
-    char name[PATH_MAX];
-    ssize_t size = readlink(data_route, name, sizeof(name));
-    if (size <= 0 || strncmp(path, name, (size_t)size) != 0 || path[size] != '/')
-        return open(path, O_RDONLY | O_CLOEXEC);
-    int folder = open(data_route, O_PATH | O_CLOEXEC);
-    if (folder < 0)
-        return -1;
-    int fd = openat(folder, path + size + 1, O_RDONLY | O_CLOEXEC);
-    close(folder);
-    return fd;
-}
-
-/* Returns an offset before which the table has data blocks only; 0: it cannot be read. A table ends
- * with filter, list of filters, index, and a footer that begins with the offset of that list. The
- * filter has its bits, 4 bytes for each 2 KiB of data, and the size of the bits (LevelDB's
- * table_format.md). */
-static uint64_t find_data_end(const char *path)
-{
-    enum { FOOTER_SIZE = 48, FILTER_TAIL_SIZE = 10 };
-    uint8_t footer[FOOTER_SIZE] = {0}, bits_size[4] = {0};
-    int fd = open_table(path);
-    if (fd < 0)
-        return 0;
-    bool is_read = pread(fd, footer, FOOTER_SIZE, lseek(fd, -FOOTER_SIZE, SEEK_END)) == FOOTER_SIZE;
-    struct cursor cursor = cursor_of(bytes_of(footer, FOOTER_SIZE));
-    uint64_t list = cursor_varint(&cursor);
-    is_read = is_read && pread(fd, bits_size, 4, (off_t)(list - FILTER_TAIL_SIZE)) == 4;
-    close(fd);
-    uint64_t filter_size = get_le32(bits_size) + 4 * (list / 2048 + 2) + FILTER_TAIL_SIZE;
-    return is_read && filter_size < list ? list - filter_size : 0;
-}
-
 static struct iovec part_of(const char *text)
 {
     return (struct iovec){(void *)text, strlen(text)};
 }
 
-/* Replaces the page if it has data blocks only. line: "START-END r--s OFFSET ..". */
-static bool replace(char *page, const char *line, const char *path)
+static bool replace(char *page, const char *path)
 {
-    const char *place = strchr(line, ' ') + sizeof(" r--s");
-    uint64_t offset = (uintptr_t)page - take_hex(&line) + take_hex(&place);
-    bool is_replaced = offset + page_size <= find_data_end(path) &&
-                       mmap(page, page_size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1,
-                            0) != MAP_FAILED;
     struct iovec parts[] = {part_of("concordfs: the disk cannot read a part of \""), part_of(path),
-                            part_of(is_replaced ? "\"; the rest is served"
-                                                : "\", so this member ends. Check the disk and run "
-                                                  "\"concordfs rebuild\", or restore a backup"),
-                            part_of("\n")};
-    (void)!writev(STDERR_FILENO, parts, 4);
-    return is_replaced;
+                            part_of("\"; the rest is served\n")};
+    (void)!writev(STDERR_FILENO, parts, 3);
+    return mmap(page, page_size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) !=
+           MAP_FAILED;
 }
 
 static void on_fault(int number, siginfo_t *info, void *context)
@@ -123,9 +170,9 @@ static void on_fault(int number, siginfo_t *info, void *context)
     int saved = errno;
     (void)context;
     bool goes_on = info->si_code == BUS_ADRERR && find_mapping((uintptr_t)page, line);
-    const char *path = strchr(line, '/');
-    if (goes_on && path) /* without one, another thread has just replaced the page */
-        goes_on = strstr(strrchr(path, '/'), ".ldb") && replace(page, line, path);
+    const char *name = strpbrk(line, "/[");
+    if (goes_on && name) /* without one, another thread has just replaced the page */
+        goes_on = *name == '/' && strstr(strrchr(name, '/'), TABLE_SUFFIX) && replace(page, name);
     if (!goes_on) {
         (void)signal(number, SIG_DFL);
         (void)raise(number);
@@ -133,10 +180,9 @@ static void on_fault(int number, siginfo_t *info, void *context)
     errno = saved;
 }
 
-void table_fault_catch(const char *route)
+void table_fault_catch(void)
 {
     struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO};
-    data_route = route;
     page_size = (size_t)sysconf(_SC_PAGESIZE);
     sigaction(SIGBUS, &action, NULL);
 }

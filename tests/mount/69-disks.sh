@@ -43,14 +43,15 @@ with open(sys.argv[1], 'r+b') as file, mmap.mmap(file.fileno(), 0) as image:
             image[at] ^= 1" "$work/image" "$1" "$2"
 }
 
-# Beyond the end of a mapped file, a read is a SIGBUS too. This takes the filter away.
+# Beyond the end of a mapped file, a read is a SIGBUS too. This also takes the filter and the index away.
 start_mount
 fill_store
 start_mount
 truncate -s 900K "$table"
-fails_with "connect" cat "$mnt/small-1100"
-wait "$daemon" || true
-grep -q "\"$table\", so this member ends" "$log" || wrong "the log does not say why it ends"
+fails_with "input/output error" cat "$mnt/small-1100"
+grep -q "\"$table\"; the rest is served" "$log" || wrong "the log does not name the shortened table"
+silent "a file in the rest of the shortened table" cmp "$work/small-0100" "$mnt/small-0100"
+kill_mount
 
 mkdir "$work/disk"
 data=$work/disk/data

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "mvcc/backend/findings.h"
+#include "mvcc/backend/table_fault.h"
 #include "mvcc/home/home.h"
 #include "mvcc/home/home_files.h"
 #include "mvcc/home/table_check.h"
@@ -124,6 +125,27 @@ static void a_check_sees_what_the_cache_hides(void **state)
     free(path);
 }
 
+/* LevelDB verifies its filter and index only when it opens a table. */
+static void damage_in_an_open_table_hides_no_row(void **state)
+{
+    struct rig *rig = *state;
+    struct buf table = {0}, value = {0};
+    struct bytes key = BYTES_LITERAL("k/some/folder/with/a/long/name/000099");
+    char *path = read_file(rig, "*.ldb", &table);
+    table_fault_catch();
+    assert_true(table.size < 4096); /* so the data blocks are in the copied page, too */
+    for (size_t i = 0; i < table.size; i++) {
+        write_byte(path, i, (uint8_t)~table.data[i]);
+        assert_ok(rig->backend->ops->get(rig->backend, NULL, key, &value, NULL));
+        write_byte(path, i, table.data[i]);
+    }
+    assert_int_equal(truncate(path, 0), 0);
+    assert_ok(rig->backend->ops->get(rig->backend, NULL, key, &value, NULL));
+    buf_release(&table);
+    buf_release(&value);
+    free(path);
+}
+
 /* LevelDB would take the record for unfinished, and delete the table that it names. */
 static void a_wrong_size_in_the_manifest_costs_no_table(void **state)
 {
@@ -149,6 +171,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_changed_byte_is_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_check_sees_what_the_cache_hides, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(damage_in_an_open_table_hides_no_row, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_wrong_size_in_the_manifest_costs_no_table, set_up,
                                         tear_down),
     };
