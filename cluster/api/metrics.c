@@ -109,7 +109,7 @@ static void damage_write(const struct kv_damage_status *damage, struct buf *ret)
                          "Damaged stores that were replaced.", (double)damage->repaired_stores);
     metrics_text_gauge(ret, "concordfs_verified_timestamp_seconds",
                        "End of the last check of the store; 0: never.",
-                       (double)(damage->verified / NS_PER_S));
+                       (double)damage->verified / NS_PER_S);
 }
 
 static void reads_write(const struct kv_read_status *reads, struct buf *ret)

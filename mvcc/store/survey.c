@@ -97,7 +97,7 @@ static void add_file(struct walk *walk, struct bytes key)
     if (bytes_starts_with(key, BYTES_LITERAL(KV_PIN_PREFIX)))
         key = BYTES_LITERAL(KV_PIN_PREFIX); /* the keys of its copies are binary */
     for (size_t i = 0; i < key.size && i < sizeof name.text - 1; i++)
-        name.text[i] = key.data[i] < ' ' || key.data[i] == 0x7f ? '?' : (char)key.data[i];
+        name.text[i] = (char)(key.data[i] < ' ' || key.data[i] == 0x7f ? '?' : key.data[i]);
     for (size_t i = 0; i < files->count && i < KV_DAMAGED_NAMES_MAX; i++)
         if (key.size < sizeof name.text && strcmp(files->names[i].text, name.text) == 0)
             return;
