@@ -1,6 +1,7 @@
 # history: the commands log, diff, restore, revision, pin and publish
 libcluster_a_SOURCES += \
 	cluster/command/history/change_log.c cluster/command/history/change_log.h \
+	cluster/command/history/command_log.h cluster/command/history/command_rule.h cluster/command/history/command_summary.h \
 	cluster/command/history/describe.c cluster/command/history/describe.h \
 	cluster/command/history/hunks.c cluster/command/history/hunks.h \
 	cluster/command/history/location.c cluster/command/history/location.h \
