@@ -14,6 +14,15 @@
  *     today  yesterday  yesterday 09:00  09:00 a day means its beginning
  *     2026-12-24 09:00:30 +0100                spaces between the parts
  *
+ * They also accept phrases. Version 0.3 allows pins of such names, so a pin takes precedence:
+ *
+ *     an hour ago  1 month ago  last week      months are those of the calendar
+ *     monday  last monday  9am  friday at noon the latest such day; "last" excludes today
+ *     Thu Dec 24 09:00:30 CET 2026             date(1), with its parts in any order
+ *     Dec 24 09:00:30                          syslog: the latest such day
+ *     Thu 2026-12-24 09:00:30 CET              systemd
+ *     revision 812  r812                       as log and .snapshot print it
+ *
  * A time without a zone is UTC in a mount, and local time in a command. Any thread.
  */
 #ifndef PROTO_WHEN_H
@@ -35,15 +44,25 @@ struct when {
     enum when_kind kind;
     kv_rev revision; /* at least 1 */
     kv_time time;
+    /* If the text ends with whole seconds or milliseconds: the last instant of that second or
+     * millisecond. Otherwise 0. */
+    kv_time end;
+    /* It has a form in which commands print the time of a revision, cut off after the last digit:
+     * "2026-12-24 09:00:30 +0100" or "2026-12-24T09:00:30.250Z". Such a revision is up to end. */
+    bool is_printed;
+    bool may_be_pin; /* a phrase, which is also a valid name of a pin */
 };
 
 /* Parses a name in .snapshot. It reads no clock and no file. */
 struct when when_parse_name(struct bytes name);
 /* Parses an argument of a command, in the zone of the process. */
 struct when when_parse_argument(struct bytes text, kv_time now);
-/* Returns true if a pin may have this name: neither parser takes it for anything else, and it does
+/* Returns true if a pin may have this name: it is no revision or time, except as a phrase, and does
  * not begin with '-', '@' or '.'. It reads no clock and no file. */
 bool when_is_pin_name(struct bytes name);
+/* Returns true if digits, which are a revision, look like a recent date or a time of day: 20261224,
+ * 202612240900, 1798102800, 0900. Writes the argument that means this time. */
+bool when_digits_resemble_time(struct bytes digits, kv_time now, char ret[WHEN_NAME_SIZE]);
 
 /* Writes the name of revision in a listing. Such names sort by time, and then by revision. */
 void when_format_name(kv_time time, kv_rev revision, char ret[WHEN_NAME_SIZE]);

@@ -11,8 +11,12 @@ static void check_when(struct bytes text)
 {
     char name[WHEN_NAME_SIZE];
     struct when when = when_parse_argument(text, 1798070400 * NS_PER_S);
-    CHECK((when.kind == WHEN_PIN) == when_is_pin_name(text));
-    CHECK((when.kind == WHEN_PIN) == (when_parse_name(text).kind == WHEN_PIN));
+    bool is_pin = when.kind == WHEN_PIN || when.may_be_pin;
+    CHECK(is_pin == when_is_pin_name(text));
+    CHECK(is_pin == (when_parse_name(text).kind == WHEN_PIN));
+    CHECK(when.end ? when.end > when.time && when.end - when.time < NS_PER_S : !when.is_printed);
+    if (when_digits_resemble_time(text, 1798070400 * NS_PER_S, name))
+        CHECK(when.kind == WHEN_REVISION || when.kind == WHEN_INVALID);
     if (when.kind != WHEN_TIME || when.time < 0)
         return;
     when_format_name(when.time, 7, name);
