@@ -623,7 +623,7 @@ static bool has_shape(struct bytes text, const char *shape)
 {
     bool fits = text.size == strlen(shape);
     for (size_t i = 0; fits && i < text.size; i++)
-        fits = text.data[i] == shape[i] || (shape[i] == '0' && isdigit(text.data[i])) ||
+        fits = text.data[i] == (uint8_t)shape[i] || (shape[i] == '0' && isdigit(text.data[i])) ||
                (shape[i] == '+' && text.data[i] == '-');
     return fits;
 }

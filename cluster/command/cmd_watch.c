@@ -18,6 +18,7 @@
 #include "cluster/command/flags.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/signals.h"
+#include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
@@ -360,16 +361,44 @@ static int resolve_first_revision(struct watch *watch)
     struct err err = {0};
     struct revision_argument when = {0};
     struct history_scope scope = revision_argument_scope(watch->key);
-    int status = CMD_OK;
-    if (!revision_argument_is_number(watch->first_revision, &when.revision)) {
-        enum err_code code = client_open_at(&client, &watch->flags.remote, &err);
-        status = code != ERR_OK ? cmd_fail_reading("watch", code, &err)
+    enum err_code code = revision_argument_is_number(watch->first_revision, &when.revision)
+                             ? ERR_OK
+                             : client_open_at(&client, &watch->flags.remote, &err);
+    int status = code != ERR_OK ? cmd_fail_reading("watch", code, &err)
                                 : revision_argument_resolve(&client, "watch", watch->first_revision,
                                                             &scope, REVISION_NUMBER, &when);
-        client_close(&client);
-    }
+    client_close(&client);
     watch->next_revision = when.revision;
     return status;
+}
+
+/* Tells a person why nothing may ever appear. To wait for a key or a revision is no error. */
+static void explain_silence(struct watch *watch)
+{
+    struct client client = {0};
+    struct err ignored;
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = watch->key,
+                                               .range_end = buf_bytes(&watch->end),
+                                               .limit = 1,
+                                               .keys_only = true,
+                                               .any_total = true,
+                                               .serializable = true}};
+    if (terminal_is_shown(stderr) &&
+        client_open_at(&client, &watch->flags.remote, &ignored) == ERR_OK &&
+        client_call(&client, &request, &response, &ignored) == ERR_OK) {
+        if (watch->first_revision && watch->next_revision > response.revision + 1)
+            terminal_print_line(stderr,
+                                "concordfs watch: waiting for revision %lld; the newest is %lld",
+                                (long long)watch->next_revision, (long long)response.revision);
+        if (response.result.range.count == 0)
+            terminal_print_line(stderr,
+                                "concordfs watch: waiting for \"%.*s\", which does not exist now%s",
+                                (int)watch->key.size, (const char *)watch->key.data,
+                                watch->end.size ? "" : "; --prefix watches a folder");
+    }
+    client_close(&client);
 }
 
 static int run(struct watch *watch)
@@ -382,6 +411,8 @@ static int run(struct watch *watch)
         remote_want_leader(watch->remote);
         code = begin(watch, &err);
     }
+    if (code == ERR_OK)
+        explain_silence(watch);
     int status = code == ERR_OK ? follow(watch) : cmd_fail_reading("watch", code, &err);
     remote_stream_close(&watch->stream);
     remote_close(watch->remote);

@@ -43,6 +43,7 @@ libcluster_a_SOURCES += \
 	cluster/command/host_list.c cluster/command/host_list.h \
 	cluster/command/load.c cluster/command/load.h \
 	cluster/command/options.c cluster/command/options.h \
+	cluster/command/pager.c cluster/command/pager.h \
 	cluster/command/probe_uv.c \
 	cluster/command/repack.c cluster/command/repack.h \
 	cluster/command/repair.c cluster/command/repair.h \

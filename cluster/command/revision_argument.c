@@ -6,7 +6,6 @@
 #include "cluster/command/cmd.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
-#include "proto/when.h"
 
 #define FORMS                                                                                      \
     "use a revision (812), a time (15m, \"yesterday 09:00\", 2026-12-24T09:00), or a pin that "    \
@@ -15,11 +14,12 @@
 struct resolution {
     struct client *client;
     const char *text;
+    const struct history_scope *scope; /* may be NULL */
     enum revision_use use;
     bool is_local;
     struct revision_argument result;
     struct err message; /* the error, or else the result in words */
-    bool is_misused;
+    bool is_misused, is_unknown_pin;
 };
 
 const char *local_time_format(kv_time time, char ret[LOCAL_TIME_SIZE])
@@ -48,11 +48,16 @@ struct history_scope revision_argument_scope(struct bytes key)
     return (struct history_scope){HISTORY_TREE, key};
 }
 
-static struct when parse(const char *text)
+static kv_time current_time(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
-    return when_parse_argument(bytes_of_text(text), (kv_time)now.tv_sec * NS_PER_S + now.tv_nsec);
+    return (kv_time)now.tv_sec * NS_PER_S + now.tv_nsec;
+}
+
+struct when revision_argument_parse(const char *text)
+{
+    return when_parse_argument(bytes_of_text(text), current_time());
 }
 
 bool revision_argument_is_number(const char *text, kv_rev *ret)
@@ -67,8 +72,9 @@ bool revision_argument_is_number(const char *text, kv_rev *ret)
 int revision_argument_check(const char *command, const char *name, const char *text, int minimum)
 {
     kv_rev number;
-    if (revision_argument_is_number(text, &number) ? number >= minimum
-                                                   : parse(text).kind != WHEN_INVALID)
+    if (revision_argument_is_number(text, &number)
+            ? number >= minimum
+            : revision_argument_parse(text).kind != WHEN_INVALID)
         return CMD_OK;
     const char *digits = text + (text[0] == '-');
     if (digits[strspn(digits, "0123456789")] == '\0')
@@ -120,32 +126,114 @@ static enum err_code explain_too_early(const char *text, const char *local,
                    history->floor_time ? local_time_format(history->floor_time, begin) : "");
 }
 
-static enum err_code resolve_time(struct resolution *resolution, kv_time time)
+static bool is_bound(const struct resolution *resolution)
+{
+    return resolution->use == REVISION_BOUND || resolution->use == REVISION_SINCE;
+}
+
+static enum err_code find_time(struct resolution *resolution, kv_time time, bool must_be_final,
+                               struct history_point *ret, struct err *err)
 {
     char local[LOCAL_TIME_SIZE];
-    struct err *err = &resolution->message;
     struct history_result history;
     struct history_query query = {.kind = HISTORY_TIMES,
                                   .times = &time,
                                   .time_count = 1,
-                                  .must_be_final = !resolution->is_local,
+                                  .must_be_final = must_be_final && !resolution->is_local,
                                   .serializable = true};
     local_time_format(time, local);
     enum err_code code = client_query_history(resolution->client, &query, &history, err);
     if (code == ERR_FUTURE)
-        err_set(err, code, "\"%s\" (%s) is in the future", resolution->text, local);
-    else if (code == ERR_OK && (history.count == 0 || history.points[0].revision == 0))
-        code = explain_too_early(resolution->text, local, &history, err);
-    if (resolution->use == REVISION_BOUND && (code == ERR_FUTURE || code == ERR_COMPACTED)) {
+        return err_set(err, code, "\"%s\" (%s) is in the future", resolution->text, local);
+    if (code == ERR_OK && (history.count == 0 || history.points[0].revision == 0))
+        return explain_too_early(resolution->text, local, &history, err);
+    if (code == ERR_OK)
+        *ret = history.points[0];
+    return code;
+}
+
+/* Finds the last revision of a printed time, whose second may not be over yet. */
+static enum err_code find_end(struct resolution *resolution, const struct when *when,
+                              struct history_point *ret, struct err *err)
+{
+    enum err_code code = ERR_FUTURE;
+    if (when->end < current_time())
+        code = find_time(resolution, when->end, true, ret, err);
+    if (code != ERR_FUTURE)
+        return code;
+    code = find_time(resolution, when->time, true, ret, err);
+    return code && code != ERR_COMPACTED ? code : find_time(resolution, when->end, false, ret, err);
+}
+
+/* Adds to the message if the scope has a change in the second of when that the user may have meant
+ * instead. This is advice, so errors are ignored. */
+static void mention_same_second(struct resolution *resolution, const struct when *when,
+                                bool is_end_used)
+{
+    struct err ignored, message = resolution->message;
+    struct history_point last = {0};
+    struct history_result log;
+    if (find_time(resolution, when->end, false, &last, &ignored) != ERR_OK ||
+        last.time < when->time)
+        return;
+    struct history_query query = {.kind = HISTORY_LOG,
+                                  .scope = resolution->scope
+                                               ? *resolution->scope
+                                               : (struct history_scope){.kind = HISTORY_EVERYTHING},
+                                  .serializable = true,
+                                  .revision = last.revision,
+                                  .limit = 2};
+    size_t other = is_end_used ? 1 : 0;
+    if (client_query_history(resolution->client, &query, &log, &ignored) != ERR_OK ||
+        log.count <= other || log.points[other].time < when->time)
+        return;
+    err_set(&resolution->message, ERR_INVALID,
+            is_end_used
+                ? "%s, the last of several changes in that second; the one before is %" PRId64
+                : "%s, before the changes of that second; to include them, use %" PRId64,
+            message.text, log.points[other].revision);
+}
+
+static enum err_code resolve_time(struct resolution *resolution, const struct when *when)
+{
+    char local[LOCAL_TIME_SIZE];
+    struct err *err = &resolution->message;
+    struct history_point point = {0};
+    bool has_end = when->end && resolution->use != REVISION_SINCE;
+    bool is_end_used = has_end && (when->is_printed || resolution->is_local);
+    enum err_code code = is_end_used ? find_end(resolution, when, &point, err)
+                                     : find_time(resolution, when->time, true, &point, err);
+    if (is_bound(resolution) && (code == ERR_FUTURE || code == ERR_COMPACTED)) {
         resolution->result.revision = resolution->result.source =
             code == ERR_FUTURE ? INT64_MAX : 0;
         return ERR_OK;
     }
     if (code != ERR_OK)
         return code;
-    const struct history_point *point = &history.points[0];
-    resolution->result = (struct revision_argument){point->revision, point->revision, point->time};
-    report(resolution, local);
+    resolution->result = (struct revision_argument){point.revision, point.revision, point.time};
+    report(resolution, local_time_format(when->time, local));
+    if (has_end && !resolution->is_local)
+        mention_same_second(resolution, when, is_end_used);
+    return ERR_OK;
+}
+
+/* ---- numbers ---- */
+
+static enum err_code resolve_number(struct resolution *resolution, kv_rev number)
+{
+    char time[WHEN_NAME_SIZE];
+    struct err *message = &resolution->message;
+    struct resolution now = *resolution;
+    now.is_local = true;
+    resolution->result.revision = resolution->result.source = number;
+    if (when_digits_resemble_time(bytes_of_text(resolution->text), current_time(), time))
+        err_set(message, ERR_INVALID, "\"%s\" is taken as a revision; for a time, write %s",
+                resolution->text, time);
+    else if (is_bound(resolution) && !resolution->is_local && resolve_now(&now) == ERR_OK &&
+             number > now.result.revision)
+        err_set(message, ERR_INVALID,
+                "revision %" PRId64 " does not exist yet; the newest is %" PRId64, number,
+                now.result.revision);
     return ERR_OK;
 }
 
@@ -176,6 +264,7 @@ static enum err_code resolve_other_pin(struct resolution *resolution,
     if (found && resolution->use != REVISION_TO_READ && !is_ambiguous)
         return accept_pin(resolution, found);
     resolution->is_misused = true;
+    resolution->is_unknown_pin = !found;
     if (!found)
         return err_set(err, ERR_INVALID, "no pin is named \"%s\"; " FORMS, name);
     if (resolution->use == REVISION_TO_READ)
@@ -189,8 +278,9 @@ static enum err_code resolve_other_pin(struct resolution *resolution,
                    name);
 }
 
-static enum err_code resolve_pin(struct resolution *resolution, const struct history_scope *scope)
+static enum err_code resolve_pin(struct resolution *resolution)
 {
+    const struct history_scope *scope = resolution->scope;
     struct err *err = &resolution->message;
     struct history_result history = {0};
     struct history_query query = {.kind = HISTORY_PINS, .serializable = resolution->is_local};
@@ -214,20 +304,22 @@ static enum err_code resolve_pin(struct resolution *resolution, const struct his
     return code ? code : resolve_other_pin(resolution, &history);
 }
 
-static enum err_code resolve(struct resolution *resolution, const struct history_scope *scope)
+static enum err_code resolve(struct resolution *resolution)
 {
-    struct when when = parse(resolution->text);
-    if (revision_argument_is_number(resolution->text, &when.revision) ||
-        when.kind == WHEN_REVISION) {
-        resolution->result.revision = resolution->result.source = when.revision;
-        return ERR_OK;
+    struct when when = revision_argument_parse(resolution->text);
+    if (when.kind == WHEN_PIN || when.may_be_pin) {
+        enum err_code code = resolve_pin(resolution);
+        if (when.kind == WHEN_PIN || !(resolution->is_unknown_pin || code == ERR_NOT_CAPABLE))
+            return code;
+        resolution->is_misused = false;
+        resolution->message = (struct err){0};
     }
+    if (revision_argument_is_number(resolution->text, &when.revision) || when.kind == WHEN_REVISION)
+        return resolve_number(resolution, when.revision);
     if (when.kind == WHEN_NOW)
         return resolve_now(resolution);
     if (when.kind == WHEN_TIME)
-        return resolve_time(resolution, when.time);
-    if (when.kind == WHEN_PIN)
-        return resolve_pin(resolution, scope);
+        return resolve_time(resolution, &when);
     return err_set(&resolution->message, ERR_INVALID, "\"%s\" is not valid; " FORMS,
                    resolution->text);
 }
@@ -236,11 +328,11 @@ int revision_argument_resolve(struct client *client, const char *command, const 
                               const struct history_scope *scope, enum revision_use use,
                               struct revision_argument *ret)
 {
-    struct resolution resolution = {.client = client, .text = text, .use = use};
+    struct resolution resolution = {.client = client, .text = text, .scope = scope, .use = use};
     int status = revision_argument_check(command, "the revision", text, 0);
     if (status != CMD_OK)
         return status;
-    enum err_code code = resolve(&resolution, scope);
+    enum err_code code = resolve(&resolution);
     if (resolution.is_misused)
         return cmd_usage(command, "%s", resolution.message.text);
     if (code != ERR_OK)
@@ -255,8 +347,9 @@ enum err_code revision_argument_find(struct client *client, const char *text,
                                      const struct history_scope *scope, enum revision_use use,
                                      struct revision_argument *ret, struct err *err)
 {
-    struct resolution resolution = {.client = client, .text = text, .use = use, .is_local = true};
-    enum err_code code = resolve(&resolution, scope);
+    struct resolution resolution = {
+        .client = client, .text = text, .scope = scope, .use = use, .is_local = true};
+    enum err_code code = resolve(&resolution);
     *ret = resolution.result;
     if (code != ERR_OK)
         *err = resolution.message;

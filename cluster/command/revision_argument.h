@@ -10,10 +10,12 @@
 
 #include "cluster/client/client.h"
 #include "cluster/command/options.h"
+#include "proto/when.h"
 
 #define REVISION_ARGUMENT_HELP                                                                     \
-    "A revision can be a number, a time (15m, \"2 days ago\", \"yesterday 09:00\",\n"              \
-    "2026-12-24T09:00, @UNIX, now; local time unless it has a zone), or the name of a pin.\n"
+    "A revision can be a number, the name of a pin, or a time: 15m, \"an hour ago\", monday, "     \
+    "9am,\n"                                                                                       \
+    "\"yesterday 09:00\", 2026-12-24T09:00, @UNIX, now, or as log, date or journalctl print it.\n"
 
 #define LOCAL_TIME_SIZE 40
 
@@ -25,6 +27,8 @@ enum revision_use {
     REVISION_NUMBER,
     /* As REVISION_NUMBER, but a future time is INT64_MAX, and one before history begins is 0. */
     REVISION_BOUND,
+    /* As REVISION_BOUND, but the changes of a printed time (when.h) come after the result. */
+    REVISION_SINCE,
 };
 
 struct revision_argument {
@@ -40,16 +44,21 @@ int revision_argument_check(const char *command, const char *name, const char *t
 #define OPTION_REVISION(type, field, least)                                                        \
     .take = revision_argument_take, OPTION_AT(type, field, const char *), .minimum = (least)
 int revision_argument_take(const struct option_use *use);
+/* As when_parse_argument, at the current time. */
+struct when revision_argument_parse(const char *text);
 /* Returns true if text is a plain number, which needs no member to be resolved. */
 bool revision_argument_is_number(const char *text, kv_rev *ret);
-/* Resolves text. For a time or a pin it prints the result on standard error. A number is returned
- * unchecked and without a request, so it works with every server. scope may be NULL, unless use is
- * REVISION_TO_READ. Returns CMD_USAGE for an unknown pin, and CMD_FAILED for other errors. */
+/* Resolves text. For a time or a pin it prints the result on standard error, and says if the scope
+ * has other changes in the same second. A number is returned unchecked, with a warning if it looks
+ * like a date. Except as a bound it needs no request, so it works with every server. scope may be
+ * NULL, unless use is REVISION_TO_READ. Returns CMD_USAGE for an unknown pin, and CMD_FAILED for
+ * other errors. */
 int revision_argument_resolve(struct client *client, const char *command, const char *text,
                               const struct history_scope *scope, enum revision_use use,
                               struct revision_argument *ret);
 /* The same without output, from the member's own state: it needs no quorum and logs nothing, and a
- * recent time may resolve to a later revision next time. */
+ * recent time may resolve to a later revision next time. Every time with seconds counts as printed.
+ */
 enum err_code revision_argument_find(struct client *client, const char *text,
                                      const struct history_scope *scope, enum revision_use use,
                                      struct revision_argument *ret, struct err *err) MUST_USE;
@@ -60,7 +69,7 @@ int cmd_fail_history(const char *command, enum err_code code, const struct err *
 /* Returns the scope of a key that a user has typed, with or without a final '/'. It borrows. */
 struct history_scope revision_argument_scope(struct bytes key);
 
-/* Writes "2026-12-24 09:00:30 +0100", which is also a valid argument. Returns ret. */
+/* Writes "2026-12-24 09:00:30 +0100", which as an argument includes time. Returns ret. */
 const char *local_time_format(kv_time time, char ret[LOCAL_TIME_SIZE]);
 
 #endif

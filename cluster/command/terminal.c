@@ -39,21 +39,46 @@ void terminal_escape(struct bytes text, enum terminal_kind kind, struct buf *ret
         take_character(&text, kind, ret);
 }
 
-/* Standard output is checked once, because a listing has a write for each key. */
-static bool is_terminal(FILE *file)
+void terminal_unescape(struct bytes text, struct buf *ret)
 {
-    static int is_output_terminal = -1;
+    while (text.size) {
+        char digits[3] = "";
+        if (text.size >= 4 && bytes_starts_with(text, BYTES_LITERAL("\\x")))
+            memcpy(digits, text.data + 2, 2);
+        uint8_t byte =
+            strspn(digits, "0123456789abcdef") == 2 ? (uint8_t)strtol(digits, NULL, 16) : 0;
+        bool is_escape = byte && (byte < ' ' || byte > '~');
+        buf_append_u8(ret, is_escape ? byte : text.data[0]);
+        text = bytes_skip(text, is_escape ? 4 : 1);
+    }
+}
+
+static bool is_output_checked, is_output_shown, are_errors_shown;
+
+/* Standard output is checked once, because a listing has a write for each key. */
+bool terminal_is_shown(FILE *file)
+{
     if (file != stdout)
-        return isatty(fileno(file));
-    if (is_output_terminal < 0)
-        is_output_terminal = isatty(STDOUT_FILENO);
-    return is_output_terminal;
+        return (file == stderr && are_errors_shown) || isatty(fileno(file));
+    if (!is_output_checked)
+        is_output_shown = isatty(STDOUT_FILENO);
+    is_output_checked = true;
+    return is_output_shown;
+}
+
+void terminal_assume_shown(FILE *file)
+{
+    CHECK(file == stdout || file == stderr);
+    if (file == stdout)
+        is_output_checked = is_output_shown = true;
+    else
+        are_errors_shown = true;
 }
 
 void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind)
 {
     struct buf escaped = {0};
-    if (is_terminal(to)) {
+    if (terminal_is_shown(to)) {
         terminal_escape(text, kind, &escaped);
         text = buf_bytes(&escaped);
     }
@@ -71,7 +96,7 @@ void terminal_print_line(FILE *to, const char *format, ...)
     va_end(arguments);
     CHECK(size >= 0);
     struct buf shown = {0};
-    if (is_terminal(to))
+    if (terminal_is_shown(to))
         terminal_escape(bytes_of(line, (size_t)size), TERMINAL_NAME, &shown);
     else
         buf_append(&shown, bytes_of(line, (size_t)size));

@@ -20,6 +20,12 @@ enum terminal_kind {
 
 /* Appends text as a terminal gets it. */
 void terminal_escape(struct bytes text, enum terminal_kind kind, struct buf *ret);
+/* The reverse, for a name that a user has copied. A NUL stays escaped. */
+void terminal_unescape(struct bytes text, struct buf *ret);
+/* Returns true if file is a terminal, or a pager's input. */
+bool terminal_is_shown(FILE *file);
+/* Declares that stdout or stderr is a pager's input. */
+void terminal_assume_shown(FILE *file);
 /* Appends a space and word, quoted for a shell, as printable text. */
 void terminal_shell_word(const char *word, struct buf *ret);
 void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind);

@@ -1,61 +1,107 @@
-/* concordfs diff: compares a file or folder at two points of its history. */
+/* concordfs diff: compares files or folders at two points of their history. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
+#include "cluster/command/history/change_log.h"
 #include "cluster/command/history/commands.h"
+#include "cluster/command/history/diff_stat.h"
+#include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/patch.h"
+#include "cluster/command/terminal.h"
+
+/* With --exit-code, 1 means a difference. So a failure has the status that diff(1) gives it. */
+#define EXIT_DIFFERENT 1
+#define EXIT_TROUBLE 2
 
 static const char help[] =
-    "usage: concordfs diff [OPTION..] A [B] [--] [PATH]\n"
+    "usage: concordfs diff [OPTION..] A [B] [--] [PATH..]\n"
+    "       concordfs diff [OPTION..] PATH..\n"
     "\n"
-    "Prints the changes of a file or folder from revision A to revision B, as a unified diff for\n"
-    "\"patch -p1\". B defaults to now, and PATH to the working directory. Lines that begin with "
-    "\"#\"\n"
-    "name what a patch cannot express: folders, owners, extended attributes and binary files.\n"
+    "Prints the changes of files or folders from revision A to revision B, as a unified diff for\n"
+    "\"patch -p1\". B defaults to now, and PATH to the working directory. Without A, it prints "
+    "the\n"
+    "last change of each PATH. Lines that begin with \"#\" name what a patch cannot express:\n"
+    "folders, owners, extended attributes and binary files.\n"
     "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
-    "  concordfs diff 15m\n"
+    "  concordfs diff app.conf\n"
+    "  concordfs diff --stat \"an hour ago\"\n"
     "  concordfs diff yesterday today app.conf\n"
-    "  concordfs diff before-upgrade -- nginx\n"
+    "  concordfs diff before-upgrade -- nginx php\n"
     "\n"
     "Exit status: 0 compared, 1 failed, 2 usage, 3 PATH exists in neither revision.\n";
 
 struct diff_command {
     struct invocation invocation;
-    bool wants_exit_code;
+    bool wants_exit_code, wants_stat;
+    const char *before_text, *after_text; /* NULL: not given */
     struct revision_argument before, after;
-    struct patch_writer writer;
-    size_t printed_count;
+    kv_rev newest; /* what a missing B means, once the first path has been compared */
+    struct diff_stat stat;
+    enum { JSON_CLOSED, JSON_EMPTY, JSON_FILLED } json; /* the array of changes */
+    bool has_differences;
 };
 
 static const struct option_row options[] = {
-    {"exit-code", 0, NULL, "exit with 1 if there are differences",
+    {"exit-code", 0, NULL, "exit with 1 if there are differences, and with 2 after a failure",
      OPTION_FLAG(struct diff_command, wants_exit_code)},
+    {"stat", 0, NULL, "only count the changed lines of each file",
+     OPTION_FLAG(struct diff_command, wants_stat), .since = 4},
+    INVOCATION_PAGER(struct diff_command),
     INVOCATION_OPTIONS(struct diff_command),
     {0},
 };
 
-static enum err_code print_page(struct diff_command *command, const struct change_list *page,
-                                struct err *err)
+/* ---- output ---- */
+
+static void open_json(struct diff_command *command, kv_rev from, kv_rev to)
+{
+    if (!command->invocation.is_json || command->json != JSON_CLOSED)
+        return;
+    printf("{\"from\":%" PRId64 ",\"to\":%" PRId64 ",\"changes\":[", from, to);
+    command->json = JSON_EMPTY;
+}
+
+static void close_json(struct diff_command *command)
+{
+    if (command->json != JSON_CLOSED)
+        puts("]}");
+    command->json = JSON_CLOSED;
+}
+
+static void print_change(struct diff_command *command, const struct file_change *change,
+                         const struct buf *patch)
+{
+    struct invocation *invocation = &command->invocation;
+    command->has_differences = true;
+    if (command->wants_stat) {
+        diff_stat_add(&command->stat, &invocation->location, change, buf_bytes(patch));
+    } else if (invocation->is_json) {
+        output_change_json(invocation, change, patch, command->json == JSON_EMPTY);
+        command->json = JSON_FILLED;
+    } else {
+        output_patch(invocation, buf_bytes(patch));
+    }
+}
+
+static enum err_code print_changes(struct diff_command *command, struct patch_writer *writer,
+                                   const struct file_change *changes, size_t count, struct err *err)
 {
     struct buf patch = {0};
     enum err_code code = ERR_OK;
-    for (size_t i = 0; i < page->count && code == ERR_OK; i++) {
+    for (size_t i = 0; i < count && code == ERR_OK && !ferror(stdout); i++) {
         buf_clear(&patch);
-        code = patch_append(&command->writer, page->items, page->count, i, &patch, err);
-        if (code != ERR_OK || patch.size == 0)
-            continue;
-        if (command->invocation.is_json)
-            output_change_json(&command->invocation, &page->items[i], &patch,
-                               !command->printed_count);
-        else
-            output_patch(&command->invocation, buf_bytes(&patch));
-        command->printed_count++;
+        code = patch_append(writer, changes, count, i, &patch, err);
+        if (code == ERR_OK && patch.size)
+            print_change(command, &changes[i], &patch);
     }
     buf_release(&patch);
     return code;
 }
+
+/* ---- two revisions ---- */
 
 /* Without this check, a misspelled path or pin would look like a file without changes. */
 static enum err_code check_exists(struct diff_command *command, struct err *err)
@@ -66,70 +112,178 @@ static enum err_code check_exists(struct diff_command *command, struct err *err)
                                        command->before.revision, &exists, err);
     if (code != ERR_OK || exists)
         return code;
+    if (!command->before_text)
+        return err_set(err, ERR_NOT_FOUND, "no such file or folder in the history: \"%s\"",
+                       invocation_path(invocation));
     return err_set(err, ERR_NOT_FOUND,
                    "\"%s\" is no pin, and no file or folder in either of the two revisions",
                    invocation_path(invocation));
 }
 
-static enum err_code compare(struct diff_command *command, struct err *err)
+static enum err_code compare(struct diff_command *command, struct patch_writer *writer,
+                             struct err *err)
 {
     struct invocation *invocation = &command->invocation;
     struct change_list page = {0};
     struct comparison comparison = {.scope = invocation->location.scope,
                                     .before = command->before.revision,
-                                    .after = command->after.revision};
+                                    .after = command->after_text ? command->after.revision
+                                                                 : command->newest};
     enum err_code code = reader_compare_page(&invocation->client, &comparison, &page, err);
+    command->newest = comparison.after;
     if (code == ERR_OK && page.count == 0)
         code = check_exists(command, err);
-    if (code == ERR_OK && invocation->is_json)
-        printf("{\"from\":%" PRId64 ",\"to\":%" PRId64 ",\"changes\":[", command->before.source,
-               command->after.source ? command->after.source : comparison.after);
+    if (code == ERR_OK)
+        open_json(command, command->before.source,
+                  command->after_text ? command->after.source : command->newest);
     while (code == ERR_OK && page.count && !ferror(stdout)) {
-        code = print_page(command, &page, err);
+        code = print_changes(command, writer, page.items, page.count, err);
         change_list_clear(&page);
         if (code == ERR_OK && !comparison.is_done)
             code = reader_compare_page(&invocation->client, &comparison, &page, err);
     }
-    if (code == ERR_OK && invocation->is_json)
-        puts("]}");
     comparison_release(&comparison);
     change_list_release(&page);
     return code;
 }
 
-static int run(struct diff_command *command)
+/* ---- the last change ---- */
+
+static bool has_patch(const struct log_entry *entry)
+{
+    for (size_t i = 0; i < entry->change_count; i++)
+        if (entry->changes[i].from.size ||
+            entry->changes[i].difference.aspects & ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS))
+            return true;
+    return false;
+}
+
+static enum err_code print_entry(struct diff_command *command, struct patch_writer *writer,
+                                 const struct log_entry *entry, struct err *err)
+{
+    char time[LOCAL_TIME_SIZE];
+    kv_rev before = entry->revision;
+    for (size_t i = 0; i < entry->change_count; i++)
+        if (entry->changes[i].before_revision < before)
+            before = entry->changes[i].before_revision;
+    fflush(stdout);
+    terminal_print_line(stderr,
+                        "concordfs diff: the last change of \"%s\" is from revision %" PRId64
+                        " to %" PRId64 " of %s",
+                        invocation_path(&command->invocation), before, entry->revision,
+                        local_time_format(entry->time, time));
+    open_json(command, before, entry->revision);
+    enum err_code code = print_changes(command, writer, entry->changes, entry->change_count, err);
+    if (code == ERR_OK)
+        close_json(command);
+    return code;
+}
+
+static enum err_code print_last_change(struct diff_command *command, struct patch_writer *writer,
+                                       struct err *err)
+{
+    struct invocation *invocation = &command->invocation;
+    struct change_log *log =
+        change_log_new(&invocation->client, invocation->location.scope, 0, INT64_MAX);
+    const struct log_entry *entry = NULL;
+    enum err_code code;
+    do
+        code = change_log_next(log, &entry, err);
+    while (code == ERR_OK && entry && !has_patch(entry));
+    if (code == ERR_OK && entry)
+        code = print_entry(command, writer, entry, err);
+    else if (code == ERR_OK && (code = check_exists(command, err)) == ERR_OK)
+        invocation_warn(invocation, invocation->location.scope.key, "has no change in the history");
+    change_log_free(log);
+    return code;
+}
+
+/* ---- the command ---- */
+
+static int diff_path(struct diff_command *command, const char *path)
 {
     struct invocation *invocation = &command->invocation;
     struct err err = {0};
-    const char *after = NULL;
-    if (invocation->word_count == 0)
-        return cmd_usage("diff", "the revision A is missing");
-    int status = revision_argument_check("diff", "the revision", invocation->words[0], 1);
-    if (status == CMD_OK)
-        status = invocation_open_when_and_path(invocation, &after);
-    if (status == CMD_OK)
-        status = invocation_resolve(invocation, invocation->words[0], REVISION_TO_READ,
-                                    &command->before);
-    if (status == CMD_OK && after)
-        status = invocation_resolve(invocation, after, REVISION_TO_READ, &command->after);
+    int status = invocation_open(invocation, path);
     if (status != CMD_OK)
         return status;
-    command->writer =
-        (struct patch_writer){.client = &invocation->client, .location = &invocation->location};
-    enum err_code code = compare(command, &err);
-    patch_writer_release(&command->writer);
-    if (code != ERR_OK)
-        return invocation_fail(invocation, code, &err);
-    return command->wants_exit_code && command->printed_count ? CMD_FAILED : CMD_OK;
+    invocation_page(invocation);
+    if (command->before_text)
+        status = operands_resolve(invocation, command->before_text, &command->before);
+    if (status == CMD_OK && command->after_text)
+        status = operands_resolve(invocation, command->after_text, &command->after);
+    if (status != CMD_OK)
+        return status;
+    invocation_warn_of_link(invocation);
+    struct patch_writer writer = {.client = &invocation->client, .location = &invocation->location};
+    enum err_code code = command->before_text ? compare(command, &writer, &err)
+                                              : print_last_change(command, &writer, &err);
+    patch_writer_release(&writer);
+    return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);
+}
+
+/* Takes A and B from the words. */
+static int read_revisions(struct diff_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    const char *first = invocation->words[0];
+    bool has_after = false;
+    if (invocation->dash_index <= 0 && operands_is_path(invocation, first))
+        return CMD_OK;
+    /* "yesterday 09:00" without quotes is also A and B. */
+    bool may_be_two = invocation->word_count > 1 &&
+                      revision_argument_parse(invocation->words[1]).kind == WHEN_TIME;
+    int status = operands_check_quoted(invocation, 0, may_be_two ? 3 : 2);
+    if (status == CMD_OK)
+        status = revision_argument_check("diff", "the revision", first, 1);
+    if (status == CMD_OK)
+        status = operands_find_when(invocation, &has_after);
+    if (status == CMD_OK && invocation->word_count == 1 && invocation->dash_index <= 0 &&
+        !invocation->data && access(first, F_OK) == 0)
+        terminal_print_line(stderr,
+                            "concordfs diff: \"%s\" is taken as a revision; the file is \"./%s\"",
+                            first, first);
+    command->before_text = first;
+    command->after_text = has_after ? invocation->words[1] : NULL;
+    return status;
+}
+
+static int run(struct diff_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    if (invocation->word_count == 0)
+        return cmd_usage("diff", "the revision A is missing, or a PATH for its last change");
+    if (command->wants_stat && invocation->is_json)
+        return cmd_usage("diff", "only one of --stat and --json");
+    int status = read_revisions(command);
+    int skipped = (command->before_text != NULL) + (command->after_text != NULL);
+    int count = invocation->word_count - skipped;
+    char **paths = invocation->words + skipped;
+    if (status == CMD_OK)
+        status =
+            count ? operands_reduce_paths(invocation, paths, &count) : diff_path(command, NULL);
+    for (int i = 0; i < count && status == CMD_OK; i++)
+        status = diff_path(command, paths[i]);
+    if (status != CMD_OK)
+        return status;
+    close_json(command);
+    diff_stat_print(&command->stat, invocation);
+    return CMD_OK;
 }
 
 static int diff_main(void *state, struct command_line *line)
 {
     struct diff_command *command = state;
     (void)line;
-    return invocation_finish(&command->invocation, run(command));
+    int status = invocation_finish(&command->invocation, run(command));
+    diff_stat_release(&command->stat);
+    if (command->wants_exit_code && status == CMD_FAILED)
+        return EXIT_TROUBLE;
+    return command->wants_exit_code && status == CMD_OK && command->has_differences ? EXIT_DIFFERENT
+                                                                                    : status;
 }
 
-COMMAND(diff, CMD_GROUP_HISTORY, "A [B] [PATH]", "compare two revisions, times or pins", help,
-        options, diff_main, CMD_STATE(struct diff_command),
-        CMD_OPERANDS("WHEN WHEN,PATH PATH", INT_MAX), .parse = invocation_parse);
+COMMAND(diff, CMD_GROUP_HISTORY, "[A [B]] [PATH..]",
+        "compare two revisions, or show the last change", help, options, diff_main,
+        CMD_STATE(struct diff_command), CMD_OPERANDS("WHEN,PATH WHEN,PATH PATH", INT_MAX),
+        .parse = invocation_parse);

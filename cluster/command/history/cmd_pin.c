@@ -4,6 +4,7 @@
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/rollout_view.h"
 #include "proto/when.h"
@@ -111,6 +112,8 @@ static int list_pins(struct invocation *invocation)
     enum err_code code = client_query_history(&invocation->client, &query, &result, &err);
     if (code != ERR_OK)
         return invocation_fail(invocation, code, &err);
+    if (result.count == 0)
+        invocation_warn_if_unknown(invocation);
     if (!invocation->is_json) {
         for (size_t i = 0; i < result.count; i++)
             print_row(invocation, &result.pins[i]);
@@ -184,6 +187,21 @@ static int delete_pin(struct invocation *invocation)
     return CMD_OK;
 }
 
+/* Reads "[WHEN] [--] [PATH]" after the name. *ret_when stays NULL if there is no WHEN. */
+static int open_when_and_path(struct invocation *invocation, const char **ret_when)
+{
+    bool has_when = false;
+    int status = operands_check_quoted(invocation, 1, 2);
+    if (status == CMD_OK)
+        status = operands_find_when(invocation, &has_when);
+    int path_count = invocation->word_count - 1 - has_when;
+    if (status != CMD_OK || path_count > 1)
+        return status != CMD_OK ? status : cmd_usage("pin", "too many arguments");
+    if (has_when)
+        *ret_when = invocation->words[1];
+    return invocation_open(invocation, path_count ? invocation->words[1 + has_when] : NULL);
+}
+
 static int create_pin(struct invocation *invocation)
 {
     struct err err = {0};
@@ -198,7 +216,7 @@ static int create_pin(struct invocation *invocation)
                          name);
     if (rollout_pin_revision(bytes_of_text(name)))
         return cmd_usage("pin", "names such as \"%s\" are reserved for the pins of rollouts", name);
-    int status = invocation_open_when_and_path(invocation, &when_text);
+    int status = open_when_and_path(invocation, &when_text);
     if (status == CMD_OK && when_text)
         status = invocation_resolve(invocation, when_text, REVISION_TO_READ, &when);
     if (status != CMD_OK)

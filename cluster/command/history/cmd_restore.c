@@ -1,20 +1,23 @@
 /* concordfs restore: makes a file or folder what it was, in one new revision. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/change_log.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/restore_risks.h"
+#include "proto/base/mem.h"
 
 static const char help[] =
-    "usage: concordfs restore [OPTION..] WHEN PATH\n"
+    "usage: concordfs restore [OPTION..] WHEN PATH..\n"
     "\n"
     "Makes a file or folder what it was at the revision WHEN, with its attributes, in one new\n"
     "revision. Files that were created since then are deleted. It lists what it changes, and "
     "prints\n"
-    "the command that undoes it.\n"
+    "the command that undoes it. Several paths are all checked first, and get a revision each.\n"
     "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs restore 15m app.conf\n"
@@ -86,7 +89,6 @@ static enum err_code check(struct restore_command *command, struct err *err)
                                    err);
     if (code != ERR_OK || command->is_dry_run)
         return code;
-    change_list_clear(&command->changes);
     return count ? err_set(err, ERR_CONFLICT, "nothing was changed; --force restores anyway")
                  : ERR_OK;
 }
@@ -143,6 +145,15 @@ static void find_former_path(struct restore_command *command, struct buf *ret)
     change_log_free(log);
 }
 
+static bool is_missing(struct invocation *invocation)
+{
+    struct err ignored;
+    bool exists = true;
+    return reader_exists(&invocation->client, invocation->location.scope, 0, &exists, &ignored) ==
+               ERR_OK &&
+           !exists;
+}
+
 static int explain_failure(struct restore_command *command, enum err_code code, struct err *err)
 {
     struct invocation *invocation = &command->invocation;
@@ -158,6 +169,11 @@ static int explain_failure(struct restore_command *command, enum err_code code, 
                 command->when.source);
     else if (invocation->location.scope.key.size == 0)
         err_set(err, code, "\"%s\" was empty at revision %" PRId64 "; --force deletes all files",
+                invocation_path(invocation), command->when.source);
+    else if (is_missing(invocation))
+        err_set(err, code,
+                "\"%s\" exists neither now nor at revision %" PRId64
+                "; \"concordfs log --deleted\" lists deleted files",
                 invocation_path(invocation), command->when.source);
     else
         err_set(err, code, "\"%s\" did not exist at revision %" PRId64 "; --force deletes it",
@@ -182,8 +198,9 @@ static void print_text(struct restore_command *command)
     } else if (command->changes.count) {
         puts("dry run: nothing was changed");
     } else {
-        terminal_print_line(stdout, "nothing to restore: \"%s\" is as it was at revision %" PRId64,
-                            path, command->when.source);
+        terminal_print_line(stdout, "nothing to restore: \"%s\" %s at revision %" PRId64, path,
+                            is_missing(invocation) ? "exists neither now nor" : "is as it was",
+                            command->when.source);
     }
 }
 
@@ -205,26 +222,37 @@ static void print_json(struct restore_command *command)
     puts("]}");
 }
 
-static int run(struct restore_command *command)
+/* ---- the command ---- */
+
+/* Opens path, resolves WHEN for it, and checks that it can be restored. */
+static int prepare(struct restore_command *command, const char *path, bool is_one_of_several)
 {
     struct invocation *invocation = &command->invocation;
     struct err err = {0};
-    if (invocation->word_count != 2)
-        return cmd_usage("restore",
-                         invocation->word_count > 2
-                             ? "too many arguments"
-                             : "WHEN and PATH are needed; \".\" is the working directory");
-    int status = revision_argument_check("restore", "WHEN", invocation->words[0], 1);
+    int status = invocation_open(invocation, path);
     if (status == CMD_OK)
-        status = invocation_open(invocation, invocation->words[1]);
-    if (status == CMD_OK)
-        status =
-            invocation_resolve(invocation, invocation->words[0], REVISION_TO_READ, &command->when);
+        status = operands_resolve(invocation, invocation->words[0], &command->when);
     if (status != CMD_OK)
         return status;
-    enum err_code code = command->is_dry_run || !command->is_forced ? check(command, &err) : ERR_OK;
-    if (code == ERR_OK && !command->is_dry_run)
+    change_list_clear(&command->changes);
+    enum err_code code = command->is_dry_run || !command->is_forced ? check(command, &err)
+                         : is_one_of_several                        ? plan(command, &err)
+                                                                    : ERR_OK;
+    return code == ERR_OK ? CMD_OK : explain_failure(command, code, &err);
+}
+
+/* Restores the open path, which is prepared, and prints the outcome. */
+static int complete(struct restore_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    struct err err = {0};
+    enum err_code code = ERR_OK;
+    command->revision = 0;
+    buf_clear(&command->undo);
+    if (!command->is_dry_run) {
+        change_list_clear(&command->changes);
         code = restore(command, &err);
+    }
     if (code != ERR_OK)
         return explain_failure(command, code, &err);
     if (command->revision && read_outcome(command, &err) != ERR_OK)
@@ -234,7 +262,63 @@ static int run(struct restore_command *command)
         print_json(command);
     else
         print_text(command);
+    invocation_warn_of_link(invocation);
     return CMD_OK;
+}
+
+/* A mistake in the last path must not leave the first ones restored. */
+static int restore_paths(struct restore_command *command, char **paths, int count)
+{
+    struct revision_argument *whens = mem_xalloc((size_t)count * sizeof(*whens));
+    int status = CMD_OK;
+    for (int i = 0; i < count && status == CMD_OK; i++) {
+        status = prepare(command, paths[i], count > 1);
+        whens[i] = command->when;
+        if (status == CMD_OK && command->is_dry_run)
+            status = complete(command);
+    }
+    for (int i = 0; i < count && status == CMD_OK && !command->is_dry_run; i++) {
+        command->when = whens[i];
+        if (count > 1)
+            status = invocation_open(&command->invocation, paths[i]);
+        if (status == CMD_OK)
+            status = complete(command);
+    }
+    free(whens);
+    return status;
+}
+
+/* Refuses "restore PATH WHEN", and prints the command in the right order. */
+static int check_order(struct invocation *invocation)
+{
+    const char *last = invocation->words[invocation->word_count - 1];
+    if (revision_argument_parse(last).kind == WHEN_INVALID ||
+        !operands_is_path(invocation, invocation->words[0]) || operands_is_path(invocation, last))
+        return CMD_OK;
+    struct buf words = {0};
+    terminal_shell_word(last, &words);
+    for (int i = 0; i < invocation->word_count - 1; i++)
+        terminal_shell_word(invocation->words[i], &words);
+    int status = cmd_usage("restore", "WHEN comes before PATH: concordfs restore%.*s",
+                           (int)words.size, (const char *)words.data);
+    buf_release(&words);
+    return status;
+}
+
+static int run(struct restore_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    int count = invocation->word_count - 1;
+    if (count < 1)
+        return cmd_usage("restore", "WHEN and PATH are needed; \".\" is the working directory");
+    int status = operands_check_quoted(invocation, 0, 2);
+    if (status == CMD_OK)
+        status = check_order(invocation);
+    if (status == CMD_OK)
+        status = revision_argument_check("restore", "WHEN", invocation->words[0], 1);
+    if (status == CMD_OK)
+        status = operands_reduce_paths(invocation, invocation->words + 1, &count);
+    return status == CMD_OK ? restore_paths(command, invocation->words + 1, count) : status;
 }
 
 static int restore_main(void *state, struct command_line *line)
@@ -247,6 +331,6 @@ static int restore_main(void *state, struct command_line *line)
     return invocation_finish(&command->invocation, status);
 }
 
-COMMAND(restore, CMD_GROUP_HISTORY, "WHEN PATH", "make a file or folder what it was", help, options,
-        restore_main, CMD_STATE(struct restore_command), CMD_OPERANDS("WHEN PATH", INT_MAX),
-        .parse = invocation_parse);
+COMMAND(restore, CMD_GROUP_HISTORY, "WHEN PATH..", "make a file or folder what it was", help,
+        options, restore_main, CMD_STATE(struct restore_command),
+        CMD_OPERANDS("WHEN PATH", INT_MAX), .parse = invocation_parse);

@@ -4,6 +4,7 @@
 
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 
 static const char help[] =
@@ -40,7 +41,9 @@ static int check_number(struct invocation *invocation, kv_rev revision)
 
 static int run(struct invocation *invocation)
 {
-    struct revision_argument when;
+    struct revision_argument when = {0};
+    if (operands_check_quoted(invocation, 0, 2) != CMD_OK)
+        return CMD_USAGE;
     if (invocation->word_count < 1 || invocation->word_count > 2)
         return cmd_usage("revision",
                          invocation->word_count ? "too many arguments" : "TIME is missing");
@@ -50,10 +53,14 @@ static int run(struct invocation *invocation)
                                              : invocation_open_anywhere(invocation);
     if (status == CMD_OK)
         status = invocation_resolve(invocation, invocation->words[0], REVISION_NUMBER, &when);
-    if (status == CMD_OK && revision_argument_is_number(invocation->words[0], &when.revision))
+    struct when typed = revision_argument_parse(invocation->words[0]);
+    if (status == CMD_OK && (revision_argument_is_number(invocation->words[0], &when.revision) ||
+                             (typed.kind == WHEN_REVISION && !when.time)))
         status = check_number(invocation, when.revision);
     if (status != CMD_OK)
         return status;
+    if (invocation->word_count == 2 && typed.kind != WHEN_PIN)
+        invocation_warn_if_unknown(invocation);
     if (!invocation->is_json) {
         printf("%" PRId64 "\n", when.revision);
         return CMD_OK;

@@ -4,20 +4,14 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/command/pager.h"
 #include "cluster/command/publisher_join.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
-#include "proto/when.h"
 
 /* ---- the command line ---- */
-
-static enum when_kind kind_of(const char *word)
-{
-    return when_parse_argument(bytes_of_text(word), 0).kind;
-}
 
 static bool is_color_automatic(void)
 {
@@ -62,7 +56,7 @@ int invocation_parse(void *state, struct command_line *line, int argc, char **ar
     signal(SIGCHLD, SIG_DFL); /* the status of diff(1) is needed */
     int end = 1;
     for (; end < argc && strcmp(argv[end], "--") != 0; end++)
-        if (argv[end][0] == '-' && kind_of(argv[end]) == WHEN_TIME)
+        if (argv[end][0] == '-' && revision_argument_parse(argv[end]).kind == WHEN_TIME)
             argv[end]++; /* "-15m" is no option */
     int status = options_parse(state, line, end, argv);
     if (end < argc) {
@@ -111,9 +105,48 @@ static enum err_code locate(struct invocation *invocation, const char *path, str
     return ERR_OK;
 }
 
+static bool try_path(struct invocation *invocation, const char *path)
+{
+    struct err ignored;
+    if (invocation->join || locate(invocation, path, &ignored) != ERR_OK)
+        return false;
+    const char *place = invocation->data ? invocation->data : invocation->location.whole;
+    return place && client_open(&invocation->client, place, &ignored) == ERR_OK;
+}
+
+/* Also true if the member cannot tell. */
+static bool has_existed(struct invocation *invocation)
+{
+    struct err ignored;
+    bool is_known = false;
+    return reader_has_existed(&invocation->client, invocation->location.scope, &is_known,
+                              &ignored) != ERR_OK ||
+           is_known;
+}
+
+/* Opens the file that a terminal shows as path, if only that one has existed. */
+static bool try_unescaped(struct invocation *invocation, const char *path)
+{
+    struct buf plain = {0};
+    if (!path || !strstr(path, "\\x") || !try_path(invocation, path) || has_existed(invocation))
+        return false;
+    terminal_unescape(bytes_of_text(path), &plain);
+    buf_append_u8(&plain, '\0');
+    bool is_open = try_path(invocation, (const char *)plain.data) && has_existed(invocation);
+    buf_release(&plain);
+    return is_open;
+}
+
+bool invocation_try_open(struct invocation *invocation, const char *path)
+{
+    return try_unescaped(invocation, path) || try_path(invocation, path);
+}
+
 int invocation_open(struct invocation *invocation, const char *path)
 {
     struct err err = {0};
+    if (try_unescaped(invocation, path))
+        return CMD_OK;
     if (locate(invocation, path, &err) != ERR_OK)
         return cmd_fail_reading(invocation->command, ERR_INVALID, &err);
     return connect_member(invocation);
@@ -137,51 +170,53 @@ int invocation_resolve(struct invocation *invocation, const char *text, enum rev
                                      &invocation->location.scope, use, ret);
 }
 
-/* Returns true if the working directory has a pin of this name. */
-static bool is_pin(struct invocation *invocation, const char *name)
+/* ---- output ---- */
+
+void invocation_page(const struct invocation *invocation)
 {
-    struct history_result result;
-    struct err ignored; /* invocation_open reports these errors again */
-    if (locate(invocation, NULL, &ignored) != ERR_OK)
-        return false;
-    const char *place = invocation->data ? invocation->data : invocation->location.whole;
-    struct history_query query = {
-        .kind = HISTORY_PINS, .scope = invocation->location.scope, .name = bytes_of_text(name)};
-    return place && client_open(&invocation->client, place, &ignored) == ERR_OK &&
-           client_query_history(&invocation->client, &query, &result, &ignored) == ERR_OK &&
-           result.count > 0;
+    if (!invocation->has_no_pager)
+        pager_start();
 }
 
-static bool is_when(struct invocation *invocation, const char *word)
+/* Appends the path of what the link at the invocation's path leads to. */
+static void append_link_target(struct invocation *invocation, struct buf *ret)
 {
-    enum when_kind kind = kind_of(word);
-    return kind == WHEN_PIN ? is_pin(invocation, word) : kind != WHEN_INVALID;
+    const struct location *link = &invocation->location;
+    struct location target = {0};
+    struct err ignored;
+    char *followed = link->path ? mem_xformat("%s/", link->path) : NULL;
+    if (followed && location_of_path(followed, &target, &ignored) == ERR_OK)
+        location_append_path(&target, target.scope.key, ret);
+    else if (reader_content(&invocation->client, link->scope.key, 0, ret, &ignored) != ERR_OK)
+        buf_clear(ret);
+    location_release(&target);
+    free(followed);
 }
 
-int invocation_open_when_and_path(struct invocation *invocation, const char **ret_when)
+void invocation_warn_of_link(struct invocation *invocation)
 {
-    char **words = invocation->words + 1;
-    int count = invocation->word_count - 1;
-    /* In "-- FIRST ...", the dashes only end the options. */
-    int when_count = invocation->dash_index > 0 ? invocation->dash_index - 1 : count / 2;
-    if (invocation->dash_index <= 0 && count == 1 && is_when(invocation, words[0])) {
-        struct stat ignored;
-        if (!invocation->data && lstat(words[0], &ignored) == 0)
-            return cmd_usage(invocation->command,
-                             "\"%s\" is both a revision and a file; write \"--\" after a revision, "
-                             "or before a file",
-                             words[0]);
-        when_count = 1;
-    }
-    if (when_count > 1 || count - when_count > 1)
-        return cmd_usage(invocation->command, "too many arguments");
-    *ret_when = when_count ? words[0] : NULL;
-    int status = when_count
-                     ? revision_argument_check(invocation->command, "the revision", words[0], 1)
-                     : CMD_OK;
-    return status == CMD_OK
-               ? invocation_open(invocation, count > when_count ? words[when_count] : NULL)
-               : status;
+    struct bytes key = invocation->location.scope.key;
+    struct history_state state;
+    struct err ignored;
+    struct buf target = {0};
+    if (key.size == 0 ||
+        reader_find_file(&invocation->client, key, 0, &state, &ignored) != ERR_OK ||
+        !state.exists || state.meta.type != META_SYMLINK)
+        return;
+    append_link_target(invocation, &target);
+    char *text =
+        mem_xformat("means the symbolic link itself; for the content, name its target \"%.*s\"",
+                    (int)target.size, target.size ? (const char *)target.data : "");
+    invocation_warn(invocation, key, text);
+    free(text);
+    buf_release(&target);
+}
+
+void invocation_warn_if_unknown(struct invocation *invocation)
+{
+    if (!has_existed(invocation))
+        invocation_warn(invocation, invocation->location.scope.key,
+                        "is no file or folder, now or in the history");
 }
 
 static void explain_limit(const struct err *cause, struct err *ret)
@@ -240,6 +275,7 @@ void invocation_warn(const struct invocation *invocation, struct bytes key, cons
 {
     struct buf path = {0};
     location_append_path(&invocation->location, key, &path);
+    fflush(stdout);
     terminal_print_line(stderr, "concordfs %s: \"%.*s\" %s", invocation->command, (int)path.size,
                         (const char *)path.data, text);
     buf_release(&path);
@@ -259,5 +295,7 @@ int invocation_finish(struct invocation *invocation, int status)
     client_close(&invocation->client);
     location_release(&invocation->location);
     buf_release(&invocation->shown_path);
-    return cmd_finish(invocation->command, status);
+    status = cmd_finish(invocation->command, status);
+    pager_finish();
+    return status;
 }

@@ -23,13 +23,18 @@ extern const struct option_row invocation_color_rows[], invocation_rows[];
     {                                                                                              \
         OPTION_GROUP(type, invocation, struct invocation, invocation_rows)                         \
     }
+#define INVOCATION_PAGER(type)                                                                     \
+    {                                                                                              \
+        "no-pager", 0, NULL, "do not show the output in a pager",                                  \
+            OPTION_FLAG(type, invocation.has_no_pager), .since = 4                                 \
+    }
 #define INVOCATION_DATA_HELP "use the member of this data folder; PATH is then a key"
 
 struct invocation {
     const char *command;
     const char *data;
     const char *join; /* publisher_join.h; a path is then a key, as with data */
-    bool is_json, has_color;
+    bool is_json, has_color, has_no_pager;
     char **words; /* the arguments that are not options, without "--" */
     int word_count;
     int dash_index; /* the number of words before "--"; -1 if there is none */
@@ -41,17 +46,23 @@ struct invocation {
 
 /* The parser of a command whose state begins with a struct invocation. */
 int invocation_parse(void *state, struct command_line *line, int argc, char **argv);
-/* Finds path, and connects to its member. NULL is the working directory, or with --data "/". */
+/* Finds path, and connects to its member. NULL is the working directory, or with --data "/".
+ * path may be escaped as a terminal shows it, unless the history has a file of exactly that name.
+ */
 int invocation_open(struct invocation *invocation, const char *path);
+/* The same without a message. Returns true on success. */
+bool invocation_try_open(struct invocation *invocation, const char *path);
 /* As invocation_open for NULL, but outside a mount it uses the default member and the key "/". */
 int invocation_open_anywhere(struct invocation *invocation);
 /* Resolves a revision argument for the invocation's path. */
 int invocation_resolve(struct invocation *invocation, const char *text, enum revision_use use,
                        struct revision_argument *ret);
-/* Reads the words after the first as "[WHEN] [--] [PATH]", and opens the invocation. Sets *ret_when
- * to NULL if there is no WHEN. A single word is WHEN if it is a revision, a time or a pin, and
- * otherwise PATH; it is an error if it is also an existing file. */
-int invocation_open_when_and_path(struct invocation *invocation, const char **ret_when);
+/* Starts the pager (pager.h), unless --no-pager was given. */
+void invocation_page(const struct invocation *invocation);
+/* Says on standard error if the path is a symbolic link, whose target a user may have meant. */
+void invocation_warn_of_link(struct invocation *invocation);
+/* Says on standard error if the history has never had the path. */
+void invocation_warn_if_unknown(struct invocation *invocation);
 /* Prints an error. For a compacted or future revision, it names the range of the history; for a
  * limit, how to raise it. */
 int invocation_fail(struct invocation *invocation, enum err_code code, const struct err *err);
@@ -62,7 +73,7 @@ enum err_code invocation_change(struct invocation *invocation, const struct hist
 void invocation_warn(const struct invocation *invocation, struct bytes key, const char *text);
 /* Returns the invocation's path as it is printed, which lives until the next call. */
 const char *invocation_path(struct invocation *invocation);
-/* Releases everything, and flushes the output. */
+/* Releases everything, flushes the output, and waits for the pager. */
 int invocation_finish(struct invocation *invocation, int status);
 
 #endif

@@ -1,6 +1,7 @@
 #include "cluster/command/history/patch.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/hunks.h"
@@ -99,6 +100,34 @@ static void comment_attributes(const struct patch_writer *writer, const struct f
         append_escaped(buf_bytes(&text), ret);
         if (change->kind != CHANGE_MODIFIED && change->from.size)
             append_name(writer, ", was ", "", change->from, ret);
+        buf_append_u8(ret, '\n');
+    }
+    buf_release(&text);
+}
+
+/* Names the attributes of a new file or folder that patch would not give it. */
+static void comment_creation(const struct patch_writer *writer,
+                             const struct history_difference *difference, bool has_header,
+                             struct buf *ret)
+{
+    const struct meta *meta = &difference->after.meta;
+    struct history_state usual = {.meta.type = meta->type};
+    struct buf text = {0};
+    if (!has_header && meta->type != META_SYMLINK &&
+        describe_mode(&difference->after) != describe_mode(&usual))
+        buf_append_format(&text, ", mode %04o", describe_mode(&difference->after));
+    if (meta->has_owner && (meta->uid != geteuid() || meta->gid != getegid())) {
+        buf_append(&text, BYTES_LITERAL(", owner "));
+        describe_owner(meta, &text);
+    }
+    for (size_t i = 0; i < meta->xattr_count; i++) {
+        buf_append(&text, bytes_of_text(i ? " +" : ", xattrs +"));
+        buf_append(&text, meta->xattrs[i].name);
+    }
+    if (text.size) {
+        begin_comment(writer, difference->key, ret);
+        buf_append(ret, BYTES_LITERAL("created with"));
+        append_escaped(bytes_skip(buf_bytes(&text), 1), ret);
         buf_append_u8(ret, '\n');
     }
     buf_release(&text);
@@ -285,6 +314,8 @@ enum err_code patch_append(struct patch_writer *writer, const struct file_change
         return code;
     comment_attributes(writer, change, reason || !after.state ? aspects | HISTORY_MODE : aspects,
                        ret);
+    if (change->kind == CHANGE_CREATED)
+        comment_creation(writer, difference, after.state && !reason, ret);
     if (!before.state && !after.state)
         return ERR_OK;
     if (!reason)

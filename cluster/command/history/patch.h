@@ -3,6 +3,7 @@
  * What a patch cannot express is named in a comment, which patch ignores:
  *
  *     # app.conf: owner root:root -> www:www
+ *     # keys: created with mode 0700, owner www:www
  *     # logo.png: binary file changed, 5120 -> 5377 bytes
  *
  * A file that replaces a folder, and the files of a folder that replaces a file, are also only

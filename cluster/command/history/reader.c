@@ -106,6 +106,19 @@ enum err_code reader_content(struct client *client, struct bytes key, kv_rev rev
     return code;
 }
 
+enum err_code reader_find_file(struct client *client, struct bytes key, kv_rev revision,
+                               struct history_state *ret, struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_DIFF,
+                                  .scope = {HISTORY_FILE, key},
+                                  .serializable = true,
+                                  .other = revision};
+    enum err_code code = client_query_history(client, &query, &result, err);
+    *ret = !code && result.count ? result.differences[0].after : (struct history_state){0};
+    return code;
+}
+
 /* Looks for the key area + key, or with is_below for any key below it. */
 static enum err_code has_key(struct client *client, const char *area, struct bytes key,
                              bool is_below, kv_rev revision, bool *ret, struct err *err)
@@ -141,5 +154,18 @@ enum err_code reader_exists(struct client *client, struct history_scope scope, k
     *ret = scope.key.size == 0; /* the root */
     for (size_t i = 0; i < 2 * ARRAY_COUNT(areas) && code == ERR_OK && !*ret; i++)
         code = has_key(client, areas[i / 2], scope.key, i % 2, revision, ret, err);
+    return code;
+}
+
+enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool *ret,
+                                 struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {
+        .kind = HISTORY_LOG, .scope = scope, .serializable = true, .limit = 1};
+    enum err_code code = reader_exists(client, scope, 0, ret, err);
+    if (code == ERR_OK && !*ret &&
+        (code = client_query_history(client, &query, &result, err)) == ERR_OK)
+        *ret = result.count || result.next;
     return code;
 }

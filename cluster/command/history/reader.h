@@ -53,9 +53,16 @@ enum err_code reader_compare(struct client *client, struct history_scope scope, 
 /* Replaces ret by the content of a file, or the target of a link. */
 enum err_code reader_content(struct client *client, struct bytes key, kv_rev revision,
                              struct buf *ret, struct err *err) MUST_USE;
+/* Finds the file at key without a quorum; revision 0 is the newest. ret lives until the client's
+ * next call. */
+enum err_code reader_find_file(struct client *client, struct bytes key, kv_rev revision,
+                               struct history_state *ret, struct err *err) MUST_USE;
 /* Finds whether the scope has a file or folder at revision (0: the newest). Any other revision
  * is one that this member has. */
 enum err_code reader_exists(struct client *client, struct history_scope scope, kv_rev revision,
                             bool *ret, struct err *err) MUST_USE;
+/* Finds whether the scope has a file or folder now, or may have had one in the history. */
+enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool *ret,
+                                 struct err *err) MUST_USE;
 
 #endif

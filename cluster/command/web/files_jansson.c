@@ -107,7 +107,7 @@ enum err_code web_files(struct web_call *call)
     enum err_code code = call_revision(call, "at", "now", &scope, REVISION_TO_READ, &at);
     bool is_plain = path.size == scope.key.size;
     if (!code && path.size && (is_plain || call_parameter(call, "file").size))
-        code = privacy_find_file(&call->client, path, at.revision, &file, &call->err);
+        code = reader_find_file(&call->client, path, at.revision, &file, &call->err);
     if (code)
         return code;
     char *when = at.revision == at.source ? mem_xformat("%" PRId64, at.source)

@@ -317,8 +317,8 @@ static enum err_code diff_revision(struct diff *diff, struct history_scope scope
     char before[NUMBER_SIZE];
     enum err_code code = call_revision(call, "revision", "now", &scope, REVISION_NUMBER, &at);
     if (!code) /* the log would only be empty if that revision cannot be read */
-        code = privacy_find_file(&call->client, BYTES_LITERAL("/"),
-                                 at.revision > 1 ? at.revision - 1 : 0, &root, &call->err);
+        code = reader_find_file(&call->client, BYTES_LITERAL("/"),
+                                at.revision > 1 ? at.revision - 1 : 0, &root, &call->err);
     if (code || at.revision < 2)
         return code;
     struct change_log *log = change_log_new(&call->client, scope, at.revision - 1, at.revision);

@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include "cluster/command/history/reader.h"
 #include "proto/status.h"
 
 static bool allows(const struct meta *meta, unsigned bit, bool by_default)
@@ -45,19 +46,6 @@ static enum err_code check_folder(const struct privacy *privacy, struct bytes fo
     return code;
 }
 
-enum err_code privacy_find_file(struct client *client, struct bytes key, kv_rev revision,
-                                struct history_state *ret, struct err *err)
-{
-    struct history_result result;
-    struct history_query query = {.kind = HISTORY_DIFF,
-                                  .scope = {HISTORY_FILE, key},
-                                  .serializable = true,
-                                  .other = revision};
-    enum err_code code = client_query_history(client, &query, &result, err);
-    *ret = !code && result.count ? result.differences[0].after : (struct history_state){0};
-    return code;
-}
-
 /* *ret_revision stays 0 if the file exists. */
 static enum err_code find_last(struct client *client, struct bytes key, kv_rev *ret_revision,
                                struct history_state *ret, struct err *err)
@@ -65,13 +53,13 @@ static enum err_code find_last(struct client *client, struct bytes key, kv_rev *
     struct history_result result;
     struct history_query query = {
         .kind = HISTORY_LOG, .scope = {HISTORY_FILE, key}, .serializable = true, .limit = 1};
-    enum err_code code = privacy_find_file(client, key, 0, ret, err);
+    enum err_code code = reader_find_file(client, key, 0, ret, err);
     if (code || ret->exists)
         return code;
     if ((code = client_query_history(client, &query, &result, err)) != ERR_OK || !result.count)
         return code;
     *ret_revision = result.points[0].revision - 1;
-    return privacy_find_file(client, key, *ret_revision, ret, err);
+    return reader_find_file(client, key, *ret_revision, ret, err);
 }
 
 enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev revision,

@@ -19,9 +19,4 @@ enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev re
                             const struct history_state *state, bool *is_public,
                             struct err *err) MUST_USE;
 
-/* Finds the file at key without a quorum; revision 0 is the newest. ret lives until the client's
- * next call. */
-enum err_code privacy_find_file(struct client *client, struct bytes key, kv_rev revision,
-                                struct history_state *ret, struct err *err) MUST_USE;
-
 #endif
