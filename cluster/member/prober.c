@@ -38,21 +38,27 @@ void prober_take_hints(struct prober *prober, const struct membership_member *hi
     }
 }
 
-/* Tells where the voters are: they are enough for a leader, and the log has the rest. */
-static void tell_places(struct common *common, raft_id to)
+static void tell_place(struct common *common, raft_id to, raft_id of)
 {
-    const struct raft_id_set *voters = &common->membership.configuration.voters;
     struct buf frame = {0};
     struct peer_status peer;
-    for (size_t i = 0; i < voters->count; i++) {
-        if (voters->ids[i] == to || !common_hears(common, voters->ids[i], &peer))
-            continue;
-        buf_clear(&frame);
-        put_le64(buf_extend(&frame, 8), peer.id);
-        buf_append(&frame, bytes_of_text(peer.address));
-        (void)!peers_send_frame(common->peers, to, PEER_RAFT, KIND_WHERE, buf_bytes(&frame));
-    }
+    if (of == to || !common_hears(common, of, &peer))
+        return;
+    put_le64(buf_extend(&frame, 8), peer.id);
+    buf_append(&frame, bytes_of_text(peer.address));
+    (void)!peers_send_frame(common->peers, to, PEER_RAFT, KIND_WHERE, buf_bytes(&frame));
     buf_release(&frame);
+}
+
+/* Tells a member without a leader where the voters are: they are enough for a leader, and the log
+ * has the rest. If it has moved, and does not know the leader's id yet, the leader must call it. */
+static void tell_places(struct common *common, raft_id asker)
+{
+    const struct raft_id_set *voters = &common->membership.configuration.voters;
+    for (size_t i = 0; i < voters->count; i++)
+        tell_place(common, asker, voters->ids[i]);
+    if (common->leader != RAFT_NOBODY && common->leader != common->identity.member_id)
+        tell_place(common, common->leader, asker);
 }
 
 /* ---- round-trip times ---- */

@@ -2,7 +2,7 @@
  *
  * Twice a second, a member sends a probe to all others. If it has no leader, they respond with the
  * addresses at which they reach the other voters, because it cannot receive those addresses through
- * the log then.
+ * the log then. They also tell their leader where they reach that member.
  *
  * Every five seconds, it measures the round-trip time to each member, for monitoring.
  *

@@ -9,6 +9,8 @@ simulate=$BUILDDIR/tests/sim/simulate
 "$simulate" --seeds 1 --from 182469983 --no-shrink || exit 1
 # The response to a repeated request was compacted, while the session and a later request of it live.
 "$simulate" --seeds 1 --from 939331827 --no-shrink || exit 1
+# A learner has moved, and the leader is a member that it has never heard of.
+"$simulate" --seeds 1 --from 173672944 --no-shrink || exit 1
 folder=$(mktemp -d "$BUILDDIR/tests/sim/leveldb-XXXXXX") || exit 1
 trap 'rm -rf "$folder"' EXIT
 "$simulate" --seeds 8 --from 1 --leveldb "$folder" --no-shrink &&

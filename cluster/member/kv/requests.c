@@ -393,8 +393,10 @@ static bool work(void *part)
     requests->may_propose =
         !is_behind(requests) && !common->stopping && !common_store_is_held(common);
     bool limits_bulk = !common->is_alone && !MUTANT(SLOW_BULK_UNLIMITED);
-    requests->proposer->bulk_half_life_ns =
-        limits_bulk ? BULK_QUEUE_NS + common->speed.delay_ns : 0;
+    /* The queues that large requests cause must not admit more of them. */
+    int64_t queues_ns = common->speed.round_trip_ns - common->speed.distance_ns;
+    int64_t delay_ns = common->speed.delay_ns - 2 * (queues_ns > 0 ? queues_ns : 0);
+    requests->proposer->bulk_half_life_ns = limits_bulk ? BULK_QUEUE_NS + delay_ns : 0;
     requests->proposer->bulk_distance_bytes =
         (uint64_t)(common->speed.distance_ns / BULK_DISTANCE_NS) * BULK_BYTES_MIN;
     if (requests->may_propose)
