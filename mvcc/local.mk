@@ -36,6 +36,7 @@ libmvcc_a_SOURCES += \
 	mvcc/history/folder.c mvcc/history/folder.h mvcc/history/events.c mvcc/history/events.h mvcc/history/feed.c mvcc/history/feed.h \
 	mvcc/history/log.c mvcc/history/pins.c mvcc/history/pins.h mvcc/history/plan.c mvcc/history/plan.h \
 	mvcc/history/query.c mvcc/history/query.h mvcc/history/source.c mvcc/history/source.h \
+	mvcc/history/effect.c mvcc/history/effect.h \
 	mvcc/history/edits.c mvcc/history/edits.h \
 	mvcc/history/times.c mvcc/history/compare.c mvcc/history/compare.h
 

@@ -22,6 +22,16 @@ static struct bytes read_process_file(pid_t pid, const char *name, char *text, s
     return bytes_of(text, count > 0 ? (size_t)count : 0);
 }
 
+bool author_is_shell(struct bytes name)
+{
+    static const char *const shells[] = {"sh",    "bash", "dash", "ash", "zsh",  "ksh",
+                                         "ksh93", "mksh", "fish", "csh", "tcsh", "yash"};
+    for (size_t i = 0; i < ARRAY_COUNT(shells); i++)
+        if (bytes_equal(name, bytes_of_text(shells[i])))
+            return true;
+    return false;
+}
+
 struct author author_of_process(pid_t pid, uid_t uid)
 {
     struct author author = {.has_uid = true, .uid = uid};
@@ -32,6 +42,8 @@ struct author author_of_process(pid_t pid, uid_t uid)
     struct bytes line = read_process_file(pid, "comm", author.program, sizeof author.program);
     if (line.size)
         author.program[line.size - 1] = '\0';
+    author.process = (uint32_t)pid;
+    author.role = author_is_shell(bytes_of_text(author.program)) ? AUTHOR_SHELL : AUTHOR_PROGRAM;
     line = read_process_file(pid, "loginuid", number, sizeof number);
     if (units_count(line, &login_uid) && login_uid < UINT32_MAX) {
         author.has_login_uid = true;
@@ -44,6 +56,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
 
 enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN, MESSAGE };
 enum { PUBLISHER = 14, PUBLISHER_ID };
+enum { PROCESS = 20, ROLE };
 enum { RENAME_FROM = 1, RENAME_TO, RENAME_IS_EXCHANGE, RENAME_IS_LINK };
 
 static void rename_encode(const struct note_rename *rename, struct buf *ret)
@@ -68,6 +81,8 @@ void note_encode(const struct note *note, struct buf *ret)
     if (author->has_login_uid)
         wire_put_u64(ret, LOGIN_UID, author->login_uid);
     wire_put_some_bytes(ret, PROGRAM, bytes_of_text(author->program));
+    wire_put_some_u64(ret, PROCESS, author->process);
+    wire_put_some_u64(ret, ROLE, author->role);
     wire_put_some_bytes(ret, API_USER, note->api_user);
     for (size_t i = 0; i < note->rename_count; i++)
         rename_encode(&note->renames[i], ret);
@@ -111,6 +126,12 @@ static void field_decode(struct cursor *cursor, const struct wire_field *field, 
             memcpy(author->program, name.data, name.size);
         break;
     }
+    case PROCESS:
+        author->process = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case ROLE:
+        author->role = wire_below(cursor, field, INT32_MAX);
+        break;
     case API_USER:
         ret->api_user = wire_bytes(cursor, field);
         break;

@@ -21,12 +21,22 @@
 #define AUTHOR_PROGRAM_SIZE 16  /* of a Linux task name, with its NUL */
 #define AUTHOR_ENCODED_MAX 2048 /* in a log entry */
 
+enum author_role {
+    AUTHOR_PROGRAM,
+    AUTHOR_SHELL,   /* also while it runs a script, whose name is then the program's */
+    AUTHOR_OPENING, /* a shell that has only created or emptied the file, as in "cmd >file" */
+};
+
 /* What the writing host claims. Zeroed memory claims nothing. */
 struct author {
     bool has_uid, has_login_uid;
     uint32_t uid;
     uint32_t login_uid; /* the user who logged in, which su and sudo do not change */
     char program[AUTHOR_PROGRAM_SIZE];
+    /* Its id on that host; 0: unknown. Ids are used again, so it tells processes apart only within
+     * a short time. The start time would need a lock (author_of_process). */
+    uint32_t process;
+    enum author_role role;
 };
 
 struct note_rename {
@@ -52,6 +62,8 @@ struct note {
 /* Describes a process of this host, from /proc. pid may be a thread id. Whatever cannot be read is
  * left out. It takes no lock that a process can hold while it waits for a mount. */
 struct author author_of_process(pid_t pid, uid_t uid);
+/* Returns true if name, without a folder, is that of a known shell. */
+bool author_is_shell(struct bytes name);
 
 /* Appends the fields that note has. The concatenation of two encodings is an encoding. */
 void note_encode(const struct note *note, struct buf *ret);

@@ -75,18 +75,29 @@ static enum err_code scope_validate(const struct history_scope *scope, struct er
     return ERR_OK;
 }
 
+static bool are_ascending(const kv_rev *revisions, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (revisions[i] <= (i ? revisions[i - 1] : 0))
+            return false;
+    return count > 0;
+}
+
 enum err_code history_query_validate(const struct history_query *query, struct err *err)
 {
     bool needs_revision = query->kind == HISTORY_PLAN;
     bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
-                    query->kind == HISTORY_LIST || (query->kind == HISTORY_FEED && query->feed) ||
+                    query->kind == HISTORY_LIST || query->kind == HISTORY_EFFECT ||
+                    (query->kind == HISTORY_FEED && query->feed) ||
                     (query->kind == HISTORY_EVENTS && query->is_internal);
     if (!is_known)
         return err_set(err, ERR_INVALID, "unknown kind of query %u", (unsigned)query->kind);
     if (query->time_count > HISTORY_TIMES_MAX || query->limit > HISTORY_PAGE_MAX ||
-        query->name.size > NAME_SIZE_MAX || query->after.size > KEY_SIZE_MAX)
+        query->name.size > NAME_SIZE_MAX || query->after.size > KEY_SIZE_MAX ||
+        query->revision_count > HISTORY_PAGE_MAX)
         return err_set(err, ERR_TOO_BIG, "the query is too large");
-    if (query->revision < (needs_revision ? 1 : 0) || query->other < 0)
+    if (query->revision < (needs_revision ? 1 : 0) || query->other < 0 ||
+        (query->kind == HISTORY_EFFECT && !are_ascending(query->revisions, query->revision_count)))
         return err_set(err, ERR_INVALID, "the query has no valid revision");
     if (query->must_be_final && (query->kind != HISTORY_TIMES || query->time_count != 1))
         return err_set(err, ERR_INVALID, "only a query for one time can be final");

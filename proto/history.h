@@ -135,6 +135,11 @@ enum history_query_kind {
      * is a difference from an empty tree; a folder that only has keys below it is one too. They
      * come in the order of names, and after is a name. NOT_FOUND: there is no such folder. */
     HISTORY_LIST,
+    /* Returns the net effect of revisions on the scope, in the order of keys: each key that they
+     * changed is compared between before the first and after the last of those that changed it.
+     * The work is bounded: unless result.next is 0, that revision and the later ones are left out.
+     * It is the same for each page. Members of release 0.3 fail with INVALID. */
+    HISTORY_EFFECT,
 };
 
 struct history_query {
@@ -142,7 +147,7 @@ struct history_query {
     struct history_scope scope;
     bool serializable; /* as in struct kv_range */
     kv_rev revision, other;
-    uint32_t limit;     /* LOG, DIFF, LIST: 1 to HISTORY_PAGE_MAX; 0: the maximum */
+    uint32_t limit;     /* LOG, DIFF, LIST, EFFECT: 1 to HISTORY_PAGE_MAX; 0: the maximum */
     struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
     bool has_after;
     bool may_be_empty; /* PLAN */
@@ -150,6 +155,8 @@ struct history_query {
     struct bytes name; /* PINS */
     const kv_time *times;
     size_t time_count;
+    const kv_rev *revisions; /* EFFECT: 1 to HISTORY_PAGE_MAX, ascending. It has pages as DIFF. */
+    size_t revision_count;
     /* TIMES, of one time: the result never changes afterwards, because all entries up to that time
      * are applied first. That may cost an empty log entry. Fails with FUTURE if the leader's clock
      * has not reached the time. No read barrier is needed, so set serializable too. */
@@ -194,6 +201,7 @@ struct history_difference {
     bool is_directory;
     unsigned aspects; /* enum history_aspect */
     struct history_state before, after;
+    kv_rev first, last; /* EFFECT: the revisions that changed the key */
 };
 
 struct history_pin {
@@ -222,7 +230,7 @@ struct history_result {
     struct feed_page *feed;
     struct history_event *events;
     kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
-    bool more;   /* DIFF, LIST */
+    bool more;   /* DIFF, LIST, EFFECT */
 };
 
 /* Returns the scope of a folder whose names begin with directory, which is empty or ends in '/'.

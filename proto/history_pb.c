@@ -105,6 +105,8 @@ void history_query_encode(const struct history_query *query, struct buf *ret)
     message.name = message_field(query->name);
     message.times = (int64_t *)query->times;
     message.n_times = query->time_count;
+    message.revisions = (int64_t *)query->revisions;
+    message.n_revisions = query->revision_count;
     message.must_be_final = query->must_be_final;
     message_append(&message.base, ret);
     arena_release(&arena);
@@ -130,6 +132,8 @@ bool history_query_decode(struct bytes from, struct arena *arena, struct history
         .name = message_bytes(message->name),
         .times = message->times,
         .time_count = message->n_times,
+        .revisions = message->revisions,
+        .revision_count = message->n_revisions,
         .must_be_final = message->must_be_final,
     };
     return true;
@@ -170,6 +174,8 @@ static History__Difference *difference_build(const struct history_difference *di
     message->key = message_field(difference->key);
     message->is_directory = difference->is_directory;
     message->aspects = difference->aspects;
+    message->first = difference->first;
+    message->last = difference->last;
     message->before = state_build(&difference->before, arena);
     message->after = state_build(&difference->after, arena);
     return message;
@@ -229,6 +235,8 @@ static bool difference_decode(const History__Difference *message, struct arena *
     ret->key = message_bytes(message->key);
     ret->is_directory = message->is_directory;
     ret->aspects = message->aspects;
+    ret->first = message->first;
+    ret->last = message->last;
     return state_decode(message->before, arena, &ret->before) &&
            state_decode(message->after, arena, &ret->after);
 }

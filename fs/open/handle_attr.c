@@ -89,7 +89,7 @@ static void stage_attributes(struct image *image, const struct kernel_request *r
 
 static void staged(const struct fs_op *op, struct image *image)
 {
-    image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
+    image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE, true);
     image_on_staged(image);
 }
 
@@ -141,7 +141,7 @@ static void resize_start(struct fs_op *op)
     if (grows && !image_has_room(image, size, 0))
         code = ERR_NO_SPACE;
     if (code == ERR_OK) {
-        image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
+        image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE, true);
         coherence_on_change(op, image);
         order_on_change(image, handle_of(op), false);
         op->keep.resize.answers_committed &= image != op->node->open->coherent;

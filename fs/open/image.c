@@ -476,12 +476,15 @@ static int64_t append_delay_ms(const struct image *image)
     return image->saved_ms == 0 || since >= APPEND_MS ? APPEND_FIRST_MS : APPEND_MS - since;
 }
 
-void image_note_author(struct image *image, struct caller caller, enum image_act act)
+void image_note_author(struct image *image, struct caller caller, enum image_act act,
+                       bool may_resolve)
 {
     if (image->act >= act && image_is_dirty(image))
         return;
     image->act = act;
-    image->author = image->handles->fs->author_of(caller.thread, caller.uid);
+    image->author = image->handles->fs->author_of(caller.thread, caller.uid, may_resolve);
+    if (image->author.role == AUTHOR_SHELL && act == IMAGE_ACT_PREPARE)
+        image->author.role = AUTHOR_OPENING;
 }
 
 /* Reports a rewrite once it is a long one. */

@@ -225,8 +225,9 @@ bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_st
 void image_on_written(struct image *image, uint64_t offset, uint64_t size);
 /* Lets the staging of a new image begin empty. */
 void image_begin_empty(struct image *image);
-/* Notes who is about to stage a change. */
-void image_note_author(struct image *image, struct caller caller, enum image_act act);
+/* Notes who is about to stage a change. may_resolve: see process_author. */
+void image_note_author(struct image *image, struct caller caller, enum image_act act,
+                       bool may_resolve);
 /* Sets timers after a change was staged. */
 void image_on_staged(struct image *image);
 /* Forgets what is staged. */

@@ -158,7 +158,7 @@ static void note_writer(const struct fs_op *op, const struct handle *handle)
     struct caller writer = op->request.is_page ? handle->caller : caller_of(op);
     if (op->request.is_page)
         writer.thread = handle->opener;
-    image_note_author(handle->image, writer, IMAGE_ACT_WRITE);
+    image_note_author(handle->image, writer, IMAGE_ACT_WRITE, !op->request.is_page);
 }
 
 static enum err_code write_stage(struct fs_op *op, struct handle *handle)

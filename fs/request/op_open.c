@@ -378,7 +378,7 @@ static void pending_file(struct fs_op *op, struct bytes key)
 /* Lets the staging of a new image begin empty; truncates: that is to be saved. */
 static void create_empty(const struct fs_op *op, struct image *image, bool truncates)
 {
-    image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
+    image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE, true);
     image_begin_empty(image);
     if (truncates)
         CHECK(staging_truncate(&image->staging, 0) == ERR_OK);

@@ -108,7 +108,7 @@ struct fs {
     struct list timers; /* by at_ms */
     void (*dispatch)(
         struct fs_op *op); /* hands a request to the function of its kind; filesystem.c */
-    struct author (*author_of)(pid_t thread, uid_t uid); /* process_author; tests may replace it */
+    struct author (*author_of)(pid_t thread, uid_t uid, bool may_resolve); /* process_author, or a test's */
     /* This mount or another host has renamed a file or a folder; handle.c. Open files there and
      * below it are saved at their new keys. While such a txn of this mount is in flight, renames
      * counts it, so that a file that only has moved is not taken for gone. */

@@ -263,7 +263,7 @@ void op_parent_again(struct fs_op *op, struct node *parent, op_step step)
 const struct author *op_author(struct fs_op *op)
 {
     if (!op->task.author.has_uid)
-        op->task.author = op->task.fs->author_of(op->request.pid, op->request.uid);
+        op->task.author = op->task.fs->author_of(op->request.pid, op->request.uid, false);
     return &op->task.author;
 }
 

@@ -37,6 +37,14 @@ bool proc_read(pid_t id, const char *name, char *ret, size_t size)
     return got > 0;
 }
 
+bool proc_read_link(pid_t id, const char *name, char *ret, size_t size)
+{
+    char path[PATH_SIZE];
+    ssize_t got = make_path(id, name, path) ? readlink(path, ret, size - 1) : 0;
+    ret[got > 0 ? got : 0] = '\0';
+    return got > 0;
+}
+
 /* The second field is the name of the command, which may contain anything. The last ')' ends it. */
 const char *proc_stat_field(const char *text, enum proc_stat_field field)
 {

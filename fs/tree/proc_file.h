@@ -23,6 +23,8 @@ int proc_open(pid_t id, const char *name);
 bool proc_stat(pid_t id, const char *name, struct stat *ret);
 /* Reads the beginning of a file as a string. Returns false if it is missing or empty. */
 bool proc_read(pid_t id, const char *name, char *ret, size_t size);
+/* Reads the target of a link as a string. */
+bool proc_read_link(pid_t id, const char *name, char *ret, size_t size);
 /* Returns the place of a field in the text of "stat", or NULL if the text ends before it. */
 const char *proc_stat_field(const char *text, enum proc_stat_field field);
 /* Returns the place after label in the text of "status" or of an fdinfo file, or NULL. */

@@ -35,6 +35,7 @@ struct known_author {
     int fds[ARRAY_COUNT(author_files)];
     char texts[ARRAY_COUNT(author_files)][AUTHOR_PROGRAM_SIZE];     /* read before author */
     struct author author;
+    bool is_resolved;           /* author.role has been checked against the executable */
 };
 
 static struct {
@@ -129,7 +130,48 @@ static void forget_author(struct known_author *place)
     place->reads = 0;
 }
 
-struct author process_author(pid_t thread, uid_t uid)
+static pid_t system_parent_of(struct process_door *door, pid_t group);
+
+/* rsync forks twice, and two of its processes write. Returns the first of the three. */
+static pid_t first_rsync(pid_t group)
+{
+    for (int forks = 0; forks < 2; forks++) {
+        char name[PROCESS_COMMAND_SIZE];
+        pid_t parent = system_parent_of(NULL, group);
+        process_command(parent, name);
+        if (strcmp(name, "rsync") != 0)
+            break;
+        group = parent;
+    }
+    return group;
+}
+
+static bool runs_shell(pid_t thread)
+{
+    char path[PATH_MAX];
+    if (!proc_read_link(thread, "exe", path, sizeof(path)))
+        return false;
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    return author_is_shell(bytes_of(name, strcspn(name, " ")));     /* "bash (deleted)" after an upgrade */
+}
+
+/* What costs more than author_of_process is found once for each program that a process runs. */
+static void read_author(struct known_author *place, pid_t group, uid_t uid)
+{
+    struct author author = author_of_process(group, uid);
+    if (place->group == group && strcmp(author.program, place->author.program) == 0) {
+        author.process = place->author.process;
+        author.role = place->author.role;
+    } else {
+        place->is_resolved = author.role == AUTHOR_SHELL;
+        if (strcmp(author.program, "rsync") == 0)
+            author.process = (uint32_t)first_rsync(group);
+    }
+    place->group = group;
+    place->author = author;
+}
+
+struct author process_author(pid_t thread, uid_t uid, bool may_resolve)
 {
     pid_t group = process_of(process_system(), thread);
     if (group <= 0)
@@ -143,8 +185,11 @@ struct author process_author(pid_t thread, uid_t uid)
                 place->fds[i] = proc_open(group, author_files[i]);
             (void)reread_author(place);
         }
-        place->group = group;
-        place->author = author_of_process(group, uid);
+        read_author(place, group, uid);
+    }
+    if (may_resolve && !place->is_resolved) {
+        place->is_resolved = true;
+        place->author.role = runs_shell(thread) ? AUTHOR_SHELL : AUTHOR_PROGRAM;
     }
     place->author.uid = uid;
     return place->author;

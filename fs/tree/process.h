@@ -64,8 +64,10 @@ bool process_has_detached(pid_t thread, struct bytes name);
 /* The name of its command, with "?" for control characters; "?" when it is gone. */
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE]);
 
-/* Describes the process of thread as it is now. Of one that is gone or not visible, only uid is known. */
-struct author process_author(pid_t thread, uid_t uid);
+/* Describes the process of thread as it is now. Of one that is gone or not visible, only uid is known.
+ * may_resolve: the thread waits for another request than FLUSH (descriptors.h, D1), so a shell that runs a script can be
+ * recognised. */
+struct author process_author(pid_t thread, uid_t uid, bool may_resolve);
 
 /* The core a thread runs on, or ran on last; negative: unknown. Costs 10 us. */
 int process_core_of(pid_t thread);

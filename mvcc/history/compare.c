@@ -264,6 +264,27 @@ enum err_code tree_side_at(const struct history_source *source, struct bytes key
     return code;
 }
 
+enum err_code compare_parts(const struct history_source *source,
+                            const struct tree_comparison *comparison, struct bytes key,
+                            bool is_directory, struct tree_visitor *visitor)
+{
+    struct arena scratch = {0};
+    struct comparer comparer = {.source = *source,
+                                .comparison = comparison,
+                                .revisions = {comparison->before, comparison->after},
+                                .visitor = visitor};
+    struct stored stored[SIDE_COUNT] = {0};
+    enum err_code code = ERR_OK;
+    comparer.source.arena = &scratch;
+    for (enum key_part part = PART_VALUE; part < PART_COUNT && !code; part++)
+        if ((part == PART_DIRECTORY) == is_directory)
+            code = part_read(&comparer.source, key, part, comparer.revisions, stored);
+    if (!code)
+        code = compare_key(&comparer, key, stored);
+    arena_release(&scratch);
+    return code;
+}
+
 /* ---- comparing the keys that changed ---- */
 
 struct candidates {

@@ -46,6 +46,10 @@ enum err_code compare_trees(const struct history_source *source,
 enum err_code compare_folder(const struct history_source *source,
                              const struct tree_comparison *comparison, struct bytes key,
                              struct tree_pair *ret) MUST_USE;
+/* As compare_trees, for only the file at key, or only the folder without its content. */
+enum err_code compare_parts(const struct history_source *source,
+                            const struct tree_comparison *comparison, struct bytes key,
+                            bool is_directory, struct tree_visitor *visitor) MUST_USE;
 /* Describes the file or folder at key. ret lives in the source's arena. */
 enum err_code tree_side_at(const struct history_source *source, struct bytes key, kv_rev revision,
                            bool is_directory, struct tree_side *ret) MUST_USE;

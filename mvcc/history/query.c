@@ -1,5 +1,6 @@
 #include "mvcc/history/query.h"
 
+#include "mvcc/history/effect.h"
 #include "mvcc/history/events.h"
 #include "mvcc/history/feed.h"
 #include "mvcc/history/folder.h"
@@ -58,8 +59,11 @@ static enum err_code run_log(const struct history_source *source, const struct h
 
 static struct history_difference difference_of(const struct tree_pair *pair)
 {
-    return (struct history_difference){pair->key, pair->is_directory, pair->aspects,
-                                       pair->before.state, pair->after.state};
+    return (struct history_difference){.key = pair->key,
+                                       .is_directory = pair->is_directory,
+                                       .aspects = pair->aspects,
+                                       .before = pair->before.state,
+                                       .after = pair->after.state};
 }
 
 struct page {
@@ -101,6 +105,30 @@ static enum err_code run_diff(const struct history_source *source,
         code = pins_check_source(source, &query->scope, comparison.after, &pin);
     ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, page.limit + 1);
     return code ? code : compare_trees(source, &comparison, &page.visitor);
+}
+
+static enum err_code run_effect(const struct history_source *source,
+                                const struct history_query *query, struct history_result *ret)
+{
+    struct page page = {{page_add}, source->arena, limit_of(query), ret};
+    struct effect effect = {0};
+    enum err_code code = effect_gather(source, query, &effect);
+    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, page.limit + 1);
+    ret->next = effect.next;
+    for (size_t i = 0; i < effect.count && !code && !ret->more; i++) {
+        const struct effect_key *key = &effect.keys[i];
+        struct tree_comparison comparison = {.before = key->first - 1, .after = key->last};
+        size_t added = ret->count;
+        if (query->has_after && bytes_compare(key->key, query->after) <= 0)
+            continue;
+        code = compare_parts(source, &comparison, key->key, key->is_directory, &page.visitor);
+        for (; added < ret->count; added++) {
+            ret->differences[added].first = key->first;
+            ret->differences[added].last = key->last;
+        }
+    }
+    effect_release(&effect);
+    return code;
 }
 
 static enum err_code run_plan(const struct history_source *source,
@@ -145,6 +173,8 @@ enum err_code history_query_run(const struct history_source *source,
         return events_read(source, query->revision, query->other, ret);
     case HISTORY_LIST:
         return folder_list(source, query, ret);
+    case HISTORY_EFFECT:
+        return run_effect(source, query, ret);
     case HISTORY_PINS:
         break;
     }

@@ -4,6 +4,7 @@
 #
 #   now                     prints the newest revision
 #   changes ARGUMENT..      prints the changes of a log on one line, without the headings
+#   on_terminal COMMAND..   runs it with a pseudo-terminal
 #   json EXPRESSION         evaluates it in Python; "all" has the JSON lines of standard input
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh" || exit 1 # with no $work, the cleanup would unmount everything
@@ -29,6 +30,7 @@ cd "$cfg" || exit 1
 
 now() { c revision --data "$(data a)" now 2>/dev/null; }
 changes() { c log "$@" 2>/dev/null | sed -n 's/^    //p' | tr -s ' ' | paste -sd ';'; }
+on_terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$@" </dev/null | tr -d '\r'; }
 json() {
     python3 -c 'import json, sys
 all = [json.loads(line) for line in sys.stdin.buffer]

@@ -15,10 +15,19 @@ struct temporary {
     kv_rev first;
 };
 
+/* A name of the scope. */
+struct name {
+    const struct name *later;
+    struct bytes key;
+    kv_rev until; /* the last revision at which the scope had it */
+};
+
 struct change_log {
     struct client *client;
     struct history_scope scope; /* with its name at the current position */
-    struct buf key;             /* of scope */
+    const struct name *name;    /* of scope */
+    struct arena names;
+    kv_rev named_at; /* later renames are not followed */
     kv_rev since, until;
     kv_rev floor;
     kv_time floor_time;
@@ -31,6 +40,7 @@ struct change_log {
     bool is_last_page, skims;
     bool is_complete; /* no folder above the scope was renamed earlier either */
 
+    struct log_step step;
     struct log_entry entry;
     struct change_list changes; /* its arena also has the notes */
     struct buf earlier_key;     /* of the scope before entry, if was_renamed */
@@ -41,14 +51,25 @@ struct change_log {
     size_t temporary_count; /* ever added; the oldest is overwritten */
 };
 
+static void set_name(struct change_log *log, struct bytes key, kv_rev until)
+{
+    struct name *name = ARENA_NEW(&log->names, struct name);
+    *name = (struct name){log->name, arena_copy(&log->names, key), until};
+    log->name = name;
+    log->scope.key = name->key;
+}
+
 struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
                                   kv_rev until)
 {
     struct change_log *log = mem_xalloc(sizeof(*log));
-    *log = (struct change_log){
-        .client = client, .since = since, .until = until, .page_size = PAGE_FIRST};
-    buf_append(&log->key, scope.key);
-    log->scope = (struct history_scope){scope.kind, buf_bytes(&log->key)};
+    *log = (struct change_log){.client = client,
+                               .since = since,
+                               .until = until,
+                               .page_size = PAGE_FIRST,
+                               .scope = scope,
+                               .named_at = INT64_MAX};
+    set_name(log, scope.key, INT64_MAX);
     return log;
 }
 
@@ -58,6 +79,11 @@ void change_log_skim(struct change_log *log)
     log->next = log->until;
 }
 
+void change_log_name_is_of(struct change_log *log, kv_rev revision)
+{
+    log->named_at = revision;
+}
+
 void change_log_free(struct change_log *log)
 {
     for (size_t i = 0; i < TEMPORARIES_MAX; i++)
@@ -65,7 +91,7 @@ void change_log_free(struct change_log *log)
     change_list_release(&log->changes);
     arena_release(&log->page);
     buf_release(&log->earlier_key);
-    buf_release(&log->key);
+    arena_release(&log->names);
     free(log);
 }
 
@@ -78,6 +104,14 @@ kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time)
 struct bytes change_log_name(const struct change_log *log)
 {
     return log->scope.key;
+}
+
+struct bytes change_log_name_at(const struct change_log *log, kv_rev revision)
+{
+    const struct name *name = log->name;
+    while (name->until < revision)
+        name = name->later;
+    return name->key;
 }
 
 kv_rev change_log_renamed(const struct change_log *log)
@@ -439,8 +473,7 @@ static void follow_rename(struct change_log *log, kv_rev revision)
     log->entry.revision = revision;
     if (!log->newest_rename)
         log->newest_rename = revision;
-    buf_assign(&log->key, buf_bytes(&log->earlier_key));
-    log->scope.key = buf_bytes(&log->key);
+    set_name(log, buf_bytes(&log->earlier_key), revision - 1);
     log->next = revision - 1;
     log->is_last_page = log->next <= log->since || log->next <= log->floor;
     log->point_count = log->position = 0;
@@ -462,8 +495,7 @@ static enum err_code read_changes(struct change_log *log, struct err *err)
     return code;
 }
 
-static enum err_code read_entry(struct change_log *log, const struct history_point *point,
-                                struct err *err)
+static void begin_entry(struct change_log *log, const struct history_point *point)
 {
     struct log_entry *entry = &log->entry;
     change_list_clear(&log->changes);
@@ -472,6 +504,11 @@ static enum err_code read_entry(struct change_log *log, const struct history_poi
         point->note.size && note_decode(point->note, &log->changes.arena, &entry->note);
     if (!entry->has_note)
         entry->note = (struct note){0};
+}
+
+static enum err_code read_entry(struct change_log *log, struct err *err)
+{
+    struct log_entry *entry = &log->entry;
     if (entry->revision > log->until && entry->note.rename_count == 0)
         return ERR_OK;
     log->was_renamed = false;
@@ -498,6 +535,8 @@ static enum err_code follow_folder(struct change_log *log, struct bytes folder, 
     struct kv_item record, stored;
     struct note note;
     kv_rev position = log->entry.revision ? log->entry.revision - 1 : 0;
+    if (position ? position > log->named_at : log->named_at < INT64_MAX)
+        position = log->named_at;
     enum err_code code = read_key(log, KV_DIR_PREFIX, folder, position, &record, err);
     kv_rev created = record.create_revision;
     if (code != ERR_OK || created <= log->since || created <= log->floor)
@@ -526,22 +565,82 @@ static enum err_code follow_folders(struct change_log *log, struct err *err)
     return code;
 }
 
-enum err_code change_log_next(struct change_log *log, const struct log_entry **ret, struct err *err)
+/* Begins the entry of the next revision. Sets *ret_is_found to false at the end. */
+static enum err_code advance(struct change_log *log, bool *ret_is_found, struct err *err)
 {
     enum err_code code = ERR_OK;
-    log->entry.change_count = 0;
-    while (code == ERR_OK && log->entry.change_count == 0) {
-        if (log->position < log->point_count && log->points[log->position].revision > log->since)
-            code = read_entry(log, &log->points[log->position++], err);
-        else if (log->position == log->point_count && !log->is_last_page)
-            code = read_page(log, err);
-        else if (log->position == log->point_count && !log->is_complete)
-            code = follow_folders(log, err);
-        else
-            break;
-    }
+    while (code == ERR_OK && log->position == log->point_count &&
+           !(log->is_last_page && log->is_complete))
+        code = log->is_last_page ? follow_folders(log, err) : read_page(log, err);
+    *ret_is_found = code == ERR_OK && log->position < log->point_count &&
+                    log->points[log->position].revision > log->since;
+    if (*ret_is_found)
+        begin_entry(log, &log->points[log->position++]);
+    return code;
+}
+
+enum err_code change_log_next(struct change_log *log, const struct log_entry **ret, struct err *err)
+{
+    enum err_code code;
+    bool is_found;
+    do {
+        code = advance(log, &is_found, err);
+        if (is_found)
+            code = read_entry(log, err);
+    } while (code == ERR_OK && is_found && log->entry.change_count == 0);
     if (code == ERR_OK)
-        *ret = log->entry.change_count ? &log->entry : NULL;
+        *ret = is_found ? &log->entry : NULL;
+    return code;
+}
+
+/* ---- steps ---- */
+
+static bool is_onto_scope(const struct log_step *step, const struct note_rename *rename)
+{
+    return step->scope.kind != HISTORY_EVERYTHING && bytes_equal(rename->to, step->scope.key);
+}
+
+static enum err_code read_step(struct change_log *log, struct err *err)
+{
+    const struct log_entry *entry = &log->entry;
+    struct log_step *step = &log->step;
+    size_t count = entry->note.rename_count;
+    struct note_rename *renames = ARENA_NEW_ARRAY(&log->changes.arena, struct note_rename, count);
+    bool may_follow = false;
+    *step = (struct log_step){.revision = entry->revision,
+                              .time = entry->time,
+                              .note = entry->note,
+                              .has_note = entry->has_note,
+                              .scope = log->scope};
+    for (size_t i = 0; i < count; i++) {
+        renames[i] = narrow(log, entry->note.renames[i]);
+        may_follow |= is_onto_scope(step, &renames[i]) && entry->revision <= log->named_at;
+    }
+    const struct name *name = log->name;
+    enum err_code code = may_follow ? read_entry(log, err) : ERR_OK;
+    if (log->name != name)
+        step->earlier_name = log->name->key;
+    step->note.renames = renames;
+    step->note.rename_count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!renames[i].is_link && !renames[i].is_exchange &&
+            (log->name != name || !is_onto_scope(step, &renames[i])))
+            renames[step->note.rename_count++] = renames[i];
+    return code;
+}
+
+enum err_code change_log_next_step(struct change_log *log, const struct log_step **ret,
+                                   struct err *err)
+{
+    enum err_code code;
+    bool is_found;
+    do {
+        code = advance(log, &is_found, err);
+        if (is_found)
+            code = read_step(log, err);
+    } while (code == ERR_OK && is_found && log->step.revision > log->until);
+    if (code == ERR_OK)
+        *ret = is_found ? &log->step : NULL;
     return code;
 }
 

@@ -29,22 +29,43 @@ struct log_entry {
     bool is_cut;         /* there are more changes; see change_log_skim */
 };
 
+/* A revision of the log, without its changes. */
+struct log_step {
+    kv_rev revision;
+    kv_time time;
+    /* Zeroed if there is none. Its renames are only the moves that concern the scope; that of a
+     * folder above it has become one of the scope. */
+    struct note note;
+    bool has_note;
+    struct history_scope scope; /* with its name at that revision */
+    struct bytes earlier_name;  /* not empty: the log follows a rename from this name */
+};
+
 /* Reports the revisions above since, up to and including until. scope has the current name. */
 struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
                                   kv_rev until);
 /* Makes it quick: it begins at until, which this member has, so it needs no quorum and follows no
  * later rename. Of a revision without renames, it reads only one page of changes. */
 void change_log_skim(struct change_log *log);
+/* Says that the scope has the name that it had at revision, so later renames are not followed. */
+void change_log_name_is_of(struct change_log *log, kv_rev revision);
 void change_log_free(struct change_log *log);
 
 /* Sets *ret to the next entry, which lives until the next call, or to NULL at the end. */
 enum err_code change_log_next(struct change_log *log, const struct log_entry **ret,
                               struct err *err) MUST_USE;
+/* As change_log_next, but it sends no request for a revision, unless that may have renamed the
+ * scope. It includes revisions without a visible change. Use only one of the two with a log. */
+enum err_code change_log_next_step(struct change_log *log, const struct log_step **ret,
+                                   struct err *err) MUST_USE;
 /* After the end: returns the oldest readable revision and its time (0: unknown) if compaction has
  * deleted revisions above since, and otherwise 0. */
 kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time);
 /* Returns the name that the scope had before the entries so far. It lives until the next call. */
 struct bytes change_log_name(const struct change_log *log);
+/* Returns the name that the scope had at a revision that the log has reached. It lives as long as
+ * log. */
+struct bytes change_log_name_at(const struct change_log *log, kv_rev revision);
 /* Returns the revision that gave the scope its current name, if the log has passed it; or 0. */
 kv_rev change_log_renamed(const struct change_log *log);
 /* If the log has followed that rename, and scope had something else before it, sets *ret_until to

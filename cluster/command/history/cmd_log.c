@@ -2,161 +2,117 @@
 #include <inttypes.h>
 
 #include "cluster/command/terminal.h"
-#include "cluster/command/history/change_log.h"
 #include "cluster/command/history/commands.h"
-#include "cluster/command/history/describe.h"
-#include "cluster/command/history/output.h"
-#include "cluster/command/history/patch.h"
+#include "cluster/command/history/log_printer.h"
+#include "cluster/command/history/operands.h"
 
 static const char help[] =
-    "usage: concordfs log [OPTION..] [PATH]\n"
+    "usage: concordfs log [OPTION..] [PATH..]\n"
     "\n"
-    "Lists the changes of a file or folder, newest first: revision, time, user, host, program and\n"
+    "Lists the changes of files or folders, newest first: revision, time, user, host, program and\n"
     "paths. PATH may have been deleted; the default is the working directory. The log follows\n"
-    "renames, and shows an editor's save by rename as a change of the file.\n"
+    "renames. On a terminal it has an entry for each command, otherwise for each revision.\n"
     "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs log -p app.conf\n"
-    "  concordfs log --since yesterday ~/cfg\n"
-    "  concordfs log --deleted -n 5\n"
+    "  concordfs log --oneline --since yesterday --author alice ~/cfg\n"
+    "  concordfs log --deleted -5\n"
     "\n"
     "Exit status: 0 listed, 1 failed, 2 usage, 3 PATH is not in the history.\n";
 
 struct log_command {
     struct invocation invocation;
-    bool wants_patch, wants_deleted;
+    struct log_printer printer;
+    bool wants_deleted, wants_commands, wants_revisions;
     long long limit;
     const char *since, *until;
-    long long found_count, printed_count;
+    struct command_query query;
+    struct arena arena; /* of the query, and of rewritten arguments */
 };
 
 static const struct option_row options[] = {
     {"patch", 'p', NULL, "also print the diff of each change",
-     OPTION_FLAG(struct log_command, wants_patch)},
-    {"max-count", 'n', "N", "at most N revisions",
+     OPTION_FLAG(struct log_command, printer.wants_patch)},
+    {"max-count", 'n', "N", "at most N entries; -3 is short for -n 3",
      OPTION_NUMBER(struct log_command, limit, 0, INT64_MAX)},
     {"since", 0, "WHEN", "only changes after this revision",
      OPTION_REVISION(struct log_command, since, 0)},
     {"until", 0, "WHEN", "only changes up to this revision",
      OPTION_REVISION(struct log_command, until, 1)},
+    {"author", 0, "WORDS", "only changes whose user@host or program has these words",
+     OPTION_TEXT(struct log_command, query.author), .since = 4},
     {"deleted", 0, NULL, "only deletions", OPTION_FLAG(struct log_command, wants_deleted)},
+    {"oneline", 0, NULL, "one line for each command",
+     OPTION_FLAG(struct log_command, printer.wants_one_line), .since = 4},
+    {"files", 0, NULL, "list all files of each command",
+     OPTION_FLAG(struct log_command, printer.wants_files), .since = 4},
+    {"commands", 0, NULL, "an entry for each command, also in a pipe and in JSON",
+     OPTION_FLAG(struct log_command, wants_commands), .since = 4},
+    {"revisions", 0, NULL, "an entry for each revision, also on a terminal",
+     OPTION_FLAG(struct log_command, wants_revisions), .since = 4},
+    INVOCATION_PAGER(struct log_command),
     INVOCATION_OPTIONS(struct log_command),
     {0},
 };
 
-/* ---- one entry ---- */
+/* ---- the command line ---- */
 
-static bool is_wanted(const struct log_command *command, const struct file_change *change)
+static bool is_short_count(const char *word)
 {
-    return !command->wants_deleted || change->kind == CHANGE_DELETED;
+    return word[0] == '-' && word[1] && !word[1 + strspn(word + 1, "0123456789")];
 }
 
-static bool has_wanted_change(const struct log_command *command, const struct log_entry *entry)
+/* Returns true if the word after word is its value. */
+static bool awaits_value(const struct option_list *list, const char *word)
 {
-    for (size_t i = 0; i < entry->change_count; i++)
-        if (is_wanted(command, &entry->changes[i]))
-            return true;
-    return false;
+    if (word[0] != '-' || !word[1])
+        return false;
+    const struct option_row *row = word[1] == '-'
+                                       ? option_list_find(list, bytes_of_text(word + 2))
+                                       : option_list_find_letter(list, word[strlen(word) - 1]);
+    return row && row->value && !row->is_value_optional;
 }
 
-static void print_heading(const struct invocation *invocation, const struct log_entry *entry)
+static int log_parse(void *state, struct command_line *line, int argc, char **argv)
 {
-    char time[LOCAL_TIME_SIZE];
-    const struct note *note = &entry->note;
-    struct buf text = {0};
-    buf_append_format(&text, "revision %" PRId64, entry->revision);
-    output_text(invocation, COLOR_YELLOW, buf_bytes(&text));
-    buf_clear(&text);
-    buf_append_format(&text, "  %s  ", local_time_format(entry->time, time));
-    if (entry->has_note)
-        describe_author(note, &text);
-    else
-        buf_append(&text, BYTES_LITERAL("unknown"));
-    if (note->action == HISTORY_RESTORE || note->action == HISTORY_PUBLISH)
-        buf_append(&text, BYTES_LITERAL("  "));
-    describe_action(note, &text);
-    if (note->message.size) {
-        /* Also in a pipe, where a second line could pass for a revision or a patch. */
-        buf_append(&text, BYTES_LITERAL(": "));
-        terminal_escape(note->message, TERMINAL_NAME, &text);
-    }
-    output_text(invocation, COLOR_NONE, buf_bytes(&text));
-    putchar('\n');
-    buf_release(&text);
-}
-
-static void print_heading_json(const struct log_entry *entry)
-{
-    const struct note *note = &entry->note;
-    struct buf json = {0};
-    buf_append_format(&json, "{\"revision\":%" PRId64, entry->revision);
-    describe_json_time("time", entry->time, &json);
-    describe_author_json(note, &json);
-    if (note->action == HISTORY_RESTORE)
-        buf_append_format(&json, ",\"restored_revision\":%" PRId64, note->source);
-    if (note->action == HISTORY_RESTORE && note->pin.size)
-        describe_json_text("restored_pin", note->pin, &json);
-    if (note->action == HISTORY_PUBLISH)
-        buf_append(&json, BYTES_LITERAL(",\"published\":true"));
-    if (note->message.size)
-        describe_json_text("message", note->message, &json);
-    buf_append(&json, BYTES_LITERAL(",\"changes\":["));
-    output_json(&json);
-}
-
-/* Prints the patches of entry, or in JSON its changes with their patches. */
-static enum err_code print_details(struct log_command *command, const struct log_entry *entry,
-                                   struct err *err)
-{
-    struct invocation *invocation = &command->invocation;
-    struct patch_writer writer = {.client = &invocation->client, .location = &invocation->location};
-    struct buf patch = {0};
-    enum err_code code = ERR_OK;
-    bool is_first = true;
-    for (size_t i = 0; i < entry->change_count && code == ERR_OK; i++) {
-        if (!is_wanted(command, &entry->changes[i]))
+    struct log_command *command = state;
+    struct option_list list;
+    option_list_init(&list, line->command);
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        if (!is_short_count(argv[i]) || awaits_value(&list, argv[i - 1]))
             continue;
-        buf_clear(&patch);
-        if (command->wants_patch)
-            code = patch_append(&writer, entry->changes, entry->change_count, i, &patch, err);
-        if (code == ERR_OK && invocation->is_json)
-            output_change_json(invocation, &entry->changes[i], command->wants_patch ? &patch : NULL,
-                               is_first);
-        else if (code == ERR_OK)
-            output_patch(invocation, buf_bytes(&patch));
-        is_first = false;
+        size_t size = strlen(argv[i]) + 2;
+        char *option = arena_alloc(&command->arena, size);
+        snprintf(option, size, "-n%s", argv[i] + 1);
+        argv[i] = option;
     }
-    buf_release(&patch);
-    patch_writer_release(&writer);
-    return code;
+    int status = invocation_parse(state, line, argc, argv);
+    if (status != CMD_OK)
+        arena_release(&command->arena);
+    return status;
 }
 
-static enum err_code print_entry(struct log_command *command, const struct log_entry *entry,
-                                 struct err *err)
+static int choose_form(struct log_command *command)
 {
-    const struct invocation *invocation = &command->invocation;
-    if (invocation->is_json) {
-        print_heading_json(entry);
-        enum err_code code = print_details(command, entry, err);
-        puts(code == ERR_OK ? "]}" : "");
-        return code;
-    }
-    if (command->wants_patch && command->printed_count)
-        putchar('\n');
-    print_heading(invocation, entry);
-    for (size_t i = 0; i < entry->change_count; i++)
-        if (is_wanted(command, &entry->changes[i]))
-            output_change(invocation, "    ", &entry->changes[i]);
-    return command->wants_patch ? print_details(command, entry, err) : ERR_OK;
+    struct log_printer *printer = &command->printer;
+    bool is_json = command->invocation.is_json;
+    if (command->wants_commands && command->wants_revisions)
+        return cmd_usage("log", "--commands and --revisions exclude each other");
+    if (is_json && printer->wants_one_line)
+        return cmd_usage("log", "--oneline and --json exclude each other");
+    bool wants_commands = command->wants_commands || printer->wants_one_line ||
+                          printer->wants_files || (!is_json && terminal_is_shown(stdout));
+    printer->unit =
+        wants_commands && !command->wants_revisions ? LOG_OF_COMMANDS : LOG_OF_REVISIONS;
+    printer->invocation = &command->invocation;
+    return CMD_OK;
 }
 
-/* ---- the log ---- */
+/* ---- remarks on standard error ---- */
 
 /* Says why the log ends, unless it has reached --since or the creation of the path. */
-static enum err_code explain_end(struct log_command *command, const struct change_log *log,
-                                 struct err *err)
+static void explain_end(const struct change_log *log)
 {
-    struct invocation *invocation = &command->invocation;
     char text[LOCAL_TIME_SIZE];
     kv_time time;
     kv_rev floor = change_log_floor(log, &time);
@@ -166,50 +122,130 @@ static enum err_code explain_end(struct log_command *command, const struct chang
                             "concordfs log: the history begins with revision %" PRId64
                             "%s%s; earlier changes were compacted",
                             floor, time ? " of " : "", time ? local_time_format(time, text) : "");
-    if (command->found_count || command->since || command->until)
-        return ERR_OK;
-    bool exists = false;
-    enum err_code code =
-        reader_exists(&invocation->client, invocation->location.scope, 0, &exists, err);
-    if (code != ERR_OK || exists)
-        return code;
-    return err_set(err, ERR_NOT_FOUND, "no such file or folder in the history: \"%s\"",
-                   invocation_path(invocation));
 }
 
 /* Says if the log has followed a rename away from a path that has an earlier history. */
-static enum err_code explain_rename(struct invocation *invocation, const struct change_log *log,
-                                    struct err *err)
+static enum err_code explain_rename(const struct invocation *invocation, struct history_scope scope,
+                                    const struct change_log *log, struct err *err)
 {
     kv_rev until;
-    enum err_code code = change_log_find_omitted(log, invocation->location.scope, &until, err);
+    struct buf path = {0};
+    enum err_code code = change_log_find_omitted(log, scope, &until, err);
+    location_append_path(&invocation->location, scope.key, &path);
     fflush(stdout);
     if (until)
         terminal_print_line(stderr,
                             "concordfs log: this log follows a rename in revision %" PRId64
-                            ", and omits what was at \"%s\" until revision %" PRId64
+                            ", and omits what was at \"%.*s\" until revision %" PRId64
                             "; \"concordfs diff %" PRId64 " PATH\" compares with that",
-                            change_log_renamed(log), invocation_path(invocation), until, until - 1);
+                            change_log_renamed(log), (int)path.size, (const char *)path.data, until,
+                            until - 1);
+    buf_release(&path);
     return code;
 }
 
-static enum err_code print_log(struct log_command *command, struct change_log *log, struct err *err)
+/* ---- the paths ---- */
+
+/* Fails unless the invocation's path exists, or has a log. */
+static int check_path(struct invocation *invocation)
 {
-    while (command->printed_count < command->limit && !ferror(stdout)) {
-        const struct log_entry *entry = NULL;
-        enum err_code code = change_log_next(log, &entry, err);
-        if (code != ERR_OK || !entry)
-            return code == ERR_OK ? explain_end(command, log, err) : code;
-        command->found_count++;
-        if (!has_wanted_change(command, entry))
-            continue;
-        code = print_entry(command, entry, err);
-        if (code != ERR_OK)
-            return code;
-        command->printed_count++;
-        fflush(stdout);
+    struct history_scope scope = invocation->location.scope;
+    struct err err = {0};
+    bool exists = false;
+    enum err_code code = reader_exists(&invocation->client, scope, 0, &exists, &err);
+    if (code == ERR_OK && !exists) {
+        const struct log_step *step = NULL;
+        struct change_log *log = change_log_new(&invocation->client, scope, 0, INT64_MAX);
+        code = change_log_next_step(log, &step, &err);
+        if (code == ERR_OK && !step) {
+            explain_end(log);
+            code = err_set(&err, ERR_NOT_FOUND, "no such file or folder in the history: \"%s\"",
+                           invocation_path(invocation));
+        }
+        change_log_free(log);
     }
-    return ERR_OK;
+    return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);
+}
+
+static int open_path(struct invocation *invocation, int index)
+{
+    return invocation_open(invocation, invocation->word_count ? invocation->words[index] : NULL);
+}
+
+static int check_paths(struct invocation *invocation)
+{
+    int status = CMD_OK;
+    for (int i = 0; (i == 0 || i < invocation->word_count) && status == CMD_OK; i++)
+        if ((status = open_path(invocation, i)) == CMD_OK)
+            status = check_path(invocation);
+    return status;
+}
+
+/* Fills in the scopes of the query. The invocation stays open for the last path. */
+static int open_paths(struct log_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    bool has_several = invocation->word_count > 1;
+    int status = check_paths(invocation);
+    if (status == CMD_OK)
+        status = operands_reduce_paths(invocation, invocation->words, &invocation->word_count);
+    int count = has_several ? invocation->word_count : 1;
+    struct history_scope *scopes =
+        ARENA_NEW_ARRAY(&command->arena, struct history_scope, (size_t)count);
+    command->query.scopes = scopes;
+    command->query.scope_count = (size_t)count;
+    for (int i = 0; i < count && status == CMD_OK; i++) {
+        if (has_several && (status = open_path(invocation, i)) != CMD_OK)
+            break;
+        scopes[i] = invocation->location.scope;
+        scopes[i].key = arena_copy(&command->arena, scopes[i].key);
+        invocation_warn_of_link(invocation);
+    }
+    return status;
+}
+
+/* ---- the log ---- */
+
+/* Prints the changes of entry that the options select, if there are any. */
+static enum err_code print_entry(struct log_command *command, struct command_entry entry,
+                                 struct err *err)
+{
+    struct buf deletions = {0};
+    if (command->wants_deleted) {
+        for (size_t i = 0; i < entry.net.change_count; i++)
+            if (entry.net.changes[i].kind == CHANGE_DELETED)
+                buf_append(&deletions, bytes_of(&entry.net.changes[i], sizeof(struct file_change)));
+        entry.net.changes = (const void *)deletions.data;
+        entry.net.change_count = deletions.size / sizeof(struct file_change);
+    }
+    enum err_code code =
+        entry.net.change_count ? log_printer_print(&command->printer, &entry, err) : ERR_OK;
+    fflush(stdout);
+    buf_release(&deletions);
+    return code;
+}
+
+static enum err_code print_log(struct log_command *command, struct err *err)
+{
+    const struct command_query *query = &command->query;
+    struct merged_log *log =
+        merged_log_new(&command->invocation.client, query, command->printer.unit);
+    enum err_code code = ERR_OK;
+    while (code == ERR_OK && command->printer.count < command->limit && !ferror(stdout)) {
+        const struct command_entry *entry = NULL;
+        code = merged_log_next(log, &entry, err);
+        if (code == ERR_OK && !entry) {
+            explain_end(merged_log_source(log, 0));
+            break;
+        }
+        if (code == ERR_OK)
+            code = print_entry(command, *entry, err);
+    }
+    for (size_t i = 0; i < query->scope_count && code == ERR_OK; i++)
+        code =
+            explain_rename(&command->invocation, query->scopes[i], merged_log_source(log, i), err);
+    merged_log_free(log);
+    return code;
 }
 
 static int run(struct log_command *command)
@@ -217,21 +253,19 @@ static int run(struct log_command *command)
     struct invocation *invocation = &command->invocation;
     struct revision_argument since = {0}, until = {.revision = INT64_MAX};
     struct err err = {0};
-    if (invocation->word_count > 1)
-        return cmd_usage("log", "too many arguments");
-    int status = invocation_open(invocation, invocation->word_count ? invocation->words[0] : NULL);
+    int status = choose_form(command);
+    if (status == CMD_OK)
+        status = open_paths(command);
     if (status == CMD_OK && command->since)
-        status = invocation_resolve(invocation, command->since, REVISION_BOUND, &since);
+        status = invocation_resolve(invocation, command->since, REVISION_SINCE, &since);
     if (status == CMD_OK && command->until)
         status = invocation_resolve(invocation, command->until, REVISION_BOUND, &until);
     if (status != CMD_OK || since.revision >= until.revision)
         return status;
-    struct change_log *log = change_log_new(&invocation->client, invocation->location.scope,
-                                            since.revision, until.revision);
-    enum err_code code = print_log(command, log, &err);
-    if (code == ERR_OK)
-        code = explain_rename(invocation, log, &err);
-    change_log_free(log);
+    command->query.since = since.revision;
+    command->query.until = until.revision;
+    invocation_page(invocation);
+    enum err_code code = print_log(command, &err);
     return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);
 }
 
@@ -239,9 +273,11 @@ static int log_main(void *state, struct command_line *line)
 {
     struct log_command *command = state;
     (void)line;
-    return invocation_finish(&command->invocation, run(command));
+    int status = invocation_finish(&command->invocation, run(command));
+    arena_release(&command->arena);
+    return status;
 }
 
-COMMAND(log, CMD_GROUP_HISTORY, "[-p] [PATH]", "list who changed a file or folder, and when", help,
-        options, log_main, CMD_DEFAULTS(struct log_command, .limit = INT64_MAX),
-        CMD_OPERANDS("PATH", INT_MAX), .parse = invocation_parse);
+COMMAND(log, CMD_GROUP_HISTORY, "[-p] [PATH..]", "list who changed a file or folder, and when",
+        help, options, log_main, CMD_DEFAULTS(struct log_command, .limit = INT64_MAX),
+        CMD_OPERANDS("PATH", INT_MAX), .parse = log_parse);

@@ -6,7 +6,7 @@
  * effect has no entry. Like change_log.h, the log follows a scope to its earlier name.
  *
  * The cost of an entry depends on the size of its command, not on the length of the history. With a
- * member of release 0.3 it is higher: a request for each revision where commands interleave.
+ * member of release 0.3 it is higher: a request for each revision.
  */
 #ifndef CLUSTER_COMMAND_HISTORY_COMMAND_LOG_H
 #define CLUSTER_COMMAND_HISTORY_COMMAND_LOG_H

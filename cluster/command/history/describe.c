@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/sysmacros.h>
 
 #include "cluster/command/terminal.h"
@@ -138,8 +139,8 @@ void describe_aspects(const struct history_difference *difference, unsigned aspe
     }
 }
 
-static void append_path(const struct location *location, struct bytes key, bool is_directory,
-                        struct buf *ret)
+void describe_path(const struct location *location, struct bytes key, bool is_directory,
+                   struct buf *ret)
 {
     location_append_path(location, key, ret);
     if (is_directory && (ret->size == 0 || ret->data[ret->size - 1] != '/'))
@@ -154,13 +155,13 @@ void describe_change(const struct location *location, const struct file_change *
     if (aspects != difference->aspects || aspects != HISTORY_MTIME)
         aspects &= ~(unsigned)HISTORY_MTIME; /* it changes with everything else */
     if (change->kind == CHANGE_RENAMED || change->kind == CHANGE_EXCHANGED) {
-        append_path(location, change->from, difference->is_directory, ret);
+        describe_path(location, change->from, difference->is_directory, ret);
         buf_append(ret, bytes_of_text(change->kind == CHANGE_RENAMED ? " -> " : " <-> "));
     }
-    append_path(location, difference->key, difference->is_directory, ret);
+    describe_path(location, difference->key, difference->is_directory, ret);
     if (change->kind == CHANGE_MODIFIED && change->from.size) {
         buf_append(ret, BYTES_LITERAL(" (replaced by "));
-        append_path(location, change->from, false, ret);
+        describe_path(location, change->from, false, ret);
         buf_append_u8(ret, ')');
     }
     if (aspects) {
@@ -193,6 +194,23 @@ void describe_author(const struct note *note, struct buf *ret)
         buf_append(ret, BYTES_LITERAL("  "));
         buf_append(ret, note->api_user.size ? BYTES_LITERAL("etcd API") : program_of(author));
     }
+}
+
+bool describe_author_matches(const struct note *note, const char *words)
+{
+    struct buf text = {0};
+    char *copy = bytes_to_text(bytes_of_text(words)), *rest = copy;
+    bool is_match = true;
+    if (note)
+        describe_author(note, &text);
+    else
+        buf_append(&text, BYTES_LITERAL("unknown"));
+    buf_append_u8(&text, '\0');
+    for (const char *word; is_match && (word = strsep(&rest, " ")) != NULL;)
+        is_match = strcasestr((const char *)text.data, word) != NULL;
+    free(copy);
+    buf_release(&text);
+    return is_match;
 }
 
 void describe_action(const struct note *note, struct buf *ret)

@@ -18,11 +18,17 @@ unsigned describe_mode(const struct history_state *state);
  * "mode 0644 -> 0600, owner root:root -> www:www". */
 void describe_aspects(const struct history_difference *difference, unsigned aspects,
                       struct buf *ret);
+/* Appends the path of key. That of a folder ends in '/'. */
+void describe_path(const struct location *location, struct bytes key, bool is_directory,
+                   struct buf *ret);
 /* Appends the paths of change and what else there is to know: "old/ -> new/", "f (mtime)". */
 void describe_change(const struct location *location, const struct file_change *change,
                      struct buf *ret);
 /* Appends "root@b (login alice)  vim". */
 void describe_author(const struct note *note, struct buf *ret);
+/* Returns true if each of the words, which spaces separate, is a part of that text, in any case.
+ * note is NULL for an unknown author, whose text is "unknown". */
+bool describe_author_matches(const struct note *note, const char *words);
 /* Appends "root:www", or "default". */
 void describe_owner(const struct meta *meta, struct buf *ret);
 /* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */

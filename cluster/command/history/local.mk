@@ -1,12 +1,17 @@
 # history: the commands log, diff, restore, revision, pin and publish
 libcluster_a_SOURCES += \
 	cluster/command/history/change_log.c cluster/command/history/change_log.h \
-	cluster/command/history/command_log.h cluster/command/history/command_rule.h cluster/command/history/command_summary.h \
+	cluster/command/history/command_effect.c cluster/command/history/command_effect.h \
+	cluster/command/history/command_log.c cluster/command/history/command_log.h \
+	cluster/command/history/command_rule.c cluster/command/history/command_rule.h \
+	cluster/command/history/command_summary.c cluster/command/history/command_summary.h \
 	cluster/command/history/describe.c cluster/command/history/describe.h \
 	cluster/command/history/diff_stat.c cluster/command/history/diff_stat.h \
 	cluster/command/history/hunks.c cluster/command/history/hunks.h \
 	cluster/command/history/location.c cluster/command/history/location.h \
 	cluster/command/history/operands.c cluster/command/history/operands.h \
+	cluster/command/history/log_printer.c cluster/command/history/log_printer.h \
+	cluster/command/history/merged_log.c cluster/command/history/merged_log.h \
 	cluster/command/history/output.c cluster/command/history/output.h \
 	cluster/command/history/patch.c cluster/command/history/patch.h \
 	cluster/command/history/restore_risks.c cluster/command/history/restore_risks.h \

@@ -16,7 +16,17 @@ static void write_colored(const struct invocation *invocation, const char *color
 
 void output_text(const struct invocation *invocation, const char *color, struct bytes text)
 {
-    write_colored(invocation, color, text, TERMINAL_NAME);
+    struct buf line = {0};
+    while (text.size) {
+        size_t size = bytes_utf8_size(text);
+        if (size)
+            terminal_escape(bytes_of(text.data, size), TERMINAL_NAME, &line);
+        else
+            buf_append_u8(&line, text.data[0]); /* a pipe gets names in other encodings unchanged */
+        text = bytes_skip(text, size ? size : 1);
+    }
+    write_colored(invocation, color, buf_bytes(&line), TERMINAL_NAME);
+    buf_release(&line);
 }
 
 void output_change(const struct invocation *invocation, const char *indent,

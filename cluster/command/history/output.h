@@ -12,7 +12,8 @@
 #define COLOR_YELLOW "33"
 #define COLOR_CYAN "36"
 
-/* Prints a part of a line, in color if the invocation has colours. */
+/* Prints a part of a line, in color if the invocation has colours. Control characters are escaped
+ * also in a pipe, where a second line could pass for another entry. */
 void output_text(const struct invocation *invocation, const char *color, struct bytes text);
 /* Prints a line such as "modified  app.conf". */
 void output_change(const struct invocation *invocation, const char *indent,

@@ -15,13 +15,18 @@ static void copy_xattrs(struct arena *arena, struct meta *meta)
             (struct meta_xattr){arena_copy(arena, from[i].name), arena_copy(arena, from[i].value)};
 }
 
+enum change_kind change_kind_of(const struct history_difference *difference)
+{
+    if (!difference->before.exists)
+        return CHANGE_CREATED;
+    return difference->after.exists ? CHANGE_MODIFIED : CHANGE_DELETED;
+}
+
 struct file_change *change_list_add(struct change_list *list,
                                     const struct history_difference *difference, kv_rev before,
                                     kv_rev after)
 {
-    struct file_change change = {.kind = !difference->before.exists  ? CHANGE_CREATED
-                                         : !difference->after.exists ? CHANGE_DELETED
-                                                                     : CHANGE_MODIFIED,
+    struct file_change change = {.kind = change_kind_of(difference),
                                  .difference = *difference,
                                  .before_revision = before,
                                  .after_revision = after};

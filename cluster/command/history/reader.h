@@ -26,6 +26,8 @@ struct change_list {
     struct arena arena; /* of everything that items refer to */
 };
 
+/* Returns CHANGE_CREATED, CHANGE_DELETED or CHANGE_MODIFIED. */
+enum change_kind change_kind_of(const struct history_difference *difference);
 /* Appends a copy of difference, and returns it. The pointer is valid until the next append. */
 struct file_change *change_list_add(struct change_list *list,
                                     const struct history_difference *difference, kv_rev before,

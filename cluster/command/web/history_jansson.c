@@ -56,13 +56,9 @@ static json_t *entry_of(const struct log_entry *entry)
 
 static bool has_author(const struct log_entry *entry, struct bytes wanted)
 {
-    json_t *author = author_of(entry);
-    char *words = bytes_to_text(wanted), *rest = words;
-    bool is_match = true;
-    for (const char *word; is_match && (word = strsep(&rest, " ")) != NULL;)
-        is_match = strcasestr(json_string_value(author), word) != NULL;
+    char *words = bytes_to_text(wanted);
+    bool is_match = describe_author_matches(entry->has_note ? &entry->note : NULL, words);
     free(words);
-    json_decref(author);
     return is_match;
 }
 

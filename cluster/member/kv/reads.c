@@ -202,6 +202,7 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_PLAN:
     case HISTORY_EVENTS:
     case HISTORY_LIST:
+    case HISTORY_EFFECT:
         return true;
     case HISTORY_PINS:
     case HISTORY_FEED:

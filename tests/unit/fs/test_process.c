@@ -72,7 +72,7 @@ static void test_what_is_not_known(void **state)
 static void *author_of_thread(void *argument)
 {
     prctl(PR_SET_NAME, "worker");
-    *(struct author *)argument = process_author((pid_t)syscall(SYS_gettid), 7);
+    *(struct author *)argument = process_author((pid_t)syscall(SYS_gettid), 7, true);
     return NULL;
 }
 
@@ -83,7 +83,7 @@ static void test_authors(void **state)
     for (uid_t i = 0; i < 20; i++) {
         const char *name = i / 5 % 2 ? "after-exec" : "shell";
         assert_int_equal(prctl(PR_SET_NAME, name), 0);
-        struct author author = process_author(getpid(), i);
+        struct author author = process_author(getpid(), i, true);
         assert_string_equal(author.program, name);
         assert_int_equal(author.uid, i);
         assert_int_equal(author.login_uid, author_of_process(getpid(), i).login_uid);
@@ -93,15 +93,17 @@ static void test_authors(void **state)
     assert_int_equal(pthread_create(&thread, NULL, author_of_thread, &author), 0);
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_string_equal(author.program, "after-exec");
+    assert_int_equal(author.process, getpid());
+    assert_int_equal(author.role, AUTHOR_PROGRAM);
 
     pid_t child = fork();
     while (child == 0)
         pause();
     for (int i = 0; i < 5; i++)
-        assert_string_equal(process_author(child, 7).program, "after-exec");
+        assert_string_equal(process_author(child, 7, true).program, "after-exec");
     assert_int_equal(kill(child, SIGKILL), 0);
     assert_int_equal(waitpid(child, NULL, 0), child);
-    author = process_author(child, 7);
+    author = process_author(child, 7, true);
     assert_string_equal(author.program, "");
     assert_true(author.has_uid);
 }

@@ -14,8 +14,9 @@ static struct {
 } spy;
 
 /* The program is the number of the process: "1" for P1. */
-static struct author describe(pid_t thread, uid_t uid)
+static struct author describe(pid_t thread, uid_t uid, bool may_resolve)
 {
+    (void)may_resolve;
     struct author author = {.has_uid = true, .uid = uid};
     spy.lookups++;
     if (thread != spy.gone)

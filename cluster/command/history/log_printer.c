@@ -1,0 +1,168 @@
+#include "cluster/command/history/log_printer.h"
+
+#include <inttypes.h>
+
+#include "cluster/command/history/command_summary.h"
+#include "cluster/command/history/describe.h"
+#include "cluster/command/history/output.h"
+#include "cluster/command/history/patch.h"
+#include "cluster/command/terminal.h"
+
+#define LISTED_CHANGES_MAX 5 /* a command with more gets a summary instead */
+#define INDENT "    "
+
+/* ---- text ---- */
+
+static void append_summary(const struct log_printer *printer, const struct log_entry *entry,
+                           struct buf *ret)
+{
+    command_summarize(&printer->invocation->location, entry->changes, entry->change_count, ret);
+}
+
+static void print_revisions(const struct log_printer *printer, const struct command_entry *command)
+{
+    struct buf text = {0};
+    if (!printer->wants_one_line)
+        buf_append_format(&text, "revision%s ", command->revision_count > 1 ? "s" : "");
+    if (command->revision_count > 1)
+        buf_append_format(&text, "%" PRId64 " to ", command->revisions[0]);
+    buf_append_format(&text, "%" PRId64, command->net.revision);
+    output_text(printer->invocation, COLOR_YELLOW, buf_bytes(&text));
+    buf_release(&text);
+}
+
+static void print_heading(const struct log_printer *printer, const struct command_entry *command)
+{
+    char time[LOCAL_TIME_SIZE];
+    const struct log_entry *entry = &command->net;
+    const struct note *note = &entry->note;
+    struct buf text = {0}, action = {0};
+    print_revisions(printer, command);
+    buf_append_format(&text, "  %s  ", local_time_format(entry->time, time));
+    if (entry->has_note)
+        describe_author(note, &text);
+    else
+        buf_append(&text, BYTES_LITERAL("unknown"));
+    describe_action(note, &action);
+    if (action.size)
+        buf_append(&text, BYTES_LITERAL("  "));
+    buf_append(&text, buf_bytes(&action));
+    if (note->message.size) {
+        buf_append(&text, BYTES_LITERAL(": "));
+        terminal_escape(note->message, TERMINAL_NAME, &text);
+    }
+    if (printer->wants_one_line) {
+        buf_append(&text, bytes_of_text(action.size || !note->author.program[0] ? "  " : " "));
+        append_summary(printer, entry, &text);
+    }
+    if (command->is_partial)
+        buf_append(&text, BYTES_LITERAL("  (part of a longer command)"));
+    output_text(printer->invocation, COLOR_NONE, buf_bytes(&text));
+    putchar('\n');
+    buf_release(&action);
+    buf_release(&text);
+}
+
+static void print_summary(const struct log_printer *printer, const struct log_entry *entry)
+{
+    const char *program = entry->note.author.program;
+    struct buf text = {0};
+    buf_append_format(&text, INDENT "%s%s", program, program[0] ? " " : "");
+    append_summary(printer, entry, &text);
+    output_text(printer->invocation, COLOR_BOLD, buf_bytes(&text));
+    puts("  (--files lists them)");
+    buf_release(&text);
+}
+
+static void print_changes(const struct log_printer *printer, const struct log_entry *entry)
+{
+    bool is_listed =
+        printer->wants_files ||
+        (!printer->wants_one_line && (printer->unit == LOG_OF_REVISIONS || printer->wants_patch ||
+                                      entry->change_count <= LISTED_CHANGES_MAX));
+    for (size_t i = 0; i < entry->change_count && is_listed; i++)
+        output_change(printer->invocation, INDENT, &entry->changes[i]);
+    if (!is_listed && !printer->wants_one_line)
+        print_summary(printer, entry);
+}
+
+/* ---- JSON ---- */
+
+static void append_command_json(const struct log_printer *printer,
+                                const struct command_entry *command, struct buf *ret)
+{
+    struct buf summary = {0};
+    for (size_t i = 0; i < command->revision_count; i++)
+        buf_append_format(ret, "%s%" PRId64, i ? "," : ",\"revisions\":[", command->revisions[i]);
+    buf_append_u8(ret, ']');
+    append_summary(printer, &command->net, &summary);
+    describe_json_text("summary", buf_bytes(&summary), ret);
+    if (command->is_partial)
+        buf_append(ret, BYTES_LITERAL(",\"partial\":true"));
+    buf_release(&summary);
+}
+
+static void print_heading_json(const struct log_printer *printer,
+                               const struct command_entry *command)
+{
+    const struct log_entry *entry = &command->net;
+    const struct note *note = &entry->note;
+    struct buf json = {0};
+    buf_append_format(&json, "{\"revision\":%" PRId64, entry->revision);
+    describe_json_time("time", entry->time, &json);
+    describe_author_json(note, &json);
+    if (note->action == HISTORY_RESTORE)
+        buf_append_format(&json, ",\"restored_revision\":%" PRId64, note->source);
+    if (note->action == HISTORY_RESTORE && note->pin.size)
+        describe_json_text("restored_pin", note->pin, &json);
+    if (note->action == HISTORY_PUBLISH)
+        buf_append(&json, BYTES_LITERAL(",\"published\":true"));
+    if (note->message.size)
+        describe_json_text("message", note->message, &json);
+    if (printer->unit == LOG_OF_COMMANDS)
+        append_command_json(printer, command, &json);
+    buf_append(&json, BYTES_LITERAL(",\"changes\":["));
+    output_json(&json);
+}
+
+/* ---- both ---- */
+
+/* Prints the patches of entry, or in JSON its changes with their patches. */
+static enum err_code print_details(const struct log_printer *printer, const struct log_entry *entry,
+                                   struct err *err)
+{
+    struct invocation *invocation = printer->invocation;
+    struct patch_writer writer = {.client = &invocation->client, .location = &invocation->location};
+    struct buf patch = {0};
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < entry->change_count && code == ERR_OK && !ferror(stdout); i++) {
+        buf_clear(&patch);
+        if (printer->wants_patch)
+            code = patch_append(&writer, entry->changes, entry->change_count, i, &patch, err);
+        if (code == ERR_OK && invocation->is_json)
+            output_change_json(invocation, &entry->changes[i], printer->wants_patch ? &patch : NULL,
+                               i == 0);
+        else if (code == ERR_OK)
+            output_patch(invocation, buf_bytes(&patch));
+    }
+    buf_release(&patch);
+    patch_writer_release(&writer);
+    return code;
+}
+
+enum err_code log_printer_print(struct log_printer *printer, const struct command_entry *command,
+                                struct err *err)
+{
+    bool is_first = printer->count++ == 0;
+    if (printer->invocation->is_json) {
+        print_heading_json(printer, command);
+        enum err_code code = print_details(printer, &command->net, err);
+        puts(code == ERR_OK ? "]}" : "");
+        return code;
+    }
+    if (printer->wants_patch && !is_first)
+        putchar('\n');
+    print_heading(printer, command);
+    print_changes(printer, &command->net);
+    return printer->wants_patch ? print_details(printer, &command->net, err) : ERR_OK;
+}

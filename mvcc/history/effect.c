@@ -1,0 +1,114 @@
+#include "mvcc/history/effect.h"
+
+#include <stdlib.h>
+
+#include "mvcc/index/changes.h"
+#include "mvcc/index/range.h"
+
+#define SKIPPED_MAX 16 /* revisions of others; past more of them, a seek is cheaper */
+
+/* A position in column r. */
+struct reading {
+    const struct history_source *source;
+    struct change_cursor cursor;
+    struct change_row row; /* the first that is not consumed; revision 0 before the first seek */
+    struct arena scratch;  /* of row */
+};
+
+static enum err_code step(struct reading *reading)
+{
+    arena_clear(&reading->scratch);
+    enum err_code code = change_cursor_next(&reading->cursor, &reading->scratch, &reading->row,
+                                            reading->source->err);
+    if (code == ERR_NOT_FOUND)
+        reading->row.revision.main = INT64_MAX;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code skip_to(struct reading *reading, kv_rev revision)
+{
+    enum err_code code = ERR_OK;
+    if (revision - reading->row.revision.main > SKIPPED_MAX) {
+        change_cursor_release(&reading->cursor);
+        change_cursor_init(&reading->cursor, reading->source->view, (struct revision){revision, 0});
+    }
+    while (!code && reading->row.revision.main < revision)
+        code = step(reading);
+    return code;
+}
+
+/* Adds all changes of revision, or else none, and sets effect->next. */
+static enum err_code add_revision(struct reading *reading, const struct history_scope *scope,
+                                  kv_rev revision, struct effect *effect)
+{
+    size_t count = effect->count;
+    enum err_code code = skip_to(reading, revision);
+    for (; !code && reading->row.revision.main == revision; code = step(reading)) {
+        struct bytes key;
+        if (!scope_is_changed_by(scope, reading->row.key, &key))
+            continue;
+        if (count == EFFECT_CHANGES_MAX) {
+            effect->next = revision;
+            return ERR_OK;
+        }
+        effect->keys[count++] = (struct effect_key){
+            .key = arena_copy(&effect->arena, key),
+            .is_directory = bytes_starts_with(reading->row.key, part_prefix(PART_DIRECTORY)),
+            .first = revision,
+            .last = revision};
+    }
+    effect->count = count;
+    return code;
+}
+
+static int by_name(const struct effect_key *left, const struct effect_key *right)
+{
+    int order = bytes_compare(left->key, right->key);
+    return order ? order : left->is_directory - right->is_directory;
+}
+
+static int by_name_and_revision(const void *one, const void *other)
+{
+    const struct effect_key *left = one, *right = other;
+    int order = by_name(left, right);
+    return order ? order : (left->first > right->first) - (left->first < right->first);
+}
+
+static void merge_equal_keys(struct effect *effect)
+{
+    size_t count = effect->count;
+    qsort(effect->keys, count, sizeof *effect->keys, by_name_and_revision);
+    effect->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (effect->count && by_name(&effect->keys[effect->count - 1], &effect->keys[i]) == 0)
+            effect->keys[effect->count - 1].last = effect->keys[i].last;
+        else
+            effect->keys[effect->count++] = effect->keys[i];
+    }
+}
+
+enum err_code effect_gather(const struct history_source *source, const struct history_query *query,
+                            struct effect *ret)
+{
+    CHECK(query->revision_count > 0);
+    kv_rev first = query->revisions[0], last = query->revisions[query->revision_count - 1];
+    enum err_code code = range_check_revision(last, source->floor, source->newest, source->err);
+    if (!code && first > 1)
+        code = range_check_revision(first - 1, source->floor, source->newest, source->err);
+    if (code)
+        return code;
+    struct reading reading = {.source = source};
+    change_cursor_init(&reading.cursor, source->view, (struct revision){first, 0});
+    ret->keys = arena_alloc(&ret->arena, EFFECT_CHANGES_MAX * sizeof *ret->keys);
+    for (size_t i = 0; i < query->revision_count && !code && !ret->next; i++)
+        code = add_revision(&reading, &query->scope, query->revisions[i], ret);
+    merge_equal_keys(ret);
+    change_cursor_release(&reading.cursor);
+    arena_release(&reading.scratch);
+    return code;
+}
+
+void effect_release(struct effect *effect)
+{
+    arena_release(&effect->arena);
+}

@@ -1,0 +1,29 @@
+/* Finds the keys that a set of revisions changed, for HISTORY_EFFECT. */
+#ifndef MVCC_HISTORY_EFFECT_H
+#define MVCC_HISTORY_EFFECT_H
+
+#include "mvcc/history/source.h"
+
+#define EFFECT_CHANGES_MAX 8192 /* of stored keys of the scope, in one query */
+
+/* A key that is changed both as a file and as a folder has two of these, the file first. */
+struct effect_key {
+    struct bytes key;
+    bool is_directory;
+    kv_rev first, last; /* of the revisions that changed it */
+};
+
+/* Zeroed memory may be released. */
+struct effect {
+    struct effect_key *keys; /* in their order */
+    size_t count;
+    kv_rev next; /* the first revision that did not fit; 0: all did */
+    struct arena arena;
+};
+
+/* Fills ret, which is zeroed. Errors besides those of source.h: COMPACTED, FUTURE. */
+enum err_code effect_gather(const struct history_source *source, const struct history_query *query,
+                            struct effect *ret) MUST_USE;
+void effect_release(struct effect *effect);
+
+#endif
