@@ -316,6 +316,7 @@ enum kv_kind {
     KV_ALARM,                   /* raises or ends a client's alarm */
     KV_HISTORY_QUERY,           /* query -> history (history.h) */
     KV_HISTORY_CHANGE,          /* change -> result.txn.succeeded: it has made a revision */
+    KV_BACKUP_SAVED,            /* sets kv_status.last_backup, without a revision. From LEVEL_BACKUPS on */
 };
 
 /* A lease lives ttl_s after it was granted or kept alive last, by the leader's monotonic clock; then the
@@ -515,6 +516,7 @@ struct kv_status {
     struct kv_read_status reads;
     struct kv_damage_status damage;
     kv_time clock;                              /* highest stamp */
+    kv_time last_backup;                        /* when the last good backup was reported; 0: never */
     int64_t clock_behind_ns;                    /* this host's clock is so far behind the highest stamp; or 0 */
     unsigned level;                             /* that the cluster uses (proto/level.h) */
     bool is_guarded;                            /* clients' keys are private: see layout.h in fs/tree */

@@ -278,6 +278,7 @@ static void entry_build(struct arena *arena, const struct entry_request *request
 {
     static Kv__SessionOpen session_open = KV__SESSION_OPEN__INIT;
     static Kv__SessionClose session_close = KV__SESSION_CLOSE__INIT;
+    static Kv__BackupSaved backup_saved = KV__BACKUP_SAVED__INIT;
     switch (request->kind) {
     case ENTRY_TXN:
         entry_txn_build(arena, &request->txn, ret);
@@ -301,6 +302,10 @@ static void entry_build(struct arena *arena, const struct entry_request *request
     case ENTRY_SESSION_CLOSE:
         ret->request_case = KV__ENTRY_REQUEST__REQUEST_SESSION_CLOSE;
         ret->session_close = &session_close;
+        break;
+    case ENTRY_BACKUP_SAVED:
+        ret->request_case = KV__ENTRY_REQUEST__REQUEST_BACKUP_SAVED;
+        ret->backup_saved = &backup_saved;
         break;
     case ENTRY_LEASE_GRANT:
         lease_grant_build(arena, &request->lease, ret);
@@ -825,6 +830,7 @@ static enum err_code entry_kind_decode(struct decoder *decoder, uint32_t number,
     case 25:
         ret->kind = ENTRY_HISTORY;
         return history_change_decode(from, &ret->change) ? ERR_OK : broken(decoder, "history change");
+    case 26: ret->kind = ENTRY_BACKUP_SAVED; return ERR_OK;
     }
     return err_set(decoder->err, ERR_CORRUPT, "request %u is of an unknown kind", number);
 }

@@ -34,6 +34,7 @@ enum entry_request_kind {
     ENTRY_QUOTA,                /* default_quota: counts while no setting names one. From LEVEL_FILES on */
     ENTRY_CLIENT_ALARM,         /* alarm. From LEVEL_MOUNTS on */
     ENTRY_HISTORY,              /* change: a restore, or a pin. From LEVEL_MOUNTS on */
+    ENTRY_BACKUP_SAVED,         /* its time is that of the last good backup. From LEVEL_BACKUPS on */
 };
 
 #define ENTRY_TIME_OPEN 1

@@ -53,6 +53,8 @@ enum level {
     /* the setting verify. A peer that knows this level reports damage, and sends values and its
      * store for repairs (cluster/member/damage) */
     LEVEL_REPAIR = LEVEL_GENERATIONS,
+    /* the store has the time of the last good backup */
+    LEVEL_BACKUPS = LEVEL_GENERATIONS,
 
     LEVEL_KNOWN = LEVEL_GENERATIONS /* the highest one that this program knows */
 };

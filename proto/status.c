@@ -222,11 +222,22 @@ static void format_history(const struct status_writer *to, const struct kv_statu
     write_pieces(to, "history", &value);
 }
 
+static void format_last_backup(const struct status_writer *to, const struct kv_status *status)
+{
+    struct buf value = {0};
+    if (status->last_backup)
+        status_format_time(&value, status->last_backup);
+    else if (status->level >= LEVEL_BACKUPS)
+        status_write_none(to, "last backup", "never");
+    write_pieces(to, "last backup", &value);
+}
+
 static void format_store(const struct status_writer *to, const struct kv_status *status)
 {
     status_write_number(to, "revision", (uint64_t)status->revision);
     status_write_number(to, "compacted", (uint64_t)status->compact_revision);
     format_history(to, status);
+    format_last_backup(to, status);
     if (status->key_count == UINT64_MAX)
         status_write_none(to, "keys", "unknown");
     else

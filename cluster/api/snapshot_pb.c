@@ -2,7 +2,9 @@
  * (cluster/member/backup/archive.h).
  *
  * The member becomes current first, so the backup has every write that was answered before. Without
- * a quorum it sends what it has: that is when a backup is needed most. */
+ * a quorum it sends what it has: that is when a backup is needed most.
+ *
+ * Only the receiver knows whether the backup was stored. It reports that with a second call. */
 #include <stdlib.h>
 
 #include "cluster/api/services.h"
@@ -113,7 +115,19 @@ static void on_ended(struct rpc_call *call)
         free(sending);
 }
 
+static void on_recorded(struct unary *unary)
+{
+    reply_message(unary->call, REPLY_NO_REVISION, NULL);
+}
+
+static void record_saved(struct rpc_call *call, struct bytes message)
+{
+    (void)message;
+    unary_submit(unary_new(call, BYTES_EMPTY, KV_BACKUP_SAVED, on_recorded));
+}
+
 static const struct rpc_method methods[] = {
+    UNARY_METHOD(BACKUP_SAVED_PATH, record_saved, GUARD_ROOT),
     {.path = "/etcdserverpb.Maintenance/Snapshot",
      .access = GUARD_ROOT,
      .is_unary = true,

@@ -166,6 +166,7 @@ static void status(struct kv *kv, struct kv_status *ret)
         .entries = node->applier.queued,
         .reads = read_status(node),
         .clock = store_clock(common->store),
+        .last_backup = store_last_backup(common->store),
         .clock_behind_ns = clock_behind_ns(common),
         .level = common->membership.level,
     };

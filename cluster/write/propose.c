@@ -62,7 +62,8 @@ void proposer_done(struct proposer *proposer, struct kv_request *request, enum e
 bool proposer_takes(const struct kv_request *request)
 {
     return request->kind == KV_TXN || request->kind == KV_COMPACT || request->kind == KV_AUTH ||
-           request->kind == KV_ALARM || request->kind == KV_HISTORY_CHANGE || is_of_lease(request);
+           request->kind == KV_ALARM || request->kind == KV_HISTORY_CHANGE || request->kind == KV_BACKUP_SAVED ||
+           is_of_lease(request);
 }
 
 static size_t values_size(const struct kv_txn *txn)
@@ -257,6 +258,9 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
     case KV_ALARM:
         entry.kind = ENTRY_CLIENT_ALARM;
         entry.alarm = request->alarm;
+        break;
+    case KV_BACKUP_SAVED:
+        entry.kind = ENTRY_BACKUP_SAVED;
         break;
     case KV_LEASE_GRANT:
         entry.kind = ENTRY_LEASE_GRANT;

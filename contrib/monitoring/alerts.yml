@@ -122,6 +122,16 @@ groups:
           summary: History on {{ $labels.instance }} is cut short by the {{ $labels.reason }}.
           description: Raise the setting "quota", free space, or lower the setting "history".
 
+      - alert: ConcordfsBackupOld
+        expr: |
+          time() - max by (job) (concordfs_last_backup_timestamp_seconds{job="concordfs"})
+            > 2 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has no backup from the last two days.
+          description: Run "concordfs snapshot save", and check the job that should do so.
+
       - alert: ConcordfsConflicts
         expr: concordfs_mount_conflicts{job="concordfs"} > 0
         for: 5m

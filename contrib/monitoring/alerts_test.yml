@@ -379,3 +379,21 @@ tests:
             exp_annotations:
               summary: Changes of /app/ do not reach all hosts.
               description: Run "concordfs rollout status" to see what they wait for.
+
+  # Backups after 1 and 60 hours. Member b is cut off, and knows neither.
+  - interval: 5m
+    input_series:
+      - series: concordfs_last_backup_timestamp_seconds{job="concordfs", instance="a"}
+        values: 3600x719 216000x24
+      - series: concordfs_last_backup_timestamp_seconds{job="concordfs", instance="b"}
+        values: 0x744
+    alert_rule_test:
+      - {alertname: ConcordfsBackupOld, eval_time: 49h30m}
+      - {alertname: ConcordfsBackupOld, eval_time: 61h}
+      - alertname: ConcordfsBackupOld
+        eval_time: 51h
+        exp_alerts:
+          - exp_labels: {job: concordfs, severity: warning}
+            exp_annotations:
+              summary: The cluster has no backup from the last two days.
+              description: Run "concordfs snapshot save", and check the job that should do so.

@@ -131,6 +131,7 @@ enum err_code permit_entry(struct store *store, const struct entry_request *requ
         return check_txn(&permit, &request->txn);
     case ENTRY_COMPACT:
     case ENTRY_CLIENT_ALARM:
+    case ENTRY_BACKUP_SAVED:
         return auth_refuse(auth_check_root(permit.table, permit.client), err);
     case ENTRY_LEASE_GRANT:
         return permit.table->is_enabled

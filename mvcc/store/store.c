@@ -192,6 +192,8 @@ enum err_code store_load(struct store *store, struct err *err)
     if (!code)
         code = default_quota_load(store, err);
     if (!code)
+        code = last_backup_load(store, err);
+    if (!code)
         code = clients_load(store, err);
     if (!code)
         code = quota_load(store->quota, store->backend, err);
@@ -273,6 +275,7 @@ void store_publish(struct store *store)
     store->client_floor_published = store->client_floor;
     store->term = state->term;
     store->clock = state->clock;
+    store->last_backup_published = store->last_backup;
     store->floor_time = state->floor_time;
     store->revision = state->revision;
     store->floor = state->floor;
@@ -589,6 +592,10 @@ static enum err_code apply_request(struct store *store, const struct entry *entr
         return apply_auth(store, request, ret, err);
     if (request->kind == ENTRY_CLIENT_ALARM)
         return answer(ret, alarm_apply_client(store, &request->alarm, &ret->err), err);
+    if (request->kind == ENTRY_BACKUP_SAVED) {
+        last_backup_apply(store, request->time);
+        return ERR_OK;
+    }
     if (request->kind == ENTRY_TXN)
         return apply_txn(store, request, want, ret, err);
     if (request->kind == ENTRY_HISTORY)
@@ -690,6 +697,7 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
     case ENTRY_LEASE_REVOKE:
     case ENTRY_AUTH:
     case ENTRY_CLIENT_ALARM:
+    case ENTRY_BACKUP_SAVED:
     case ENTRY_HISTORY:
         return request->session ? apply_in_session(store, entry, request, want, ret, err)
                                 : apply_request(store, entry, request, want, ret, err);
@@ -741,6 +749,7 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
     code = entry_request_decode(payload, &store->scratch, &request, &ret->err);
     bool is_early = !code && ((request.time && store->level < LEVEL_TIMES) ||
                               (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
+                              (request.kind == ENTRY_BACKUP_SAVED && store->level < LEVEL_BACKUPS) ||
                               (store->level < LEVEL_MOUNTS && needs_level_mounts(&request)) ||
                               (request.publisher.id && !may_have_publisher(store, request.kind)) ||
                               (request.kind == ENTRY_HISTORY && store->level < history_change_level(&request.change)) ||

@@ -126,6 +126,7 @@ kv_rev store_watch_floor(struct store *store);
  * (kv_compact.for_clients), or the store's own. */
 kv_rev store_client_floor(struct store *store);
 kv_time store_clock(struct store *store);               /* highest stamp applied */
+kv_time store_last_backup(struct store *store);         /* see kv_status.last_backup */
 /* An entry has raised the alarm, and none has cleared it: what needs room (kv_txn_needs_room, and a lease's
  * grant) is refused with NO_SPACE and etcd's sentence, which is the quota's too. */
 #define STORE_NO_SPACE "mvcc: database space exceeded"

@@ -32,6 +32,7 @@
 #define META_CLIENTS                                                                               \
     "mclients" /* floor of etcd's clients: 8 bytes; no row: they have none of their own */
 #define META_GAPS "mgaps"               /* revisions that restores skipped */
+#define META_LAST_BACKUP "mlast-backup" /* a time; no row: never */
 #define META_ORIGIN "morigin"           /* 8 bytes; no row: the cluster id */
 #define META_SCRUB "mscrub"             /* struct scrub_request */
 #define META_SCRUBBED "m_scrubbed"      /* struct scrub_completion */
@@ -87,6 +88,7 @@ struct store {
     bool is_alarmed;                    /* what needs room is refused */
     struct kv_alarms alarms;            /* of clients; likewise */
     kv_rev client_floor;                /* 0: etcd's clients have compacted nothing */
+    kv_time last_backup;
     bool has_configuration;             /* this batch changes it, to: */
     struct buf new_configuration;
     unsigned level;                     /* of the cluster, as applied (proto/level.h): the rules that apply */
@@ -112,7 +114,7 @@ struct store {
     _Atomic raft_index applied, scrub_index;
     _Atomic raft_term term;
     _Atomic kv_rev revision, floor, walking_published;
-    _Atomic kv_time floor_time, clock;
+    _Atomic kv_time floor_time, clock, last_backup_published;
     _Atomic uint64_t walks_published, refused_published;
     _Atomic unsigned reason_published;
     atomic_bool alarm, is_guarded, hides_client_keys, is_quota_full;
@@ -188,6 +190,11 @@ void store_publish(struct store *store);
 /* Whose it is is checked first. As store_open. */
 enum err_code store_load_own(struct store *store, const struct store_options *options,
                              struct err *err) MUST_USE;
+
+/* last_backup.c */
+enum err_code last_backup_load(struct store *store, struct err *err) MUST_USE;
+/* Applies ENTRY_BACKUP_SAVED. */
+void last_backup_apply(struct store *store, kv_time time);
 
 /* alarm.c */
 

@@ -21,6 +21,9 @@
 #define BACKUP_STALL_NS (15 * NS_PER_S)
 #define BACKUP_STALL_MAX_NS (300 * NS_PER_S) /* a pipe may wait for a password */
 
+/* The gRPC method that records a good backup. Its request is empty. */
+#define BACKUP_SAVED_PATH "/concordfs.Backups/Saved"
+
 struct backup;
 struct space;
 

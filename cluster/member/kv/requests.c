@@ -194,6 +194,8 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
         code = check_history_change(requests, request);
     else if (request->kind == KV_ALARM || (request->kind == KV_COMPACT && request->compact.scrub))
         code = check_level(requests, LEVEL_MOUNTS, &request->err);
+    else if (request->kind == KV_BACKUP_SAVED)
+        code = check_level(requests, LEVEL_BACKUPS, &request->err);
     else if (request->kind == KV_AUTH ||
              (request->kind == KV_COMPACT && request->compact.for_clients))
         code = check_level(requests, LEVEL_ACCESS, &request->err);

@@ -184,6 +184,26 @@ static void the_default_quota_counts_without_a_setting(void **state)
     assert_int_equal(quota_of(member->store), 5 * QUOTA_DEFAULT);
 }
 
+static void a_backup_is_recorded_from_its_level_on(void **state)
+{
+    struct member *member = *state;
+    struct entry_request request = {.kind = ENTRY_BACKUP_SAVED, .time = 2000};
+    struct store_result result;
+    member->store->level = LEVEL_BACKUPS - 1;
+    assert_ok(fixture_apply(member->store, &request, &result, NULL));
+    assert_err(result.code, INVALID);
+    assert_int_equal(store_last_backup(member->store), 0);
+    member->store->level = LEVEL_BACKUPS;
+    set_alarm(member->store, true);
+    assert_ok(fixture_apply(member->store, &request, &result, NULL));
+    request.time = 1000; /* the clock was corrected */
+    assert_ok(fixture_apply(member->store, &request, &result, NULL));
+    assert_ok(result.code);
+    member_reopen(member);
+    assert_int_equal(store_last_backup(member->store), 1000);
+    assert_int_equal(store_revision(member->store), 1);
+}
+
 /* Between two entries of one batch, as it was between two batches. */
 static void batches_do_not_matter(void **state)
 {
@@ -223,6 +243,7 @@ int main(void)
         TEST(it_is_state),
         TEST(it_survives_a_restart),
         TEST(the_default_quota_counts_without_a_setting),
+        TEST(a_backup_is_recorded_from_its_level_on),
         TEST(batches_do_not_matter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -238,6 +238,7 @@ static void kinds_come_back(void **state)
         {.kind = ENTRY_LEASE_EXPIRE, .lease.id = 77, .lease_renewed = UINT64_MAX},
         {.kind = ENTRY_ALARM, .alarm_raised = true},
         {.kind = ENTRY_ALARM},
+        {.kind = ENTRY_BACKUP_SAVED, .session = 3, .number = 7},
     };
     for (size_t i = 0; i < ARRAY_COUNT(requests); i++) {
         struct blob *payload = entry_request_encode(&requests[i]);

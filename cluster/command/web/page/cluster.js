@@ -40,6 +40,14 @@ function summary(problems) {
 }
 
 /** @param {Status} status */
+function lastBackup(status) {
+  const time = Date.parse(String(field(status, "last backup"))), ageMs = Date.now() - time;
+  if (Number.isNaN(time))
+    return status.fields.some(([name]) => name === "last backup") ? "never" : "–";
+  return element("span", {title: moment(time)}, ageMs < 2000 ? "now" : `${duration(ageMs)} ago`);
+}
+
+/** @param {Status} status */
 function figures(status) {
   const leader = status.members.find(member => member.isLeader);
   const present = status.members.filter(member => !isMissing(status, member)).length;
@@ -50,6 +58,7 @@ function figures(status) {
     ["Hosts up to date", fleet.hosts.length ? `${number(applied)} of ${number(fleet.hosts.length)}` : "–"],
     ["Revision", String(field(status, "revision"))],
     ["Keys", field(status, "keys") === null ? "–" : number(Number(field(status, "keys")))],
+    ["Last backup", lastBackup(status)],
   ].map(([name, value]) => tag("div", tag("dt", name), tag("dd", value))));
 }
 
