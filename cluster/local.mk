@@ -15,6 +15,7 @@ libcluster_a_SOURCES += \
 	cluster/platform/path.c cluster/platform/path.h \
 	cluster/platform/remains.c cluster/platform/remains.h \
 	cluster/platform/net_address.c cluster/platform/net_address.h \
+	cluster/platform/scratch.c cluster/platform/scratch.h \
 	cluster/platform/settler.h \
 	cluster/platform/settler_uv.c \
 	cluster/platform/socket_owner.c cluster/platform/socket_owner.h \
@@ -110,6 +111,8 @@ libcluster_a_SOURCES += \
 # member/backup: backups
 libcluster_a_SOURCES += \
 	cluster/member/backup/archive.c cluster/member/backup/archive.h \
+	cluster/member/backup/archive_backend.c cluster/member/backup/archive_backend.h \
+	cluster/member/backup/archive_kv.c cluster/member/backup/archive_kv.h \
 	cluster/member/backup/backups.c cluster/member/backup/backups.h
 
 # member/rollback: detection of rollbacks, clones and replaced clusters

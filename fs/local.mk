@@ -97,6 +97,7 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/cmd_umount.c fs/program/member_mount.c fs/program/member_mount.h \
 	fs/program/mount.c fs/program/mount.h fs/program/mount_arguments.c fs/program/mount_arguments.h \
 	fs/program/cmd_conflicts.c fs/program/cmd_upgrade.c fs/program/handover.c fs/program/handover.h \
+	fs/program/cmd_snapshot.c fs/program/backup_mount.c fs/program/backup_mount.h \
 	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
 	fs/program/remembered.c fs/program/remembered.h \
 	fs/program/keeper.c fs/program/keeper.h fs/program/mount_restart.c fs/program/mount_restart.h \

@@ -54,4 +54,11 @@ static inline bool status_is_of_client(struct bytes text)
     return bytes_equal(status_find(text, "role"), BYTES_LITERAL(STATUS_ROLE_CLIENT));
 }
 
+/* A mounted backup has "role: backup". */
+#define STATUS_ROLE_BACKUP "backup"
+static inline bool status_is_of_backup(struct bytes text)
+{
+    return bytes_equal(status_find(text, "role"), BYTES_LITERAL(STATUS_ROLE_BACKUP));
+}
+
 #endif

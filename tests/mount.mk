@@ -98,6 +98,7 @@ MOUNT_TESTS = \
 	tests/mount/58-etcdctl.sh \
 	tests/mount/59-users.sh \
 	tests/mount/60-backup.sh \
+	tests/mount/60-mounted-backup.sh \
 	tests/mount/61-released.sh \
 	tests/mount/62-segments.sh \
 	tests/mount/63-like-ext4.sh \

@@ -145,7 +145,8 @@ static bool is_foreign(char *folder, struct bytes status)
     struct datadir dir = {.path = folder, .lock_fd = -1};
     struct err ignored;
     if (!datadir_may_have_identity(folder))
-        return !has_member(folder) && !(status_is_of_client(status) && datadir_is_of_client(folder));
+        return !has_member(folder) && !(status_is_of_client(status) && datadir_is_of_client(folder)) &&
+               !(status_is_of_backup(status) && datadir_is_of_backup(folder));
     bool is_known = disk_posix_new(folder, &dir.disk, &ignored) == ERR_OK && datadir_read_identity(&dir, &ignored) == ERR_OK;
     disk_posix_free(dir.disk);
     return is_known && !(has_id(status, "cluster", dir.identity.cluster_id) && has_id(status, "member", dir.identity.member_id));
@@ -206,13 +207,14 @@ static enum err_code find_named(const struct mount_table *mounts, const char *pl
     return ERR_OK;
 }
 
-/* Returns the first concordfs mount, or NULL. ret_has_others: another filesystem of ours is mounted too. */
+/* Returns the first concordfs mount, or NULL. ret_has_others: another filesystem of ours is mounted too. Mounted backups
+ * do not count. */
 static const struct mount_entry *first_mount(const struct mount_table *mounts, bool *ret_has_others)
 {
     const struct mount_entry *first = NULL;
     *ret_has_others = false;
     for (size_t i = 0; i < mounts->count; i++) {
-        if (!mount_entry_is_our_root(&mounts->entries[i]))
+        if (!mount_entry_is_our_root(&mounts->entries[i]) || mounts->entries[i].is_backup)
             continue;
         first = first ? first : &mounts->entries[i];
         *ret_has_others |= mounts->entries[i].device != first->device;

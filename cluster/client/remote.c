@@ -522,6 +522,8 @@ static enum err_code find_endpoints(struct remote *remote, struct err *err)
     enum err_code code = client_find_within(options->data, remote->patience_ms, &folder, err);
     if (code == ERR_OK && datadir_is_of_client(folder))
         code = err_set(err, ERR_NOT_CAPABLE, DATADIR_CLIENT_REFUSAL);
+    if (code == ERR_OK && datadir_is_of_backup(folder))
+        code = err_set(err, ERR_NOT_CAPABLE, DATADIR_BACKUP_REFUSAL);
     if (code == ERR_OK) {
         struct buf path = {0};
         buf_append_format(&path, "unix:%s/sock", folder);

@@ -89,7 +89,7 @@ struct command {
 
 extern const struct command cmd_serve, cmd_stop, cmd_member, cmd_host, cmd_wait, cmd_status, cmd_health,
     cmd_alarm, cmd_wal, cmd_bench, cmd_get, cmd_put, cmd_del, cmd_ls, cmd_txn, cmd_watch, cmd_compact,
-    cmd_lock, cmd_elect, cmd_lease, cmd_auth, cmd_user, cmd_role, cmd_snapshot, cmd_import, cmd_rebuild,
+    cmd_lock, cmd_elect, cmd_lease, cmd_auth, cmd_user, cmd_role, cmd_import, cmd_rebuild,
     cmd_rejoin, cmd_recover, cmd_verify;
 
 /* For the program's table, in the order of its help. */
@@ -97,7 +97,7 @@ extern const struct command cmd_serve, cmd_stop, cmd_member, cmd_host, cmd_wait,
     &cmd_serve, &cmd_stop, &cmd_member, &cmd_host, &cmd_wait, &cmd_status, &cmd_health,            \
     &cmd_alarm, &cmd_wal, &cmd_bench, &cmd_get, &cmd_put, &cmd_del, &cmd_ls, &cmd_txn, &cmd_watch, \
     &cmd_compact, &cmd_lock, &cmd_elect, &cmd_lease, &cmd_auth, &cmd_user, &cmd_role,              \
-    &cmd_snapshot, &cmd_import, &cmd_verify, &cmd_rebuild, &cmd_rejoin, &cmd_recover
+    &cmd_import, &cmd_verify, &cmd_rebuild, &cmd_rejoin, &cmd_recover
 
 /* ---- what the commands share (cmd.c) ---- */
 

@@ -100,6 +100,8 @@ static bool judge_client(struct bytes status, int age_max_ms, struct buf *ret_fa
 
 static bool judge(struct bytes status, int age_max_ms, struct buf *ret_facts)
 {
+    if (status_is_of_backup(status))
+        return add_fact(ret_facts, status, "role");
     if (status_is_of_client(status))
         return judge_client(status, age_max_ms, ret_facts);
     add_fact(ret_facts, status, "quorum");

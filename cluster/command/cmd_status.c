@@ -113,7 +113,7 @@ static int ask_status(const struct remote_options *where, bool is_json)
             add_conflicts(&status);
     }
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
-    bool has_members = !status_is_of_client(buf_bytes(&text));
+    bool has_members = !status_is_of_client(buf_bytes(&text)) && !status_is_of_backup(buf_bytes(&text));
     if (code == ERR_OK && is_json && has_members)
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_OK && is_json && !has_members)

@@ -176,8 +176,7 @@ static int wait_for_child(const struct daemon *daemon, int fd)
     return status;
 }
 
-/* Opens /dev/null for each closed standard stream, so that the pipe gets no number that say_into_log replaces. */
-static void fill_standard_streams(void)
+void daemon_fill_standard_streams(void)
 {
     int fd;
     do
@@ -191,7 +190,7 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
 {
     int ends[2];
     pid_t child = -1;
-    fill_standard_streams();
+    daemon_fill_standard_streams();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     table_fault_catch();

@@ -22,6 +22,8 @@ struct daemon {
     int ready_fd;               /* the parent waits on its other end; -1: nobody does */
 };
 
+/* Opens /dev/null for each closed standard stream, so that no other file gets a number that daemon_run replaces. */
+void daemon_fill_standard_streams(void);
 /* Calls run(context) here, or in a child in the background. Returns the exit status: run's, or what the
  * child told. After daemon_try_folder. */
 int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context);

@@ -1,39 +1,24 @@
 #include "cluster/command/download.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "cluster/client/remote_pb.h"
 #include "cluster/member/backup/archive.h"
 #include "cluster/platform/clock.h"
-#include "cluster/platform/datadir.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-
-#define WRITE_BEHIND_BYTES (96 * KIB)
 
 struct download {
     struct remote *remote;
     struct backend *rows; /* the source in place of remote; may be NULL */
-    const char *path;
+    struct backup_file *file;
     void (*progress)(uint64_t size);
-    int fd;
-    uint64_t size, started; /* the latter: on their way to the disk */
+    uint64_t size;
     EVP_MD_CTX *digest;
     struct buf tail; /* not hashed yet: the last bytes are the checksum, also of etcd's snapshots */
     struct err *err;
 };
-
-static enum err_code fail_file(const struct download *download)
-{
-    return err_set(download->err, errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: \"%s\"",
-                   strerror(errno), download->path);
-}
 
 static enum err_code take(struct download *download, struct bytes bytes)
 {
@@ -47,19 +32,7 @@ static enum err_code take(struct download *download, struct bytes bytes)
     }
     download->size += bytes.size;
     download->progress(download->size);
-    while (bytes.size) {
-        ssize_t written = write(download->fd, bytes.data, bytes.size);
-        if (written < 0)
-            return fail_file(download);
-        bytes = bytes_skip(bytes, (size_t)written);
-    }
-    /* The disk works meanwhile, and no log's flush waits behind one large one. It does not wait, so
-     * fsync gets the errors. */
-    if (download->size - download->started >= WRITE_BEHIND_BYTES) {
-        (void)sync_file_range(download->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-        download->started = download->size;
-    }
-    return ERR_OK;
+    return backup_file_write(download->file, bytes, download->err);
 }
 
 static enum err_code take_response(struct download *download, struct bytes message)
@@ -132,56 +105,11 @@ static enum err_code receive(struct download *download)
     return code;
 }
 
-static enum err_code save_directly(struct download *download)
-{
-    download->fd = strcmp(download->path, "-") == 0 ? dup(STDOUT_FILENO)
-                                                    : open(download->path, O_WRONLY | O_CLOEXEC);
-    return download->fd < 0 ? fail_file(download) : receive(download);
-}
-
-/* Gives the file called part its name, durably. */
-static enum err_code publish(const struct download *download, const char *part)
-{
-    char copy[PATH_SIZE_MAX];
-    int folder = -1;
-    snprintf(copy, sizeof copy, "%s", download->path);
-    if (fsync(download->fd) == 0 && rename(part, download->path) == 0)
-        folder = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum err_code code = folder < 0 || fsync(folder) != 0 ? fail_file(download) : ERR_OK;
-    if (folder >= 0)
-        close(folder);
-    return code;
-}
-
-static enum err_code save_atomically(struct download *download)
-{
-    char part[PATH_SIZE_MAX + 16];
-    snprintf(part, sizeof part, "%s.part-XXXXXX", download->path);
-    download->fd = mkostemp(part, O_CLOEXEC);
-    if (download->fd < 0)
-        return fail_file(download);
-    enum err_code code = receive(download);
-    if (!code)
-        code = publish(download, part);
-    if (code)
-        unlink(part);
-    return code;
-}
-
-static bool is_stream(const char *path)
-{
-    struct stat status;
-    return strcmp(path, "-") == 0 || (stat(path, &status) == 0 && !S_ISREG(status.st_mode));
-}
-
 static enum err_code save(struct download download)
 {
     download.digest = EVP_MD_CTX_new();
     CHECK(download.digest && EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL));
-    enum err_code code =
-        is_stream(download.path) ? save_directly(&download) : save_atomically(&download);
-    if (download.fd >= 0)
-        close(download.fd);
+    enum err_code code = receive(&download);
     EVP_MD_CTX_free(download.digest);
     buf_release(&download.tail);
     return code;
@@ -191,47 +119,45 @@ static enum err_code save(struct download download)
 static enum err_code load_present(struct download whole, const char *folder, struct backend **ret)
 {
     struct archive_summary summary;
-    char *path = mem_xformat("%s/whole", folder);
-    whole.path = path;
-    enum err_code code = save(whole);
-    FILE *file = code ? NULL : fopen(path, "re");
+    struct backup_file file;
+    FILE *stream = NULL;
+    whole.file = &file;
+    enum err_code code = backup_file_create(&file, folder, whole.err);
     if (!code)
-        code = file ? backend_leveldb_open(
-                          ret, &(struct backend_leveldb_options){.folder = folder, .create = true},
-                          whole.err)
-                    : fail_file(&whole);
+        code = save(whole);
     if (!code)
-        code = archive_read(file, *ret, &summary, whole.err);
-    if (file)
-        fclose(file);
-    unlink(path);
-    free(path);
+        code = backup_file_read(&file, &stream, whole.err);
+    char *store = mem_xformat("%s/store", folder);
+    if (!code)
+        code = backend_leveldb_open(
+            ret, &(struct backend_leveldb_options){.folder = store, .create = true}, whole.err);
+    if (!code)
+        code = archive_read(stream, *ret, &summary, whole.err);
+    if (stream)
+        fclose(stream);
+    backup_file_close(&file);
+    free(store);
     return code ? code : restore_drop_history(*ret, summary.state.level, whole.err);
 }
 
 static enum err_code save_present(struct download download)
 {
-    const char *temporary = getenv("TMPDIR");
-    char *folder = is_stream(download.path)
-                       ? mem_xformat("%s/concordfs-XXXXXX", temporary ? temporary : "/var/tmp")
-                       : mem_xformat("%s.part-XXXXXX", download.path);
-    struct err ignored;
-    bool is_made = mkdtemp(folder);
-    enum err_code code = is_made
-                             ? load_present(download, folder, &download.rows)
-                             : fail_file(&(struct download){.path = folder, .err = download.err});
+    const char *beside = download.file->folder;
+    struct scratch_folder folder;
+    enum err_code code =
+        scratch_open(&folder, beside ? beside : scratch_place("/var/tmp"), download.err);
+    if (!code)
+        code = load_present(download, folder.path, &download.rows);
     if (!code)
         code = save(download);
     backend_close(download.rows);
-    if (is_made)
-        (void)!datadir_remove_tree(folder, &ignored);
-    free(folder);
+    scratch_close(&folder);
     return code;
 }
 
-enum err_code download_backup(struct remote *remote, const char *path, bool has_history,
+enum err_code download_backup(struct remote *remote, struct backup_file *file, bool has_history,
                               void (*progress)(uint64_t size), struct err *err)
 {
-    struct download download = {.remote = remote, .path = path, .progress = progress, .err = err};
+    struct download download = {.remote = remote, .file = file, .progress = progress, .err = err};
     return has_history ? save(download) : save_present(download);
 }

@@ -1,6 +1,9 @@
 # command: command line
 libcluster_a_SOURCES += \
 	cluster/command/rpc_command_pb.c cluster/command/rpc_command_pb.h \
+	cluster/command/backup_file.c cluster/command/backup_file.h \
+	cluster/command/backup_save_pb.c cluster/command/backup_save.h \
+	cluster/command/backup_series.c cluster/command/backup_series.h \
 	cluster/command/child.c cluster/command/child.h \
 	cluster/command/cmd.c cluster/command/cmd.h \
 	cluster/command/cmd_alarm_pb.c \
@@ -28,7 +31,6 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_rejoin.c \
 	cluster/command/cmd_role_pb.c \
 	cluster/command/cmd_serve.c \
-	cluster/command/cmd_snapshot.c \
 	cluster/command/cmd_status.c \
 	cluster/command/cmd_txn.c \
 	cluster/command/cmd_wait.c \

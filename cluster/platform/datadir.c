@@ -146,13 +146,16 @@ static enum err_code open_folder(struct datadir *dir, const char *path, struct e
     return ERR_OK;
 }
 
-bool datadir_is_of_client(const char *path)
+static bool has_mark(const char *path, const char *name)
 {
-    char *mark = mem_xformat("%s/" DATADIR_CLIENT_MARK, path);
+    char *mark = mem_xformat("%s/%s", path, name);
     bool is_marked = access(mark, F_OK) == 0;
     free(mark);
     return is_marked && !datadir_may_have_identity(path);
 }
+
+bool datadir_is_of_client(const char *path) { return has_mark(path, DATADIR_CLIENT_MARK); }
+bool datadir_is_of_backup(const char *path) { return has_mark(path, DATADIR_BACKUP_MARK); }
 
 static bool is_held(const char *folder, const char *name)
 {

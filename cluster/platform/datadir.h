@@ -43,6 +43,8 @@
 #define DATADIR_WAL "wal"
 #define DATADIR_CLIENT_MARK "client-mount"      /* this file makes it a client mount's folder (client_folder.h) */
 #define DATADIR_CLIENT_REFUSAL "this is a client mount, which has a read-only copy: run the command on a member"
+#define DATADIR_BACKUP_MARK "backup-mount"      /* this file makes it the temporary folder of a mounted backup */
+#define DATADIR_BACKUP_REFUSAL "this is a mounted backup, which is read-only: copy files out of it, or run the command on a member"
 #define DATADIR_OF_ROOT "/var/lib/concordfs"    /* the default data folder of root */
 
 struct identity {
@@ -75,6 +77,7 @@ enum err_code datadir_inspect(struct datadir *dir, int fd, const char *name,
                               struct err *err) MUST_USE;
 /* Returns true if path is the data folder of a client mount. */
 bool datadir_is_of_client(const char *path);
+bool datadir_is_of_backup(const char *path);
 /* Fails with INVALID if it is. */
 enum err_code datadir_refuse_client(const char *path, struct err *err) MUST_USE;
 /* Returns true if a daemon serves the folder, or is about to: the keeper of its mount runs, or the

@@ -14,7 +14,7 @@
 
 static const struct command *const commands[] = {&cmd_mount,       &cmd_umount, &cmd_upgrade,
                                                  &cmd_conflicts,   &cmd_web,    HISTORY_COMMANDS,
-                                                 CLUSTER_COMMANDS, NULL};
+                                                 &cmd_snapshot,    CLUSTER_COMMANDS, NULL};
 
 static int print_help(void)
 {

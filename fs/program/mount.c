@@ -525,7 +525,8 @@ static enum err_code mount_anew(struct mount *mount, const struct kernel_options
 static enum err_code open_kernel(struct mount *mount, struct err *err)
 {
     const struct mount_options *options = mount->options;
-    char *fsname = mem_xformat("concordfs:%s", options->fs.prefix);
+    char *fsname = mem_xformat("%s%s", mount->owner->is_backup ? MOUNT_SOURCE_BACKUP : MOUNT_SOURCE,
+                               options->fs.prefix);
     struct kernel_options kernel_options = {
         .mountpoint = mount->mountpoint,
         .fsname = fsname,

@@ -1,5 +1,6 @@
 /* A mounted filesystem in a daemon: its kernel connection, its --on-change command, and the order
- * of its start and stop. The owner provides the loop and the kv: member_mount.c or client_mount.c.
+ * of its start and stop. The owner provides the loop and the kv: member_mount.c, client_mount.c
+ * or backup_mount.c.
  *
  *     mount_open ─▶ mount_serve ─▶ mount_stop ─▶ owner.stopped ─▶ mount_end ─▶ mount_close
  *
@@ -36,6 +37,7 @@ struct mount_owner {
     /* Repeats a failed --check, or returns false. May be NULL. */
     bool (*retry)(struct mount *mount);
     bool always_reports; /* also without --on-change */
+    bool is_backup;
 };
 
 struct mount {

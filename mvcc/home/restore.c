@@ -1,6 +1,8 @@
 #include "mvcc/home/restore.h"
 
 #include "mvcc/backend/values.h"
+#include "mvcc/index/names_internal.h"
+#include "mvcc/index/system.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/wire.h"
 #include "proto/level.h"
@@ -36,6 +38,7 @@ bool restore_keeps_row(struct bytes key)
            !bytes_equal(key, BYTES_LITERAL(META_IDENTITY)) &&
            !bytes_equal(key, BYTES_LITERAL(VALUES_END_ROW)) &&
            !bytes_equal(key, BYTES_LITERAL(META_CONFIGURATION)) &&
+           !bytes_equal(key, BYTES_LITERAL(META_LAST_BACKUP)) &&
            !bytes_equal(key, BYTES_LITERAL(META_ALARM));
 }
 
@@ -100,4 +103,35 @@ enum err_code restore_drop_history(struct backend *backend, unsigned level, stru
     store->backend = NULL; /* borrowed */
     store_close(store);
     return code;
+}
+
+enum err_code restore_open_read_only(struct backend *backend, struct store **ret, struct err *err)
+{
+    struct store *store = store_new(backend);
+    enum err_code code = store_load(store, err);
+    batch_clear(store->batch);
+    if (code) {
+        store_close(store);
+        return code;
+    }
+    store->level = LEVEL_KNOWN; /* as in a restored cluster */
+    config_set_level(store->config, store->level);
+    store_publish(store);
+    *ret = store;
+    return ERR_OK;
+}
+
+void restore_count_row(struct bytes key, struct bytes value, struct restore_counts *counts)
+{
+    struct bytes rest = bytes_skip(key, 1);
+    bool is_shown = bytes_starts_with(rest, BYTES_LITERAL("/"));
+    struct name_row row;
+    CHECK(key.size > 0);
+    if (key.data[0] == COLUMN_HEAD && !system_is_inside(rest)) {
+        counts->keys++;
+        counts->files += is_shown;
+    } else if (key.data[0] == COLUMN_NAMES && name_row_decode(value, &row, NULL) == ERR_OK) {
+        counts->keys += row.has_value;
+        counts->files += is_shown && (row.has_value || name_state_of(&row).is_node);
+    }
 }

@@ -20,8 +20,8 @@ struct restore_summary {
  * IO. */
 enum err_code restore_describe(const struct view *view, struct restore_summary *ret,
                                struct err *err) MUST_USE;
-/* Returns true if the row with this key means something to another cluster. Members, sessions and
- * alarms do not. */
+/* Returns true if the row with this key means something to another cluster. Members, sessions,
+ * alarms and the time of the last backup do not. */
 bool restore_keeps_row(struct bytes key);
 /* Turns such rows in options->backend, which is borrowed, into a durable store of the member that
  * options name. It has no membership yet. Its revision is RESTORE_REVISION_GAP higher, and etcd's
@@ -35,5 +35,17 @@ enum err_code restore_succeed(struct store *store, const struct store_options *o
  * history. level: of the backup. Errors as above. */
 enum err_code restore_drop_history(struct backend *backend, unsigned level,
                                    struct err *err) MUST_USE;
+/* Opens the rows of a backup for reading only, and never writes to backend, which is taken. Errors:
+ * CORRUPT, IO. */
+enum err_code restore_open_read_only(struct backend *backend, struct store **ret,
+                                     struct err *err) MUST_USE;
+
+struct restore_counts {
+    uint64_t files; /* below "/": all that is no folder */
+    uint64_t keys;  /* of users */
+};
+
+/* Adds one row of a backup to counts. Pure. */
+void restore_count_row(struct bytes key, struct bytes value, struct restore_counts *counts);
 
 #endif

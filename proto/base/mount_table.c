@@ -7,7 +7,6 @@
 #include "proto/base/mem.h"
 
 #define OUR_TYPE "fuse.concordfs"
-#define SOURCE_PREFIX "concordfs:"
 
 /* mountinfo writes blank, tab, newline and backslash as three octal digits. */
 static char *unescape(const char *from)
@@ -25,12 +24,17 @@ static char *unescape(const char *from)
     return text;
 }
 
+static bool is_from(const char *source, const char *kind)
+{
+    return strncmp(source, kind, strlen(kind)) == 0;
+}
+
 static char *prefix_of(const char *type, const char *source)
 {
-    bool has_prefix = strncmp(source, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0;
+    bool has_prefix = is_from(source, MOUNT_SOURCE) || is_from(source, MOUNT_SOURCE_BACKUP);
     if (strcmp(type, OUR_TYPE) != 0 && !(strcmp(type, "fuse") == 0 && has_prefix))
         return NULL;
-    return unescape(has_prefix ? source + strlen(SOURCE_PREFIX) : "/");
+    return unescape(has_prefix ? strchr(source, ':') + 1 : "/");
 }
 
 /* "36 35 0:40 / /mnt/cfg rw,noatime shared:1 - fuse.concordfs concordfs:/ rw,user_id=0" */
@@ -54,6 +58,7 @@ static bool parse_line(char *line, struct mount_entry *ret)
         .root = unescape(fields[3]),
         .mountpoint = unescape(fields[4]),
         .prefix = prefix_of(type, source),
+        .is_backup = is_from(source, MOUNT_SOURCE_BACKUP),
         .has_our_type = strcmp(type, OUR_TYPE) == 0};
     return true;
 }

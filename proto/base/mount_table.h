@@ -15,6 +15,10 @@
 #include <stdio.h>
 #include <sys/types.h>
 
+/* The source of a mount is one of these, followed by its prefix. */
+#define MOUNT_SOURCE "concordfs:"
+#define MOUNT_SOURCE_BACKUP "concordfs-backup:"
+
 struct mount_entry {
     unsigned id, parent_id;
     dev_t device;
@@ -22,6 +26,7 @@ struct mount_entry {
     char *root;   /* what is mounted, as a path in its filesystem: "/" unless it is a bind mount */
     char *prefix; /* of the keys; NULL if the filesystem is not concordfs */
     bool has_our_type; /* "fuse.concordfs"; the type "fuse" may have a prefix too */
+    bool is_backup;    /* of "snapshot mount" */
 };
 
 struct mount_table {

@@ -96,5 +96,5 @@ same "$work/tree" "$mnt/tree" "the tree of a backup without history"
 [ ! -e "$mnt/.snapshot/$old" ] || wrong "a backup without history has revision $old"
 echo after >"$mnt/after"
 ends 0 concordfs compact "$(revision)"
-silent "temporary files" find "$work" -maxdepth 1 -name '*.part-*'
+silent "temporary files" find "$work" -maxdepth 1 -name '*part-*'
 finish

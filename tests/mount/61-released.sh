@@ -42,6 +42,23 @@ print([entry["time"] for entry in map(json.loads, sys.stdin)
     esac
 }
 
+check_files() {
+    (list "$mnt") >"$work/now"
+    silent "$release, $state: files that differ" diff "$work/now" "$work/$release/now.txt"
+    (list "$mnt/.snapshot/$(cat "$work/$release/rev")") >"$work/then"
+    silent "$release, $state: files of the past that differ" diff "$work/then" "$work/$release/then.txt"
+    check_history "$(cat "$work/$release/rev")"
+}
+
+check_mounted_backup() {
+    state="mounted backup"
+    ends 0 "$program" snapshot mount "$work/$release/backup" "$mnt"
+    check_files
+    ends 0 "$program" snapshot status --json "$work/$release/backup"
+    holds "$release: files in the backup" "$(cat "$work/out")" "\"files\":$(find "$mnt" ! -type d -printf . | wc -c),"
+    ends 0 "$program" umount "$mnt"
+}
+
 # No member is running. The second start reads what this version has left in the folder.
 check_client_mount() {
     data=$work/$release/host
@@ -64,6 +81,7 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
     tar -C "$work/$release" -xf "$archive" || die "cannot unpack $archive"
     states="clean killed"
     if [ -f "$work/$release/backup" ]; then
+        check_mounted_backup
         ends 0 "$program" snapshot restore --data "$work/$release/restored" "$work/$release/backup"
         states="$states restored"
     fi
@@ -71,11 +89,7 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
         data=$work/$release/$state
         start_mount
         until_true "$release, $state: large values leave the tables" has_migrated
-        (list "$mnt") >"$work/now"
-        silent "$release, $state: files that differ" diff "$work/now" "$work/$release/now.txt"
-        (list "$mnt/.snapshot/$(cat "$work/$release/rev")") >"$work/then"
-        silent "$release, $state: files of the past that differ" diff "$work/then" "$work/$release/then.txt"
-        check_history "$(cat "$work/$release/rev")"
+        check_files
         if [ -f "$work/$release/more.txt" ]; then
             (list_more) >"$work/more"
             silent "$release, $state: other state that differs" diff "$work/more" "$work/$release/more.txt"

@@ -100,7 +100,9 @@ class Test:
     def shows_the_cluster(self) -> None:
         page = self.open("cluster")
         page.wait_for(".healthy", "Healthy")
-        page.wait_for(".figures", "3 of 3", "2 of 2")
+        page.wait_for(".figures", "3 of 3", "2 of 2", "never")
+        self.run("snapshot", "save", str(self.work / "backup"))
+        page.wait_for(".figures", "s ago")
         page.wait_for("tbody tr", "leader")
         page.wait_for(".legend", "revisions in the last hour")
 

@@ -15,12 +15,13 @@
 #define MAGIC "concordfs backup "
 #define FORMAT "1\n"
 #define SUMMARY_SIZE 32
-#define SIZES_SIZE 8
 #define BLOCK_SIZE 512
 #define ROW_KEY_SIZE_MAX RECORD_SIZE_MAX /* no key is larger than the entry that wrote it */
 #define MAGIC_DAMAGE_MAX 4               /* wrong bytes with which MAGIC is still recognised */
 #define BATCH_ROWS 1024
 #define BATCH_BYTES (1 * MIB)
+
+static_assert(ARCHIVE_ROWS_OFFSET == sizeof MAGIC FORMAT - 1 + SUMMARY_SIZE, "the header");
 
 static EVP_MD_CTX *digest_new(void)
 {
@@ -121,7 +122,7 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
     writer->size += ret->size - begin;
     *ret_left = estimate_left(writer);
     if (*ret_left == 0) {
-        size_t zeros = SIZES_SIZE + padding_after(writer->size + SIZES_SIZE);
+        size_t zeros = ARCHIVE_SIZES_SIZE + padding_after(writer->size + ARCHIVE_SIZES_SIZE);
         memset(buf_extend(ret, zeros), 0, zeros);
     }
     CHECK(EVP_DigestUpdate(writer->digest, ret->data + begin, ret->size - begin));
@@ -138,6 +139,7 @@ struct reader {
     uint64_t size;      /* read so far */
     struct arena arena; /* of one batch of rows */
     struct buf large;   /* a row of more than BATCH_BYTES, which is the last of its batch */
+    struct restore_counts counts;
     struct err *err;
 };
 
@@ -214,7 +216,7 @@ static enum err_code refuse_magic(struct reader *reader, struct bytes head)
 
 static enum err_code read_head(struct reader *reader, struct restore_summary *ret)
 {
-    uint8_t head[sizeof MAGIC FORMAT - 1 + SUMMARY_SIZE] = {0};
+    uint8_t head[ARCHIVE_ROWS_OFFSET] = {0};
     enum err_code code = read_hashed(reader, head, sizeof head);
     struct bytes got = bytes_of(head, reader->size);
     if (code != ERR_IO && (!got.size || count_magic_errors(got)))
@@ -253,7 +255,7 @@ static enum err_code read_large(struct reader *reader, uint64_t size)
 /* Reads one row, which lives until the next batch. Its key is empty after the last one. */
 static enum err_code read_row(struct reader *reader, struct backend_op *ret)
 {
-    uint8_t sizes[SIZES_SIZE];
+    uint8_t sizes[ARCHIVE_SIZES_SIZE];
     *ret = (struct backend_op){0};
     enum err_code code = read_hashed(reader, sizes, sizeof sizes);
     if (code || get_le64(sizes) == 0)
@@ -283,6 +285,8 @@ static enum err_code read_batch(struct reader *reader, struct backend *backend, 
         if (code)
             return code;
         *ret_more = rows[count].key.size > 0;
+        if (*ret_more)
+            restore_count_row(rows[count].key, rows[count].value, &reader->counts);
         count += *ret_more;
     }
     return backend && count ? backend->ops->write(backend, rows, count, reader->err) : ERR_OK;
@@ -291,6 +295,7 @@ static enum err_code read_batch(struct reader *reader, struct backend *backend, 
 static enum err_code read_end(struct reader *reader, uint8_t ret_digest[ARCHIVE_DIGEST_SIZE])
 {
     uint8_t block[BLOCK_SIZE];
+    struct stat status;
     enum err_code code = read_hashed(reader, block, padding_after(reader->size));
     if (!code)
         code = read_raw(reader, block, ARCHIVE_DIGEST_SIZE);
@@ -300,6 +305,8 @@ static enum err_code read_end(struct reader *reader, uint8_t ret_digest[ARCHIVE_
     if (memcmp(block, ret_digest, ARCHIVE_DIGEST_SIZE) != 0)
         return err_set(reader->err, ERR_CORRUPT,
                        "the backup is damaged: its checksum is wrong; use another copy");
+    if (fstat(fileno(reader->file), &status) == 0 && S_ISBLK(status.st_mode))
+        return ERR_OK;
     return fgetc(reader->file) == EOF ? ERR_OK : refuse(reader, "followed by other data");
 }
 
@@ -315,10 +322,23 @@ enum err_code archive_read(FILE *file, struct backend *backend, struct archive_s
     if (!code)
         code = read_end(&reader, summary.digest);
     summary.size = reader.size;
+    summary.counts = reader.counts;
     if (!code)
         *ret = summary;
     arena_release(&reader.arena);
     buf_release(&reader.large);
     EVP_MD_CTX_free(reader.digest);
     return code;
+}
+
+bool archive_peek(FILE *file, struct restore_summary *ret)
+{
+    struct stat status;
+    if (fstat(fileno(file), &status) != 0 || !S_ISREG(status.st_mode) ||
+        status.st_size % BLOCK_SIZE != ARCHIVE_DIGEST_SIZE)
+        return false;
+    struct reader reader = {.file = file, .digest = digest_new()};
+    enum err_code code = read_head(&reader, ret);
+    EVP_MD_CTX_free(reader.digest);
+    return code == ERR_OK;
 }

@@ -33,14 +33,25 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
 
 struct archive_summary {
     struct restore_summary state;
+    struct restore_counts counts;
     uint64_t size;
     uint8_t digest[ARCHIVE_DIGEST_SIZE];
 };
 
 /* Reads and checks a whole backup, one batch of rows at a time, and writes its rows to backend
- * unless that is NULL. Errors, after which backend is of no use: INVALID    file is no backup of
- * concordfs OUTDATED   a later version wrote it CORRUPT    it is cut off or damaged IO, NO_SPACE */
+ * unless that is NULL. Only on a block device may other data follow. Errors, after which backend is
+ * of no use:
+ *   INVALID    file is no backup of concordfs
+ *   OUTDATED   a later version wrote it
+ *   CORRUPT    it is cut off or damaged
+ *   IO, NO_SPACE */
 enum err_code archive_read(FILE *file, struct backend *backend, struct archive_summary *ret,
                            struct err *err) MUST_USE;
+/* Reads only the header of a regular file. Returns false if that or the file's size cannot be a
+ * backup's. */
+bool archive_peek(FILE *file, struct restore_summary *ret) MUST_USE;
+
+#define ARCHIVE_ROWS_OFFSET 51 /* of the first row */
+#define ARCHIVE_SIZES_SIZE 8   /* before the key of each row */
 
 #endif

@@ -1,0 +1,263 @@
+#include "cluster/command/backup_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <linux/magic.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "cluster/command/cmd.h"
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+
+#define WRITE_BEHIND_BYTES (96 * KIB)
+#define SYMLINKS_MAX 40 /* as in the kernel */
+
+static enum err_code fail(const struct backup_file *file, int error, struct err *err)
+{
+    return err_set(err, error == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: \"%s\"", strerror(error),
+                   file->name);
+}
+
+static bool is_same_file(int fd, const struct stat *other)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 && status.st_dev == other->st_dev &&
+           status.st_ino == other->st_ino;
+}
+
+static char *folder_of(const char *path)
+{
+    char *copy = mem_xstrdup(path), *folder = mem_xstrdup(dirname(copy));
+    free(copy);
+    return folder;
+}
+
+/* ---- opening ---- */
+
+/* Opens the scratch folder, and returns the path that the file has in it. */
+static enum err_code make_source(struct backup_file *file, char **ret, struct err *err)
+{
+    enum err_code code = scratch_open(&file->scratch, file->folder, err);
+    if (!code)
+        *ret = mem_xformat("%s/backup", file->scratch.path);
+    return code;
+}
+
+static enum err_code open_new(struct backup_file *file, struct err *err)
+{
+    scratch_sweep(file->folder);
+    if (access("/proc/self/fd", F_OK) == 0) {
+        file->fd = open(file->folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+        if (file->fd >= 0) {
+            file->source = mem_xformat("/proc/self/fd/%d", file->fd);
+            return ERR_OK;
+        }
+        if (errno != EOPNOTSUPP && errno != EISDIR)
+            return fail(file, errno, err);
+    }
+    enum err_code code = make_source(file, &file->source, err);
+    if (code)
+        return code;
+    file->fd = open(file->source, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return file->fd < 0 ? fail(file, errno, err) : ERR_OK;
+}
+
+/* The rule of the kernel's fs.protected_symlinks: in a folder such as /tmp, another user must not
+ * choose the file that is replaced. */
+static bool may_follow(const struct stat *link, const char *folder)
+{
+    const mode_t shared = S_ISVTX | S_IWOTH;
+    struct stat status;
+    return link->st_uid == geteuid() ||
+           (stat(folder, &status) == 0 &&
+            ((status.st_mode & shared) != shared || status.st_uid == link->st_uid));
+}
+
+/* Follows target while it is a symbolic link, and sets folder. It stops at a link in /proc, which
+ * stands for an open file and not for a path. Returns an errno. */
+static int follow_links(struct backup_file *file, bool *ret_is_descriptor)
+{
+    for (int count = 0; count < SYMLINKS_MAX; count++) {
+        char text[PATH_MAX];
+        struct stat link;
+        struct statfs filesystem;
+        free(file->folder);
+        file->folder = folder_of(file->target);
+        if (lstat(file->target, &link) != 0)
+            return errno == ENOENT ? 0 : errno;
+        if (!S_ISLNK(link.st_mode))
+            return 0;
+        *ret_is_descriptor =
+            statfs(file->folder, &filesystem) == 0 && filesystem.f_type == PROC_SUPER_MAGIC;
+        if (*ret_is_descriptor)
+            return 0;
+        if (!may_follow(&link, file->folder))
+            return EACCES;
+        ssize_t size = readlink(file->target, text, sizeof text);
+        if (size <= 0)
+            return errno;
+        free(file->target);
+        file->target = text[0] == '/' ? mem_xformat("%.*s", (int)size, text)
+                                      : mem_xformat("%s/%.*s", file->folder, (int)size, text);
+    }
+    return ELOOP;
+}
+
+static int duplicate(int fd)
+{
+    return fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+}
+
+/* A descriptor of this process is used as it is: a socket or another user's pipe cannot be opened
+ * again. */
+static int open_descriptor(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    struct stat status;
+    long long fd;
+    if (cmd_parse_number(slash ? slash + 1 : path, 0, INT_MAX, &fd) == ERR_OK &&
+        stat(path, &status) == 0 && is_same_file((int)fd, &status))
+        return duplicate((int)fd);
+    return open(path, O_WRONLY | O_TRUNC | O_NOCTTY | O_CLOEXEC);
+}
+
+enum err_code backup_file_open(struct backup_file *ret, const char *path, struct err *err)
+{
+    struct stat status;
+    bool is_output = strcmp(path, "-") == 0, is_descriptor = false;
+    *ret = (struct backup_file){.name = path, .fd = -1, .target = mem_xstrdup(path)};
+    int error = is_output ? 0 : follow_links(ret, &is_descriptor);
+    if (error)
+        return fail(ret, error, err);
+    if (is_output)
+        ret->fd = duplicate(STDOUT_FILENO);
+    else if (is_descriptor)
+        ret->fd = open_descriptor(ret->target);
+    else if (stat(ret->target, &status) != 0 || S_ISREG(status.st_mode))
+        return open_new(ret, err);
+    else
+        ret->fd = open(ret->target, O_WRONLY | O_NOCTTY | O_CLOEXEC);
+    if (ret->fd < 0 && errno == EISDIR)
+        return err_set(err, ERR_IO, "Is a directory: \"%s\"; name a file, or add --keep N", path);
+    if (ret->fd < 0)
+        return fail(ret, errno, err);
+    free(ret->folder);
+    ret->folder = NULL;
+    return ERR_OK;
+}
+
+enum err_code backup_file_create(struct backup_file *ret, const char *folder, struct err *err)
+{
+    *ret = (struct backup_file){.name = folder, .fd = -1, .folder = mem_xstrdup(folder)};
+    return open_new(ret, err);
+}
+
+bool backup_file_shares(const struct backup_file *file, int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 && is_same_file(file->fd, &status);
+}
+
+bool backup_file_discards(const struct backup_file *file)
+{
+    struct stat status;
+    return stat("/dev/null", &status) == 0 && is_same_file(file->fd, &status);
+}
+
+/* ---- writing ---- */
+
+enum err_code backup_file_write(struct backup_file *file, struct bytes bytes, struct err *err)
+{
+    file->unflushed += bytes.size;
+    while (bytes.size) {
+        ssize_t written = write(file->fd, bytes.data, bytes.size);
+        if (written > 0)
+            bytes = bytes_skip(bytes, (size_t)written);
+        else if (written < 0 && errno == EAGAIN) /* an inherited descriptor may be non-blocking */
+            (void)poll(&(struct pollfd){.fd = file->fd, .events = POLLOUT}, 1, -1);
+        else if (written == 0 || errno != EINTR)
+            return fail(file, written ? errno : ENOSPC, err);
+    }
+    /* The disk works meanwhile, and no log's flush waits behind one large one. It does not wait, so
+     * fsync gets the errors. */
+    if (file->unflushed >= WRITE_BEHIND_BYTES) {
+        (void)sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+        file->unflushed = 0;
+    }
+    return ERR_OK;
+}
+
+/* EINVAL: pipes and some filesystems cannot be synced. */
+static int sync_and_close(int fd)
+{
+    if (fd < 0)
+        return errno;
+    int error = fsync(fd) == 0 || errno == EINVAL ? 0 : errno;
+    return close(fd) == 0 || error ? error : errno;
+}
+
+/* Network filesystems report some errors only when a descriptor is closed. */
+enum err_code backup_file_sync(struct backup_file *file, struct err *err)
+{
+    int error = sync_and_close(duplicate(file->fd));
+    (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_DONTNEED);
+    return error ? fail(file, error, err) : ERR_OK;
+}
+
+enum err_code backup_file_read(const struct backup_file *file, FILE **ret, struct err *err)
+{
+    CHECK(file->source);
+    *ret = fopen(file->source, "re");
+    return *ret ? ERR_OK : fail(file, errno, err);
+}
+
+/* ---- the end ---- */
+
+static bool link_as(const struct backup_file *file, const char *path)
+{
+    return linkat(AT_FDCWD, file->source, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0;
+}
+
+/* A file without a name cannot replace another one, so it gets a name in the scratch folder. */
+static enum err_code set_name(struct backup_file *file, struct err *err)
+{
+    if (file->scratch.path)
+        return rename(file->source, file->target) == 0 ? ERR_OK : fail(file, errno, err);
+    if (link_as(file, file->target))
+        return ERR_OK;
+    char *source = NULL;
+    enum err_code code = errno == EEXIST ? make_source(file, &source, err) : fail(file, errno, err);
+    if (!code && (!link_as(file, source) || rename(source, file->target) != 0))
+        code = fail(file, errno, err);
+    free(source);
+    return code;
+}
+
+enum err_code backup_file_commit(struct backup_file *file, struct err *err)
+{
+    if (!file->folder)
+        return ERR_OK;
+    CHECK(file->target);
+    enum err_code code = set_name(file, err);
+    if (code)
+        return code;
+    int error = sync_and_close(duplicate(file->fd)); /* its number of links */
+    if (!error)
+        error = sync_and_close(open(file->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    return error ? fail(file, error, err) : ERR_OK;
+}
+
+void backup_file_close(struct backup_file *file)
+{
+    if (file->fd >= 0)
+        close(file->fd);
+    scratch_close(&file->scratch);
+    free(file->folder);
+    free(file->target);
+    free(file->source);
+}

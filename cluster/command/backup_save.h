@@ -1,0 +1,22 @@
+/* "concordfs snapshot save". The steps, each only after the one before has succeeded:
+ *
+ *     download ─▶ sync ─▶ with keep: verify ─▶ name ─▶ record in the cluster ─▶ with keep: prune
+ *
+ * A failure to record is only a warning. No message goes to a descriptor that carries the backup.
+ */
+#ifndef CLUSTER_COMMAND_BACKUP_SAVE_H
+#define CLUSTER_COMMAND_BACKUP_SAVE_H
+
+#include "cluster/command/flags.h"
+
+struct backup_save {
+    const char *path; /* see backup_file.h; with keep, a folder */
+    bool has_history;
+    uint64_t keep; /* see backup_series.h; 0: path is a file */
+};
+
+/* Completes flags, saves, prints the result, and returns the exit status. */
+int backup_save_run(const struct backup_save *options, struct flags *flags,
+                    struct command_line *line);
+
+#endif

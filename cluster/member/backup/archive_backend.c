@@ -1,0 +1,317 @@
+#include "cluster/member/backup/archive_backend.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "proto/base/check.h"
+#include "proto/base/crc32c.h"
+#include "proto/base/mem.h"
+
+#define BLOCK_BYTES (8 * KIB) /* a larger row is a block of its own */
+
+struct block {
+    struct bytes first_key;
+    uint64_t offset, size;
+    uint32_t crc;
+};
+
+struct archive_backend {
+    struct backend backend;
+    FILE *file;
+    struct buf blocks; /* of struct block, in the order of the file */
+    struct arena keys;
+    struct buf last_key; /* while the index is built */
+};
+
+static struct archive_backend *archive_of(struct backend *backend)
+{
+    return container_of(backend, struct archive_backend, backend);
+}
+
+static size_t block_count(const struct archive_backend *archive)
+{
+    return archive->blocks.size / sizeof(struct block);
+}
+
+static struct block *block_at(const struct archive_backend *archive, size_t index)
+{
+    CHECK(index < block_count(archive));
+    return (struct block *)(void *)archive->blocks.data + index;
+}
+
+/* ---- building the index ---- */
+
+static void index_row(struct archive_backend *archive, const struct backend_op *row)
+{
+    uint8_t sizes[ARCHIVE_SIZES_SIZE];
+    uint64_t size = sizeof sizes + row->key.size + row->value.size;
+    size_t count = block_count(archive);
+    struct block *block = count ? block_at(archive, count - 1) : NULL;
+    if (!block || block->size + size > BLOCK_BYTES) {
+        struct block next = {.first_key = arena_copy(&archive->keys, row->key),
+                             .offset = block ? block->offset + block->size : ARCHIVE_ROWS_OFFSET};
+        buf_append(&archive->blocks, bytes_of(&next, sizeof next));
+        block = block_at(archive, count);
+    }
+    put_le32(sizes, (uint32_t)row->key.size);
+    put_le32(sizes + 4, (uint32_t)row->value.size);
+    block->crc = crc32c(block->crc, bytes_of(sizes, sizeof sizes));
+    block->crc = crc32c(crc32c(block->crc, row->key), row->value);
+    block->size += size;
+}
+
+static enum err_code index_rows(struct backend *backend, const struct backend_op *rows,
+                                size_t count, struct err *err)
+{
+    struct archive_backend *archive = archive_of(backend);
+    for (size_t i = 0; i < count; i++) {
+        if (bytes_compare(buf_bytes(&archive->last_key), rows[i].key) >= 0)
+            return err_set(err, ERR_CORRUPT,
+                           "the backup is damaged: its rows are out of order; use another copy");
+        buf_assign(&archive->last_key, rows[i].key);
+        index_row(archive, &rows[i]);
+    }
+    return ERR_OK;
+}
+
+/* ---- iterators ---- */
+
+struct archive_iterator {
+    struct backend_iterator iterator;
+    const struct archive_backend *archive;
+    size_t block;          /* whose rows are loaded */
+    struct buf rows;       /* empty: none are */
+    size_t at, end;        /* of the current row in them */
+    struct backend_op row; /* its key is empty if there is none */
+    struct err failure;
+};
+
+static struct archive_iterator *iterator_of(const struct backend_iterator *iterator)
+{
+    return container_of(iterator, struct archive_iterator, iterator);
+}
+
+static enum err_code read_block(int fd, const struct block *block, struct buf *ret, struct err *err)
+{
+    buf_reserve(ret, block->size);
+    for (ssize_t got = 1; got > 0 && ret->size < block->size; ret->size += (size_t)got) {
+        got = pread(fd, ret->data + ret->size, block->size - ret->size,
+                    (off_t)(block->offset + ret->size));
+        if (got < 0)
+            return err_set(err, ERR_IO, "cannot read the backup: %s", strerror(errno));
+    }
+    if (ret->size == block->size && crc32c(0, buf_bytes(ret)) == block->crc)
+        return ERR_OK;
+    return err_set(err, ERR_CORRUPT, "the backup has changed at byte %" PRIu64 " since it was read",
+                   block->offset);
+}
+
+/* Leaves the iterator without a row. Returns false if there is no such block, or on an error. */
+static bool load_block(struct archive_iterator *self, size_t index)
+{
+    self->row = (struct backend_op){0};
+    if (self->failure.code || index >= block_count(self->archive))
+        return false;
+    if (self->rows.size && self->block == index)
+        return true;
+    buf_clear(&self->rows);
+    self->block = index;
+    return read_block(fileno(self->archive->file), block_at(self->archive, index), &self->rows,
+                      &self->failure) == ERR_OK;
+}
+
+static void move_to(struct archive_iterator *self, size_t at)
+{
+    struct cursor cursor = cursor_of(bytes_skip(buf_bytes(&self->rows), at));
+    uint32_t key_size = cursor_le32(&cursor), value_size = cursor_le32(&cursor);
+    self->row.key = cursor_take(&cursor, key_size);
+    self->row.value = cursor_take(&cursor, value_size);
+    self->at = at;
+    self->end = self->rows.size - cursor.rest.size;
+    if (cursor.failed || !key_size) {
+        self->row = (struct backend_op){0};
+        err_set(&self->failure, ERR_CORRUPT, "the backup has changed since it was read");
+    }
+}
+
+static bool iterator_valid(const struct backend_iterator *iterator)
+{
+    return iterator_of(iterator)->row.key.size > 0;
+}
+
+/* Moves to the row of the loaded block that ends at end. */
+static void move_before(struct archive_iterator *self, size_t end)
+{
+    for (move_to(self, 0); iterator_valid(&self->iterator) && self->end < end;)
+        move_to(self, self->end);
+}
+
+static void iterator_next(struct backend_iterator *iterator)
+{
+    struct archive_iterator *self = iterator_of(iterator);
+    CHECK(iterator_valid(iterator));
+    if (self->end < self->rows.size)
+        move_to(self, self->end);
+    else if (load_block(self, self->block + 1))
+        move_to(self, 0);
+}
+
+static void iterator_previous(struct backend_iterator *iterator)
+{
+    struct archive_iterator *self = iterator_of(iterator);
+    CHECK(iterator_valid(iterator));
+    if (self->at > 0)
+        move_before(self, self->at);
+    else if (load_block(self, self->block ? self->block - 1 : SIZE_MAX))
+        move_before(self, self->rows.size);
+}
+
+/* Returns the last block that does not begin after key, or the first one. */
+static size_t find_block(const struct archive_backend *archive, struct bytes key)
+{
+    size_t low = 0;
+    for (size_t high = block_count(archive); high - low > 1;) {
+        size_t middle = low + (high - low) / 2;
+        if (bytes_compare(block_at(archive, middle)->first_key, key) <= 0)
+            low = middle;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static void iterator_seek(struct backend_iterator *iterator, struct bytes key)
+{
+    struct archive_iterator *self = iterator_of(iterator);
+    if (load_block(self, find_block(self->archive, key)))
+        move_to(self, 0);
+    while (iterator_valid(iterator) && bytes_compare(self->row.key, key) < 0)
+        iterator_next(iterator);
+}
+
+static void iterator_seek_last(struct backend_iterator *iterator)
+{
+    struct archive_iterator *self = iterator_of(iterator);
+    size_t count = block_count(self->archive);
+    if (load_block(self, count ? count - 1 : SIZE_MAX))
+        move_before(self, self->rows.size);
+}
+
+static struct bytes iterator_key(const struct backend_iterator *iterator)
+{
+    return iterator_of(iterator)->row.key;
+}
+
+static struct bytes iterator_value(const struct backend_iterator *iterator)
+{
+    return iterator_of(iterator)->row.value;
+}
+
+static enum err_code iterator_status(const struct backend_iterator *iterator, struct err *err)
+{
+    const struct err *failure = &iterator_of(iterator)->failure;
+    if (failure->code && err)
+        *err = *failure;
+    return failure->code;
+}
+
+static void iterator_free(struct backend_iterator *iterator)
+{
+    buf_release(&iterator_of(iterator)->rows);
+    free(iterator_of(iterator));
+}
+
+static struct backend_iterator *iterator_new(struct backend *backend,
+                                             const struct backend_snapshot *snapshot)
+{
+    static const struct backend_iterator_ops ops = {.seek = iterator_seek,
+                                                    .seek_last = iterator_seek_last,
+                                                    .next = iterator_next,
+                                                    .previous = iterator_previous,
+                                                    .valid = iterator_valid,
+                                                    .key = iterator_key,
+                                                    .value = iterator_value,
+                                                    .status = iterator_status,
+                                                    .free = iterator_free};
+    struct archive_iterator *self = mem_xzalloc(sizeof *self);
+    (void)snapshot;
+    self->iterator.ops = &ops;
+    self->archive = archive_of(backend);
+    return &self->iterator;
+}
+
+/* ---- the backend ---- */
+
+static enum err_code get(struct backend *backend, const struct backend_snapshot *snapshot,
+                         struct bytes key, struct buf *ret, struct err *err)
+{
+    struct backend_iterator *iterator = iterator_new(backend, snapshot);
+    iterator_seek(iterator, key);
+    enum err_code code = iterator_status(iterator, err);
+    if (iterator_valid(iterator) && bytes_equal(iterator_key(iterator), key))
+        buf_append(ret, iterator_value(iterator));
+    else if (!code)
+        code = ERR_NOT_FOUND;
+    iterator_free(iterator);
+    return code;
+}
+
+static enum err_code refuse_write(struct backend *backend, const struct backend_op *rows,
+                                  size_t count, struct err *err)
+{
+    (void)backend, (void)rows, (void)count;
+    return err_set(err, ERR_READ_ONLY, "a backup cannot be changed");
+}
+
+/* Nothing changes, so a snapshot has no state. */
+static struct backend_snapshot *snapshot_new(struct backend *backend, bool passing)
+{
+    (void)passing;
+    return (struct backend_snapshot *)backend;
+}
+
+static void snapshot_free(struct backend *backend, struct backend_snapshot *snapshot)
+{
+    (void)backend, (void)snapshot;
+}
+
+static void close_backend(struct backend *backend)
+{
+    struct archive_backend *archive = archive_of(backend);
+    fclose(archive->file);
+    buf_release(&archive->blocks);
+    buf_release(&archive->last_key);
+    arena_release(&archive->keys);
+    free(archive);
+}
+
+enum err_code archive_open_backend(FILE *file, struct backend **ret,
+                                   struct archive_summary *ret_summary, struct err *err)
+{
+    static const struct backend_ops indexing = {.write = index_rows};
+    static const struct backend_ops reading = {.get = get,
+                                               .write = refuse_write,
+                                               .snapshot_new = snapshot_new,
+                                               .snapshot_free = snapshot_free,
+                                               .iterator_new = iterator_new,
+                                               .close = close_backend};
+    struct archive_backend *archive = mem_xalloc(sizeof *archive);
+    *archive = (struct archive_backend){.backend.ops = &indexing, .file = file};
+    enum err_code code = archive_read(file, &archive->backend, ret_summary, err);
+    archive->backend.ops = &reading;
+    if (code)
+        backend_close(&archive->backend);
+    else
+        *ret = &archive->backend;
+    return code;
+}
+
+enum err_code archive_open_store(FILE *file, struct store **ret,
+                                 struct archive_summary *ret_summary, struct err *err)
+{
+    struct backend *backend = NULL;
+    enum err_code code = archive_open_backend(file, &backend, ret_summary, err);
+    return code ? code : restore_open_read_only(backend, ret, err);
+}

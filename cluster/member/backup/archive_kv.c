@@ -1,0 +1,120 @@
+#include "cluster/member/backup/archive_kv.h"
+
+#include "config.h"
+#include "proto/base/check.h"
+#include "proto/base/limits.h"
+#include "proto/history.h"
+#include "proto/level.h"
+
+static struct archive_kv *archive_of(struct kv *kv)
+{
+    return container_of(kv, struct archive_kv, kv);
+}
+
+/* No revision follows, so every time that has passed is final. */
+static enum err_code query_history(const struct archive_kv *archive, struct kv_request *request)
+{
+    const struct history_query *query = request->query;
+    if (query->must_be_final && query->time_count == 1 &&
+        query->times[0] > store_clock(archive->store) &&
+        query->times[0] > clock_wall_ns(archive->clock))
+        return err_set(&request->err, ERR_FUTURE, "that time is in the future");
+    return store_read(archive->store, request, 0);
+}
+
+static enum err_code serve(const struct archive_kv *archive, struct kv_request *request)
+{
+    request->revision = store_revision(archive->store);
+    switch (request->kind) {
+    case KV_CURRENT:
+        return ERR_OK;
+    case KV_RANGE:
+        if (kv_validate_range(&request->range, &request->err))
+            return request->err.code;
+        return store_read(archive->store, request, 0);
+    case KV_LOOKUP:
+    case KV_LIST:
+        return store_read(archive->store, request, 0);
+    case KV_HISTORY_QUERY:
+        return query_history(archive, request);
+    default:
+        return ERR_READ_ONLY;
+    }
+}
+
+void archive_kv_turn(struct archive_kv *archive)
+{
+    LIST_HEAD(ready);
+    list_splice_back(&ready, &archive->queue);
+    for (struct list *link; (link = list_pop_front(&ready));) {
+        struct kv_request *request = container_of(link, struct kv_request, link);
+        request->err.code = ERR_OK;
+        enum err_code code = serve(archive, request);
+        if (code && request->err.code != code)
+            err_set(&request->err, code, "%s", err_text(code));
+        request->owner = NULL;
+        request->done(request, code);
+    }
+}
+
+bool archive_kv_is_idle(const struct archive_kv *archive)
+{
+    return list_is_empty(&archive->queue);
+}
+
+static void submit(struct kv *kv, struct kv_request *request)
+{
+    struct archive_kv *archive = archive_of(kv);
+    CHECK(!request->owner && request->done);
+    request->owner = kv;
+    list_push_back(&archive->queue, &request->link);
+    archive->wake(archive->context);
+}
+
+/* The next turn answers it anyway. */
+static void cancel(struct kv *kv, struct kv_request *request)
+{
+    CHECK(request->owner == kv);
+}
+
+static unsigned capabilities(struct kv *kv)
+{
+    (void)kv;
+    return KV_CAN_NAMES | KV_CAN_TIMES | KV_CAN_SYSTEM | KV_CAN_OBSERVE;
+}
+
+static void status(struct kv *kv, struct kv_status *ret)
+{
+    const struct archive_kv *archive = archive_of(kv);
+    struct store_history history;
+    store_history_get(archive->store, &history);
+    *ret = (struct kv_status){.origin_id = archive->origin_id,
+                              .revision = history.revision,
+                              .compact_revision = history.floor,
+                              .client_floor = history.floor,
+                              .history_since = history.since,
+                              .file_size_max = FILE_SIZE_LIMIT,
+                              .has_quorum = true,
+                              .clock = store_clock(archive->store),
+                              .level = LEVEL_KNOWN,
+                              .is_guarded = store_hides_client_keys(archive->store),
+                              .version = PACKAGE_VERSION};
+    store_quota_get(archive->store, &ret->quota_used, &ret->quota_limit, &ret->key_count);
+}
+
+/* There is no change to report. */
+static void observe(struct kv *kv, struct kv_observer *observer)
+{
+    (void)kv, (void)observer;
+}
+
+void archive_kv_init(struct archive_kv *archive)
+{
+    static const struct kv_ops ops = {.submit = submit,
+                                      .cancel = cancel,
+                                      .capabilities = capabilities,
+                                      .status = status,
+                                      .observe = observe};
+    archive->kv.ops = &ops;
+    list_init(&archive->queue);
+}

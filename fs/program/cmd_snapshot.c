@@ -1,0 +1,160 @@
+/* concordfs snapshot: saves, checks, mounts and restores backups. */
+#include <errno.h>
+#include <inttypes.h>
+#include <time.h>
+
+#include "cluster/command/backup_save.h"
+#include "cluster/command/terminal.h"
+#include "cluster/membership/member_key.h"
+#include "cluster/serve/restoring.h"
+#include "fs/program/backup_mount.h"
+#include "fs/program/cmd_mount.h"
+#include "proto/base/limits.h"
+
+#define KEEP_MAX 1000000
+
+static const char help[] =
+    "usage: concordfs snapshot save [OPTION..] FILE\n"
+    "       concordfs snapshot save --keep N [OPTION..] FOLDER\n"
+    "       concordfs snapshot status [--json] FILE\n"
+    "       concordfs snapshot mount [-f] [-o OPTION,...] FILE DIR\n"
+    "       concordfs snapshot restore --data DIR [--name NAME] FILE\n"
+    "\n"
+    "save writes a backup of a running member: all files and keys with their history, settings "
+    "and\n"
+    "users, at one revision. status checks a backup, and mount shows it read-only. restore makes "
+    "a\n"
+    "new cluster of one member from it, in a new data folder. FILE \"-\" is standard output or "
+    "input.\n"
+    "\n" OPTIONS_HELP "\n"
+    "Examples:\n"
+    "  concordfs snapshot save /backup/cfg\n"
+    "  concordfs snapshot save --keep 7 /backup\n"
+    "  concordfs snapshot mount /backup/cfg /mnt/old\n"
+    "  concordfs snapshot restore --data /var/lib/restored /backup/cfg\n"
+    "\n"
+    "Exit status: 0 done, 1 failed, 2 usage.\n";
+
+struct choices {
+    struct flags flags;
+    struct backup_mount_arguments mount;
+    const char *name;
+    long long keep;
+    bool omits_history, is_json;
+};
+
+enum { SAVE, STATUS, RESTORE, MOUNT };
+static const char *const actions[] = {
+    [SAVE] = "save", [STATUS] = "status", [RESTORE] = "restore", [MOUNT] = "mount"};
+
+static const struct option_row options[] = {
+    {"no-history", 0, NULL, "save only the newest version of each key",
+     OPTION_FLAG(struct choices, omits_history), .actions = "save", .has_own_refusal = true},
+    {"keep", 0, "N", "save into FOLDER, verify, and remove all but the N newest backups",
+     OPTION_NUMBER(struct choices, keep, 1, KEEP_MAX), .actions = "save", .since = 4},
+    {OPTION_JSON(struct choices, is_json), .actions = "status"},
+    {"foreground", 'f', NULL, "mount: stay in the foreground",
+     OPTION_FLAG(struct choices, mount.foreground), .actions = "mount", .since = 4,
+     .is_letter_new = true},
+    {"options", 'o', "OPTION,...",
+     "mount: prefix=KEY/ allow_other owner=USER:GROUP uid=N gid=N fmask=022 dmask=022 noexec",
+     OPTION_TEXT(struct choices, mount.options), .actions = "mount", .is_once = true, .since = 4,
+     .is_letter_new = true},
+    {"name", 0, "NAME", "the name of the restored member (default: the host name)",
+     OPTION_TEXT(struct choices, name), .actions = "restore", .has_own_refusal = true},
+    FLAGS(struct choices, flags),
+    {0},
+};
+
+static void print_summary(const struct archive_summary *summary, bool is_json)
+{
+    char when[64] = "", digest[2 * ARCHIVE_DIGEST_SIZE + 1];
+    time_t seconds = (time_t)(summary->state.time / NS_PER_S);
+    struct tm parts;
+    if (gmtime_r(&seconds, &parts))
+        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    hex_format(bytes_of(summary->digest, ARCHIVE_DIGEST_SIZE), digest);
+    if (is_json)
+        printf("{\"revision\":%" PRId64 ",\"compacted\":%" PRId64
+               ",\"changed\":\"%s\",\"bytes\":%" PRIu64 ",\"checksum\":\"%s\",\"files\":%" PRIu64
+               ",\"keys\":%" PRIu64 "}\n",
+               summary->state.revision, summary->state.floor, when, summary->size, digest,
+               summary->counts.files, summary->counts.keys);
+    else
+        printf("revision: %" PRId64 "\ncompacted: %" PRId64 "\nchanged: %s\nbytes: %" PRIu64
+               "\nchecksum: %s\n",
+               summary->state.revision, summary->state.floor, when, summary->size, digest);
+}
+
+/* Checks the backup at path, and restores it unless data is NULL. */
+static int read_backup(const char *path, const char *data, const struct choices *choices)
+{
+    struct archive_summary summary;
+    struct err err = {0};
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    if (!file) {
+        err_set(&err, ERR_IO, "%s: \"%s\"", strerror(errno), path);
+        if (data)
+            restoring_note_failure(data);
+        return cmd_fail_reading("snapshot", ERR_IO, &err);
+    }
+    enum err_code code = data ? restoring_run(file, data, choices->name, &summary, &err)
+                              : archive_read(file, NULL, &summary, &err);
+    fclose(file);
+    if (code)
+        return cmd_fail_reading(
+            "snapshot", err_wrap(&err, code, "%s \"%s\"", data ? "restore" : "check", path), &err);
+    if (data) {
+        printf("restored revision %" PRId64 " as revision %" PRId64 " of a new cluster\n",
+               summary.state.revision, summary.state.revision + RESTORE_REVISION_GAP);
+        struct buf word = {0};
+        terminal_shell_word(data, &word);
+        printf("mount it with: concordfs mount --data%.*s DIR\n", (int)word.size,
+               (const char *)word.data);
+        buf_release(&word);
+    } else {
+        print_summary(&summary, choices->is_json);
+    }
+    return CMD_OK;
+}
+
+static int mount_backup(struct choices *choices, const struct command_line *line)
+{
+    if (choices->flags.remote.data || choices->flags.remote.endpoints)
+        return cmd_usage("snapshot", "mount uses no member, so it takes no --data or --endpoints");
+    choices->mount.file = line->words[0];
+    choices->mount.directory = line->words[1];
+    return backup_mount_start(&choices->mount);
+}
+
+static int run(void *state, struct command_line *line)
+{
+    struct choices *choices = state;
+    struct flags *flags = &choices->flags;
+    bool is_save = line->action == SAVE, is_restore = line->action == RESTORE;
+    if (line->action < 0)
+        return cmd_usage("snapshot", "one of these is missing: save, status, mount, restore");
+    if (line->action == MOUNT && line->count != 2)
+        return cmd_usage("snapshot", "mount needs FILE and DIR");
+    if (line->action != MOUNT && line->count != 1)
+        return cmd_usage("snapshot", "%s needs one %s", actions[line->action],
+                         choices->keep ? "FOLDER" : "FILE");
+    if (choices->name && !is_restore)
+        return cmd_usage("snapshot", "--name is an option of restore");
+    if (choices->omits_history && !is_save)
+        return cmd_usage("snapshot", "--no-history is an option of save");
+    if (is_restore && !flags->remote.data)
+        return cmd_usage("snapshot", "restore needs --data with a new folder");
+    if (line->action == MOUNT)
+        return mount_backup(choices, line);
+    const struct backup_save save = {line->words[0], !choices->omits_history,
+                                     (uint64_t)choices->keep};
+    return cmd_finish(
+        "snapshot",
+        is_save ? backup_save_run(&save, flags, line)
+                : read_backup(line->words[0], is_restore ? flags->remote.data : NULL, choices));
+}
+
+COMMAND(snapshot, CMD_GROUP_RECOVERY, "save|status|mount|restore",
+        "save, check, mount or restore a backup", help, options, run, CMD_STATE(struct choices),
+        CMD_ACTIONS(actions), CMD_OPERANDS("FILE", INT_MAX));
