@@ -39,32 +39,43 @@ static char *folder_of(const char *path)
 
 /* ---- opening ---- */
 
-/* Opens the scratch folder, and returns the path that the file has in it. */
-static enum err_code make_source(struct backup_file *file, char **ret, struct err *err)
+/* The copy is no standard stream, even if one of those is closed. */
+static int duplicate(int fd)
 {
-    enum err_code code = scratch_open(&file->scratch, file->folder, err);
-    if (!code)
-        *ret = mem_xformat("%s/backup", file->scratch.path);
-    return code;
+    return fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+}
+
+static bool open_as(struct backup_file *file, const char *path, int flags)
+{
+    int fd = open(path, flags | O_NOCTTY | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return false;
+    file->fd = duplicate(fd);
+    close(fd);
+    return file->fd >= 0;
+}
+
+static char *path_in_scratch(const struct backup_file *file)
+{
+    return mem_xformat("%s/backup", file->scratch.path);
 }
 
 static enum err_code open_new(struct backup_file *file, struct err *err)
 {
     scratch_sweep(file->folder);
     if (access("/proc/self/fd", F_OK) == 0) {
-        file->fd = open(file->folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-        if (file->fd >= 0) {
+        if (open_as(file, file->folder, O_TMPFILE | O_RDWR)) {
             file->source = mem_xformat("/proc/self/fd/%d", file->fd);
             return ERR_OK;
         }
         if (errno != EOPNOTSUPP && errno != EISDIR)
             return fail(file, errno, err);
     }
-    enum err_code code = make_source(file, &file->source, err);
+    enum err_code code = scratch_open(&file->scratch, file->folder, err);
     if (code)
         return code;
-    file->fd = open(file->source, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    return file->fd < 0 ? fail(file, errno, err) : ERR_OK;
+    file->source = path_in_scratch(file);
+    return open_as(file, file->source, O_RDWR | O_CREAT | O_EXCL) ? ERR_OK : fail(file, errno, err);
 }
 
 /* The rule of the kernel's fs.protected_symlinks: in a folder such as /tmp, another user must not
@@ -108,22 +119,18 @@ static int follow_links(struct backup_file *file, bool *ret_is_descriptor)
     return ELOOP;
 }
 
-static int duplicate(int fd)
-{
-    return fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-}
-
 /* A descriptor of this process is used as it is: a socket or another user's pipe cannot be opened
  * again. */
-static int open_descriptor(const char *path)
+static void open_descriptor(struct backup_file *file)
 {
-    const char *slash = strrchr(path, '/');
+    const char *path = file->target, *slash = strrchr(path, '/');
     struct stat status;
     long long fd;
     if (cmd_parse_number(slash ? slash + 1 : path, 0, INT_MAX, &fd) == ERR_OK &&
         stat(path, &status) == 0 && is_same_file((int)fd, &status))
-        return duplicate((int)fd);
-    return open(path, O_WRONLY | O_TRUNC | O_NOCTTY | O_CLOEXEC);
+        file->fd = duplicate((int)fd);
+    else
+        open_as(file, path, O_WRONLY | O_TRUNC);
 }
 
 enum err_code backup_file_open(struct backup_file *ret, const char *path, struct err *err)
@@ -137,11 +144,11 @@ enum err_code backup_file_open(struct backup_file *ret, const char *path, struct
     if (is_output)
         ret->fd = duplicate(STDOUT_FILENO);
     else if (is_descriptor)
-        ret->fd = open_descriptor(ret->target);
+        open_descriptor(ret);
     else if (stat(ret->target, &status) != 0 || S_ISREG(status.st_mode))
         return open_new(ret, err);
     else
-        ret->fd = open(ret->target, O_WRONLY | O_NOCTTY | O_CLOEXEC);
+        open_as(ret, ret->target, O_WRONLY);
     if (ret->fd < 0 && errno == EISDIR)
         return err_set(err, ERR_IO, "Is a directory: \"%s\"; name a file, or add --keep N", path);
     if (ret->fd < 0)
@@ -154,6 +161,8 @@ enum err_code backup_file_open(struct backup_file *ret, const char *path, struct
 enum err_code backup_file_create(struct backup_file *ret, const char *folder, struct err *err)
 {
     *ret = (struct backup_file){.name = folder, .fd = -1, .folder = mem_xstrdup(folder)};
+    for (size_t size = strlen(folder); size > 1 && folder[size - 1] == '/';)
+        ret->folder[--size] = '\0';
     return open_new(ret, err);
 }
 
@@ -230,9 +239,13 @@ static enum err_code set_name(struct backup_file *file, struct err *err)
         return rename(file->source, file->target) == 0 ? ERR_OK : fail(file, errno, err);
     if (link_as(file, file->target))
         return ERR_OK;
-    char *source = NULL;
-    enum err_code code = errno == EEXIST ? make_source(file, &source, err) : fail(file, errno, err);
-    if (!code && (!link_as(file, source) || rename(source, file->target) != 0))
+    if (errno != EEXIST)
+        return fail(file, errno, err);
+    enum err_code code = scratch_open(&file->scratch, file->folder, err);
+    if (code)
+        return code;
+    char *source = path_in_scratch(file);
+    if (!link_as(file, source) || rename(source, file->target) != 0)
         code = fail(file, errno, err);
     free(source);
     return code;

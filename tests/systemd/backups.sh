@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The timer saves backups, and the service keeps as many as the conf file says.
-backups_in() { find "$root$1" -mindepth 1 -printf '%f\n' | cut -d - -f 3 | sort | xargs; }
+backups_in() { find "${root:?}$1" -mindepth 1 -printf '%f\n' | cut -d - -f 3 | sort | xargs; }
 has_kept_two() { [[ $(backups_in /srv/backup) =~ ^[0-9]+\ [0-9]+$ && $(backups_in /srv/backup) != 000001* ]]; }
 
 say "the service works without settings"
