@@ -38,6 +38,7 @@ libmvcc_a_SOURCES += \
 	mvcc/history/query.c mvcc/history/query.h mvcc/history/source.c mvcc/history/source.h \
 	mvcc/history/effect.c mvcc/history/effect.h \
 	mvcc/history/edits.c mvcc/history/edits.h \
+	mvcc/history/successor.c mvcc/history/successor.h \
 	mvcc/history/times.c mvcc/history/compare.c mvcc/history/compare.h
 
 # mirror: the store of a client mount
@@ -52,6 +53,7 @@ libmvcc_a_SOURCES += \
 	mvcc/store/rollout_marks.c mvcc/store/rollout_marks.h \
 	mvcc/history/feed_window.c mvcc/history/feed_window.h \
 	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \
+	mvcc/store/holes.c mvcc/store/holes.h \
 	mvcc/store/survey.c mvcc/store/survey.h \
 	mvcc/store/history.c mvcc/store/reclaim.c \
 	mvcc/store/rollback_guards.c mvcc/store/rollback_guards.h \
@@ -74,6 +76,7 @@ libmvcc_a_SOURCES += \
 	mvcc/home/home_manifest.c mvcc/home/home_leveldb_check.c mvcc/home/table_check.c mvcc/home/table_check.h \
 	mvcc/home/manifest.c mvcc/home/manifest.h \
 	mvcc/home/load.c mvcc/home/load.h \
+	mvcc/home/unused_bytes.c mvcc/home/unused_bytes.h \
 	mvcc/home/preflight.c mvcc/home/preflight.h mvcc/home/restore.c mvcc/home/restore.h
 
 # watch: events

@@ -28,6 +28,7 @@ enum item_field {
     ITEM_ROLLOUT,
     ITEM_JUMP,
     ITEM_PINNED,
+    ITEM_SCRUBBED,
     ITEM_FIELD_END
 };
 
@@ -120,6 +121,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
                                               [ITEM_JUMP] = item->is_jump,
                                               [ITEM_PINNED] = item->source.is_pinned,
+                                              [ITEM_SCRUBBED] = (uint64_t)item->source.scrubbed,
                                               [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
     const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
                                                 [ITEM_TO] = item->to,
@@ -213,6 +215,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_PINNED:
         ret->source.is_pinned = wire_bool(cursor, field);
+        break;
+    case ITEM_SCRUBBED:
+        ret->source.scrubbed = read_count(cursor, field);
         break;
     case ITEM_ROLLOUT:
         ret->source.rollout = read_count(cursor, field);

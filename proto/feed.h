@@ -62,6 +62,8 @@ struct feed_source {
     /* The target revision of the running rollout to which this host is admitted, or 0. The member
      * sends a SOURCE when it changes. It is not stored, and does not affect the copy. */
     kv_rev rollout;
+    /* As kv_status.scrub_revision. A host replaces a copy that was seeded before it. Not stored. */
+    kv_rev scrubbed;
     /* The seed is read from a pin, so its keys have other revisions than in the cluster. Only
      * another seed can follow it. A member sets this in the SEED. */
     bool is_pinned;

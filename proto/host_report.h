@@ -47,8 +47,9 @@ struct host_report {
      * rejected_cluster_id. The fields above describe the older state that the host still shows. */
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
-    bool has_probe;   /* it has --probe */
-    uint64_t retried; /* the revision of the last "host retry" that has reached the host */
+    bool has_probe;       /* it has --probe */
+    uint64_t retried;     /* the revision of the last "host retry" that has reached the host */
+    kv_rev oldest_stored; /* its data folder has nothing that ended before this revision; or 0 */
 };
 
 /* Returns the newest result: the rejection if there is one, otherwise hook. */

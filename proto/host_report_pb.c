@@ -56,6 +56,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.hook_is_probe = report->hook.command == HOOK_PROBE;
     message.hook_passes = report->hook.passes;
     message.retried = report->retried;
+    message.oldest_stored = (uint64_t)report->oldest_stored;
     message.has_probe = report->has_probe;
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
@@ -96,7 +97,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
     if (!flat_decode(from, &message.base) || message.revision >= KV_PIN_BASE ||
         message.through >= KV_PIN_BASE || message.hook_first >= KV_PIN_BASE ||
         message.hook_last >= KV_PIN_BASE || message.hook_outcome > HOOK_FAILED ||
-        message.hook_exit_status > EXIT_STATUS_MAX)
+        message.oldest_stored >= KV_PIN_BASE || message.hook_exit_status > EXIT_STATUS_MAX)
         return false;
     enum hook_command command = message.shown.len       ? HOOK_CHECK
                                 : message.hook_is_probe ? HOOK_PROBE
@@ -105,6 +106,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                                 .revision = (kv_rev)message.revision,
                                 .through = (kv_rev)message.through,
                                 .retried = message.retried,
+                                .oldest_stored = (kv_rev)message.oldest_stored,
                                 .has_probe = message.has_probe,
                                 .hook = {.outcome = (enum hook_outcome)message.hook_outcome,
                                          .first = (kv_rev)message.hook_first,

@@ -240,6 +240,8 @@ struct kv_name {
     kv_rev create_revision, mod_revision;
     int64_t version, lease;
     uint64_t size;
+    bool is_in_pieces;
+    uint64_t hole_size;                         /* bytes of size that are in holes */
     kv_time create_time, mod_time;
     struct bytes meta;                          /* encoded record that counts for this value; else empty */
     kv_rev meta_mod_revision;                   /* 0: there is none, or it does not count */
@@ -251,6 +253,10 @@ struct kv_name {
     uint64_t name_count, directory_count;       /* names in it; those of them that are directories */
     kv_rev change_revision;                     /* its names changed last */
     kv_time change_time;
+    /* Of a life that has ended (kv_lookup.life): the key that has succeeded it, if any, and the last revision
+     * at which the file had that key. 0: the successor is another file. See mvcc/history/successor.h. */
+    struct bytes successor;
+    kv_rev successor_revision;
 };
 
 struct kv_list_result {
@@ -494,6 +500,7 @@ struct kv_status {
     const char *notices[KV_NOTICE_COUNT];       /* NULL: none; borrowed from the kv, on its thread */
     uint64_t raft_term, raft_index, applied_index;
     kv_rev revision, compact_revision;
+    kv_rev scrub_revision;                      /* the last scrub erases the history before it; 0: there was none */
     uint64_t quota_used, quota_limit;           /* logical bytes */
     uint64_t quota_live;                        /* of them, what no compaction can free */
     kv_time history_since;                      /* stamp of compact_revision */

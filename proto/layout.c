@@ -420,7 +420,7 @@ static void set_owner(const struct layout *layout, const struct meta *meta, enum
     attr->st_gid = meta->has_owner ? meta->gid : defaults.gid;
     replace_owner(&layout->owner, attr);
     attr->st_blksize = 4096;
-    attr->st_blocks = (attr->st_size + 511) / 512;
+    attr->st_blocks = layout_blocks((uint64_t)attr->st_size);
 }
 
 static void set_times(const struct meta *meta, bool times_count, kv_time changed, kv_time any_change,
@@ -456,6 +456,8 @@ static void file_of_value(const struct layout *layout, struct bytes directory,
               time_of_newer(name->mod_revision, name->mod_time, ret->meta_mod_revision, name->meta_mod_time),
               attr);
     attr->st_ino = file_id(layout, directory, name->name, name->create_revision, meta);
+    if (name->hole_size)
+        attr->st_blocks = layout_blocks(name->size - name->hole_size);
 }
 
 static void file_of_directory(const struct layout *layout, struct bytes directory,
@@ -490,11 +492,19 @@ static void file_of_directory(const struct layout *layout, struct bytes director
 
 /* A folder whose names did not change has one inode number in all revisions, so that incremental backups (tar, restic)
  * find it again. What is below may have changed, and diff skips folders with the same number and equal attributes, so the
- * number of links counts the revision too. */
+ * number of links counts the revision too. A pin does not know when the names changed. */
 static void make_folder_past(struct fs_file *file, uint64_t live_ino, kv_rev revision)
 {
-    file->attr.st_ino = layout_past_ino(live_ino, file->change_revision);
+    file->attr.st_ino = layout_past_ino(live_ino, kv_is_pin(revision) ? KV_PIN_BASE : file->change_revision);
     file->attr.st_nlink += (nlink_t)(revision & INT32_MAX / 2);
+}
+
+/* The keys of a pin have the pin's own revision and time, so the record tells those of the file. Backup programs then
+ * find an unchanged file again in the next pin. */
+static void make_file_past(struct fs_file *file, kv_rev revision)
+{
+    bool is_by_origin = file->meta.links || (kv_is_pin(revision) && file->meta.ctime);
+    file->attr.st_ino = layout_past_ino(file->attr.st_ino, is_by_origin ? file->origin : file->mod_revision);
 }
 
 bool layout_file(const struct layout *layout, struct bytes directory, const struct kv_name *name,
@@ -512,7 +522,9 @@ bool layout_file(const struct layout *layout, struct bytes directory, const stru
     if (revision && is_directory)
         make_folder_past(ret, ret->attr.st_ino, revision);
     else if (revision)
-        ret->attr.st_ino = layout_past_ino(ret->attr.st_ino, ret->meta.links ? ret->origin : ret->mod_revision);
+        make_file_past(ret, revision);
+    if (kv_is_pin(revision) && ret->meta.ctime)
+        ret->attr.st_ctim = layout_timespec(ret->meta.ctime);
     return true;
 }
 
@@ -539,6 +551,6 @@ void layout_virtual(const struct layout *layout, uint64_t ino, mode_t mode, size
     ret->st_uid = layout->uid;
     ret->st_gid = layout->gid;
     ret->st_blksize = 4096;
-    ret->st_blocks = (ret->st_size + 511) / 512;
+    ret->st_blocks = layout_blocks(size);
     ret->st_mtim = ret->st_atim = ret->st_ctim = layout_timespec(time);
 }

@@ -136,6 +136,8 @@ uint64_t layout_past_ino(uint64_t live_ino, kv_rev version_revision);
 void layout_virtual(const struct layout *layout, uint64_t ino, mode_t mode, size_t size, kv_time time,
                     struct stat *ret);
 
+/* Returns st_blocks for size bytes of data. */
+static inline blkcnt_t layout_blocks(uint64_t size) { return (blkcnt_t)((size + 511) / 512); }
 mode_t layout_type_of(enum meta_type type);     /* S_IFREG ... */
 static inline struct timespec layout_timespec(kv_time time)
 {

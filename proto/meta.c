@@ -9,7 +9,7 @@
 enum field {
     FIELD_TYPE = 1, FIELD_MODE, FIELD_UID, FIELD_GID, FIELD_MTIME, FIELD_ATIME, FIELD_BIRTH,
     FIELD_MTIME_FOR, FIELD_RDEV, FIELD_FILE_ID, FIELD_FOR_CREATE, FIELD_XATTRS, FIELD_LINKS, FIELD_ORIGIN,
-    FIELD_GENERATION
+    FIELD_GENERATION, FIELD_CTIME
 };
 
 #define XATTR_NAME_SIZE_MAX 255     /* of Linux */
@@ -61,6 +61,7 @@ static void scalar_decode(struct cursor *c, const struct wire_field *f, struct m
     case FIELD_LINKS: ret->links = (uint32_t)f->value; break;      /* earlier versions pass over these in any form */
     case FIELD_ORIGIN: ret->origin = (kv_rev)f->value; break;
     case FIELD_GENERATION: ret->generation = (kv_rev)f->value; break;
+    case FIELD_CTIME: ret->ctime = (kv_time)f->value; break;
     }
 }
 
@@ -129,6 +130,7 @@ void meta_encode(const struct meta *meta, struct buf *ret)
     wire_put_some_u64(ret, FIELD_LINKS, meta->links);
     wire_put_some_u64(ret, FIELD_ORIGIN, (uint64_t)meta->origin);
     wire_put_some_u64(ret, FIELD_GENERATION, (uint64_t)meta->generation);
+    wire_put_some_u64(ret, FIELD_CTIME, (uint64_t)meta->ctime);
 }
 
 /* ---- meaning ---- */

@@ -43,6 +43,7 @@ struct meta {
                                        as long as mtime does. 0: its mod revision */
     kv_rev generation;              /* the last revision that changed or removed bytes; later saves have only extended the
                                        file. Counts as long as mtime does. 0: its origin */
+    kv_time ctime;                  /* only in a pin: the last change of the file that was copied; 0: unknown */
     struct meta_xattr *xattrs;      /* sorted by name, unique */
     size_t xattr_count;
 };

@@ -26,8 +26,8 @@ static const char help[] =
     "  concordfs compact \"7 days ago\"\n"
     "  rm ~/cfg/token && concordfs compact --scrub\n"
     "\n"
-    "Exit status: 0 done, 1 failed (the revision is in the future, or compacted already; a member has\n"
-    "not finished the scrub), 2 usage.\n";
+    "Exit status: 0 done, 1 failed (the revision is in the future, or compacted already; a member or\n"
+    "client mount has not finished the scrub), 2 usage.\n";
 
 struct choices {
     struct flags flags;
@@ -36,9 +36,8 @@ struct choices {
 
 static const struct option_row options[] = {
     {"scrub", 0, NULL,
-     "also erase the deleted versions from the files of every member, and wait for that. It "
-     "removes a "
-     "leaked secret that was deleted or overwritten before REVISION (default: now)",
+     "also erase the deleted versions from the files of every member and client mount, and "
+     "wait for that. It removes a leaked secret that was deleted or overwritten before REVISION (default: now)",
      OPTION_FLAG(struct choices, is_scrub)},
     {"yes", 'y', NULL, "with --scrub: do not ask", OPTION_FLAG(struct choices, is_sure)},
     {"verbose", 'v', NULL, "print how much was freed, also if the output is not a terminal",

@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "cluster/client/patience.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/repack.h"
 #include "cluster/command/revision_argument.h"
+#include "cluster/command/scrub_hosts.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
 #include "proto/status.h"
@@ -14,7 +16,8 @@
 
 static const char copies[] =
     "These copies are not cleaned:\n"
-    "  - members that are not reachable, until they return; removed members\n"
+    "  - members and client mounts that are not reachable, until they return\n"
+    "  - removed members, and hosts that were revoked, forgotten or have expired\n"
     "  - conflicts (\"concordfs conflicts\" on each host), and files that are still open\n"
     "  - data folders that rejoin or recover has set aside, and backups\n"
     "  - free blocks and snapshots of the disks, swap, and copies on clients\n"
@@ -128,6 +131,7 @@ static int finish(struct client *client, kv_rev revision, size_t unpacked_count)
 {
     struct buf pending = {0};
     struct err err = {0};
+    int64_t begun_ms = deadline_now_ms();
     enum err_code code = wait_for_members(client, &pending, &err);
     bool is_done = !code && !pending.size;
     if (code)
@@ -146,7 +150,9 @@ static int finish(struct client *client, kv_rev revision, size_t unpacked_count)
               "all have finished.\n",
               stderr);
     buf_release(&pending);
-    return is_done && !unpacked_count ? CMD_OK : CMD_FAILED;
+    (void)fflush(stdout);
+    bool are_hosts_clean = !code && scrub_hosts_wait(client, revision, begun_ms);
+    return is_done && are_hosts_clean && !unpacked_count ? CMD_OK : CMD_FAILED;
 }
 
 int scrub_run(struct client *client, const char *when, bool is_sure)

@@ -413,6 +413,7 @@ static void append_source(const struct feed_cohort *cohort, struct buf *ret)
                                  .is_guarded = status.is_guarded,
                                  .adopted = group->feeds->adopted,
                                  .level = status.level,
+                                 .scrubbed = status.scrub_revision,
                                  .rollout = cohort->admitted};
     feed_item_encode(&(struct feed_item){.kind = FEED_SOURCE, .source = source}, ret);
 }

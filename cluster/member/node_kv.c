@@ -170,6 +170,8 @@ static void status(struct kv *kv, struct kv_status *ret)
         .clock_behind_ns = clock_behind_ns(common),
         .level = common->membership.level,
     };
+    if (store_scrub_index(common->store))
+        ret->scrub_revision = store_scrub_get(common->store).requested.floor;
     ret->is_guarded = store_hides_client_keys(common->store);
     ret->is_exposed = common->checks_clients && !ret->is_guarded;
     store_client_alarms(common->store, &ret->alarms);

@@ -332,6 +332,19 @@ static void send_progress(struct gate *gate, bool passes_barrier)
 
 /* ---- turns ---- */
 
+/* Applies G5. */
+static void follow_scrub(struct gate *gate)
+{
+    kv_rev scrubbed = gate->received->intake.scrubbed;
+    if (gate->verdict != SHOWN || gate->stage != IDLE || !gate->shown->current ||
+        label_of(gate->shown)->seeded >= scrubbed || label_of(gate->received)->seeded < scrubbed)
+        return;
+    gate->shown_generation = 0;
+    gate->verdict = ACCEPTED;
+    gate->settled_state = gate->state - 1; /* barriers wait, as for a new state */
+    mirror_wake(gate->shown);
+}
+
 /* Returns when it is due next. */
 static int64_t advance(struct gate *gate, bool may_check, int64_t now_ns)
 {
@@ -362,6 +375,7 @@ int64_t gate_turn(struct gate *gate, bool may_check)
     if (gate->verdict == REJECTED)
         gate->rejection.last = label_of(gate->received)->point.revision;
     int64_t due_ns = advance(gate, may_check, now_ns);
+    follow_scrub(gate);
     if (gate->stage == SENDING || gate->stage == LANDING || !gate->shown->current)
         return due_ns;
     if (!gate->received->intake.is_confirmed)
@@ -408,6 +422,8 @@ void gate_state_get(struct gate *gate, struct gate_state *ret)
     mirror_state_get(gate->received, &received);
     mirror_state_get(gate->shown, state);
     state->rollout = received.rollout;
+    if (received.oldest_stored < state->oldest_stored)
+        state->oldest_stored = received.oldest_stored;
     state->is_connected = received.is_connected;
     state->is_seeding = received.is_seeding;
     state->seed_bytes = received.seed_bytes + (state->has_copy ? 0 : state->seed_bytes);

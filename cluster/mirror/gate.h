@@ -16,6 +16,7 @@
  *       restart, a state that differs from shown is checked again.
  *   G4  A barrier of shown passes when the source has answered it, and all that came before has a
  *       verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
+ *   G5  After a scrub has replaced received (M5), its first accepted state is passed on as a seed.
  *
  * Loop thread only.
  */

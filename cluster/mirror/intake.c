@@ -9,6 +9,7 @@
 #include "proto/base/mutant.h"
 
 #define QUEUE_BYTES_MAX ((size_t)MIB)
+#define SCRUB_RETRY_NS (120 * NS_PER_S)
 #define SPACE_MARGIN ((uint64_t)3 * MIB) /* for the buffers that LevelDB writes twice */
 
 struct message {
@@ -61,6 +62,9 @@ void intake_fail(struct mirror *mirror, const struct err *why)
 {
     struct mirror_feeder *feeder = mirror->intake.feeder;
     end_stream(mirror);
+    if (mirror->is_scrubbed) /* a host without space for two copies still gets changes */
+        mirror->scrub_retry_ns = mirror_now(mirror) + SCRUB_RETRY_NS;
+    mirror->is_scrubbed = false;
     mirror_set_problem(mirror, why);
     if (why->code != ERR_INVALID && why->code != ERR_CANCELED)
         mirror->fault = *why;
@@ -81,8 +85,9 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
     buf_assign(&intake->prefix, source->prefix);
     intake->source = *source;
     intake->source.prefix = buf_bytes(&intake->prefix);
-    intake->source.rollout = 0;
+    intake->source.rollout = intake->source.scrubbed = 0;
     intake->rollout = source->rollout;
+    intake->scrubbed = source->scrubbed;
     intake->has_source = true;
     return ERR_OK;
 }
@@ -159,6 +164,7 @@ static enum err_code take_seed(struct mirror *mirror, const struct feed_item *it
     struct copy_label label = {.generation = 1,
                                .source = intake->source,
                                .point = point,
+                               .seeded = point.revision,
                                .confirmed = clock_wall_ns(mirror->options.clock)};
     bool continues_history = false;
     label.source.is_pinned |= item->source.is_pinned;
@@ -203,6 +209,22 @@ static enum err_code take_seed_item(struct mirror *mirror, const struct feed_ite
     return ERR_OK;
 }
 
+/* Ends the stream if a scrub calls for a seed (M5), which the next stream then requests. */
+static void follow_scrub(struct mirror *mirror)
+{
+    const struct copy_label *label = copy_label(mirror->current);
+    struct mirror_feeder *feeder = mirror->intake.feeder;
+    kv_rev scrubbed = mirror->intake.scrubbed;
+    struct err why;
+    if (label->seeded >= scrubbed || label->point.revision < scrubbed ||
+        mirror_now(mirror) < mirror->scrub_retry_ns)
+        return;
+    mirror->is_scrubbed = true;
+    end_stream(mirror);
+    err_set(&why, ERR_CANCELED, "the cluster was scrubbed, so the copy is fetched again");
+    feeder->failed(feeder, &why);
+}
+
 static enum err_code take_progress(struct mirror *mirror, const struct feed_item *item,
                                    struct err *err)
 {
@@ -226,6 +248,7 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
     intake->is_confirmed = mirror->has_unsaved_progress = true;
     mirror->confirmed = clock_wall_ns(mirror->options.clock);
     mirror->problem = mirror->fault = (struct err){0};
+    follow_scrub(mirror);
     return ERR_OK;
 }
 
@@ -330,11 +353,11 @@ struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder 
     mirror->intake.feeder = mirror->is_stopping ? NULL : feeder;
     if (mirror->current && !mirror->adopts_next) {
         const struct copy_label *label = copy_label(mirror->current);
-        position =
-            (struct feed_position){.cluster_id = label->source.cluster_id,
-                                   .point = label->point,
-                                   .adopted = label->source.adopted,
-                                   .wants_seed = mirror->is_broken || label->source.is_pinned};
+        position = (struct feed_position){.cluster_id = label->source.cluster_id,
+                                          .point = label->point,
+                                          .adopted = label->source.adopted,
+                                          .wants_seed = mirror->is_broken || mirror->is_scrubbed ||
+                                                        label->source.is_pinned};
     }
     position.takes_jumps = true;
     mirror->intake.needs_seed = !position.cluster_id || position.wants_seed;

@@ -145,6 +145,7 @@ static void switch_to_seed(struct mirror *mirror)
     mirror->other_slot_is_used = old != NULL;
     mirror->previous = mirror->seed_continues_history ? old : NULL;
     mirror->is_broken = mirror->adopts_next = mirror->intake.needs_seed = false;
+    mirror->is_scrubbed = mirror->has_remains = false;
     mirror->confirmed = copy_label(mirror->current)->confirmed;
     note_durable(mirror);
     serving_switch(mirror, old, mirror->seed_continues_history);
@@ -171,6 +172,7 @@ static void finish_job(struct mirror *mirror)
     mirror->job_is_done = false;
     if (kind == JOB_ERASE) {
         mirror->other_slot_is_used = false; /* after a failure, the next seed tries again */
+        mirror->has_remains = mirror->job_code != ERR_OK;
     } else if ((kind == JOB_CHECKPOINT || kind == JOB_COLLECT) && mirror->job_code) {
         mirror_break(mirror, err);
     } else if (kind == JOB_CHECKPOINT) {
@@ -331,6 +333,7 @@ static enum err_code open_copies(struct mirror *mirror, struct err *err)
                                                    copy_label(copies[0])->generation);
     mirror->current = copies[mirror->slot];
     mirror->other_slot_is_used = !code && mirror->current && is_used[other_slot(mirror)];
+    mirror->has_remains = code != ERR_OK;
     copy_close(copies[other_slot(mirror)]);
     return mirror->current && code != ERR_OUTDATED ? ERR_OK : code;
 }
@@ -416,6 +419,8 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
         return;
     ret->source = copy_label(mirror->current)->source;
     ret->revision = copy_label(mirror->current)->point.revision;
+    if (!mirror->other_slot_is_used && !mirror->has_remains)
+        ret->oldest_stored = copy_label(mirror->current)->seeded;
     if (MUTANT(MIRROR_REPORTS_EARLY))
         ret->durable = ret->durable_through = ret->revision;
 }

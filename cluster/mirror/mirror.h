@@ -8,6 +8,9 @@
  *   M3  No error removes the copy. After a failed write it stays readable, and a seed builds a new
  *       one beside it. The two are exchanged when the new one is complete and durable.
  *   M4  After a crash the copy is at mirror_state.durable or later.
+ *   M5  A copy that was seeded before the source's last scrub is replaced by a seed, once it has
+ *       reached the revision of the scrub. Until then a rollout may hold it on an older state.
+ *       If that seed fails, the copy is updated as before, and the seed is repeated later.
  *
  * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
  * reaches back to the last seed or jump, and at most MIRROR_HISTORY_S. After either, the observer
@@ -72,6 +75,7 @@ struct mirror_state {
     kv_rev durable;            /* that survives a power loss */
     kv_rev durable_through;    /* the prefix is unchanged from durable up to this revision */
     kv_time confirmed;         /* when the source last confirmed the copy, by the local clock */
+    kv_rev oldest_stored;      /* its files have nothing that ended before this revision */
     kv_rev rollout;            /* as in the last feed_source */
     bool is_connected;         /* the current stream has confirmed it */
     bool is_seeding;

@@ -25,8 +25,8 @@ struct intake {
     bool was_full;
     bool needs_seed; /* the stream does not continue the current copy */
     bool has_source;
-    struct feed_source source; /* as it is stored: without its rollout */
-    kv_rev rollout;            /* outlasts the stream */
+    struct feed_source source; /* as it is stored: without its rollout and scrub */
+    kv_rev rollout, scrubbed;  /* outlast the stream */
     struct buf prefix;
     bool is_confirmed;
     int64_t ended_ns;
@@ -49,6 +49,9 @@ struct mirror {
     struct copy *previous; /* which stays until open files have been rescued from it */
     unsigned slot;
     bool other_slot_is_used;
+    bool has_remains; /* the other slot could not be opened or erased */
+    bool is_scrubbed; /* the current copy works, but is to be replaced (M5) */
+    int64_t scrub_retry_ns; /* after that has failed */
     bool is_broken;   /* the current copy can only be read */
     bool adopts_next; /* mirror_adopt */
     bool is_held, is_stopping;

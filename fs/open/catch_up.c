@@ -75,7 +75,7 @@ bool catch_up_alter_attr(struct handle *handle, struct stat *attr)
         attr->st_size = newest->size;
     else /* the tail of BusyBox ignores size 0, which files in /proc have */
         attr->st_size = handle->reading == READING_STUCK && attr->st_size > 1 && newest->size > 0;
-    attr->st_blocks = (attr->st_size + 511) / 512;
+    attr->st_blocks = layout_blocks((uint64_t)attr->st_size);
     attr->st_mtim = newest->modified;
     attr->st_ctim = newest->changed;
     if (handle->reading == READING_OUTDATED)

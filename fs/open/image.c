@@ -197,7 +197,7 @@ static void lay_unsaved_over(const struct image *image, struct stat *ret)
     const struct staging *staging = &image->staging;
     if (staging->begun) {
         ret->st_size = (off_t)staging_view(staging)->size;
-        ret->st_blocks = (ret->st_size + 511) / 512;
+        ret->st_blocks = layout_blocks((uint64_t)ret->st_size); /* holes count until saved */
     }
     if (staging_has_content(staging))
         ret->st_mtim = ret->st_ctim = layout_timespec(image->touched);

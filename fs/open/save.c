@@ -223,7 +223,7 @@ static void save_update_file(struct image *image, const struct kv_item *item)
         file->generation = save->meta.generation ? save->meta.generation : file->origin;
         file->has_key = true;
         attr->st_size = (off_t)save->content.size;
-        attr->st_blocks = (attr->st_size + 511) / 512;
+        attr->st_blocks = layout_blocks(save->content.size - (save->is_list ? rope_hole_bytes(&save->content) : 0));
         attr->st_mtim = attr->st_atim = attr->st_ctim = time;
     }
     if (!save->puts_meta)

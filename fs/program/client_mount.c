@@ -188,12 +188,14 @@ static void update_report(struct client_mount *self, const struct gate_state *ga
         report->revision != state->durable || report->cluster_id != state->source.cluster_id;
     if (self->is_settling ||
         (!is_new_revision && report->through == state->durable_through && !self->hook_has_changed &&
+         report->oldest_stored == state->oldest_stored &&
          is_same_rejection(&report->rejection, &gate->rejection) &&
          strncmp(report->problem, problem, sizeof report->problem - 1) == 0))
         return;
     *report = (struct host_report){.cluster_id = state->source.cluster_id,
                                    .revision = state->durable,
                                    .through = state->durable_through,
+                                   .oldest_stored = state->oldest_stored,
                                    .version = PACKAGE_VERSION,
                                    .has_probe = self->mount.options->probe != NULL,
                                    .rejection = gate->rejection,

@@ -337,6 +337,7 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
     if (!layout_file(&op->task.fs->layout, dir->directory, found, false, dir->node->revision, &op->task.arena,
                      &file))
         return true;
+    node_number_pinned_folder(dir->node, &file.attr);
     size_t node_count = filling->node_count;
     bool fits = emit_file(filling, (const char *)name, STEP_COMPONENT,
                           bytes_skip(found->name, dir->beginning.size), &file, next);

@@ -467,22 +467,45 @@ static void fallocate_start(struct fs_op *op, enum err_code code)
         fallocate_answer(op, code);
 }
 
-/* ---- LSEEK: all of a file is data, and a hole follows it ---- */
+/* ---- LSEEK ---- */
+
+/* content NULL: all of the file is data. */
+static void lseek_answer(struct fs_op *op, const struct rope *content, off_t size)
+{
+    off_t offset = op->request.offset;
+    bool wants_hole = op->request.whence == SEEK_HOLE;
+    off_t found = content ? (off_t)rope_seek(content, (uint64_t)offset, wants_hole) : wants_hole ? size : offset;
+    if (found == size && !wants_hole)
+        op_answer_errno(op, ENXIO);
+    else
+        op_answer_offset(op, found);
+}
+
+static void lseek_start(struct fs_op *op, enum err_code code)
+{
+    const struct handle *handle = handle_of(op);
+    struct stat attr;
+    if (!handle || code != ERR_OK) {
+        op_answer_errno(op, handle ? op_errno(op, code, false, false) : EBADF);
+        return;
+    }
+    struct image *image = handle->image;
+    image_attr(image, &attr);
+    bool has_holes = image->staging.begun || attr.st_blocks < layout_blocks((uint64_t)attr.st_size);
+    if (op->request.offset < 0 || op->request.offset >= attr.st_size)
+        op_answer_errno(op, ENXIO);
+    else if (!has_holes || inode_may_be_dirty(op->node))        /* a mapped page may have filled a hole */
+        lseek_answer(op, NULL, attr.st_size);
+    else if (image->staging.begun)
+        lseek_answer(op, staging_view(&image->staging), attr.st_size);
+    else if (!content_load(op, image, lseek_start))
+        lseek_answer(op, &image->content->rope, attr.st_size);
+}
 
 void op_lseek(struct fs_op *op)
 {
-    struct handle *handle = handle_of(op);
-    off_t offset = op->request.offset;
-    struct stat attr;
-    if (!handle) {
-        op_answer_errno(op, EBADF);
-        return;
-    }
-    image_attr(handle->image, &attr);
-    if (op->request.whence != SEEK_DATA && op->request.whence != SEEK_HOLE)
-        op_answer_errno(op, EINVAL);
-    else if (offset < 0 || offset >= attr.st_size)
-        op_answer_errno(op, ENXIO);
+    if (op->request.whence == SEEK_DATA || op->request.whence == SEEK_HOLE)
+        lseek_start(op, ERR_OK);
     else
-        op_answer_offset(op, op->request.whence == SEEK_DATA ? offset : attr.st_size);
+        op_answer_errno(op, EINVAL);
 }

@@ -9,6 +9,15 @@
 #include "fs/tree/cache.h"
 #include "proto/xattr.h"
 
+/* A name whose permissions apply too (mvcc/history/successor.h). */
+struct past_successor {
+    struct past_successor *next;
+    struct bytes key;
+    kv_rev revision; /* as kv_name.successor_revision */
+    bool is_directory, is_checked;
+    int wants;
+};
+
 /* What the request needs of its own node, as for access(2). */
 static int wants_of(const struct fs_op *op)
 {
@@ -77,6 +86,25 @@ static void check_end(struct fs_op *op, enum err_code code)
     step(op, code);
 }
 
+/* Adds the successor of the file that was looked up last, unless it is known. */
+static void note_successor(struct fs_op *op)
+{
+    const struct kv_name *name = &op->task.kv.name;
+    struct past_successor found = {.next = op->keep.past.successors,
+                                   .revision = name->successor_revision,
+                                   .is_directory = op->keep.past.is_directory,
+                                   .wants = op->keep.past.wants};
+    if (!name->successor.size)
+        return;
+    for (const struct past_successor *known = found.next; known; known = known->next)
+        if (bytes_equal(known->key, name->successor) && known->revision == found.revision &&
+            known->is_directory == found.is_directory && known->wants == found.wants)
+            return;
+    found.key = arena_copy(&op->task.arena, name->successor);
+    op->keep.past.successors = ARENA_NEW(&op->task.arena, struct past_successor);
+    *op->keep.past.successors = found;
+}
+
 /* Ends the check unless the result of a lookup lets it continue. Returns true if it has ended. */
 static bool try_reject(struct fs_op *op, enum err_code code)
 {
@@ -87,6 +115,14 @@ static bool try_reject(struct fs_op *op, enum err_code code)
     else
         return false;
     return true;
+}
+
+/* The same for the last state of a file. */
+static bool try_reject_last(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK)
+        note_successor(op);
+    return try_reject(op, code);
 }
 
 static void look(struct fs_op *op, enum kv_life life, kv_rev revision, op_step step)
@@ -118,7 +154,39 @@ static void check_folder(struct fs_op *op, struct bytes key, int wants)
     op->keep.past.key = key;
     op->keep.past.is_directory = true;
     op->keep.past.wants = wants;
-    look(op, KV_LIFE_ANY, op->keep.past.revision, check_on_old_state);
+    if (op->keep.past.successor)
+        look_at_last_state(op, 0, check_on_last_at_key);
+    else
+        look(op, KV_LIFE_ANY, op->keep.past.revision, check_on_old_state);
+}
+
+static void check_next_successor(struct fs_op *op)
+{
+    struct past_successor *successor = op->keep.past.successors;
+    while (successor && successor->is_checked)
+        successor = successor->next;
+    if (!successor) {
+        check_not_moved(op);
+        return;
+    }
+    successor->is_checked = true;
+    op->keep.past.successor = successor;
+    op->keep.past.key = successor->key;
+    op->keep.past.revision = successor->revision;
+    op->keep.past.is_directory = successor->is_directory;
+    op->keep.past.wants = successor->wants;
+    look_at_last_state(op, 0, check_on_last_at_key);
+}
+
+/* The folders above the node have been checked. Those of another file do not matter. */
+static void check_parent_of_successor(struct fs_op *op)
+{
+    struct bytes key = op->keep.past.key;
+    struct bytes folder = bytes_of(key.data, task_base_at(key));
+    if (op->keep.past.revision && !bytes_starts_with(op->keep.past.node_key, folder))
+        check_folder(op, task_folder_of(key), X_OK);
+    else
+        check_next_successor(op);
 }
 
 /* Continues with the folder that contains the key, up to the root of the mount. */
@@ -128,12 +196,14 @@ static void check_parent(struct fs_op *op)
     size_t base = task_base_at(key);
     bool is_known =
         op->keep.past.for_all && cache_is_public(op->task.fs, op->keep.past.node->parent);
-    if (!is_known && !op->keep.past.is_directory && op->keep.past.node->step == STEP_OWN_VALUE)
+    if (op->keep.past.successor)
+        check_parent_of_successor(op);
+    else if (!is_known && !op->keep.past.is_directory && op->keep.past.node->step == STEP_OWN_VALUE)
         check_folder(op, key, X_OK);
     else if (!is_known && base > 0 && base >= op->task.fs->layout.prefix.size)
         check_folder(op, task_folder_of(key), X_OK);
     else
-        check_not_moved(op);
+        check_next_successor(op);
 }
 
 static void check_on_old_state(struct fs_op *op, enum err_code code)
@@ -149,7 +219,7 @@ static void check_on_old_state(struct fs_op *op, enum err_code code)
 static void check_on_last_at_key(struct fs_op *op, enum err_code code)
 {
     const struct fs_file *file = &op->task.file;
-    if (try_reject(op, code))
+    if (try_reject_last(op, code))
         return;
     kv_rev created =
         S_ISDIR(file->attr.st_mode) ? file->directory_create_revision : file->create_revision;
@@ -161,7 +231,7 @@ static void check_on_last_at_key(struct fs_op *op, enum err_code code)
 
 static void check_on_last_state(struct fs_op *op, enum err_code code)
 {
-    if (!try_reject(op, code))
+    if (!try_reject_last(op, code))
         check_parent(op);
 }
 

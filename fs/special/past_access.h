@@ -8,6 +8,8 @@
  *   - now, at the same keys in the live tree. If a key no longer exists, the permissions of the
  * last file or folder at that key apply.
  *   - in the last state of each file or folder that has since been removed, moved or replaced.
+ *   - at the successor of each of these that no longer has its key: the name that it was renamed
+ * to, or the file whose backup it was (mvcc/history/successor.h).
  *
  * The superuser and callers with the corresponding capabilities bypass the check
  * (fs/tree/access.h). It costs two or three local lookups per path component.

@@ -149,8 +149,9 @@ static void examine_next(struct fs_op *op)
     struct past_list *page = &load->page;
     arena_clear(&op->task.arena); /* any number of pages may have no name for this caller */
     if (load->examined < page->count) {
-        kv_rev revision = page->names[load->examined].revision;
-        op_look(op, snapshot_take_node(op, NODE_PAST, BYTES_EMPTY, revision), false,
+        const struct past_name *name = &page->names[load->examined];
+        struct bytes pin = name->text ? bytes_of_text(name->text) : BYTES_EMPTY;
+        op_look(op, snapshot_take_node(op, NODE_PAST, pin, name->revision), false,
                 examine_on_found);
         return;
     }

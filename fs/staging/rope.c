@@ -260,6 +260,30 @@ uint64_t rope_hole_bytes(const struct rope *rope)
     return bytes;
 }
 
+#define HOLE_BLOCK_SIZE 4096
+
+uint64_t rope_seek(const struct rope *rope, uint64_t start, bool wants_hole)
+{
+    for (size_t i = rope_index(rope, start - start % HOLE_BLOCK_SIZE); i < rope->count; i++) {
+        if (rope->extents[i].piece) {
+            if (!wants_hole)
+                return start;
+            continue;
+        }
+        uint64_t first = rope->extents[i].start + HOLE_BLOCK_SIZE - 1;
+        while (i + 1 < rope->count && !rope->extents[i + 1].piece)
+            i++;
+        uint64_t end = rope->extents[i].start + rope->extents[i].size;
+        first -= first % HOLE_BLOCK_SIZE;
+        end -= end < rope->size ? end % HOLE_BLOCK_SIZE : 0;
+        if (!wants_hole)
+            return first <= start && start < end ? end : start;
+        if (first < end && start < end)
+            return first > start ? first : start;
+    }
+    return rope->size;
+}
+
 void rope_flatten(const struct rope *rope, struct buf *ret)
 {
     buf_reserve(ret, rope->size);

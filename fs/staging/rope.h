@@ -79,6 +79,9 @@ bool rope_is_stored(const struct rope *rope);
 uint64_t rope_unsent_size(const struct rope *rope);
 /* Returns how many bytes are in runs of zeros. */
 uint64_t rope_hole_bytes(const struct rope *rope);
+/* Returns the first offset from start on that is in a hole, or that is not; the size if there is
+ * none. As on a disk, a hole consists of whole blocks, or ends the file. */
+uint64_t rope_seek(const struct rope *rope, uint64_t start, bool wants_hole);
 /* Appends all bytes of a rope that has no piece in the store. */
 void rope_flatten(const struct rope *rope, struct buf *ret);
 /* Returns true if rope is known to have all of part at offset: by the same pieces, or by equal

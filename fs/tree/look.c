@@ -82,8 +82,10 @@ void task_look_at(struct fs_task *task, struct node *node, struct bytes key, boo
 
 static void look_on_barrier(struct fs_task *task, enum err_code code)
 {
-    if (code == ERR_OK)
+    if (code == ERR_OK) {
         layout_root(&task->fs->layout, NULL, task->look.node->revision, &task->arena, &task->file);
+        node_number_pinned_folder(task->look.node, &task->file.attr);
+    }
     task->look.step(task, code);
 }
 
@@ -138,11 +140,14 @@ static void look_on_found(struct fs_task *task, enum err_code code)
     if (node_is_root(node) && (code == ERR_OK || code == ERR_NOT_FOUND)) {
         layout_root(layout, code == ERR_OK ? &task->kv.name : NULL, node->revision, &task->arena,
                     &task->file);
+        node_number_pinned_folder(node, &task->file.attr);
         code = ERR_OK;
     } else if (code == ERR_OK) {
         bool found =
             layout_file(layout, task->directory, &task->kv.name, node->step == STEP_OWN_VALUE,
                         node->revision, &task->arena, &task->file);
+        if (found)
+            node_number_pinned_folder(node, &task->file.attr);
         bool same = found && (!node->told.known || cache_is_same_file(node, &task->file));
         if (!same)
             code = ERR_NOT_FOUND;
@@ -180,6 +185,8 @@ static void look_below_on_found(struct fs_task *task, enum err_code code)
         !layout_file(&task->fs->layout, task->directory, &task->kv.name, task->look.own_value,
                      task->look.node->revision, &task->arena, &task->file))
         code = ERR_NOT_FOUND;
+    if (code == ERR_OK)
+        node_number_pinned_folder(task->look.node, &task->file.attr);
     task->look.step(task, code);
 }
 

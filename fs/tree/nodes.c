@@ -5,6 +5,7 @@
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
+#include "proto/layout.h"
 
 struct node *node_by_id(struct nodes *nodes, uint64_t id)
 {
@@ -387,4 +388,13 @@ void node_exchange(struct nodes *nodes, struct node *parent, struct bytes name, 
     struct hash_link *second = take_place(nodes, new_parent, new_name, new_step);
     put_place(nodes, first, new_parent, new_name, new_step);
     put_place(nodes, second, parent, name, step);
+}
+
+void node_number_pinned_folder(const struct node *node, struct stat *attr)
+{
+    if (!kv_is_pin(node->revision) || !S_ISDIR(attr->st_mode))
+        return;
+    while (node->parent && !node_is_view(node))
+        node = node->parent;
+    attr->st_ino = layout_past_ino(hash_bytes(attr->st_ino, node_name(node)), 0);
 }

@@ -216,6 +216,10 @@ static inline bool node_is_view(const struct node *node)
     return node->parent && node->parent->kind == NODE_SNAPSHOTS;
 }
 
+/* If attr is of a folder in the same pin as node, makes its inode number depend on the name of the pin. So tar finds the
+ * folder again in the next pin of that name, and cp and du do not take the folders of two pins for the same. */
+void node_number_pinned_folder(const struct node *node, struct stat *attr);
+
 /* Whether node is a file in .snapshot/@history/FILE, and so has the key of its parent. */
 static inline bool node_is_version(const struct node *node)
 {

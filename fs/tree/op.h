@@ -107,6 +107,8 @@ struct fs_op {
             int wants;                  /* there: R_OK or X_OK */
             bool is_current;            /* the read barrier has been passed */
             bool for_all;               /* see past_question */
+            struct past_successor *successors;       /* all that were found */
+            const struct past_successor *successor;  /* that is being checked; NULL: the node is */
         } past;
     } keep;
     char name_space[2][NAME_SIZE_MAX + 1];

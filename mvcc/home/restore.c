@@ -1,6 +1,7 @@
 #include "mvcc/home/restore.h"
 
 #include "mvcc/backend/values.h"
+#include "mvcc/home/unused_bytes.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
 #include "mvcc/store/store_internal.h"
@@ -100,6 +101,8 @@ enum err_code restore_drop_history(struct backend *backend, unsigned level, stru
     enum err_code code = store_load(store, err);
     if (!code)
         code = compact_all(store, level, err);
+    if (!code)
+        code = unused_bytes_clear(backend, store->batch, store->state.revision, err);
     store->backend = NULL; /* borrowed */
     store_close(store);
     return code;

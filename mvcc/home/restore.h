@@ -32,7 +32,7 @@ enum err_code restore_finish(const struct store_options *options, struct err *er
 enum err_code restore_succeed(struct store *store, const struct store_options *options,
                               struct err *err) MUST_USE;
 /* Compacts the rows of a backup in backend at their revision, so that another backup of them has no
- * history. level: of the backup. Errors as above. */
+ * history and no overwritten bytes. level: of the backup. Errors as above. */
 enum err_code restore_drop_history(struct backend *backend, unsigned level,
                                    struct err *err) MUST_USE;
 /* Opens the rows of a backup for reading only, and never writes to backend, which is taken. Errors:

@@ -68,6 +68,10 @@ enum err_code names_list_at(const struct view *view, const struct kv_list *list,
 enum err_code names_lookup_life(const struct view *view, const struct kv_lookup *lookup, kv_rev newest,
                                 struct arena *arena, struct kv_name *ret, struct err *err) MUST_USE;
 
+/* Finds the last revision of the life that lookup selects; newest if it has not ended. NOT_FOUND (no text). */
+enum err_code names_find_life_end(const struct view *view, const struct kv_lookup *lookup, kv_rev newest,
+                                  struct arena *arena, kv_rev *ret, struct err *err) MUST_USE;
+
 /* Recomputes column d from the live keys at revision at, the newest, and compares row by row. CORRUPT:
  * they differ (the text names the first row that does). Walks everything: tests, simulation, debugging. */
 enum err_code names_validate(const struct view *view, kv_rev at, struct err *err) MUST_USE;

@@ -56,6 +56,16 @@ static enum err_code keep_part(enum kv_life life, struct kv_name *name)
     return name->has_value ? ERR_OK : ERR_NOT_FOUND;
 }
 
+enum err_code names_find_life_end(const struct view *view, const struct kv_lookup *lookup,
+                                  kv_rev newest, struct arena *arena, kv_rev *ret, struct err *err)
+{
+    struct bytes key = name_joined(arena, lookup->directory, lookup->name);
+    if (lookup->life == KV_LIFE_DIRECTORY)
+        key = name_joined(arena, BYTES_LITERAL(KV_DIR_PREFIX), key);
+    return lookup->revision ? last_of_life(view, key, lookup->revision, newest, ret, err)
+                            : last_of_all(view, key, newest, ret, err);
+}
+
 enum err_code names_lookup_life(const struct view *view, const struct kv_lookup *lookup,
                                 kv_rev newest, struct arena *arena, struct kv_name *ret,
                                 struct err *err)
@@ -63,12 +73,7 @@ enum err_code names_lookup_life(const struct view *view, const struct kv_lookup 
     if (name_is_top(lookup) || !name_is_proper(lookup->directory, lookup->name))
         return ERR_NOT_FOUND;
     kv_rev last;
-    struct bytes key = name_joined(arena, lookup->directory, lookup->name);
-    if (lookup->life == KV_LIFE_DIRECTORY)
-        key = name_joined(arena, BYTES_LITERAL(KV_DIR_PREFIX), key);
-    enum err_code code = lookup->revision
-                             ? last_of_life(view, key, lookup->revision, newest, &last, err)
-                             : last_of_all(view, key, newest, &last, err);
+    enum err_code code = names_find_life_end(view, lookup, newest, arena, &last, err);
     if (!code)
         code = last == newest ? names_lookup(view, lookup, arena, ret, err)
                               : names_lookup_at(view, lookup, last, arena, ret, err);

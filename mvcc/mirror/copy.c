@@ -27,6 +27,7 @@ enum label_field {
     FIELD_SOURCE, /* an item of the feed, with the point */
     FIELD_CONFIRMED,
     FIELD_NEXT_SUB,
+    FIELD_SEEDED,
 };
 
 struct copy {
@@ -68,6 +69,7 @@ static void label_put(struct copy *copy, const struct copy_label *label)
     wire_put_bytes(&row, FIELD_SOURCE, buf_bytes(&source));
     wire_put_u64(&row, FIELD_CONFIRMED, (uint64_t)label->confirmed);
     wire_put_u64(&row, FIELD_NEXT_SUB, (uint64_t)copy->next_sub);
+    wire_put_some_u64(&row, FIELD_SEEDED, (uint64_t)label->seeded);
     batch_put(copy->store->batch, BYTES_LITERAL(LABEL_ROW), buf_bytes(&row));
     buf_release(&source);
     buf_release(&row);
@@ -90,6 +92,7 @@ static enum err_code label_load(struct copy *copy, struct err *err)
                                    .is_complete = wire_find_u64(row, FIELD_COMPLETE),
                                    .source = item.source,
                                    .point = item.point,
+                                   .seeded = (kv_rev)wire_find_u64(row, FIELD_SEEDED),
                                    .confirmed = (kv_time)wire_find_u64(row, FIELD_CONFIRMED)});
     copy->next_sub = (int64_t)wire_find_u64(row, FIELD_NEXT_SUB);
     batch_clear(copy->store->batch);

@@ -25,6 +25,7 @@ struct copy_label {
     bool is_complete;
     struct feed_source source;
     struct feed_point point; /* the store's revision */
+    kv_rev seeded;           /* the revision of its seed; 0: unknown */
     kv_time confirmed;       /* as in mirror_state */
 };
 

@@ -47,6 +47,7 @@ static enum err_code open_slot(struct mirror_slots *slots, unsigned slot, bool c
                                               .create = create,
                                               .write_buffer_size = BUFFER_SIZE,
                                               .cache_size = CACHE_SIZE};
+    (void)!files_remove(self->old, &(struct err){0}); /* a crash may have left it */
     enum err_code code = backend_leveldb_open(ret, &options, err);
     if (code == ERR_NO_SPACE && !create && unlink(self->reserve) == 0)
         code = backend_leveldb_open(ret, &options, err);

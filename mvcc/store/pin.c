@@ -31,7 +31,15 @@ static enum err_code check_new(const struct history_source *source,
     return code;
 }
 
-/* A folder gets the times that a snapshot shows. */
+static kv_time find_ctime(const struct tree_side *side)
+{
+    if (side->state.meta.ctime) /* the source is a pin */
+        return side->state.meta.ctime;
+    bool is_record_newer = side->has_record && side->record.mod.main > side->value.mod.main;
+    return side->has_value && !is_record_newer ? side->value.mod_time : side->record.mod_time;
+}
+
+/* A copy gets the times that a snapshot shows. */
 static enum err_code put_copy(struct txn *txn, struct bytes space, const struct plan_step *step,
                               struct err *err)
 {
@@ -42,6 +50,7 @@ static enum err_code put_copy(struct txn *txn, struct bytes space, const struct 
     if (pair->is_directory)
         meta_keep_times(&meta, meta.mtime_for == record->mod.main, record->mod_time);
     meta.mtime_for = 0;
+    meta.ctime = find_ctime(&pair->after);
     if (pair->after.has_value)
         code = plan_put_value(txn, step, name_joined(&txn->arena, space, pair->key), 0, err);
     struct bytes key =

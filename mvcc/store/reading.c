@@ -3,6 +3,7 @@
 
 #include "mvcc/history/pins.h"
 #include "mvcc/history/query.h"
+#include "mvcc/history/successor.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/names.h"
 #include "mvcc/index/range.h"
@@ -144,6 +145,26 @@ static enum err_code read_range(const struct reader *reader, const struct kv_ran
     return code;
 }
 
+static struct history_source source_of(const struct reader *reader, const struct reading *reading)
+{
+    return (struct history_source){.view = &reading->view,
+                                   .floor = reading->state.floor,
+                                   .newest = reading->newest,
+                                   .floor_time = reading->state.floor_time,
+                                   .clock = reading->state.clock,
+                                   .origin = reader->store->origin,
+                                   .arena = reader->arena,
+                                   .err = reader->err};
+}
+
+static enum err_code read_life(const struct reader *reader, const struct reading *reading, const struct kv_lookup *lookup,
+                               struct kv_name *ret)
+{
+    struct history_source source = source_of(reader, reading);
+    enum err_code code = names_lookup_life(&reading->view, lookup, reading->newest, reader->arena, ret, reader->err);
+    return code ? code : successor_find(&source, lookup, ret);
+}
+
 /* Names at the newest are read from column d: what the snapshot holds of it is as of its revision. */
 static enum err_code read_lookup(const struct reader *reader, const struct kv_lookup *lookup,
                                  struct kv_name *ret, kv_rev *ret_revision)
@@ -159,11 +180,13 @@ static enum err_code read_lookup(const struct reader *reader, const struct kv_lo
     if (lookup->file_id)
         code = read_link(reader, &reading.view, lookup, ret);
     else if (lookup->life != KV_LIFE_ANY)
-        code = names_lookup_life(&reading.view, lookup, reading.newest, arena, ret, err);
+        code = read_life(reader, &reading, lookup, ret);
     else if (lookup->revision)
         code = names_lookup_at(&reading.view, lookup, reading.at, arena, ret, err);
     else
         code = names_lookup(&reading.view, lookup, arena, ret, err);
+    if (!code && lookup->life == KV_LIFE_ANY)
+        code = holes_measure(reader->store, &reading.view, lookup->file_id ? BYTES_EMPTY : lookup->directory, ret, err);
     view_release(&reading.view);
     if (!code || code == ERR_NOT_FOUND)
         *ret_revision = reading.newest;
@@ -182,6 +205,8 @@ static enum err_code read_list(const struct reader *reader, const struct kv_list
         return code;
     code = list->revision ? names_list_at(&reading.view, list, reading.at, arena, ret, err)
                           : names_list(&reading.view, list, arena, ret, err);
+    for (size_t i = 0; !code && i < ret->count; i++)
+        code = holes_measure(reader->store, &reading.view, list->directory, &ret->names[i], err);
     view_release(&reading.view);
     if (!code || code == ERR_NOT_FOUND)
         *ret_revision = reading.newest;
@@ -216,14 +241,7 @@ static enum err_code read_history(const struct reader *reader, struct kv_request
     enum err_code code = reader_begin(reader, 0, false, &reading);
     if (code)
         return code;
-    struct history_source source = {.view = &reading.view,
-                                    .floor = reading.state.floor,
-                                    .newest = reading.newest,
-                                    .floor_time = reading.state.floor_time,
-                                    .clock = reading.state.clock,
-                                    .origin = reader->store->origin,
-                                    .arena = reader->arena,
-                                    .err = reader->err};
+    struct history_source source = source_of(reader, &reading);
     struct history_result *result = ARENA_NEW(reader->arena, struct history_result);
     config_get(reader->store->config, &source.settings);
     code = history_query_run(&source, request->query, result);

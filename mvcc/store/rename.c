@@ -372,6 +372,8 @@ enum err_code rename_record_put(struct txn *txn, struct bytes record_key, const 
     struct meta stored = *meta;
     if (txn->store->level < LEVEL_GENERATIONS)  /* members of earlier versions lose this field */
         stored.generation = 0;
+    if (txn->store->level < LEVEL_GENERATIONS || !pin_is_copy(record_key))
+        stored.ctime = 0;
     meta_encode(&stored, &value);
     enum err_code code = txn_head(txn, record_key, &old, err);
     if (!code || code == ERR_NOT_FOUND)

@@ -13,6 +13,7 @@
 #include "mvcc/index/session.h"
 #include "mvcc/index/spans.h"
 #include "mvcc/index/written.h"
+#include "mvcc/store/holes.h"
 #include "mvcc/store/scrub.h"
 #include "mvcc/store/store.h"
 #include "mvcc/store/txn.h"
@@ -130,6 +131,7 @@ struct store {
     struct store_figure owed_published;
     struct kv_alarms alarms_published;
     struct store_scrub scrub_published;
+    struct hole_cache holes;
     struct checkpoint_note notes[CHECKPOINT_NOTES];
     size_t note_count;
     raft_index durable;

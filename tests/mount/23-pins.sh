@@ -68,6 +68,31 @@ is "the live file after rm -r of a pin" "$(cat "$mnt/d/small")" live
 rmdir "$pin"
 fails_with 'no such file' cat "$pin/small"
 
+# Backups from one pin to the next have only what has changed, even with the old size and time.
+cp -a "$work/tree" "$mnt/n"
+mkdir "$mnt/n/.snapshot/other"
+archived() {
+    mkdir "$mnt/n/.snapshot/nightly"
+    sleep 0.02 # the clock of tar is coarse
+    tar -C "$mnt/n/.snapshot/nightly" --listed-incremental="$work/state" -cvf /dev/null . 2>/dev/null | grep -v '/$' | sort | xargs
+    (cd "$mnt/n/.snapshot/nightly" && stat -c '%n %i %y %z' large link small sub sub/hard) >"$work/$1"
+    rmdir "$mnt/n/.snapshot/nightly"
+    sleep 0.02
+}
+is "the first archive" "$(archived first)" "./large ./link ./small ./sub/hard ./sub/medium"
+head -c 5000 /dev/urandom >"$mnt/n/sub/medium"
+touch -r "$work/tree/sub/medium" "$mnt/n/sub/medium"
+is "the second archive" "$(archived second)" ./sub/medium
+silent "inode numbers and times in two pins" diff "$work/first" "$work/second"
+chmod 600 "$mnt/n/large"
+is "the third archive" "$(archived third)" ./large
+mkdir "$mnt/n/.snapshot/nightly" "$work/both"
+ends 1 diff -rq "$mnt/n/.snapshot/other" "$mnt/n/.snapshot/nightly"
+ends 0 cp -a "$mnt/n" "$mnt/n/.snapshot/other" "$mnt/n/.snapshot/nightly" "$work/both"
+silent "the copy of the older pin" diff -r "$work/tree" "$work/both/other"
+silent "the copy of the newer pin" diff -r "$mnt/n" "$work/both/nightly"
+is "links of a copy of the live file" "$(stat -c %h "$work/both/n/small")" 2
+
 concordfs put .concordfs/config/rename_keys 100 >/dev/null
 (cd "$mnt/d" && seq 110 | xargs touch)
 fails_with 'too large' mkdir "$pin"

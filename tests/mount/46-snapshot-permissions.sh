@@ -91,7 +91,40 @@ check_listed() {
     fails_with 'no such file' cat "$past/open/f"
 }
 
+# Closing a file or its folder also closes the other names that its content has had.
+check_former_names() {
+    mkdir "$mnt/former" "$mnt/former/staged" "$mnt/former/dir" "$mnt/former/tree"
+    cd "$mnt/former"
+    for name in sed acl vim aside linked open tree/f .hidden; do echo "secret-$name" >"$name"; done
+    for _ in 1 2; do sed -i 's/$/!/' sed acl vim open; done
+    for _ in 1 2; do
+        cp vim .vim.swp && mv vim vim~ && cp vim~ vim && rm vim~ .vim.swp
+    done
+    cp .hidden .hidden.swp && rm .hidden.swp
+    mv aside previous && echo new >aside && rm previous
+    ln linked second && rm linked
+    echo secret-staged >staged/f && mv staged/f dir/f
+    echo secret-removed >tree/removed && rm tree/removed
+    mv tree moved
+    mv sed renamed
+    # Neither a private temporary file nor its reused name closes a public file.
+    (umask 077 && echo public-first >tmp) && mv tmp first && chmod 644 first
+    (umask 077 && echo private >tmp) && mv tmp private
+    rm first
+    readable() { as 1000 sh -c 'grep -rhos "^[a-z]*-[a-z./]*" .snapshot/*_r*/ .snapshot/@history' | sort -u | xargs; }
+    is "what is open" "$(readable | wc -w)" 11
+    chmod 600 renamed aside second .hidden
+    chown 1 vim && chmod 640 vim
+    setfacl -m u:1000:- acl
+    chmod 700 dir moved
+    is "what stays open" "$(readable)" "public-first secret-open"
+    chmod 644 renamed
+    is "what is opened again" "$(readable)" "public-first secret-open secret-sed"
+    cd /
+}
+
 start_mount -o allow_other
+check_former_names
 check_listed
 check_folders
 mkdir -m 700 "$mnt/outer"

@@ -20,7 +20,6 @@ cat >"$work/known" <<'END'
 0 rename2('file', 'second', 4)
 0 close(open('empty', O_TMPFILE + O_RDWR))
 0 allocate(open('large', O_RDWR), 8, 0, 4096)
-0 f = open('file', O_RDWR); ftruncate(f, 9000000); lseek(f, 0, SEEK_HOLE)
 0 f = open('file', O_RDWR); allocate(f, 1, 0, 2000000)
 0 f = open('large', O_RDWR); allocate(f, 1, 0, 2000000)
 END

@@ -304,7 +304,8 @@ void source_change(struct source *source, bool may_be_huge)
         change_history(&change, kind < 37 ? HISTORY_RESTORE : HISTORY_PIN + below(&change, 2));
     else if (kind == 38)
         source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
-                                                     .compact.revision = any_revision(&change)});
+                                                     .compact = {.revision = any_revision(&change),
+                                                                 .scrub = source->count % 2}});
     else if (kind >= 43)
         put_edit(&change, any_file(&change));
     else if (kind >= 40)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/mirror/mirror_internal.h"
+#include "mvcc/store/scrub.h"
 #include "proto/level.h"
 #include "proto/pieces.h"
 #include "tests/sim/mirror/checked.h"
@@ -264,6 +265,8 @@ bool host_is_current(struct host *host)
 {
     return (!host->checked || checked_settle(host->checked)) && host->mirror &&
            host->seen.is_connected &&
+           host->seen.oldest_stored >=
+               store_scrub_get(host->source->newest.store).requested.floor &&
            host->seen.durable_through == store_revision(host->source->newest.store);
 }
 

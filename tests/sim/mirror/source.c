@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mvcc/store/store_internal.h"
+#include "mvcc/store/scrub.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 #include "proto/meta.h"
@@ -220,6 +221,7 @@ void source_run_member(struct source *source, struct source_member *member, size
     member->direct.has_no_leader = !member->has_quorum;
     member->direct.hold_reads = member->has_quorum && member->applied < source->count;
     member->direct.status.is_guarded = source->is_guarded;
+    member->direct.status.scrub_revision = store_scrub_get(member->direct.store).requested.floor;
     member->direct.status.level = source->has_generations ? LEVEL_GENERATIONS : LEVEL_MOUNTS;
     feeds_set_adopted(member->feeds, source->adopted);
     kv_direct_turn(&member->direct);

@@ -172,6 +172,36 @@ static void test_files_that_are_gone(void **state)
     assert_int_equal(opens(mount, kept, OTHER, P1), -EACCES);
 }
 
+/* These renames have no notes, as in the history of release 0.2 and of a client mount. */
+static void test_names_that_a_file_had(void **state)
+{
+    struct sim_mount *mount = *state;
+    char key[32];
+    for (int i = 0; i < 100; i++) {
+        snprintf(key, sizeof key, "/d/%03d", i);
+        kv_direct_other_put(&mount->direct, key, "1");
+    }
+    kv_direct_other_put(&mount->direct, "/tmp", "1");
+    kv_rev then = kv_direct_other_put(&mount->direct, "/f", "1");
+    uint64_t past = past_of(mount, NODE_ROOT, then);
+    uint64_t tmp = found(mount, past, "tmp"), last = found(mount, found(mount, past, "d"), "099");
+    assert_int_equal(sim_rename(mount, "tmp", "f"), 0);
+    assert_int_equal(sim_rename(mount, "f", "aside"), 0);
+    kv_rev aside_at = kv_direct_other_put(&mount->direct, "/f", "2");
+    uint64_t aside = found(mount, past_of(mount, NODE_ROOT, aside_at), "aside");
+    assert_int_equal(sim_unlink(mount, "aside"), 0);
+    assert_int_equal(sim_rename(mount, "d", "e"), 0);
+    assert_int_equal(opens(mount, tmp, OTHER, P1), 0);
+    assert_int_equal(opens(mount, aside, OTHER, P1), 0);
+    assert_int_equal(opens(mount, last, OTHER, P1), 0);
+    change_mode(mount, NODE_ROOT, "f", 0600);
+    change_mode(mount, found(mount, NODE_ROOT, "e"), "099", 0600);
+    assert_int_equal(opens(mount, tmp, OTHER, P1), -EACCES);
+    assert_int_equal(opens(mount, aside, OTHER, P1), -EACCES);
+    assert_int_equal(opens(mount, last, OTHER, P1), -EACCES);
+    assert_int_equal(opens(mount, tmp, OWNER, P1), 0);
+}
+
 /* Local state does not decide: without a quorum only the superuser reads the past. */
 static void test_without_a_quorum(void **state)
 {
@@ -187,8 +217,8 @@ static void test_without_a_quorum(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_MOUNT(test_a_file_that_was_closed), WITH_MOUNT(test_groups),
+        WITH_MOUNT(test_a_file_that_was_closed),  WITH_MOUNT(test_groups),
         WITH_MOUNT(test_a_directory_on_the_path), WITH_MOUNT(test_files_that_are_gone),
-        WITH_MOUNT(test_without_a_quorum)};
+        WITH_MOUNT(test_names_that_a_file_had),   WITH_MOUNT(test_without_a_quorum)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

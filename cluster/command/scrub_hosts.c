@@ -1,0 +1,125 @@
+#include "cluster/command/scrub_hosts.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+#include "cluster/client/patience.h"
+#include "cluster/command/cmd_print.h"
+#include "cluster/command/survey_format.h"
+
+#define POLL_MS 100
+#define PATIENCE_MS 60000 /* after the last host that has finished */
+
+enum progress { CLEAN, WORKING, ABSENT, OUTDATED, HELD, REJECTED, PROGRESS_COUNT };
+
+static const char *const reasons[PROGRESS_COUNT] = {
+    [WORKING] = "still fetching a new copy; see \"concordfs host list\"",
+    [ABSENT] = "not reachable; cleaned when they return",
+    [OUTDATED] = "version 0.3; cleaned when they and their members are upgraded",
+    [HELD] = "a rollout holds them on an older state; cleaned when it reaches them",
+    [REJECTED] = "--check keeps them on an older state; cleaned when it accepts a newer one"};
+
+struct waiting {
+    struct survey *survey;
+    kv_rev revision;
+    int64_t begun_ms;
+};
+
+/* A host leaves its member for a moment to request the new copy. */
+static bool is_reachable(const struct waiting *waiting, const struct presence *presence)
+{
+    const struct survey *survey = waiting->survey;
+    return presence->is_connected ||
+           (presence->seen_ms > waiting->begun_ms &&
+            presence->seen_ms > survey->polled_ms - STANDING_RECONNECT_MS) ||
+           presence_is_in_doubt(presence, &survey->members, survey->polled_ms);
+}
+
+static enum progress progress_of(const struct waiting *waiting, const struct survey_host *host)
+{
+    const struct presence *presence = &host->presence;
+    const struct host_report *report =
+        presence->entry ? &presence->entry->report : &(const struct host_report){0};
+    if (report->cluster_id == waiting->survey->cluster_id &&
+        report->oldest_stored >= waiting->revision)
+        return CLEAN;
+    if (bytes_starts_with(bytes_of_text(report->version), BYTES_LITERAL("0.3.")))
+        return OUTDATED;
+    if (!is_reachable(waiting, presence))
+        return ABSENT;
+    if (report->rejection.outcome == HOOK_FAILED && !report->rejection.is_running)
+        return REJECTED;
+    return host->standing == STANDING_HELD ? HELD : WORKING;
+}
+
+/* The mount of a member has no copy of its own. names may be NULL. */
+static size_t count_hosts(const struct waiting *waiting, enum progress progress, struct buf *names)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < waiting->survey->host_count; i++) {
+        const struct survey_host *host = &waiting->survey->hosts[i];
+        if (host->member_id || progress_of(waiting, host) != progress)
+            continue;
+        if (names) {
+            buf_append_format(names, "%s", count ? ", " : "");
+            survey_format_name(host->record.name, names);
+        }
+        count++;
+    }
+    return count;
+}
+
+static enum err_code wait_for_hosts(const struct waiting *waiting, struct err *err)
+{
+    int64_t until_ms = 0;
+    size_t fewest = SIZE_MAX;
+    enum err_code code = survey_complete(waiting->survey, err);
+    while (!code) {
+        size_t working = count_hosts(waiting, WORKING, NULL);
+        if (working && fewest == SIZE_MAX)
+            fputs("scrubbing: waiting for the client mounts\n", stderr);
+        if (working < fewest) {
+            fewest = working;
+            until_ms = deadline_after_ms(PATIENCE_MS);
+        }
+        if (!working || !deadline_left_ms(until_ms))
+            break;
+        (void)poll(NULL, 0, POLL_MS);
+        code = survey_poll(waiting->survey, err);
+    }
+    return code;
+}
+
+static bool print_result(const struct waiting *waiting)
+{
+    size_t clean = count_hosts(waiting, CLEAN, NULL), total = clean;
+    struct buf names = {0};
+    survey_sort(waiting->survey);
+    for (enum progress progress = WORKING; progress < PROGRESS_COUNT; progress++) {
+        buf_clear(&names);
+        total += count_hosts(waiting, progress, &names);
+        if (names.size)
+            fprintf(stderr, "concordfs compact: client mounts that are NOT cleaned (%s): %.*s\n",
+                    reasons[progress], (int)names.size, (const char *)names.data);
+    }
+    buf_release(&names);
+    if (total)
+        printf("cleaned %zu of %zu client mount%s\n", clean, total, total == 1 ? "" : "s");
+    return clean == total;
+}
+
+bool scrub_hosts_wait(struct client *client, kv_rev revision, int64_t begun_ms)
+{
+    struct waiting waiting = {.revision = revision, .begun_ms = begun_ms};
+    struct err err = {0};
+    enum err_code code =
+        survey_open(&waiting.survey, client, &(struct survey_options){.change_limit = 1}, &err);
+    if (!code && waiting.survey->host_count)
+        code = wait_for_hosts(&waiting, &err);
+    if (code)
+        (void)cmd_fail_reading("compact", err_wrap(&err, code, "cannot check the client mounts"),
+                               &err);
+    bool is_done = !code && print_result(&waiting);
+    survey_free(waiting.survey);
+    return is_done;
+}
