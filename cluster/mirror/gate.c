@@ -24,8 +24,8 @@ struct gate {
     enum stage stage;
 
     /* States of received are numbered by its change_count. */
-    uint64_t state, settled_state; /* the present one; the last that was rejected or shown */
-    enum verdict verdict;          /* of the present one */
+    uint64_t state, unsettled_state; /* the present one; the first after one rejected or shown */
+    enum verdict verdict;            /* of the present one */
     int64_t first_change_ns, due_ns, pause_ns;
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
@@ -69,7 +69,7 @@ static void set_verdict(struct gate *gate, enum verdict verdict)
     if (verdict != REJECTED)
         gate->rejection = (struct hook_status){0};
     if (verdict != ACCEPTED) {
-        gate->settled_state = gate->state;
+        gate->unsettled_state = gate->state + 1;
         gate->is_overdue = false;
     }
     if (verdict == SHOWN) {
@@ -300,7 +300,7 @@ static bool follow_barrier(struct gate *gate, int64_t now_ns)
     }
     if (gate->barrier.upstream && gate->stage != CHECKING) /* which may hold its answer back */
         return false;
-    if (!gate->barrier.upstream && gate->barrier.state <= gate->settled_state &&
+    if (!gate->barrier.upstream && gate->barrier.state < gate->unsettled_state &&
         gate->verdict != UNDECIDED)
         return true;
     gate->is_overdue |= now_ns >= gate->barrier.overdue_ns && gate->verdict == UNDECIDED;
@@ -341,7 +341,7 @@ static void follow_scrub(struct gate *gate)
         return;
     gate->shown_generation = 0;
     gate->verdict = ACCEPTED;
-    gate->settled_state = gate->state - 1; /* barriers wait, as for a new state */
+    gate->unsettled_state = gate->state; /* barriers wait, as for a new state */
     mirror_wake(gate->shown);
 }
 

@@ -49,11 +49,11 @@ struct mirror {
     struct copy *previous; /* which stays until open files have been rescued from it */
     unsigned slot;
     bool other_slot_is_used;
-    bool has_remains; /* the other slot could not be opened or erased */
-    bool is_scrubbed; /* the current copy works, but is to be replaced (M5) */
+    bool has_remains;       /* the other slot could not be opened or erased */
+    bool is_scrubbed;       /* the current copy works, but is to be replaced (M5) */
     int64_t scrub_retry_ns; /* after that has failed */
-    bool is_broken;   /* the current copy can only be read */
-    bool adopts_next; /* mirror_adopt */
+    bool is_broken;         /* the current copy can only be read */
+    bool adopts_next;       /* mirror_adopt */
     bool is_held, is_stopping;
     bool keeps_piece_ids;  /* copy_keep_piece_ids, for each seed */
     bool keeps_history;    /* copy_keep_history, likewise */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/mirror/mirror_internal.h"
+#include "mvcc/store/scrub.h"
 #include "proto/base/hash.h"
 
 static void require(bool holds, const char *what)
@@ -170,7 +171,11 @@ bool checked_settle(struct checked *checked)
     if (!checked->gate)
         return false;
     mirror_state_get(checked->shown.mirror, &state);
-    if (!state.is_connected || state.durable_through != checked->received->seen.durable_through)
+    const struct mirror_state *received = &checked->received->seen;
+    kv_rev scrubbed = store_scrub_get(checked->received->source->newest.store).requested.floor;
+    if (!state.is_connected || state.durable_through != received->durable_through ||
+        received->durable_through != received->revision ||
+        (state.oldest_stored < scrubbed && received->oldest_stored >= scrubbed))
         return false;
     require(host_digest(&checked->shown, DIGEST_VERSIONS) ==
                 host_digest(checked->received, DIGEST_VERSIONS),
