@@ -9,6 +9,10 @@ UNIT += tests/unit/history/test_queries
 tests_unit_history_test_queries_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_queries_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/history/test_commands
+tests_unit_history_test_commands_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_history_test_commands_LDADD = libcluster.a $(TREE_TEST_LIBS) $(NET_LIBS)
+
 UNIT += tests/unit/history/test_restore
 tests_unit_history_test_restore_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_restore_LDADD = $(TREE_TEST_LIBS)

@@ -1,0 +1,361 @@
+/* The rule for commands, and their log. The client's requests go directly to a store. */
+#include "cluster/command/history/command_log.h"
+#include "cluster/command/history/command_rule.h"
+#include "cluster/command/history/command_summary.h"
+#include "mvcc/history/effect.h"
+#include "tests/unit/history/fixture.h"
+
+#define MS (SECOND / 1000)
+
+/* ---- the rule ---- */
+
+static const struct note none;
+
+static struct note note_of(const char *program, uint32_t process)
+{
+    struct note note = {.host = B("a"), .author = {.has_uid = true, .process = process}};
+    snprintf(note.author.program, sizeof note.author.program, "%s", program);
+    return note;
+}
+
+static bool joins_over(struct note earlier, struct note later, kv_time pause, kv_rev distance)
+{
+    return command_includes(&(struct command_step){10 + distance, 100 * SECOND + pause, &later},
+                            &(struct command_step){10, 100 * SECOND, &earlier});
+}
+
+static bool joins(struct note earlier, struct note later)
+{
+    return joins_over(earlier, later, MS, 1);
+}
+
+static void a_command_has_one_writer(void **state)
+{
+    (void)state;
+    struct note rm = note_of("rm", 7), others[] = {rm, rm, rm, rm, rm, rm, note_of("cp", 7), none};
+    others[0].author.process = 8;
+    others[1].host = B("b");
+    others[2].author.uid = 1000;
+    others[3].api_user = B("alice");
+    others[4].action = HISTORY_RESTORE;
+    others[5].author.role = AUTHOR_SHELL;
+    assert_true(joins(rm, rm));
+    for (size_t i = 0; i < ARRAY_COUNT(others); i++) {
+        assert_false(joins(rm, others[i]));
+        assert_false(joins(others[i], rm));
+    }
+    assert_false(joins(others[4], others[4]));
+}
+
+static void a_pause_ends_a_command(void **state)
+{
+    (void)state;
+    struct note rm = note_of("rm", 7), brief[] = {note_of("vim", 7), note_of("rm", 0), none};
+    assert_true(joins_over(rm, rm, 60 * SECOND, COMMAND_GAP_MAX));
+    assert_false(joins_over(rm, rm, 61 * SECOND, 1));
+    assert_false(joins_over(rm, rm, MS, COMMAND_GAP_MAX + 1));
+    assert_true(joins_over(rm, rm, -SECOND, 1)); /* a clock was set back */
+    for (size_t i = 0; i < ARRAY_COUNT(brief); i++) {
+        assert_true(joins_over(brief[i], brief[i], 2 * SECOND, 1));
+        assert_false(joins_over(brief[i], brief[i], 3 * SECOND, 1));
+    }
+}
+
+static void each_redirection_is_a_command(void **state)
+{
+    (void)state;
+    struct note script = note_of("deploy", 7), opening = note_of("bash", 7);
+    script.author.role = AUTHOR_SHELL;
+    opening.author.role = AUTHOR_OPENING;
+    assert_false(joins(script, script));
+    assert_false(joins(opening, opening));
+    assert_false(joins(note_of("bash", 0), note_of("bash", 0)));
+    assert_true(joins(opening, note_of("curl", 7)));
+    assert_false(joins(opening, note_of("curl", 8)));
+}
+
+static void swap_files_are_those_of_editors(void **state)
+{
+    (void)state;
+    struct note vim = note_of("vim", 7), rm = note_of("rm", 7);
+    assert_true(command_is_swap_file(&vim, B("/etc/.f.swp")));
+    assert_true(command_is_swap_file(&vim, B("/etc/.#f")));
+    assert_false(command_is_swap_file(&vim, B("/.etc/f.swp")));
+    assert_false(command_is_swap_file(&vim, B("/#")));
+    assert_false(command_is_swap_file(&rm, B("/etc/.f.swp")));
+}
+
+/* ---- a member ---- */
+
+static struct {
+    struct tree *tree;
+    bool is_old; /* of release 0.3 */
+    size_t request_count;
+} member;
+
+enum err_code client_query_history(struct client *client, const struct history_query *query,
+                                   struct history_result *ret, struct err *err)
+{
+    (void)client;
+    (void)err;
+    member.request_count++;
+    if (member.is_old && query->kind == HISTORY_EFFECT)
+        return ERR_INVALID;
+    return try_query(member.tree, *query, ret);
+}
+
+enum err_code client_call(struct client *client, const struct socket_request *request,
+                          struct socket_response *ret, struct err *err)
+{
+    kv_rev revision;
+    (void)client;
+    member.request_count++;
+    assert_int_equal(request->kind, SOCKET_RANGE);
+    return store_range(member.tree->store, &request->range, &member.tree->arena, &ret->result.range,
+                       &revision, err);
+}
+
+void location_append_path(const struct location *location, struct bytes key, struct buf *ret)
+{
+    (void)location;
+    buf_append(ret, key);
+}
+
+static struct tree *begin(void **state)
+{
+    member.tree = *state;
+    member.tree->unchecked = true;
+    member.is_old = false;
+    return member.tree;
+}
+
+/* Applies op a millisecond after the previous one. */
+static kv_rev run(const char *program, uint32_t process, struct kv_op op)
+{
+    struct note note = note_of(program, process);
+    struct buf author = {0};
+    note_encode(&note, &author);
+    member.tree->clock -= SECOND - MS;
+    struct entry_request request = {.kind = ENTRY_TXN,
+                                    .privileged = true,
+                                    .author = buf_bytes(&author),
+                                    .txn = {.success = &op, .success_count = 1}};
+    assert_ok(tree_apply(member.tree, &request, NULL));
+    buf_release(&author);
+    return newest(member.tree);
+}
+
+static struct kv_op put(const char *key)
+{
+    return (struct kv_op){.kind = KV_OP_PUT, .put = {.key = bytes_of_text(key), .value = B("x")}};
+}
+
+static struct kv_op put_number(const char *folder, int number)
+{
+    static char key[32];
+    snprintf(key, sizeof key, "%s/%d", folder, number);
+    return put(key);
+}
+
+static struct kv_op removal(const char *key, const char *end)
+{
+    return (struct kv_op){.kind = KV_OP_DELETE,
+                          .del = {.key = bytes_of_text(key), .range_end = bytes_of_text(end)}};
+}
+
+static struct kv_op renaming(const char *from, const char *to)
+{
+    return (struct kv_op){
+        .kind = KV_OP_RENAME,
+        .rename = {.from = bytes_of_text(from), .to = bytes_of_text(to), .replace = true}};
+}
+
+/* Appends at most limit entries of the scope at key to text. Returns the log. */
+static struct command_log *read_log(const char *key, struct command_query query, size_t limit,
+                                    struct buf *text)
+{
+    struct history_scope scope = scope_of(key);
+    const struct command_entry *entry;
+    struct err err;
+    query.scopes = &scope;
+    query.scope_count = 1;
+    struct command_log *log = command_log_new(NULL, &query);
+    for (; limit > 0; limit--) {
+        assert_ok(command_log_next(log, &entry, &err));
+        if (!entry)
+            break;
+        assert_int_equal(entry->revisions[entry->revision_count - 1], entry->net.revision);
+        buf_append_format(text, "%s*%zu%s ", entry->net.note.author.program, entry->revision_count,
+                          entry->is_partial ? "+" : "");
+        command_summarize(NULL, entry->net.changes, entry->net.change_count, text);
+        buf_append_u8(text, ';');
+    }
+    return log;
+}
+
+static void assert_text(struct buf *text, const char *expected)
+{
+    buf_append_u8(text, '\0');
+    assert_string_equal((const char *)text->data, expected);
+    buf_release(text);
+}
+
+static void assert_log(const char *key, struct command_query query, const char *expected)
+{
+    struct buf text = {0};
+    command_log_free(read_log(key, query, SIZE_MAX, &text));
+    assert_text(&text, expected);
+}
+
+/* Reads each entry with a new log, as the web page does. */
+static void assert_pages(const char *key, const char *expected)
+{
+    struct buf text = {0};
+    struct command_query query = {.until = newest(member.tree), .is_local = true};
+    char *name = bytes_to_text(bytes_of_text(key));
+    do {
+        struct command_log *log = read_log(name, query, 1, &text);
+        query.ended_by = command_log_position(log);
+        free(name);
+        name = bytes_to_text(command_log_name(log, 0));
+        command_log_free(log);
+    } while (query.ended_by);
+    free(name);
+    assert_text(&text, expected);
+}
+
+/* ---- the log ---- */
+
+static void commands_interleave(void **state)
+{
+    static const char all[] =
+        "cp*4 created 4 files in /d/;touch*1 created /d/t;tar*3 created 3 files in /d/tar/;";
+    struct tree *tree = begin(state);
+    kv_rev first = newest(tree) + 1;
+    for (int i = 0; i < 3; i++) {
+        run("cp", 1, put_number("/d", i));
+        run("tar", 1025, put_number("/d/tar", i));
+    }
+    run("touch", 3, put("/d/t"));
+    run("cp", 1, put("/d/last"));
+    kv_rev outside = run("cp", 1, put("/other"));
+    for (int is_old = 0; is_old < 2; is_old++) {
+        member.is_old = is_old;
+        assert_log("/d", (struct command_query){0}, all);
+        assert_pages("/d", all);
+    }
+    assert_log("/d", (struct command_query){.author = "TAR"}, "tar*3 created 3 files in /d/tar/;");
+    assert_log("/d", (struct command_query){.containing = first}, "cp*4 created 4 files in /d/;");
+    assert_log("/d", (struct command_query){.containing = first + 3},
+               "tar*3 created 3 files in /d/tar/;");
+    assert_log("/d", (struct command_query){.containing = outside}, "");
+    assert_log("/d", (struct command_query){.since = first, .until = first + 2},
+               "cp*1 created /d/1;tar*1 created /d/tar/0;");
+}
+
+static void an_entry_has_the_net_effect(void **state)
+{
+    static const char file[] =
+        "mv*1 renamed /d/f -> /d/g;vim*2 modified /d/f;rsync*2 created /d/f;";
+    struct tree *tree = begin(state);
+    run("rsync", 1, put("/d/.f.Xa3k9"));
+    run("rsync", 1, renaming("/d/.f.Xa3k9", "/d/f"));
+    run("vim", 2, put("/d/.f.swp"));
+    run("vim", 2, put("/d/4913"));
+    run("vim", 2, removal("/d/4913", ""));
+    run("vim", 2, renaming("/d/f", "/d/f~"));
+    run("vim", 2, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = B("/d/f"), .value = B("new")}});
+    run("vim", 2, removal("/d/f~", ""));
+    tree->clock += 10 * SECOND;
+    run("vim", 2, removal("/d/.f.swp", ""));
+    run("mv", 3, renaming("/d/f", "/d/g"));
+    for (int is_old = 0; is_old < 2; is_old++) {
+        member.is_old = is_old;
+        assert_log("/d", (struct command_query){0},
+                   "mv*1 renamed /d/f -> /d/g;vim*6 modified /d/f;rsync*2 created /d/f;");
+        assert_log("/d/g", (struct command_query){0}, file);
+        assert_pages("/d/g", file);
+    }
+    assert_log("/d/.f.swp", (struct command_query){0},
+               "vim*1 deleted /d/.f.swp;vim*1 created /d/.f.swp;");
+}
+
+static void large_commands_need_few_requests(void **state)
+{
+    enum { COUNT = EFFECT_CHANGES_MAX + 8 };
+    struct tree *tree = begin(state);
+    kv_rev first = newest(tree) + 1;
+    for (int i = 0; i < COUNT; i++) {
+        run("cp", 1, put_number("/d", i));
+        run("tar", 2, put_number("/tar", i));
+    }
+    run("cp", 1, put("/d/last"));
+    run("rm", 3, put("/d/a"));
+    run("rm", 3, removal("/d/0", "/d/a")); /* too large for a batch */
+    run("rm", 3, put("/d/b"));
+    member.request_count = 0;
+    assert_log("", (struct command_query){0},
+               "rm*3 created 2 files, deleted 8,200 files in /d/;"
+               "cp*8201 created 8,201 files in /d/;tar*8200 created 8,200 files in /tar/;");
+    assert_in_range(member.request_count, 1, 100);
+    assert_log("/d", (struct command_query){.containing = first},
+               "cp*8201 created 8,201 files in /d/;");
+}
+
+static void an_endless_writer_has_entries_of_bounded_size(void **state)
+{
+    struct tree *tree = begin(state);
+    for (size_t i = 0; i < command_span_max(&none) + 2; i++) {
+        tree->clock -= SECOND - MS;
+        assert_ok(tree_put_bytes(tree, B("/f"), bytes_of(&i, sizeof i)));
+    }
+    assert_log("/f", (struct command_query){0}, "*10000+ modified /f;*2+ created /f;");
+}
+
+static void invalid_revisions_are_refused(void **state)
+{
+    struct tree *tree = begin(state);
+    struct history_result result;
+    kv_rev first = run("cp", 1, put("/a")), last = run("cp", 1, put("/b"));
+    assert_ok(announce(tree, first));
+    const struct {
+        kv_rev revisions[2];
+        size_t count;
+        enum err_code code;
+    } cases[] = {{{last}, 1, ERR_OK},
+                 {{0}, 0, ERR_INVALID},
+                 {{last, last}, 2, ERR_INVALID},
+                 {{KV_PIN_BASE + 1}, 1, ERR_FUTURE},
+                 {{first, last}, 2, ERR_COMPACTED},
+                 {{last + 1}, 1, ERR_FUTURE}};
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        struct history_query effect = {.kind = HISTORY_EFFECT,
+                                       .revisions = cases[i].revisions,
+                                       .revision_count = cases[i].count};
+        assert_int_equal(try_query(tree, effect, &result), cases[i].code);
+        if (cases[i].code == ERR_INVALID)
+            continue;
+        const struct command_entry *entry;
+        struct command_query one = {
+            .scopes = &effect.scope, .scope_count = 1, .containing = cases[i].revisions[0]};
+        struct command_log *log = command_log_new(NULL, &one);
+        assert_int_equal(command_log_next(log, &entry, &tree->err), cases[i].code);
+        command_log_free(log);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_command_has_one_writer),
+        cmocka_unit_test(a_pause_ends_a_command),
+        cmocka_unit_test(each_redirection_is_a_command),
+        cmocka_unit_test(swap_files_are_those_of_editors),
+        TEST(commands_interleave),
+        TEST(an_entry_has_the_net_effect),
+        TEST(large_commands_need_few_requests),
+        TEST(an_endless_writer_has_entries_of_bounded_size),
+        TEST(invalid_revisions_are_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
