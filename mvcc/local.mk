@@ -16,7 +16,7 @@ libmvcc_a_SOURCES += \
 # index: keys, names, revisions
 libmvcc_a_SOURCES += \
 	mvcc/index/changes.c mvcc/index/changes.h mvcc/index/config.c mvcc/index/config.h \
-	mvcc/index/folders.c mvcc/index/folders.h \
+	mvcc/index/folders.c mvcc/index/folders.h mvcc/index/link_rows.c mvcc/index/link_rows.h \
 	mvcc/index/index.c mvcc/index/index.h mvcc/index/names.c mvcc/index/names.h \
 	mvcc/index/names_internal.h mvcc/index/names_life.c mvcc/index/names_past.c mvcc/index/names_validate.c \
 	mvcc/index/pinned.c mvcc/index/pinned.h mvcc/index/quota.c mvcc/index/quota.h mvcc/index/range.c mvcc/index/range.h \
@@ -37,7 +37,7 @@ libmvcc_a_SOURCES += \
 	mvcc/history/log.c mvcc/history/pins.c mvcc/history/pins.h mvcc/history/plan.c mvcc/history/plan.h \
 	mvcc/history/query.c mvcc/history/query.h mvcc/history/source.c mvcc/history/source.h \
 	mvcc/history/effect.c mvcc/history/effect.h \
-	mvcc/history/edits.c mvcc/history/edits.h \
+	mvcc/history/edits.c mvcc/history/edits.h mvcc/history/undo.c mvcc/history/undo.h mvcc/history/undo_links.c \
 	mvcc/history/successor.c mvcc/history/successor.h \
 	mvcc/history/times.c mvcc/history/compare.c mvcc/history/compare.h
 

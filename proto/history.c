@@ -2,6 +2,7 @@
 
 #include "proto/base/limits.h"
 #include "proto/level.h"
+#include "proto/revision_set.h"
 
 struct history_scope history_scope_of_directory(struct bytes directory)
 {
@@ -83,11 +84,22 @@ static bool are_ascending(const kv_rev *revisions, size_t count)
     return count > 0;
 }
 
+/* Revision 1 is the empty store, which no change has made. */
+static enum err_code undo_validate(struct bytes revisions, struct bytes edits, struct err *err)
+{
+    if (revisions.size + edits.size > HISTORY_EDITS_SIZE_MAX)
+        return err_set(err, ERR_TOO_BIG, "the undo has too many revisions and paths");
+    if (revision_set_bounds(revisions).first <= 1)
+        return err_set(err, ERR_INVALID, "the undo has no valid revisions");
+    return ERR_OK;
+}
+
 enum err_code history_query_validate(const struct history_query *query, struct err *err)
 {
     bool needs_revision = query->kind == HISTORY_PLAN;
     bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
                     query->kind == HISTORY_LIST || query->kind == HISTORY_EFFECT ||
+                    query->kind == HISTORY_UNDO_PLAN ||
                     (query->kind == HISTORY_FEED && query->feed) ||
                     (query->kind == HISTORY_EVENTS && query->is_internal);
     if (!is_known)
@@ -101,7 +113,9 @@ enum err_code history_query_validate(const struct history_query *query, struct e
         return err_set(err, ERR_INVALID, "the query has no valid revision");
     if (query->must_be_final && (query->kind != HISTORY_TIMES || query->time_count != 1))
         return err_set(err, ERR_INVALID, "only a query for one time can be final");
-    return scope_validate(&query->scope, err);
+    enum err_code code =
+        query->kind == HISTORY_UNDO_PLAN ? undo_validate(query->undone, query->edits, err) : ERR_OK;
+    return code ? code : scope_validate(&query->scope, err);
 }
 
 static bool is_file_name(struct bytes name)
@@ -114,9 +128,10 @@ enum err_code history_change_validate(const struct history_change *change, struc
 {
     bool is_restore = change->action == HISTORY_RESTORE;
     bool is_publish = change->action == HISTORY_PUBLISH;
+    bool is_undo = change->action == HISTORY_UNDO;
     bool is_pin_change = change->action == HISTORY_PIN || change->action == HISTORY_UNPIN;
     bool needs_since = is_publish || change->action == HISTORY_UNGUARD || change->ends_guard;
-    if (change->action < HISTORY_RESTORE || change->action > HISTORY_UNGUARD)
+    if (change->action < HISTORY_RESTORE || change->action > HISTORY_UNDO)
         return err_set(err, ERR_INVALID, "unknown action %u", (unsigned)change->action);
     if (change->revision < (is_restore ? 1 : 0) || change->unchanged_since < (needs_since ? 1 : 0))
         return err_set(err, ERR_INVALID, "the request has no valid revision");
@@ -124,19 +139,23 @@ enum err_code history_change_validate(const struct history_change *change, struc
         change->edits.size > HISTORY_EDITS_SIZE_MAX || change->guard.size > HISTORY_GUARD_SIZE_MAX)
         return err_set(err, ERR_TOO_BIG, "the request is too large");
     if ((!is_restore && (change->has_new_times || change->ends_guard)) ||
-        (!is_publish && (change->guard.size || change->continues_guard)))
+        (!is_publish && (change->guard.size || change->continues_guard)) ||
+        (!is_undo && change->undone.size))
         return err_set(err, ERR_INVALID, "the request has an option of another action");
-    if ((!is_restore || change->ends_guard) && change->scope.kind == HISTORY_FILE)
+    if ((!(is_restore || is_undo) || change->ends_guard) && change->scope.kind == HISTORY_FILE)
         return err_set(err, ERR_INVALID, "only folders can be %s",
                        is_pin_change ? "pinned" : "published");
     if (is_pin_change && !is_file_name(change->name))
         return err_set(err, ERR_INVALID, "the name of a pin must be a valid file name");
-    return scope_validate(&change->scope, err);
+    enum err_code code = is_undo ? undo_validate(change->undone, change->edits, err) : ERR_OK;
+    return code ? code : scope_validate(&change->scope, err);
 }
 
 unsigned history_change_level(const struct history_change *change)
 {
     bool is_of_guard = change->action == HISTORY_UNGUARD || change->ends_guard ||
                        change->guard.size || change->continues_guard;
+    if (change->action == HISTORY_UNDO || change->skips_leases)
+        return LEVEL_UNDO;
     return is_of_guard || change->has_new_times ? LEVEL_ROLLOUTS : LEVEL_MOUNTS;
 }

@@ -1,6 +1,7 @@
 /* Requests about the history of files: queries that read it, and changes that restore, pin or
- * publish a folder. They are submitted as KV_HISTORY_QUERY and KV_HISTORY_CHANGE (kv.h), or over
- * the member's socket. Keys are the users' keys; a folder is named by its key without its last '/'.
+ * publish a folder, or undo a command. They are submitted as KV_HISTORY_QUERY and KV_HISTORY_CHANGE
+ * (kv.h), or over the member's socket. Keys are the users' keys; a folder is named by its key
+ * without its last '/'.
  *
  * Queries work at every feature level, and on revisions that earlier releases wrote. They check no
  * permissions: the caller does. Changes need LEVEL_MOUNTS and a privileged request.
@@ -46,7 +47,8 @@ struct history_scope {
  *   NOT_FOUND          the pin does not exist; the source has nothing at the key
  *   EXISTS             PIN: the folder has a pin of this name. RESTORE, PUBLISH: a folder above the
  *                      key is now a file
- *   CONFLICT           the scope is not as it was at unchanged_since; a staged piece is gone
+ *   CONFLICT           the scope is not as it was at unchanged_since; a staged piece is gone; UNDO:
+ *                      an overlap
  *   INVALID            a name that when_is_pin_name rejects; a key outside the source pin; an edit
  *   TOO_BIG            PUBLISH: a file above the setting max_file_size
  *   TOO_WIDE           more keys or bytes than the settings rename_keys and rename_bytes allow;
@@ -60,7 +62,7 @@ enum history_action {
      *     the scope never changes.
      *   - Missing folders above the key are created with their old attributes.
      *   - Files get their old modification times; existing folders do not.
-     *   - A key is attached to its old lease only if that lease still exists.
+     *   - Without skips_leases, a key is attached to its old lease if that lease still exists.
      *   - The paths of edits stay as they are, and do not count for unchanged_since. No folder
      *     above them is deleted. */
     HISTORY_RESTORE = 1,
@@ -75,6 +77,17 @@ enum history_action {
     /* From LEVEL_ROLLOUTS on: deletes the folder's guard if the publish of the revision
      * unchanged_since has stored it. Otherwise it changes nothing. */
     HISTORY_UNGUARD,
+    /* From LEVEL_UNDO on: reverts what the revisions have changed in the scope, and at the paths of
+     * edits: a file's path stands for everything at and below it, a folder's only for the folder.
+     *   - Each file or folder returns to its state before the first of the revisions that changed
+     *     it. Content and attributes count separately, so others may have changed one of the two.
+     *   - At an overlap with other changes (enum history_obstacle), nothing is written.
+     *   - Files get the time of the new revision as their modification time. Times never differ.
+     *   - Keys that have a lease, or had one, stay as they are.
+     *   - A change in place is undone through all hard links; a removed link rejoins its file.
+     *   - rename_keys limits the files that it writes, and those that it deletes; likewise folders.
+     */
+    HISTORY_UNDO,
 };
 
 struct history_change {
@@ -86,7 +99,12 @@ struct history_change {
     /* RESTORE, PUBLISH */
     kv_rev unchanged_since; /* not 0: applies only if the scope is as it was at this revision */
     struct bytes message;   /* for the note */
-    struct bytes edits;     /* RESTORE: only key and is_directory count */
+    struct bytes edits;     /* RESTORE, UNDO: only key and is_directory count */
+    struct bytes undone;    /* UNDO: the revisions (revision_set.h) */
+    /* RESTORE, PUBLISH, PIN. The member sets it from LEVEL_UNDO on. A key that has a lease, now or
+     * in the source, stays as it is and does not count for unchanged_since. A restore keeps the
+     * folders above it. A pin records which of its keys had a lease. */
+    bool skips_leases;
     /* RESTORE, from LEVEL_ROLLOUTS on: each file that is written gets the time of the new revision
      * as its modification time, and a file that differs only in that time is not written. This
      * marks a rollback, which the quota never refuses. */
@@ -140,6 +158,9 @@ enum history_query_kind {
      * The work is bounded: unless result.next is 0, that revision and the later ones are left out.
      * It is the same for each page. Members of release 0.3 fail with INVALID. */
     HISTORY_EFFECT,
+    /* As HISTORY_PLAN, for the HISTORY_UNDO of the scope, undone and edits. An overlap is not an
+     * error, but a difference with an obstacle. */
+    HISTORY_UNDO_PLAN,
 };
 
 struct history_query {
@@ -150,9 +171,11 @@ struct history_query {
     uint32_t limit;     /* LOG, DIFF, LIST, EFFECT: 1 to HISTORY_PAGE_MAX; 0: the maximum */
     struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
     bool has_after;
-    bool may_be_empty; /* PLAN */
-    bool want_notes;   /* LOG */
-    struct bytes name; /* PINS */
+    bool may_be_empty;          /* PLAN */
+    bool want_obstacles;        /* PLAN: the keys with a lease follow the differences */
+    struct bytes undone, edits; /* UNDO_PLAN */
+    bool want_notes;            /* LOG */
+    struct bytes name;          /* PINS */
     const kv_time *times;
     size_t time_count;
     const kv_rev *revisions; /* EFFECT: 1 to HISTORY_PAGE_MAX, ascending. It has pages as DIFF. */
@@ -181,6 +204,7 @@ struct history_state {
      * defaults of a mount apply. */
     struct meta meta;
     uint64_t size;
+    bool has_lease; /* a member of release 0.3 does not report it */
 };
 
 enum history_aspect {
@@ -194,6 +218,23 @@ enum history_aspect {
     HISTORY_LINKS = 1 << 7,
 };
 
+/* Why a plan leaves a file or folder as it is. */
+enum history_obstacle {
+    HISTORY_NO_OBSTACLE,
+    HISTORY_HAS_LEASE,
+    /* The overlaps of an undo with the changes of others: */
+    HISTORY_CHANGED_SINCE,
+    HISTORY_CHANGED_BETWEEN, /* two of the revisions */
+    HISTORY_IN_THE_WAY,  /* it is in a folder that would be deleted, or has a name that is needed */
+    HISTORY_FOLDER_GONE, /* something would be created in this folder */
+    HISTORY_LINK_CHANGED, /* it would rejoin a file that has changed under another name */
+};
+
+static inline bool history_is_overlap(enum history_obstacle obstacle)
+{
+    return obstacle > HISTORY_HAS_LEASE;
+}
+
 /* A key that is both a file and a folder has two differences, in the same result. A folder that
  * exists only because etcd clients put keys below it has none. */
 struct history_difference {
@@ -201,8 +242,15 @@ struct history_difference {
     bool is_directory;
     unsigned aspects; /* enum history_aspect */
     struct history_state before, after;
-    kv_rev first, last; /* EFFECT: the revisions that changed the key */
+    kv_rev first, last;             /* EFFECT: the revisions that changed the key */
+    enum history_obstacle obstacle; /* only in plans */
 };
+
+/* Returns true for a key that has a lease afterwards, or had one when it was deleted. */
+static inline bool history_ends_with_lease(const struct history_difference *difference)
+{
+    return difference->after.exists ? difference->after.has_lease : difference->before.has_lease;
+}
 
 struct history_pin {
     struct history_scope scope;

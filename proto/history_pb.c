@@ -23,6 +23,8 @@ void history_change_encode(const struct history_change *change, struct buf *ret)
     message.guard = message_field(change->guard);
     message.continues_guard = change->continues_guard;
     message.ends_guard = change->ends_guard;
+    message.undone = message_field(change->undone);
+    message.skips_leases = change->skips_leases;
     message_append(&message.base, ret);
 }
 
@@ -31,13 +33,13 @@ bool history_change_decode(struct bytes from, struct history_change *ret)
 {
     enum { ACTION = 1, SCOPE_KIND, KEY, REVISION, NAME, MAY_BE_EMPTY };
     enum { UNCHANGED_SINCE = MAY_BE_EMPTY + 1, MESSAGE, EDITS, ARE_EDITS_STAGED, HAS_NEW_TIMES };
-    enum { GUARD = HAS_NEW_TIMES + 1, CONTINUES_GUARD, ENDS_GUARD };
+    enum { GUARD = HAS_NEW_TIMES + 1, CONTINUES_GUARD, ENDS_GUARD, UNDONE, SKIPS_LEASES };
     struct cursor cursor = cursor_of(from);
     struct wire_field field;
     *ret = (struct history_change){0};
     while (wire_next(&cursor, &field)) {
         if (field.number == ACTION)
-            ret->action = wire_below(&cursor, &field, HISTORY_UNGUARD);
+            ret->action = wire_below(&cursor, &field, HISTORY_UNDO);
         else if (field.number == SCOPE_KIND)
             ret->scope.kind = wire_below(&cursor, &field, HISTORY_EVERYTHING);
         else if (field.number == KEY)
@@ -64,6 +66,10 @@ bool history_change_decode(struct bytes from, struct history_change *ret)
             ret->continues_guard = wire_bool(&cursor, &field);
         else if (field.number == ENDS_GUARD)
             ret->ends_guard = wire_bool(&cursor, &field);
+        else if (field.number == UNDONE)
+            ret->undone = wire_bytes(&cursor, &field);
+        else if (field.number == SKIPS_LEASES)
+            ret->skips_leases = wire_bool(&cursor, &field);
         else
             cursor.failed = true;
     }
@@ -101,6 +107,9 @@ void history_query_encode(const struct history_query *query, struct buf *ret)
     message.after = message_field(query->after);
     message.has_after = query->has_after;
     message.may_be_empty = query->may_be_empty;
+    message.want_obstacles = query->want_obstacles;
+    message.undone = message_field(query->undone);
+    message.edits = message_field(query->edits);
     message.want_notes = query->want_notes;
     message.name = message_field(query->name);
     message.times = (int64_t *)query->times;
@@ -128,6 +137,9 @@ bool history_query_decode(struct bytes from, struct arena *arena, struct history
         .after = message_bytes(message->after),
         .has_after = message->has_after,
         .may_be_empty = message->may_be_empty,
+        .want_obstacles = message->want_obstacles,
+        .undone = message_bytes(message->undone),
+        .edits = message_bytes(message->edits),
         .want_notes = message->want_notes,
         .name = message_bytes(message->name),
         .times = message->times,
@@ -162,6 +174,7 @@ static History__State *state_build(const struct history_state *state, struct are
     meta_encode(&state->meta, &meta);
     message->meta = message_field(arena_copy(arena, buf_bytes(&meta)));
     message->size = state->size;
+    message->has_lease = state->has_lease;
     buf_release(&meta);
     return message;
 }
@@ -176,6 +189,7 @@ static History__Difference *difference_build(const struct history_difference *di
     message->aspects = difference->aspects;
     message->first = difference->first;
     message->last = difference->last;
+    message->obstacle = difference->obstacle;
     message->before = state_build(&difference->before, arena);
     message->after = state_build(&difference->after, arena);
     return message;
@@ -226,6 +240,7 @@ static bool state_decode(const History__State *message, struct arena *arena,
         return true;
     ret->exists = true;
     ret->size = message->size;
+    ret->has_lease = message->has_lease;
     return meta_decode(message_bytes(message->meta), arena, &ret->meta) == ERR_OK;
 }
 
@@ -237,6 +252,7 @@ static bool difference_decode(const History__Difference *message, struct arena *
     ret->aspects = message->aspects;
     ret->first = message->first;
     ret->last = message->last;
+    ret->obstacle = message->obstacle;
     return state_decode(message->before, arena, &ret->before) &&
            state_decode(message->after, arena, &ret->after);
 }

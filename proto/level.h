@@ -55,6 +55,8 @@ enum level {
     LEVEL_REPAIR = LEVEL_GENERATIONS,
     /* the store has the time of the last good backup */
     LEVEL_BACKUPS = LEVEL_GENERATIONS,
+    /* undos; restores and publishes skip keys with a lease (proto/history.h) */
+    LEVEL_UNDO = LEVEL_GENERATIONS,
 
     LEVEL_KNOWN = LEVEL_GENERATIONS /* the highest one that this program knows */
 };

@@ -17,6 +17,10 @@ UNIT += tests/unit/history/test_restore
 tests_unit_history_test_restore_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_restore_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/history/test_undo
+tests_unit_history_test_undo_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_history_test_undo_LDADD = $(TREE_TEST_LIBS)
+
 UNIT += tests/unit/history/test_edits
 tests_unit_history_test_edits_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_edits_LDADD = $(TREE_TEST_LIBS)

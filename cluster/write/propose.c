@@ -242,6 +242,7 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
     case KV_HISTORY_CHANGE:
         entry.kind = ENTRY_HISTORY;
         entry.change = *request->change;
+        entry.change.skips_leases = proposer->level >= LEVEL_UNDO;
         break;
     case KV_TXN:
         entry.kind = ENTRY_TXN;

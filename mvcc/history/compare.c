@@ -66,6 +66,7 @@ static struct tree_side file_describe(const struct history_source *source, struc
         meta->generation = 0;
     meta->for_create = meta->mtime_for = 0;
     side.state.size = side.has_value ? head->size : 0;
+    side.state.has_lease = side.has_value && head->lease;
     return side;
 }
 
@@ -136,6 +137,29 @@ static enum err_code file_pair(const struct history_source *source, struct bytes
                              : ERR_OK;
     ret->aspects = history_attribute_aspects(&ret->before.state, &ret->after.state) |
                    (is_equal ? 0 : HISTORY_CONTENT);
+    return code;
+}
+
+enum err_code compare_sides(const struct history_source *source, struct bytes left_key,
+                            const struct tree_side *left, struct bytes right_key,
+                            const struct tree_side *right, unsigned *ret)
+{
+    const struct bytes keys[SIDE_COUNT] = {left_key, right_key};
+    const struct tree_side *sides[SIDE_COUNT] = {left, right};
+    struct stored stored[SIDE_COUNT] = {0};
+    bool has_values = left->has_value && right->has_value, is_equal = true;
+    enum err_code code = ERR_OK;
+    for (int side = BEFORE; side < SIDE_COUNT && has_values && !code; side++) {
+        const struct head *value = &sides[side]->value;
+        stored[side].parts[PART_VALUE].head = *value;
+        if (value->is_inline && left->value.size == right->value.size)
+            code = index_value(source->view, keys[side], value, source->arena,
+                               &stored[side].parts[PART_VALUE].bytes, source->err);
+    }
+    if (!code && has_values)
+        code = values_equal(source, stored, &is_equal);
+    *ret =
+        history_attribute_aspects(&left->state, &right->state) | (is_equal ? 0 : HISTORY_CONTENT);
     return code;
 }
 

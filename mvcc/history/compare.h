@@ -53,6 +53,10 @@ enum err_code compare_parts(const struct history_source *source,
 /* Describes the file or folder at key. ret lives in the source's arena. */
 enum err_code tree_side_at(const struct history_source *source, struct bytes key, kv_rev revision,
                            bool is_directory, struct tree_side *ret) MUST_USE;
+/* Finds the aspects in which two sides differ. They may be of different keys. */
+enum err_code compare_sides(const struct history_source *source, struct bytes left_key,
+                            const struct tree_side *left, struct bytes right_key,
+                            const struct tree_side *right, unsigned *ret) MUST_USE;
 /* Finds out what has the name key at revision. All flags of ret are false if nothing has. */
 enum err_code tree_name_at(const struct history_source *source, struct bytes key, kv_rev revision,
                            struct kv_name *ret) MUST_USE;
@@ -62,6 +66,21 @@ struct tree_pair tree_pair_copy(const struct tree_pair *pair, struct arena *aren
 static inline bool tree_side_has_links(const struct tree_side *side)
 {
     return side->state.exists && side->state.meta.links > 1;
+}
+
+static inline bool tree_pair_has_lease(const struct tree_pair *pair)
+{
+    return pair->before.state.has_lease || pair->after.state.has_lease;
+}
+
+/* The result borrows from pair. */
+static inline struct history_difference tree_pair_difference(const struct tree_pair *pair)
+{
+    return (struct history_difference){.key = pair->key,
+                                       .is_directory = pair->is_directory,
+                                       .aspects = pair->aspects,
+                                       .before = pair->before.state,
+                                       .after = pair->after.state};
 }
 
 #endif

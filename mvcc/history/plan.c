@@ -6,6 +6,7 @@
 #include "mvcc/history/edits.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/index/large.h"
+#include "mvcc/index/pinned.h"
 #include "mvcc/index/range.h"
 #include "proto/pieces.h"
 
@@ -25,48 +26,42 @@ static enum err_code count_edits(const struct history_source *source, struct byt
     return cursor.failed ? err_set(source->err, ERR_INVALID, "the edits are malformed") : ERR_OK;
 }
 
-/* The paths that a restore leaves as they are. */
-struct kept {
-    struct history_edit *paths; /* sorted */
-    size_t count;
-};
-
-static enum err_code kept_load(const struct history_source *source,
-                               const struct history_change *change, struct kept *ret)
+enum err_code plan_paths_load(const struct history_source *source, struct bytes edits,
+                              struct plan_paths *ret)
 {
-    struct cursor cursor = cursor_of(change->edits);
-    enum err_code code = count_edits(source, change->edits, &ret->count);
+    struct cursor cursor = cursor_of(edits);
+    enum err_code code = count_edits(source, edits, &ret->count);
     if (code || !ret->count)
         return code;
-    ret->paths = ARENA_NEW_ARRAY(source->arena, struct history_edit, ret->count);
+    ret->items = ARENA_NEW_ARRAY(source->arena, struct history_edit, ret->count);
     for (size_t i = 0; i < ret->count; i++)
-        CHECK(history_edit_next(&cursor, &ret->paths[i]));
+        CHECK(history_edit_next(&cursor, &ret->items[i]));
     return ERR_OK;
 }
 
 /* Returns the first path that is not before the given one, or NULL. */
-static const struct history_edit *kept_seek(const struct kept *kept, struct history_edit path)
+static const struct history_edit *kept_seek(const struct plan_paths *kept, struct history_edit path)
 {
     size_t low = 0, high = kept->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (history_edit_compare(&kept->paths[middle], &path) < 0)
+        if (history_edit_compare(&kept->items[middle], &path) < 0)
             low = middle + 1;
         else
             high = middle;
     }
-    return low < kept->count ? &kept->paths[low] : NULL;
+    return low < kept->count ? &kept->items[low] : NULL;
 }
 
-static bool kept_contains(const struct kept *kept, const struct tree_pair *pair)
+bool plan_paths_contain(const struct plan_paths *paths, struct bytes key, bool is_directory)
 {
-    struct history_edit path = {.key = pair->key, .is_directory = pair->is_directory};
-    const struct history_edit *found = kept_seek(kept, path);
+    struct history_edit path = {.key = key, .is_directory = is_directory};
+    const struct history_edit *found = kept_seek(paths, path);
     return found && history_edit_compare(found, &path) == 0;
 }
 
 /* Returns true if pair would delete a folder above a kept path. */
-static bool kept_needs(const struct kept *kept, const struct tree_pair *pair)
+static bool kept_needs(const struct plan_paths *kept, const struct tree_pair *pair)
 {
     struct buf below = {0};
     if (!kept->count || !pair->is_directory || pair->after.state.exists)
@@ -80,25 +75,105 @@ static bool kept_needs(const struct kept *kept, const struct tree_pair *pair)
     return is_needed;
 }
 
+/* ---- obstacles ---- */
+
+void plan_add_obstacle(const struct history_source *source, struct plan *plan,
+                       const struct tree_pair *pair, enum history_obstacle obstacle)
+{
+    if (plan->obstacle_count == plan->obstacle_capacity) {
+        const struct history_difference *old = plan->obstacles;
+        plan->obstacle_capacity = 2 * plan->obstacle_capacity + 8;
+        plan->obstacles =
+            ARENA_NEW_ARRAY(source->arena, struct history_difference, plan->obstacle_capacity);
+        if (old)
+            memcpy(plan->obstacles, old, plan->obstacle_count * sizeof *old);
+    }
+    struct tree_pair copy = tree_pair_copy(pair, source->arena);
+    plan->obstacles[plan->obstacle_count] = tree_pair_difference(&copy);
+    plan->obstacles[plan->obstacle_count++].obstacle = obstacle;
+}
+
+static int compare_paths(const struct history_difference *left,
+                         const struct history_difference *right)
+{
+    int order = bytes_compare(left->key, right->key);
+    return order ? order : left->is_directory - right->is_directory;
+}
+
+/* Overlaps come first, because they must not be dropped. */
+static int by_path_and_obstacle(const void *left, const void *right)
+{
+    const struct history_difference *a = left, *b = right;
+    int order = compare_paths(a, b);
+    order = order ? order : history_is_overlap(b->obstacle) - history_is_overlap(a->obstacle);
+    return order ? order : (int)a->obstacle - (int)b->obstacle;
+}
+
+void plan_sort_obstacles(struct plan *plan)
+{
+    struct history_difference *all = plan->obstacles;
+    size_t kept = 0;
+    if (plan->obstacle_count)
+        qsort(all, plan->obstacle_count, sizeof *all, by_path_and_obstacle);
+    for (size_t i = 0; i < plan->obstacle_count; i++)
+        if (!kept || compare_paths(&all[kept - 1], &all[i]) != 0)
+            all[kept++] = all[i];
+    plan->obstacle_count = kept;
+}
+
+/* ---- keys with a lease ---- */
+
+/* A pin's copies have no lease, so its marks supply has_lease. */
+static enum err_code read_pinned_lease(const struct history_source *source, kv_rev revision,
+                                       struct tree_pair *pair)
+{
+    struct index_cursor cursor;
+    struct buf mark = {0};
+    if (!kv_is_pin(revision) || !pair->after.has_value)
+        return ERR_OK;
+    buf_append(&mark, BYTES_LITERAL(PIN_LEASED_PREFIX));
+    buf_append(&mark, pair->key);
+    index_cursor_init(&cursor, source->view, buf_bytes(&mark), BYTES_EMPTY, revision);
+    enum err_code code = index_cursor_next(&cursor, source->err);
+    pair->after.state.has_lease = !code && cursor.found;
+    index_cursor_release(&cursor);
+    buf_release(&mark);
+    return code;
+}
+
+/* Drops the steps that would delete a folder above a skipped key. */
+static void keep_folders_of_leases(const struct history_source *source, struct plan *plan)
+{
+    struct plan_paths kept = {
+        .items = ARENA_NEW_ARRAY(source->arena, struct history_edit, plan->obstacle_count)};
+    size_t count = 0;
+    for (size_t i = 0; i < plan->obstacle_count; i++)
+        if (plan->obstacles[i].before.exists)
+            kept.items[kept.count++].key = plan->obstacles[i].key;
+    for (size_t i = 0; i < plan->count; i++)
+        if (!kept_needs(&kept, &plan->steps[i]->pair))
+            plan->steps[count++] = plan->steps[i];
+    plan->count = count;
+}
+
 /* ---- gathering steps ---- */
 
 struct gatherer {
     struct tree_visitor visitor;
     const struct history_source *source;
-    struct kept kept;
-    struct buf steps;   /* of struct plan_step * */
-    uint64_t differing; /* of them, those that are written for certain */
+    const struct history_change *change;
+    struct plan *plan;
+    enum err_code code;     /* of the visitor */
+    struct plan_paths kept; /* what a restore leaves as it is */
+    struct buf steps;       /* of struct plan_step * */
+    uint64_t differing;     /* of them, those that are written for certain */
     bool has_links;
-    unsigned ignored_aspects;
 };
 
-static bool gather(struct tree_visitor *visitor, const struct tree_pair *pair)
+static bool add_step(struct gatherer *gatherer, const struct tree_pair *pair)
 {
-    struct gatherer *gatherer = container_of(visitor, struct gatherer, visitor);
     struct arena *arena = gatherer->source->arena;
-    if (kept_contains(&gatherer->kept, pair) || kept_needs(&gatherer->kept, pair))
-        return true;
-    unsigned aspects = pair->aspects & ~gatherer->ignored_aspects;
+    unsigned aspects = pair->aspects & ~(gatherer->change->has_new_times ? HISTORY_MTIME : 0U);
     bool has_links = tree_side_has_links(&pair->before) || tree_side_has_links(&pair->after);
     if (pair->aspects && !aspects && !has_links)
         return true;
@@ -110,6 +185,23 @@ static bool gather(struct tree_visitor *visitor, const struct tree_pair *pair)
     gatherer->has_links |= has_links;
     gatherer->differing += (aspects & ~(unsigned)HISTORY_LINKS) != 0;
     return gatherer->differing <= gatherer->source->settings.rename_keys_max;
+}
+
+static bool gather(struct tree_visitor *visitor, const struct tree_pair *visited)
+{
+    struct gatherer *gatherer = container_of(visitor, struct gatherer, visitor);
+    const struct history_change *change = gatherer->change;
+    struct tree_pair pair = *visited;
+    if (plan_paths_contain(&gatherer->kept, pair.key, pair.is_directory) ||
+        kept_needs(&gatherer->kept, &pair))
+        return true;
+    if (change->skips_leases &&
+        (gatherer->code = read_pinned_lease(gatherer->source, change->revision, &pair)))
+        return false;
+    if (!change->skips_leases || change->action == HISTORY_PIN || !tree_pair_has_lease(&pair))
+        return add_step(gatherer, &pair);
+    plan_add_obstacle(gatherer->source, gatherer->plan, &pair, HISTORY_HAS_LEASE);
+    return true;
 }
 
 /* Adds the folders above the scope that do not exist in the state before. */
@@ -139,7 +231,7 @@ static enum err_code gather_parents(struct gatherer *gatherer,
     return ERR_OK;
 }
 
-static enum err_code too_many_keys(const struct history_source *source)
+enum err_code plan_too_many_keys(const struct history_source *source)
 {
     return err_set(source->err, ERR_TOO_WIDE,
                    "this would write more than %" PRIu64
@@ -149,21 +241,23 @@ static enum err_code too_many_keys(const struct history_source *source)
 
 /* Hard links are decided by all names of a file, so a restore that meets one looks again. */
 static enum err_code gather_all(const struct history_source *source,
+                                const struct history_change *change,
                                 struct tree_comparison comparison, bool has_parents,
-                                struct kept kept, unsigned ignored_aspects, struct plan *ret)
+                                struct plan_paths kept, struct plan *ret)
 {
     struct gatherer gatherer = {
-        .visitor = {gather}, .source = source, .kept = kept, .ignored_aspects = ignored_aspects};
+        .visitor = {gather}, .source = source, .change = change, .plan = ret, .kept = kept};
     enum err_code code = compare_trees(source, &comparison, &gatherer.visitor);
     bool fits = gatherer.differing <= source->settings.rename_keys_max;
-    if (!code && fits && gatherer.has_links && comparison.before) {
+    if (!code && !gatherer.code && fits && gatherer.has_links && comparison.before) {
         buf_clear(&gatherer.steps);
-        gatherer.differing = 0;
+        gatherer.differing = ret->obstacle_count = 0;
         comparison.wants_links = true;
         code = compare_trees(source, &comparison, &gatherer.visitor);
     }
+    code = code ? code : gatherer.code;
     if (!code)
-        code = !fits         ? too_many_keys(source)
+        code = !fits         ? plan_too_many_keys(source)
                : has_parents ? gather_parents(&gatherer, &comparison)
                              : ERR_OK;
     ret->count = gatherer.steps.size / sizeof(struct plan_step *);
@@ -329,9 +423,19 @@ enum err_code plan_check_bytes(const struct history_source *source, uint64_t byt
                    bytes, source->settings.rename_bytes_max);
 }
 
-static enum err_code finish(const struct history_source *source, struct plan *plan)
+const struct plan_step *plan_find_step(const struct plan *plan, struct bytes key, bool is_directory)
 {
-    qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_key);
+    const struct plan_step step = {.pair = {.key = key, .is_directory = is_directory}};
+    const struct plan_step *wanted = &step;
+    struct plan_step **found =
+        plan->count ? (struct plan_step **)bsearch((const void *)&wanted, (void *)plan->steps,
+                                                   plan->count, sizeof(struct plan_step *), by_key)
+                    : NULL;
+    return found ? *found : NULL;
+}
+
+enum err_code plan_measure(const struct history_source *source, struct plan *plan)
+{
     for (size_t i = 0; i < plan->count; i++) {
         enum err_code code = add_piece_bytes(source, plan->steps[i], &plan->bytes);
         if (code)
@@ -339,30 +443,39 @@ static enum err_code finish(const struct history_source *source, struct plan *pl
         plan->bytes += step_bytes(plan->steps[i]);
         plan->creates |= plan->steps[i]->pair.after.state.exists;
     }
-    if (plan->count > source->settings.rename_keys_max)
-        return too_many_keys(source);
     return plan_check_bytes(source, plan->bytes);
+}
+
+static enum err_code finish(const struct history_source *source, struct plan *plan)
+{
+    qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_key);
+    return plan->count > source->settings.rename_keys_max ? plan_too_many_keys(source)
+                                                          : plan_measure(source, plan);
 }
 
 struct detector {
     struct tree_visitor visitor;
-    struct kept kept;
-    bool has_difference;
+    struct plan_paths kept;
+    bool skips_leases, has_difference;
 };
 
 static bool detect(struct tree_visitor *visitor, const struct tree_pair *pair)
 {
     struct detector *detector = container_of(visitor, struct detector, visitor);
-    detector->has_difference = pair->aspects != 0 && !kept_contains(&detector->kept, pair);
+    struct history_difference found = tree_pair_difference(pair);
+    detector->has_difference = pair->aspects != 0 &&
+                               !(detector->skips_leases && history_ends_with_lease(&found)) &&
+                               !plan_paths_contain(&detector->kept, pair->key, pair->is_directory);
     return !detector->has_difference;
 }
 
 static enum err_code check_unchanged(const struct history_source *source,
-                                     const struct history_change *change, struct kept kept)
+                                     const struct history_change *change, struct plan_paths kept)
 {
     struct tree_comparison comparison = {
         .scope = change->scope, .before = change->unchanged_since, .after = source->newest};
-    struct detector detector = {.visitor = {detect}, .kept = kept};
+    struct detector detector = {
+        .visitor = {detect}, .kept = kept, .skips_leases = change->skips_leases};
     if (!comparison.before)
         return ERR_OK;
     if (comparison.before > source->newest)
@@ -381,7 +494,7 @@ enum err_code plan_check_unchanged(const struct history_source *source, struct h
                                    kv_rev since)
 {
     struct history_change change = {.scope = scope, .unchanged_since = since};
-    return check_unchanged(source, &change, (struct kept){0});
+    return check_unchanged(source, &change, (struct plan_paths){0});
 }
 
 /* Checks the source, and finds what it has at the key. The root of all keys always exists. */
@@ -402,10 +515,10 @@ enum err_code plan_restore(const struct history_source *source, const struct his
     struct tree_comparison comparison = {
         .scope = change->scope, .before = source->newest, .after = change->revision};
     struct kv_name name;
-    struct kept kept = {0};
+    struct plan_paths kept = {0};
     enum err_code code = begin(source, change, &name, ret);
     if (!code)
-        code = kept_load(source, change, &kept);
+        code = plan_paths_load(source, change->edits, &kept);
     if (!code)
         code = check_unchanged(source, change, kept);
     if (code)
@@ -414,10 +527,10 @@ enum err_code plan_restore(const struct history_source *source, const struct his
                   (name.is_directory && change->scope.kind != HISTORY_FILE);
     if (!exists && !change->may_be_empty)
         return err_set(source->err, ERR_NOT_FOUND, "the path did not exist at that point");
-    code = gather_all(source, comparison, exists, kept, change->has_new_times ? HISTORY_MTIME : 0,
-                      ret);
+    code = gather_all(source, change, comparison, exists, kept, ret);
     if (code)
         return code;
+    keep_folders_of_leases(source, ret);
     decide_groups(ret);
     drop_equal(ret);
     return finish(source, ret);
@@ -440,7 +553,7 @@ static enum err_code check_parents(const struct history_source *source, struct h
 }
 
 static enum err_code gather_edits(const struct history_source *source,
-                                  const struct history_scope *scope, struct bytes edits,
+                                  const struct history_change *change, struct bytes edits,
                                   struct plan *ret)
 {
     struct cursor cursor;
@@ -450,11 +563,13 @@ static enum err_code gather_edits(const struct history_source *source,
     if (code)
         return code;
     if (count > source->settings.rename_keys_max)
-        return too_many_keys(source);
+        return plan_too_many_keys(source);
     ret->steps = ARENA_NEW_ARRAY(source->arena, struct plan_step *, count);
-    for (cursor = cursor_of(edits); !code && history_edit_next(&cursor, &edit); ret->count++) {
-        ret->steps[ret->count] = ARENA_NEW(source->arena, struct plan_step);
-        code = edits_plan_step(source, scope, &edit, ret->steps[ret->count]);
+    for (cursor = cursor_of(edits); !code && history_edit_next(&cursor, &edit);) {
+        struct plan_step *step = ARENA_NEW(source->arena, struct plan_step);
+        code = edits_plan_step(source, &change->scope, &edit, step);
+        if (!change->skips_leases || !tree_pair_has_lease(&step->pair))
+            ret->steps[ret->count++] = step;
     }
     return code;
 }
@@ -464,13 +579,13 @@ enum err_code plan_publish(const struct history_source *source, const struct his
 {
     struct bytes edits;
     *ret = (struct plan){0};
-    enum err_code code = plan_check_unchanged(source, change->scope, change->unchanged_since);
+    enum err_code code = check_unchanged(source, change, (struct plan_paths){0});
     if (!code)
         code = check_parents(source, change->scope);
     if (!code)
         code = edits_load(source, change, &edits);
     if (!code)
-        code = gather_edits(source, &change->scope, edits, ret);
+        code = gather_edits(source, change, edits, ret);
     return code ? code : finish(source, ret);
 }
 
@@ -483,6 +598,6 @@ enum err_code plan_pin(const struct history_source *source, const struct history
     if (!code && !name.is_directory && change->scope.key.size)
         code = err_set(source->err, ERR_NOT_FOUND, "no such folder existed at that point");
     if (!code)
-        code = gather_all(source, comparison, true, (struct kept){0}, 0, ret);
+        code = gather_all(source, change, comparison, true, (struct plan_paths){0}, ret);
     return code ? code : finish(source, ret);
 }

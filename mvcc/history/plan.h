@@ -4,6 +4,7 @@
 #define MVCC_HISTORY_PLAN_H
 
 #include "mvcc/history/compare.h"
+#include "proto/history_edit.h"
 
 struct plan_step {
     struct tree_pair pair; /* from the current state to the source; for a pin, from nothing */
@@ -15,14 +16,21 @@ struct plan_step {
     /* The new value, or its list of pieces, is data instead of a reference to a stored one. */
     bool has_data;
     struct bytes data;
+    /* Of an undo: */
+    kv_rev base_revision; /* of the state that returns */
+    bool joins_file;      /* the name is added to the existing file with its old id */
+    bool writes_links;    /* its value goes to all names of the file */
+    bool is_implied;      /* the step of another name writes this one too */
 };
 
 struct plan {
     struct history_pin source; /* see pins_check_source */
     struct plan_step **steps;  /* in the order of keys */
     size_t count;
-    uint64_t bytes; /* added to the quota, approximately */
-    bool creates;   /* false: it only deletes */
+    uint64_t bytes;                       /* added to the quota, approximately */
+    bool creates;                         /* false: it only deletes */
+    struct history_difference *obstacles; /* what it leaves as it is, in the order of keys */
+    size_t obstacle_count, obstacle_capacity;
 };
 
 enum err_code plan_restore(const struct history_source *source, const struct history_change *change,
@@ -38,5 +46,31 @@ enum err_code plan_check_unchanged(const struct history_source *source, struct h
                                    kv_rev since) MUST_USE;
 /* Returns TOO_WIDE if one change may not write so many bytes. */
 enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes) MUST_USE;
+
+/* ---- shared with undo.h ---- */
+
+/* The keys of a list of edits. */
+struct plan_paths {
+    struct history_edit *items; /* sorted */
+    size_t count;
+};
+
+/* INVALID: edits is malformed. */
+enum err_code plan_paths_load(const struct history_source *source, struct bytes edits,
+                              struct plan_paths *ret) MUST_USE;
+bool plan_paths_contain(const struct plan_paths *paths, struct bytes key, bool is_directory);
+
+/* Returns the step of a file or folder, or NULL. The steps must be in the order of keys. */
+const struct plan_step *plan_find_step(const struct plan *plan, struct bytes key,
+                                       bool is_directory);
+/* Adds a copy of pair. */
+void plan_add_obstacle(const struct history_source *source, struct plan *plan,
+                       const struct tree_pair *pair, enum history_obstacle obstacle);
+/* Also leaves only the first kind of obstacle for each path. */
+void plan_sort_obstacles(struct plan *plan);
+/* Sets bytes and creates. TOO_WIDE as plan_check_bytes. */
+enum err_code plan_measure(const struct history_source *source, struct plan *plan) MUST_USE;
+/* Returns TOO_WIDE. */
+enum err_code plan_too_many_keys(const struct history_source *source) MUST_USE;
 
 #endif

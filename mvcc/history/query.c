@@ -5,7 +5,7 @@
 #include "mvcc/history/feed.h"
 #include "mvcc/history/folder.h"
 #include "mvcc/history/pins.h"
-#include "mvcc/history/plan.h"
+#include "mvcc/history/undo.h"
 #include "mvcc/index/range.h"
 #include "proto/base/limits.h"
 
@@ -57,15 +57,6 @@ static enum err_code run_log(const struct history_source *source, const struct h
 
 /* ---- differences ---- */
 
-static struct history_difference difference_of(const struct tree_pair *pair)
-{
-    return (struct history_difference){.key = pair->key,
-                                       .is_directory = pair->is_directory,
-                                       .aspects = pair->aspects,
-                                       .before = pair->before.state,
-                                       .after = pair->after.state};
-}
-
 struct page {
     struct tree_visitor visitor;
     struct arena *arena;
@@ -84,7 +75,7 @@ static bool page_add(struct tree_visitor *visitor, const struct tree_pair *pair)
     result->more = is_full && !bytes_equal(result->differences[result->count - 1].key, pair->key);
     if (!result->more) {
         struct tree_pair copy = tree_pair_copy(pair, page->arena);
-        result->differences[result->count++] = difference_of(&copy);
+        result->differences[result->count++] = tree_pair_difference(&copy);
     }
     return !result->more;
 }
@@ -134,18 +125,27 @@ static enum err_code run_effect(const struct history_source *source,
 static enum err_code run_plan(const struct history_source *source,
                               const struct history_query *query, struct history_result *ret)
 {
-    struct history_change change = {.action = HISTORY_RESTORE,
+    bool is_undo = query->kind == HISTORY_UNDO_PLAN;
+    struct history_change change = {.action = is_undo ? HISTORY_UNDO : HISTORY_RESTORE,
                                     .scope = query->scope,
                                     .revision = query->revision,
-                                    .may_be_empty = query->may_be_empty};
+                                    .may_be_empty = query->may_be_empty,
+                                    .edits = query->edits,
+                                    .undone = query->undone,
+                                    .skips_leases = true};
     struct plan plan;
-    enum err_code code = plan_restore(source, &change, &plan);
+    enum err_code code =
+        is_undo ? undo_plan(source, &change, &plan) : plan_restore(source, &change, &plan);
     if (code)
         return code;
-    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, plan.count);
+    size_t obstacle_count = is_undo || query->want_obstacles ? plan.obstacle_count : 0;
+    ret->differences =
+        ARENA_NEW_ARRAY(source->arena, struct history_difference, plan.count + obstacle_count);
     for (size_t i = 0; i < plan.count; i++)
         if (plan.steps[i]->pair.aspects)
-            ret->differences[ret->count++] = difference_of(&plan.steps[i]->pair);
+            ret->differences[ret->count++] = tree_pair_difference(&plan.steps[i]->pair);
+    for (size_t i = 0; i < obstacle_count; i++)
+        ret->differences[ret->count++] = plan.obstacles[i];
     return ERR_OK;
 }
 
@@ -165,6 +165,7 @@ enum err_code history_query_run(const struct history_source *source,
     case HISTORY_DIFF:
         return run_diff(source, query, ret);
     case HISTORY_PLAN:
+    case HISTORY_UNDO_PLAN:
         return run_plan(source, query, ret);
     case HISTORY_FEED:
         ret->feed = ARENA_NEW(source->arena, struct feed_page);

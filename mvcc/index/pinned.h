@@ -3,6 +3,7 @@
  *     .concordfs/pin/name/DIRECTORY NAME   finds a pin; its mod revision is the pin's id
  *     .concordfs/pin/data/ID               exists while the pin does; its value is DIRECTORY NAME
  *     .concordfs/pin/data/ID/KEY           the copy of KEY: a user's key, or a record
+ *     .concordfs/pin/data/ID/.concordfs/leased/KEY   KEY had a lease, which its copy has not
  *
  * All keys of a pin are written in one revision, and deleted in one. index.h reads the copies in
  * the place of the keys when it is given the pin's revision.
@@ -21,6 +22,7 @@
 
 #define PIN_NAME_PREFIX KV_PIN_PREFIX "name/"
 #define PIN_DATA_PREFIX KV_PIN_PREFIX "data/"
+#define PIN_LEASED_PREFIX KV_SYSTEM_PREFIX "leased/" /* among the copies */
 
 /* Appends the key that exists while the pin with this id does. */
 void pin_marker_append(struct buf *ret, kv_rev id);

@@ -1,5 +1,6 @@
 #include "mvcc/store/links.h"
 
+#include "mvcc/index/link_rows.h"
 #include "mvcc/index/system.h"
 #include "mvcc/store/rename.h"
 #include "mvcc/store/store_internal.h"
@@ -7,22 +8,6 @@
 #include "proto/base/limits.h"
 
 /* ---- column n ---- */
-
-enum row_kind { ROW_FILE = 'f', ROW_NAME = 'n', ROW_SHARED = 's' };
-
-#define ROW_HEAD_SIZE 10
-
-static struct bytes row_of(struct arena *arena, enum row_kind kind, uint64_t file_id,
-                           struct bytes key)
-{
-    uint8_t *row = arena_alloc(arena, ROW_HEAD_SIZE + key.size);
-    row[0] = COLUMN_LINK;
-    row[1] = (uint8_t)kind;
-    put_be64(row + 2, file_id);
-    if (key.size)
-        memcpy(row + ROW_HEAD_SIZE, key.data, key.size);
-    return bytes_of(row, ROW_HEAD_SIZE + key.size);
-}
 
 static uint64_t number_of(struct bytes value)
 {
@@ -51,8 +36,9 @@ static void number_set(struct txn *txn, struct bytes row, uint64_t number)
 static enum err_code file_of(struct txn *txn, struct bytes key, uint64_t *ret, struct err *err)
 {
     *ret = 0;
-    return txn->store->has_links ? number_get(txn, row_of(&txn->arena, ROW_FILE, 0, key), ret, err)
-                                 : ERR_OK;
+    return txn->store->has_links
+               ? number_get(txn, link_row_key(&txn->arena, LINK_ROW_FILE, 0, key), ret, err)
+               : ERR_OK;
 }
 
 static bool is_within(const struct view_iterator *rows, struct bytes prefix)
@@ -70,12 +56,12 @@ static enum err_code rows_end(struct view_iterator *rows, struct err *err)
 enum err_code links_find(const struct view *view, uint64_t file_id, struct bytes prefix,
                          struct arena *arena, struct bytes *ret, struct err *err)
 {
-    struct bytes first = row_of(arena, ROW_NAME, file_id, prefix);
+    struct bytes first = link_row_key(arena, LINK_ROW_NAME, file_id, prefix);
     struct view_iterator *rows = view_iterator_new(view);
     view_iterator_seek(rows, first);
     bool is_found = is_within(rows, first);
     if (is_found)
-        *ret = arena_copy(arena, bytes_skip(view_iterator_key(rows), ROW_HEAD_SIZE));
+        *ret = arena_copy(arena, bytes_skip(view_iterator_key(rows), LINK_ROW_HEAD_SIZE));
     enum err_code code = rows_end(rows, err);
     return code || is_found ? code : ERR_NOT_FOUND;
 }
@@ -91,7 +77,7 @@ enum err_code links_exist(const struct view *view, bool *ret, struct err *err)
 
 enum err_code links_shared_bytes(const struct view *view, uint64_t *ret, struct err *err)
 {
-    static const uint8_t kind[] = {COLUMN_LINK, ROW_SHARED};
+    static const uint8_t kind[] = {COLUMN_LINK, LINK_ROW_SHARED};
     struct bytes prefix = bytes_of(kind, sizeof kind);
     struct view_iterator *rows = view_iterator_new(view);
     *ret = 0;
@@ -193,13 +179,13 @@ enum err_code links_record_changed(struct txn *txn, struct bytes key, const stru
     if (code)
         return code;
     if (old != now)
-        number_set(txn, row_of(&txn->arena, ROW_FILE, 0, key), now);
+        number_set(txn, link_row_key(&txn->arena, LINK_ROW_FILE, 0, key), now);
     if (old && old != now) {
-        batch_delete(txn->batch, row_of(&txn->arena, ROW_NAME, old, key));
+        batch_delete(txn->batch, link_row_key(&txn->arena, LINK_ROW_NAME, old, key));
         touch(txn, old)->has_new_records = true;
     }
     if (now && old != now)
-        batch_put(txn->batch, row_of(&txn->arena, ROW_NAME, now, key), BYTES_EMPTY);
+        batch_put(txn->batch, link_row_key(&txn->arena, LINK_ROW_NAME, now, key), BYTES_EMPTY);
     if (now) {
         struct touched *file = touch(txn, now);
         file->source = arena_copy(&txn->arena, key);
@@ -238,21 +224,20 @@ enum err_code links_value_put(struct txn *txn, const struct kv_put *put, struct 
 static enum err_code names_list_all(struct txn *txn, uint64_t file_id, struct name **ret,
                                     uint32_t *ret_count, struct err *err)
 {
-    struct bytes prefix = row_of(&txn->arena, ROW_NAME, file_id, BYTES_EMPTY);
-    struct view_iterator *rows = view_iterator_new(&txn->view);
-    for (view_iterator_seek(rows, prefix); is_within(rows, prefix); view_iterator_next(rows)) {
+    struct bytes *keys;
+    enum err_code code = link_rows_list(&txn->view, file_id, &txn->arena, &keys, ret_count, err);
+    for (uint32_t i = 0; i < *ret_count; i++) {
         *ret = ARENA_NEW(&txn->arena, struct name);
-        (*ret)->key = arena_copy(&txn->arena, bytes_skip(view_iterator_key(rows), ROW_HEAD_SIZE));
+        (*ret)->key = keys[i];
         ret = &(*ret)->next;
-        ++*ret_count;
     }
-    return rows_end(rows, err);
+    return code;
 }
 
 static enum err_code count_once(struct txn *txn, uint64_t file_id, const struct name *source,
                                 uint32_t count, struct err *err)
 {
-    struct bytes row = row_of(&txn->arena, ROW_SHARED, file_id, BYTES_EMPTY);
+    struct bytes row = link_row_key(&txn->arena, LINK_ROW_SHARED, file_id, BYTES_EMPTY);
     bool is_shared = source && source->has_value && !source->value.is_inline;
     uint64_t old, now = is_shared ? (count - 1) * stored_size(&source->value) : 0;
     enum err_code code = number_get(txn, row, &old, err);

@@ -58,6 +58,13 @@ static enum err_code put_copy(struct txn *txn, struct bytes space, const struct 
     return code ? code : rename_record_put(txn, name_joined(&txn->arena, space, key), &meta, err);
 }
 
+static enum err_code put_lease_mark(struct txn *txn, struct bytes space, struct bytes key,
+                                    struct err *err)
+{
+    struct bytes mark = name_joined(&txn->arena, BYTES_LITERAL(PIN_LEASED_PREFIX), key);
+    return txn_put_key(txn, name_joined(&txn->arena, space, mark), BYTES_EMPTY, 0, NULL, err);
+}
+
 static enum err_code put_names(struct txn *txn, const struct history_change *change,
                                const struct history_pin *pin, struct err *err)
 {
@@ -91,8 +98,12 @@ enum err_code pin_create(struct txn *txn, const struct history_source *source,
                       .action = HISTORY_PIN, .source = plan.source.source, .pin = change->name});
     struct bytes space = key_of(txn, pin_space_append, txn->main);
     code = put_names(txn, change, &plan.source, source->err);
-    for (size_t i = 0; i < plan.count && !code; i++)
+    for (size_t i = 0; i < plan.count && !code; i++) {
+        const struct tree_pair *pair = &plan.steps[i]->pair;
         code = put_copy(txn, space, plan.steps[i], source->err);
+        if (!code && change->skips_leases && pair->after.state.has_lease)
+            code = put_lease_mark(txn, space, pair->key, source->err);
+    }
     return code;
 }
 

@@ -1,6 +1,8 @@
 #include "mvcc/store/restore.h"
 
+#include "mvcc/history/undo.h"
 #include "mvcc/store/lease_rows.h"
+#include "mvcc/store/links.h"
 #include "mvcc/store/pieces.h"
 #include "mvcc/store/publishers.h"
 #include "mvcc/store/rename.h"
@@ -92,7 +94,8 @@ static enum err_code put_file(struct txn *txn, const struct plan_step *step, boo
         meta.for_create = pair->before.value.create_revision;
         meta.mtime_for = keeps_value ? pair->before.value.mod.main : 0;
     } else {
-        meta.file_id = meta_file_id(txn->store->origin, step->first_link, txn->main, NULL);
+        if (!step->joins_file)
+            meta.file_id = meta_file_id(txn->store->origin, step->first_link, txn->main, NULL);
         meta.links = step->link_count > 1 ? step->link_count : 0;
     }
     enum err_code code =
@@ -121,6 +124,7 @@ static enum err_code put_folder(struct txn *txn, const struct plan_step *step, s
 static enum err_code write_plan(struct txn *txn, const struct history_change *change,
                                 const struct plan *plan, struct err *err)
 {
+    bool has_new_times = change->has_new_times || change->action == HISTORY_UNDO;
     enum err_code code = ERR_OK;
     txn_note(txn, &(struct note){.action = change->action,
                                  .source = plan->source.source,
@@ -132,11 +136,27 @@ static enum err_code write_plan(struct txn *txn, const struct history_change *ch
             code = delete_current(txn, &plan->steps[i]->pair, err);
     for (size_t i = 0; i < plan->count && !code; i++) {
         const struct plan_step *step = plan->steps[i];
-        if (step->pair.after.state.exists)
+        if (step->pair.after.state.exists && !step->is_implied)
             code = step->pair.is_directory ? put_folder(txn, step, err)
-                                           : put_file(txn, step, change->has_new_times, err);
+                                           : put_file(txn, step, has_new_times, err);
     }
+    for (size_t i = 0; i < plan->count && !code; i++)
+        if (plan->steps[i]->writes_links)
+            code = links_value_put(
+                txn, &(struct kv_put){.key = plan->steps[i]->pair.key, .to_all_links = true}, err);
     return code;
+}
+
+static enum err_code undo_revisions(struct txn *txn, const struct history_source *source,
+                                    const struct history_change *change)
+{
+    struct plan plan;
+    enum err_code code = undo_plan(source, change, &plan);
+    if (!code)
+        code = undo_check_overlaps(&plan, source->err);
+    if (!code)
+        code = plan_admit(txn, &plan, source->err);
+    return code ? code : write_plan(txn, change, &plan, source->err);
 }
 
 static enum err_code replace_scope(struct txn *txn, const struct history_source *source,
@@ -182,12 +202,14 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
                                     .err = err};
     if (!txn->privileged)
         return err_set(err, ERR_DENIED,
-                       "only root and the member's user may restore, publish and pin");
+                       "only root and the member's user may restore, undo, publish and pin");
     enum err_code code = history_change_validate(change, err);
     if (code || (txn->publisher && publishers_is_repeated(txn)))
         return code;
     if (change->action == HISTORY_RESTORE || change->action == HISTORY_PUBLISH)
         return replace_scope(txn, &source, change);
+    if (change->action == HISTORY_UNDO)
+        return undo_revisions(txn, &source, change);
     if (change->action == HISTORY_UNGUARD)
         return rollback_guards_end(txn, change, err);
     return change->action == HISTORY_PIN ? pin_create(txn, &source, change)

@@ -1,5 +1,5 @@
-/* Applies the changes of proto/history.h: restores, publishes, and the creation and release of
- * pins. What they write is decided in mvcc/history/plan.h.
+/* Applies the changes of proto/history.h: restores, publishes, undos, and the creation and release
+ * of pins. What they write is decided in mvcc/history/plan.h.
  *
  * Threads: writer only.
  */

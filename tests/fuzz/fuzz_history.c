@@ -3,6 +3,7 @@
 #include "proto/base/limits.h"
 #include "proto/history.h"
 #include "proto/history_edit.h"
+#include "proto/revision_set.h"
 #include "proto/when.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -21,6 +22,15 @@ static void check_when(struct bytes text)
         return;
     when_format_name(when.time, 7, name);
     CHECK(when_parse_name(bytes_of_text(name)).revision == 7);
+}
+
+static void check_revision_set(struct bytes from)
+{
+    struct revision_run run = {0}, bounds = revision_set_bounds(from);
+    struct cursor set = cursor_of(from);
+    for (kv_rev last = 0; revision_set_next(&set, &run); last = run.last)
+        CHECK(last < run.first && run.first <= run.last && !kv_is_pin(run.last));
+    CHECK(bounds.last == (set.failed ? 0 : run.last));
 }
 
 /* What was decoded can be encoded, and decoded again. */
@@ -60,6 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena = {0};
     struct buf encoded[5] = {0};
     check_when(bytes_of(data, size));
+    check_revision_set(bytes_of(data, size));
     check_messages(bytes_of(data, size), &arena, encoded);
     for (size_t i = 0; i < ARRAY_COUNT(encoded); i++)
         buf_release(&encoded[i]);

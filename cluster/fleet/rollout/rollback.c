@@ -39,7 +39,8 @@ void rollback_take(struct rollback *rollback, const struct history_result *resul
         struct history_edit path = {.key = arena_copy(&rollback->arena, found->key),
                                     .is_directory = found->is_directory};
         rollback->last = path.key;
-        if (exclusions_match(rollback->exclusions, &rollback->top, found))
+        if (history_ends_with_lease(found) ||
+            exclusions_match(rollback->exclusions, &rollback->top, found))
             buf_append(&rollback->paths, bytes_of(&path, sizeof path));
         else
             rollback->is_superseded |= is_since_publish;

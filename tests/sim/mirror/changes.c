@@ -4,6 +4,7 @@
 #include "proto/history_edit.h"
 #include "proto/meta.h"
 #include "proto/piece_edit.h"
+#include "proto/revision_set.h"
 #include "tests/sim/mirror/source.h"
 
 #define PIECE_LEASE 1
@@ -220,6 +221,23 @@ static void change_history(struct change *change, enum history_action action)
     source_append(change->source, (struct entry_request){.kind = ENTRY_HISTORY, .change = request});
 }
 
+/* Below LEVEL_UNDO, and at an overlap, the entry changes nothing. */
+static void undo(struct change *change)
+{
+    kv_rev last = store_revision(change->source->newest.store) - (kv_rev)below(change, 3);
+    kv_rev revisions[] = {last - 1 - (kv_rev)below(change, 2), last};
+    struct buf set = {0};
+    if (revisions[0] <= 1)
+        return;
+    revision_set_encode(revisions, ARRAY_COUNT(revisions), &set);
+    struct history_change request = {
+        .action = HISTORY_UNDO,
+        .scope = {HISTORY_TREE, bytes_of_text(folders[below(change, 4)])},
+        .undone = buf_bytes(&set)};
+    source_append(change->source, (struct entry_request){.kind = ENTRY_HISTORY, .change = request});
+    buf_release(&set);
+}
+
 static void add_edit(struct change *change, struct bytes key, struct buf *edits)
 {
     struct history_edit edit = {.key = key, .kind = below(change, HISTORY_EDIT_LIST + 1)};
@@ -277,7 +295,7 @@ static void move_any(struct change *change)
 void source_change(struct source *source, bool may_be_huge)
 {
     struct change change = {.source = source};
-    size_t kind = below(&change, 48);
+    size_t kind = below(&change, 51);
     if (kind < 10)
         put(&change, (struct kv_put){.key = any_file(&change),
                                      .value = any_value(&change),
@@ -306,6 +324,8 @@ void source_change(struct source *source, bool may_be_huge)
         source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
                                                      .compact = {.revision = any_revision(&change),
                                                                  .scrub = source->count % 2}});
+    else if (kind >= 48)
+        undo(&change);
     else if (kind >= 43)
         put_edit(&change, any_file(&change));
     else if (kind >= 40)

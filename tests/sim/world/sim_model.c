@@ -488,16 +488,30 @@ static bool needs_put(const struct sim_key *key, const struct sim_version *old)
     return old && !(live(key) && bytes_equal(live(key)->value, old->value));
 }
 
+/* A pin knows which keys had a lease only if it was made with skips_leases. */
+static bool knows_leases(const struct sim_model *model, const struct history_change *change)
+{
+    return change->skips_leases && (!kv_is_pin(change->revision) || sim_model_find_pin(model, change->revision)->knows_leases);
+}
+
+static bool is_restored(const struct sim_model *model, const struct history_change *change, const struct sim_key *key,
+                        kv_rev source)
+{
+    const struct sim_version *old = sim_model_at(model, key->key, source);
+    return sim_model_in_scope(&change->scope, key->key) && !(change->skips_leases && live(key) && live(key)->lease) &&
+           !(knows_leases(model, change) && old && old->lease);
+}
+
 static enum err_code restore(struct sim_model *model, const struct history_change *change, kv_rev source)
 {
     for (size_t i = 0; i < model->key_count && model->is_alarmed; i++)
-        if (sim_model_in_scope(&change->scope, model->keys[i]->key) &&
+        if (is_restored(model, change, model->keys[i], source) &&
             needs_put(model->keys[i], sim_model_at(model, model->keys[i]->key, source)))
             return ERR_NO_SPACE;
     for (size_t i = 0; i < model->key_count; i++) {
         struct sim_key *key = model->keys[i];
         const struct sim_version *old = sim_model_at(model, key->key, source);
-        if (!sim_model_in_scope(&change->scope, key->key))
+        if (!is_restored(model, change, key, source))
             continue;
         if (!old && live(key))
             delete_one(model, key);
@@ -515,11 +529,13 @@ static enum err_code pin(struct sim_model *model, const struct history_change *c
 {
     if (model->is_alarmed)
         return ERR_NO_SPACE;
+    bool knows = knows_leases(model, change);
     GROW(model->pins, model->pin_count, model->pin_capacity);
     model->pins[model->pin_count++] = (struct sim_pin){
         .scope = {change->scope.kind, arena_copy(&model->values, change->scope.key)},
         .name = arena_copy(&model->values, change->name),
         .source = source,
+        .knows_leases = knows,
         .created = model->revision + 1};
     return ERR_OK;
 }

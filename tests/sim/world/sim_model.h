@@ -61,6 +61,7 @@ struct sim_pin {
     struct bytes name;
     kv_rev source;                  /* what it shows; never a pin */
     kv_rev created, released;       /* 0: not yet */
+    bool knows_leases;
 };
 
 struct sim_model;

@@ -192,6 +192,13 @@ static inline struct bytes value_at(struct tree *tree, struct bytes key, kv_rev 
     return found.count ? found.items[0].value : (struct bytes){0};
 }
 
+static inline struct kv_name name_of(struct tree *tree, const char *directory, const char *name)
+{
+    struct kv_name found;
+    assert_ok(tree_lookup(tree, directory, name, &found));
+    return found;
+}
+
 /* Returns size equal bytes, which live until the next call. */
 static inline struct bytes filled(int byte, size_t size)
 {

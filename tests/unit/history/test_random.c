@@ -1,8 +1,11 @@
-/* Random changes, restores, publishes, pins and compactions. The reference is what lookups show of
- * each of a fixed set of keys, noted after every revision. SEEDS sets the number of runs. */
+/* Random changes, restores, undos, publishes, pins and compactions. The reference is what lookups
+ * show of each of a fixed set of keys, noted after every revision. SEEDS sets the number of runs.
+ */
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
 #include "proto/history_edit.h"
+#include "proto/level.h"
+#include "proto/revision_set.h"
 #include "tests/unit/history/fixture.h"
 
 enum { STEPS = 150, REVISIONS_MAX = 4 * STEPS + 4, PIN_COUNT = 3 };
@@ -16,7 +19,8 @@ static const char *const keys[] = {"/a",   "/d",     "/d.x",   "/d/a", "/d/b", "
 struct image {
     struct {
         bool is_file, is_folder;
-        uint64_t file, folder; /* hashes of content and attributes */
+        uint64_t file, folder;        /* hashes of content and attributes */
+        uint64_t content, attributes; /* the parts of file, without the time */
         uint64_t id;
         uint32_t links;
     } at[KEY_COUNT];
@@ -62,6 +66,8 @@ static struct image image_at(struct tree *tree, kv_rev revision)
         uint64_t hash = attribute_hash(&meta) + meta.type +
                         hash_u64((uint64_t)(has_mtime ? meta.mtime : name.mod_time));
         image.at[i].file = hash_bytes(hash, value_at(tree, bytes_of_text(keys[i]), revision));
+        image.at[i].content = hash_bytes(0, value_at(tree, bytes_of_text(keys[i]), revision));
+        image.at[i].attributes = attribute_hash(&meta) + meta.type;
         image.at[i].id =
             meta_file_id(TREE_CLUSTER, bytes_of_text(keys[i]), name.create_revision, &meta);
         image.at[i].links = meta.links > 1 ? meta.links : 1;
@@ -220,6 +226,59 @@ static void restore_and_check(struct run *run, const char *folder, kv_rev revisi
         if (!is_in(folder, i))
             assert_int_equal(now->at[i].file, run->images[before].at[i].file);
     assert_int_equal(query(tree, dry_run).count, 0);
+}
+
+/* Returns true if two images have the same file at i, whatever its time. */
+static bool is_same_file(const struct image *left, const struct image *right, size_t i)
+{
+    return left->at[i].is_file == right->at[i].is_file &&
+           left->at[i].content == right->at[i].content &&
+           left->at[i].attributes == right->at[i].attributes;
+}
+
+static bool has_links(const struct run *run, size_t i, kv_rev since)
+{
+    for (kv_rev revision = since; revision <= run->noted; revision++)
+        if (run->images[revision].at[i].links > 1)
+            return true;
+    return false;
+}
+
+/* Undoes a run of revisions. Only others' changes can overlap with it. */
+static void undo_and_check(struct run *run)
+{
+    struct tree *tree = run->tree;
+    kv_rev before = newest(tree), last = before - (kv_rev)(below(run, 2) * below(run, 8));
+    kv_rev revisions[4], base = last - 1 - (kv_rev)below(run, ARRAY_COUNT(revisions));
+    struct buf set = {0};
+    if (base < lowest(run))
+        return;
+    for (kv_rev revision = base + 1; revision <= last; revision++)
+        revisions[revision - base - 1] = revision;
+    revision_set_encode(revisions, (size_t)(last - base), &set);
+    enum err_code code =
+        change(tree, (struct history_change){
+                         .action = HISTORY_UNDO, .scope = scope_of(""), .undone = buf_bytes(&set)});
+    buf_release(&set);
+    note_images(run);
+    validate(tree);
+    assert_in_range(newest(tree), before, before + !code);
+    if (code == ERR_CONFLICT && last < before)
+        return;
+    if (code)
+        fail_msg("undo of %d to %d: %s", (int)base + 1, (int)last, tree->err.text);
+    const struct image *old = &run->images[base], *result = &run->images[last];
+    const struct image *current = &run->images[before], *now = &run->images[run->noted];
+    for (size_t i = 0; i < KEY_COUNT; i++) {
+        if (last < before && has_links(run, i, base))
+            continue;
+        if (is_same_file(old, result, i))
+            assert_true(is_same_file(now, current, i));
+        else if (is_same_file(result, current, i))
+            assert_true(is_same_file(now, old, i));
+        for (size_t k = 0; k < i && last == before && old->at[i].is_file; k++)
+            assert_int_equal(now->at[i].id == now->at[k].id, old->at[i].id == old->at[k].id);
+    }
 }
 
 static void use_pin(struct run *run)
@@ -435,7 +494,7 @@ static void check_queries(struct run *run)
 
 static void take_step(struct run *run)
 {
-    size_t kind = below(run, 22);
+    size_t kind = below(run, 25);
     kv_rev revision = any_revision(run);
     if (kind < 12)
         change_files(run);
@@ -447,6 +506,8 @@ static void take_step(struct run *run)
         assert_ok(announce(run->tree, revision));
     else if (kind == 18)
         walk(run->tree, 1);
+    else if (kind >= 22)
+        undo_and_check(run);
     else if (kind >= 20)
         publish_and_check(run, any_folder(run));
     else
@@ -463,6 +524,7 @@ static void restores_pins_and_queries_match_the_noted_states(void **state)
         rand_init(&run.rand, seed);
         setup(state);
         run.tree = *state;
+        run.tree->store->level = LEVEL_UNDO;
         for (int step = 0; step < STEPS; step++)
             take_step(&run);
         walk(run.tree, SIZE_MAX);

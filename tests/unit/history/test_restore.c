@@ -2,13 +2,6 @@
 #include "proto/fleet_range.h"
 #include "tests/unit/history/fixture.h"
 
-static struct kv_name name_of(struct tree *tree, const char *directory, const char *name)
-{
-    struct kv_name found;
-    assert_ok(tree_lookup(tree, directory, name, &found));
-    return found;
-}
-
 static struct meta meta_of(struct tree *tree, struct bytes record)
 {
     struct meta meta;

@@ -1,0 +1,484 @@
+#include "mvcc/history/undo.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "mvcc/index/changes.h"
+#include "mvcc/index/range.h"
+#include "proto/base/limits.h"
+#include "proto/revision_set.h"
+
+/* Stored keys that the revisions may change, for each file of the setting rename_keys. A save under
+ * a temporary name changes about ten. */
+#define CHANGES_PER_FILE 32
+
+#define ATTRIBUTES (HISTORY_MODE | HISTORY_OWNER | HISTORY_XATTRS)
+#define WHOLE (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_LINKS) /* never merged with others */
+
+/* One revision's change of a file or folder. */
+struct touch {
+    struct bytes key;
+    bool is_directory;
+    kv_rev revision;
+};
+
+struct undo {
+    const struct history_source *source;
+    struct history_source scratch; /* its arena is cleared for each path */
+    struct history_scope scope;
+    struct plan_paths paths;
+    kv_rev first;          /* of all revisions */
+    struct buf touches;    /* of struct touch */
+    uint64_t counts[2][2]; /* of steps, by is_directory and whether they delete */
+    struct plan *plan;
+};
+
+static struct history_scope parent_of(struct bytes key)
+{
+    return history_scope_of_directory(kv_lookup_of(key).directory);
+}
+
+/* ---- what the revisions have touched ---- */
+
+static bool is_selected(const struct undo *undo, const struct touch *touch)
+{
+    if (history_scope_contains(&undo->scope, touch->key))
+        return touch->is_directory ? undo->scope.kind != HISTORY_FILE : true;
+    if (touch->is_directory && plan_paths_contain(&undo->paths, touch->key, true))
+        return true;
+    for (struct history_scope tree = {HISTORY_TREE, touch->key};
+         undo->paths.count && tree.kind == HISTORY_TREE; tree = parent_of(tree.key))
+        if (plan_paths_contain(&undo->paths, tree.key, false))
+            return true;
+    return false;
+}
+
+static void add_touch(struct undo *undo, const struct change_row *row)
+{
+    struct touch touch = {.is_directory = bytes_starts_with(row->key, part_prefix(PART_DIRECTORY)),
+                          .revision = row->revision.main};
+    if (!scope_is_changed_by(&(struct history_scope){.kind = HISTORY_EVERYTHING}, row->key,
+                             &touch.key) ||
+        !is_selected(undo, &touch))
+        return;
+    touch.key = arena_copy(undo->source->arena, touch.key);
+    buf_append(&undo->touches, bytes_of(&touch, sizeof touch));
+}
+
+static enum err_code gather_run(struct undo *undo, struct revision_run run, uint64_t *seen)
+{
+    const struct history_source *source = &undo->scratch;
+    uint64_t limit = source->settings.rename_keys_max;
+    struct change_cursor cursor;
+    struct change_row row;
+    enum err_code code;
+    limit = limit > RENAME_KEYS_MAX_DEFAULT ? limit : RENAME_KEYS_MAX_DEFAULT;
+    change_cursor_init(&cursor, source->view, (struct revision){run.first, 0});
+    while (!(code = change_cursor_next(&cursor, source->arena, &row, source->err)) &&
+           row.revision.main <= run.last && ++*seen / CHANGES_PER_FILE <= limit) {
+        add_touch(undo, &row);
+        arena_clear(source->arena);
+    }
+    change_cursor_release(&cursor);
+    if (*seen / CHANGES_PER_FILE > limit)
+        return err_set(source->err, ERR_TOO_WIDE,
+                       "the command has made more changes than the setting rename_keys allows");
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static int compare_paths(const struct touch *left, const struct touch *right)
+{
+    int order = bytes_compare(left->key, right->key);
+    return order ? order : left->is_directory - right->is_directory;
+}
+
+static int by_path_and_revision(const void *left, const void *right)
+{
+    const struct touch *a = left, *b = right;
+    int order = compare_paths(a, b);
+    return order ? order : (a->revision > b->revision) - (a->revision < b->revision);
+}
+
+static enum err_code gather_touches(struct undo *undo, struct bytes revisions)
+{
+    struct cursor set = cursor_of(revisions);
+    struct revision_run run = {0};
+    uint64_t seen = 0;
+    enum err_code code = ERR_OK;
+    while (!code && revision_set_next(&set, &run))
+        code = gather_run(undo, run, &seen);
+    if (!code && undo->touches.size)
+        qsort(undo->touches.data, undo->touches.size / sizeof(struct touch), sizeof(struct touch),
+              by_path_and_revision);
+    return code;
+}
+
+/* ---- one file or folder ---- */
+
+struct states {
+    struct touch path; /* with its last revision */
+    struct tree_side base, result, current;
+};
+
+static enum err_code side_at(const struct undo *undo, const struct touch *path, kv_rev revision,
+                             struct tree_side *ret)
+{
+    return tree_side_at(&undo->scratch, path->key, revision, path->is_directory, ret);
+}
+
+/* Times and link counts are ignored: an undo does not restore the first, and the second follow from
+ * other names. */
+static enum err_code differ(const struct undo *undo, struct bytes key, const struct tree_side *left,
+                            const struct tree_side *right, unsigned *ret)
+{
+    enum err_code code = compare_sides(&undo->scratch, key, left, key, right, ret);
+    *ret &= ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS);
+    return code;
+}
+
+/* Returns HISTORY_LINKS if the name has left or joined a file with other names. */
+static unsigned relinked(const struct tree_side *left, const struct tree_side *right)
+{
+    bool is_other_file = left->state.exists && right->state.exists &&
+                         left->state.meta.file_id != right->state.meta.file_id;
+    return is_other_file && (tree_side_has_links(left) || tree_side_has_links(right))
+               ? HISTORY_LINKS
+               : 0;
+}
+
+/* Finds whether a stored key of path has a version after path->revision, up to until. */
+static enum err_code was_written(const struct undo *undo, const struct touch *path, kv_rev until,
+                                 bool *ret)
+{
+    const struct history_source *source = &undo->scratch;
+    enum key_part end = path->is_directory ? PART_COUNT : PART_DIRECTORY;
+    *ret = false;
+    for (enum key_part part = path->is_directory ? PART_DIRECTORY : PART_VALUE;
+         part < end && until > path->revision && !*ret; part++) {
+        struct head head;
+        enum err_code code = index_newest(source->view, part_key(part, path->key, source->arena),
+                                          until, &head, source->err);
+        if (code && code != ERR_NOT_FOUND)
+            return code;
+        *ret = !code && head.mod.main > path->revision;
+    }
+    return ERR_OK;
+}
+
+/* Finds whether others have changed the path between two of its touches. */
+static enum err_code find_interruption(const struct undo *undo, const struct touch *touches,
+                                       size_t count, bool *ret)
+{
+    enum err_code code = ERR_OK;
+    unsigned aspects = 0;
+    for (size_t i = 0; i + 1 < count && !code && !aspects; i++) {
+        struct tree_side left, right;
+        kv_rev until = touches[i + 1].revision - 1;
+        bool is_written;
+        arena_clear(undo->scratch.arena);
+        code = was_written(undo, &touches[i], until, &is_written);
+        if (code || !is_written)
+            continue;
+        code = side_at(undo, &touches[i], touches[i].revision, &left);
+        if (!code)
+            code = side_at(undo, &touches[i], until, &right);
+        if (!code)
+            code = differ(undo, touches[i].key, &left, &right, &aspects);
+    }
+    *ret = aspects != 0;
+    return code;
+}
+
+/* A folder without a record comes and goes with its keys, also before its own first touch. */
+static enum err_code read_base(const struct undo *undo, const struct touch *path, kv_rev first,
+                               struct tree_side *ret)
+{
+    struct tree_side earlier;
+    enum err_code code = side_at(undo, path, first - 1, ret);
+    if (code || !path->is_directory || ret->has_record || first == undo->first)
+        return code;
+    code = side_at(undo, path, undo->first - 1, &earlier);
+    if (!code && !earlier.has_record)
+        *ret = earlier;
+    return code;
+}
+
+static enum err_code read_states(const struct undo *undo, kv_rev first, struct states *states)
+{
+    const struct touch *path = &states->path;
+    bool is_written = false;
+    enum err_code code = read_base(undo, path, first, &states->base);
+    if (!code)
+        code = side_at(undo, path, undo->source->newest, &states->current);
+    if (!code)
+        code = was_written(undo, path, undo->source->newest, &is_written);
+    states->result = states->current;
+    return code || !is_written ? code : side_at(undo, path, path->revision, &states->result);
+}
+
+/* Returns the aspects of each part of a file that has one of aspects. */
+static unsigned parts_of(unsigned aspects)
+{
+    if (aspects & WHOLE)
+        return WHOLE | HISTORY_CONTENT | ATTRIBUTES;
+    return (aspects & HISTORY_CONTENT) | (aspects & ATTRIBUTES ? ATTRIBUTES : 0);
+}
+
+static bool grants_privileges(const struct meta *meta)
+{
+    bool grants = meta->has_mode && (meta->mode & (S_ISUID | S_ISGID));
+    for (size_t i = 0; i < meta->xattr_count; i++)
+        grants |= bytes_equal(meta->xattrs[i].name, XATTR_CAPABILITY);
+    return grants;
+}
+
+/* Returns the base, except for the part that only others have changed. */
+static struct tree_side merge(const struct states *states, unsigned kept)
+{
+    const struct tree_side *attributes = kept & ATTRIBUTES ? &states->current : &states->base;
+    struct tree_side side = kept & HISTORY_CONTENT ? states->current : states->base;
+    side.state.meta = attributes->state.meta;
+    side.state.meta.file_id = states->base.state.meta.file_id;
+    side.has_record = attributes->has_record;
+    side.record = attributes->record;
+    return side;
+}
+
+static enum err_code add_step(struct undo *undo, const struct tree_pair *pair,
+                              const struct states *states, kv_rev first)
+{
+    struct plan_step *step = ARENA_NEW(undo->source->arena, struct plan_step);
+    const struct history_state *base = &states->base.state, *result = &states->result.state;
+    *step = (struct plan_step){.pair = tree_pair_copy(pair, undo->source->arena),
+                               .base_revision = first - 1};
+    step->is_in_place = pair->before.state.exists && pair->after.state.exists &&
+                        !(pair->aspects & HISTORY_TYPE) &&
+                        (pair->is_directory || base->meta.file_id == result->meta.file_id);
+    undo->plan->steps[undo->plan->count++] = step;
+    uint64_t *count = &undo->counts[pair->is_directory][!pair->after.state.exists];
+    return ++*count > undo->source->settings.rename_keys_max ? plan_too_many_keys(undo->source)
+                                                             : ERR_OK;
+}
+
+/* Sets *ret_obstacle, or else pair->after and pair->aspects, which are 0 if nothing is to do. */
+static enum err_code decide(const struct undo *undo, const struct states *states,
+                            struct tree_pair *pair, enum history_obstacle *ret_obstacle)
+{
+    unsigned own = 0, others = 0, remaining = 0;
+    enum err_code code = differ(undo, pair->key, &states->base, &states->result, &own);
+    if (!code)
+        code = differ(undo, pair->key, &states->result, &states->current, &others);
+    remaining = own;
+    if (!code && others)
+        code = differ(undo, pair->key, &states->current, &states->base, &remaining);
+    if (relinked(&states->base, &states->result)) {
+        own |= HISTORY_LINKS;
+        remaining |= relinked(&states->current, &states->base);
+    }
+    pair->aspects = own && (others & WHOLE) ? remaining : remaining & parts_of(own);
+    if (code || !pair->aspects)
+        return code;
+    unsigned kept = parts_of(others);
+    pair->after = merge(states, kept);
+    /* Nobody has made this combination of content and attributes, so it gets no privileges. */
+    bool is_unsafe = kept && !pair->is_directory && grants_privileges(&pair->after.state.meta);
+    if (tree_pair_has_lease(pair))
+        *ret_obstacle = HISTORY_HAS_LEASE;
+    else if ((kept & parts_of(pair->aspects)) || is_unsafe)
+        *ret_obstacle = HISTORY_CHANGED_SINCE;
+    return ERR_OK;
+}
+
+static enum err_code plan_path(struct undo *undo, const struct touch *touches, size_t count)
+{
+    struct states states = {.path = touches[count - 1]};
+    enum history_obstacle obstacle = HISTORY_NO_OBSTACLE;
+    bool is_interrupted;
+    enum err_code code = find_interruption(undo, touches, count, &is_interrupted);
+    arena_clear(undo->scratch.arena);
+    if (!code)
+        code = read_states(undo, touches[0].revision, &states);
+    struct tree_pair pair = {.key = states.path.key,
+                             .is_directory = states.path.is_directory,
+                             .before = states.current,
+                             .after = states.base};
+    if (!code && is_interrupted)
+        obstacle = tree_pair_has_lease(&pair) ? HISTORY_HAS_LEASE : HISTORY_CHANGED_BETWEEN;
+    else if (!code)
+        code = decide(undo, &states, &pair, &obstacle);
+    if (!code && obstacle)
+        plan_add_obstacle(undo->source, undo->plan, &pair, obstacle);
+    return code || obstacle || !pair.aspects ? code
+                                             : add_step(undo, &pair, &states, touches[0].revision);
+}
+
+static enum err_code plan_paths(struct undo *undo)
+{
+    const struct touch *touches = (const void *)undo->touches.data;
+    size_t count = undo->touches.size / sizeof *touches;
+    enum err_code code = ERR_OK;
+    undo->plan->steps = ARENA_NEW_ARRAY(undo->source->arena, struct plan_step *, count);
+    for (size_t first = 0, end = 0; first < count && !code; first = end) {
+        while (end < count && compare_paths(&touches[first], &touches[end]) == 0)
+            end++;
+        code = plan_path(undo, &touches[first], end - first);
+    }
+    return code;
+}
+
+/* ---- the tree around the steps ---- */
+
+static bool deletes(const struct undo *undo, struct bytes key, bool is_directory)
+{
+    const struct plan_step *step = plan_find_step(undo->plan, key, is_directory);
+    return step && !step->pair.after.state.exists;
+}
+
+static void report(struct undo *undo, struct bytes key, bool is_directory,
+                   enum history_obstacle obstacle)
+{
+    plan_add_obstacle(undo->source, undo->plan,
+                      &(struct tree_pair){.key = key, .is_directory = is_directory}, obstacle);
+}
+
+struct emptiness_check {
+    struct tree_visitor visitor;
+    struct undo *undo;
+    struct bytes folder;
+    size_t found;
+};
+
+static bool check_remainder(struct tree_visitor *visitor, const struct tree_pair *pair)
+{
+    struct emptiness_check *check = container_of(visitor, struct emptiness_check, visitor);
+    if (pair->after.state.exists && !bytes_equal(pair->key, check->folder) &&
+        !deletes(check->undo, pair->key, pair->is_directory)) {
+        report(check->undo, pair->key, pair->is_directory, HISTORY_IN_THE_WAY);
+        check->found++;
+    }
+    return check->found < HISTORY_PAGE_MAX;
+}
+
+static enum err_code check_emptied(struct undo *undo, struct bytes key)
+{
+    struct history_scope parent = parent_of(key);
+    struct emptiness_check check = {{check_remainder}, undo, key, 0};
+    struct tree_comparison listing = {.scope = {HISTORY_TREE, key}, .after = undo->source->newest};
+    if (parent.kind == HISTORY_TREE && deletes(undo, parent.key, true))
+        return ERR_OK; /* it is listed with its parent */
+    return compare_trees(&undo->scratch, &listing, &check.visitor);
+}
+
+static bool has_kind(const struct kv_name *name, bool is_directory)
+{
+    return is_directory ? name->is_directory : name->has_value || name->has_node;
+}
+
+/* A file must not appear where a folder is now, or a folder where a file is, unless the key was
+ * both before the command. */
+static enum err_code check_kind(struct undo *undo, struct bytes key, bool is_directory)
+{
+    struct kv_name name;
+    struct tree_side folder = {0};
+    enum err_code code = tree_name_at(&undo->scratch, key, undo->source->newest, &name);
+    if (code || !has_kind(&name, !is_directory) || deletes(undo, key, !is_directory))
+        return code;
+    code = tree_name_at(&undo->scratch, key, undo->first - 1, &name);
+    if (code || has_kind(&name, !is_directory))
+        return code;
+    if (!is_directory)
+        code = tree_side_at(&undo->scratch, key, undo->source->newest, true, &folder);
+    if (!code && !is_directory && !folder.has_record)
+        return check_emptied(undo, key); /* it vanishes with its last key */
+    report(undo, key, !is_directory, HISTORY_IN_THE_WAY);
+    return code;
+}
+
+/* A missing folder is an overlap, unless it only existed through the keys below it. */
+static enum err_code check_parents(struct undo *undo, const struct plan_step *step)
+{
+    enum err_code code = ERR_OK;
+    for (struct history_scope folder = parent_of(step->pair.key); folder.key.size && !code;
+         folder = parent_of(folder.key)) {
+        struct touch path = {.key = folder.key, .is_directory = true};
+        struct tree_side now, then;
+        const struct plan_step *own = plan_find_step(undo->plan, folder.key, true);
+        if (own && own->pair.after.state.exists)
+            break;
+        code = side_at(undo, &path, undo->source->newest, &now);
+        if (code || (now.state.exists && !own))
+            break;
+        code = side_at(undo, &path, step->base_revision, &then);
+        if (!code && then.has_record)
+            report(undo, folder.key, true, HISTORY_FOLDER_GONE);
+        else if (!code)
+            code = check_kind(undo, folder.key, true);
+    }
+    return code;
+}
+
+static enum err_code check_tree(struct undo *undo)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < undo->plan->count && !code; i++) {
+        const struct plan_step *step = undo->plan->steps[i];
+        const struct tree_pair *pair = &step->pair;
+        arena_clear(undo->scratch.arena);
+        if (pair->is_directory && !pair->after.state.exists)
+            code = check_emptied(undo, pair->key);
+        if (pair->before.state.exists)
+            continue;
+        code = check_kind(undo, pair->key, pair->is_directory);
+        if (!code)
+            code = check_parents(undo, step);
+    }
+    return code;
+}
+
+/* ---- the whole plan ---- */
+
+static enum err_code check_revisions(const struct history_source *source, struct revision_run all)
+{
+    if (all.last > source->newest)
+        return err_set(source->err, ERR_FUTURE, "the revision is in the future");
+    return range_check_revision(all.first - 1, source->floor, source->newest, source->err);
+}
+
+enum err_code undo_plan(const struct history_source *source, const struct history_change *change,
+                        struct plan *ret)
+{
+    struct arena scratch = {0};
+    struct undo undo = {.source = source, .scratch = *source, .scope = change->scope, .plan = ret};
+    struct revision_run all = revision_set_bounds(change->undone);
+    CHECK(all.first > 1); /* history_change_validate */
+    undo.first = all.first;
+    undo.scratch.arena = &scratch;
+    *ret = (struct plan){.source.source = all.last};
+    enum err_code code = check_revisions(source, all);
+    if (!code)
+        code = plan_paths_load(source, change->edits, &undo.paths);
+    if (!code)
+        code = gather_touches(&undo, change->undone);
+    if (!code)
+        code = plan_paths(&undo);
+    if (!code)
+        code = check_tree(&undo);
+    if (!code)
+        code = undo_decide_links(source, ret);
+    buf_release(&undo.touches);
+    arena_release(&scratch);
+    plan_sort_obstacles(ret);
+    return code ? code : plan_measure(source, ret);
+}
+
+enum err_code undo_check_overlaps(const struct plan *plan, struct err *err)
+{
+    for (size_t i = 0; i < plan->obstacle_count; i++) {
+        const struct history_difference *found = &plan->obstacles[i];
+        if (history_is_overlap(found->obstacle))
+            return err_set(err, ERR_CONFLICT, "\"%.*s\" overlaps with a change by another command",
+                           (int)found->key.size, (const char *)found->key.data);
+    }
+    return ERR_OK;
+}
