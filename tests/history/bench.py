@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import os
+import pty
 import random
 import socket
 import statistics
@@ -19,6 +20,8 @@ IN_FLIGHT = 16  # on each: what the socket accepts
 KEYS = 1000
 VERSIONS = 50  # of the file whose log is read
 ROUNDS = 15
+RUNS = 3  # of a command in one round
+REMOVED = 20000  # files of one command
 
 
 def field(number: int, content: bytes) -> bytes:
@@ -45,33 +48,38 @@ class Member:
         self.top = mounts.path("one")
         self.socket_path = mounts.path("one.data/sock")
         self.times = (0, 0)
+        self.undone = 0
 
-    def put_many(self, count: int) -> None:
-        """Make about count revisions, each with a note."""
+    def put_many(self, keys: list[bytes]) -> None:
+        """Make a revision with a note for each key."""
         with contextlib.ExitStack() as stack:
             streams = []
             for _ in range(CONNECTIONS):
                 connection = stack.enter_context(socket.socket(socket.AF_UNIX))
                 connection.connect(self.socket_path)
                 streams.append(stack.enter_context(connection.makefile("rwb")))
-            for _ in range(-(-count // (CONNECTIONS * IN_FLIGHT))):
+            for first in range(0, len(keys), CONNECTIONS * IN_FLIGHT):
+                batch = list(zip(keys[first:first + CONNECTIONS * IN_FLIGHT], streams * IN_FLIGHT))
+                for key, stream in batch:
+                    stream.write(put_request(key, random.randbytes(64)))
                 for stream in streams:
-                    for _ in range(IN_FLIGHT):
-                        key = b"/busy/%d" % random.randrange(KEYS)
-                        stream.write(put_request(key, random.randbytes(64)))
                     stream.flush()
-                for stream in streams:
-                    for _ in range(IN_FLIGHT):
-                        stream.read(struct.unpack("<I", stream.read(4))[0])
+                for _, stream in batch:
+                    stream.read(struct.unpack("<I", stream.read(4))[0])
 
     def fill(self, revisions: int) -> None:
         """quiet/ changes only at first, busy/ all the time, and app.conf now and then."""
         os.mkdir(self.top + "/quiet")
         for number in range(30):
             save(f"{self.top}/quiet/{number}", "quiet\n")
+        os.mkdir(self.top + "/old")
+        for number in range(2 * ROUNDS * RUNS):
+            save(f"{self.top}/old/{number}", "port = 80\n")
+            subprocess.run(["sed", "-i", "s/80/8080/", f"{self.top}/old/{number}"], check=True)
         begin = time.time_ns()
         for version in range(VERSIONS):
-            self.put_many(revisions // VERSIONS)
+            self.put_many([b"/busy/%d" % random.randrange(KEYS)
+                           for _ in range(revisions // VERSIONS)])
             save(self.top + "/app.conf", f"{version}\n")
         self.times = (begin, time.time_ns())
 
@@ -82,6 +90,30 @@ class Member:
     def log(self) -> None:
         subprocess.run([self.program, "log", "-n", "20", "app.conf"], cwd=self.top,
                        stdout=subprocess.DEVNULL, check=True)
+
+    def log_on_terminal(self, path: str) -> None:
+        """Show the first page of commands."""
+        controller, terminal = pty.openpty()
+        with subprocess.Popen([self.program, "log", "--no-pager", "-n", "20", path], cwd=self.top,
+                              stdout=terminal) as process:
+            os.close(terminal)
+            with contextlib.suppress(OSError):  # EIO is the end
+                while os.read(controller, 1 << 16):
+                    pass
+        os.close(controller)
+        if process.returncode:
+            raise subprocess.CalledProcessError(process.returncode, process.args)
+
+    def undo(self, folder: str) -> None:
+        """Undo the last change of a file that no earlier call has had."""
+        subprocess.run([self.program, "undo", f"{folder}/{self.undone}"], cwd=self.top,
+                       stdout=subprocess.DEVNULL, check=True)
+        self.undone += 1
+
+    def remove_many(self, count: int) -> None:
+        os.mkdir(self.top + "/many")
+        self.put_many([b"/many/%d" % number for number in range(count)])
+        subprocess.run(["rm", "-r", self.top + "/many"], check=True)
 
 
 def compare(name: str, work: Callable[[Member], object], count: int, members: list[Member]) -> None:
@@ -96,6 +128,14 @@ def compare(name: str, work: Callable[[Member], object], count: int, members: li
     first, second = (statistics.median(own) for own in costs)
     ratio = statistics.median(b / a for a, b in zip(*costs))
     print(f"{name:28} {first:9.0f} us {second:9.0f} us {ratio:6.2f} times", flush=True)
+
+
+def compare_commands(members: list[Member]) -> None:
+    for path in ("app.conf", "quiet"):
+        def show(member: Member, path: str = path) -> None:
+            member.log_on_terminal(path)
+        compare(f"log {path}, on a terminal", show, RUNS, members)
+    compare("undo FILE", lambda member: member.undo("old"), RUNS, members)
 
 
 def main() -> None:
@@ -120,6 +160,12 @@ def main() -> None:
                 os.listdir(f"{member.top}{folder}/.snapshot")
             compare(f"ls {folder}/.snapshot", list_snapshots, 20, members)
         compare("log -n 20 FILE", Member.log, 5, members)
+        compare_commands(members)
+        members[0].remove_many(3 * ROUNDS * RUNS)
+        members[1].remove_many(REMOVED)
+        print(f"behind an rm -r of {3 * ROUNDS * RUNS} files, then of {REMOVED}")
+        compare_commands(members)
+        compare("undo one of these files", lambda member: member.undo("many"), RUNS, members)
 
 
 if __name__ == "__main__":

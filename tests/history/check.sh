@@ -1,7 +1,8 @@
 #!/bin/sh
 # A short scripted day.
 . "$(dirname "$0")/../mount/lib.sh"
-need_command patch setpriv
+need_command patch setpriv git vim
 
-"$SRCDIR/tests/history/run" day "$program" --seed 1 --changes 400 --points 20 || wrong "the day"
+"$SRCDIR/tests/history/run" day "$program" --seed 1 --changes 400 --points 20 --undos 20 ||
+    wrong "the day"
 finish

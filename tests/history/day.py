@@ -20,6 +20,7 @@ from differ.mounts import Mounts
 from differ.program import HOSTS
 
 from .changes import Change, Generator, prepare
+from .commands import CommandDay
 
 Description = dict[str, tuple[object, ...]]
 
@@ -228,8 +229,9 @@ def main() -> int:
     parser.add_argument("concordfs")
     parser.add_argument("--changes", type=int, default=5000)
     parser.add_argument("--points", type=int, default=300)
+    parser.add_argument("--undos", type=int, default=300)
     parser.add_argument("--seed", type=int, default=random.randrange(10**9))
-    parser.add_argument("--only", choices=["snapshots", "diff", "restore"], default="")
+    parser.add_argument("--only", choices=["snapshots", "diff", "restore", "undo"], default="")
     options = parser.parse_args()
     program = os.path.abspath(options.concordfs)
     os.umask(0o022)
@@ -239,7 +241,13 @@ def main() -> int:
             os.chmod(mounts.folder, 0o755)
             mounts.start(["three"], 60)
             day = Day(program, mounts, options.seed)
-            run_day(day, options.changes, options.points, options.only)
+            if options.only != "undo":
+                run_day(day, options.changes, options.points, options.only)
+            if options.only in ("", "undo"):
+                commands = CommandDay(program, mounts, options.seed)
+                commands.run(options.undos)
+                for failure in commands.failures:
+                    day.fail(failure)
         finally:
             mounts.close()
     print(f"history-day: seed {options.seed}, {day.failures} failures")

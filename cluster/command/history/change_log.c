@@ -611,7 +611,9 @@ static enum err_code read_step(struct change_log *log, struct err *err)
                               .time = entry->time,
                               .note = entry->note,
                               .has_note = entry->has_note,
-                              .scope = log->scope};
+                              .scope = log->scope,
+                              .all_renames = entry->note.renames,
+                              .all_rename_count = count};
     for (size_t i = 0; i < count; i++) {
         renames[i] = narrow(log, entry->note.renames[i]);
         may_follow |= is_onto_scope(step, &renames[i]) && entry->revision <= log->named_at;

@@ -37,8 +37,10 @@ struct log_step {
      * folder above it has become one of the scope. */
     struct note note;
     bool has_note;
-    struct history_scope scope; /* with its name at that revision */
-    struct bytes earlier_name;  /* not empty: the log follows a rename from this name */
+    struct history_scope scope;            /* with its name at that revision */
+    struct bytes earlier_name;             /* not empty: the log follows a rename from this name */
+    const struct note_rename *all_renames; /* as the revision has noted them */
+    size_t all_rename_count;
 };
 
 /* Reports the revisions above since, up to and including until. scope has the current name. */

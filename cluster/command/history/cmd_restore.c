@@ -9,7 +9,10 @@
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/restore_risks.h"
+#include "cluster/command/history/undo_notices.h"
 #include "proto/base/mem.h"
+#include "proto/history_edit.h"
+#include "proto/level.h"
 
 static const char help[] =
     "usage: concordfs restore [OPTION..] WHEN PATH..\n"
@@ -32,6 +35,8 @@ struct restore_command {
     struct revision_argument when;
     kv_rev revision; /* that the restore has made; 0: none */
     struct change_list changes;
+    struct change_list leased; /* what the last plan skips */
+    bool has_leases;           /* in any of the paths */
     struct buf undo;
 };
 
@@ -72,10 +77,15 @@ static enum err_code plan(struct restore_command *command, struct err *err)
     struct history_query query = {.kind = HISTORY_PLAN,
                                   .scope = command->invocation.location.scope,
                                   .revision = command->when.revision,
-                                  .may_be_empty = command->is_forced};
+                                  .may_be_empty = command->is_forced,
+                                  .want_obstacles = true};
     enum err_code code = client_query_history(&command->invocation.client, &query, &result, err);
+    change_list_clear(&command->changes);
+    change_list_clear(&command->leased);
     for (size_t i = 0; code == ERR_OK && i < result.count; i++)
-        change_list_add(&command->changes, &result.differences[i], result.newest, query.revision);
+        change_list_add(result.differences[i].obstacle ? &command->leased : &command->changes,
+                        &result.differences[i], result.newest, query.revision);
+    command->has_leases |= command->leased.count > 0;
     return code;
 }
 
@@ -84,7 +94,8 @@ static enum err_code check(struct restore_command *command, struct err *err)
 {
     size_t count = 0;
     enum err_code code = plan(command, err);
-    if (code == ERR_OK)
+    notice_obstacles(&command->invocation, &command->leased);
+    if (code == ERR_OK && (command->is_dry_run || !command->is_forced))
         code = restore_risks_print(&command->invocation, &command->changes, HISTORY_RESTORE, &count,
                                    err);
     if (code != ERR_OK || command->is_dry_run)
@@ -93,14 +104,35 @@ static enum err_code check(struct restore_command *command, struct err *err)
                  : ERR_OK;
 }
 
+/* Below LEVEL_UNDO, apply does not skip the keys with a lease, so the request must name them. */
+static enum err_code list_kept(struct restore_command *command, struct buf *ret, struct err *err)
+{
+    unsigned level = LEVEL_UNDO;
+    enum err_code code =
+        command->has_leases ? client_read_level(&command->invocation.client, &level, err) : ERR_OK;
+    if (code != ERR_OK || level >= LEVEL_UNDO)
+        return code;
+    code = plan(command, err);
+    change_list_clear(&command->changes);
+    for (size_t i = 0; i < command->leased.count; i++)
+        history_edit_append(&(struct history_edit){.key = command->leased.items[i].difference.key},
+                            ret);
+    return code;
+}
+
 static enum err_code restore(struct restore_command *command, struct err *err)
 {
     struct socket_response response;
+    struct buf kept = {0};
+    enum err_code code = list_kept(command, &kept, err);
     struct history_change change = {.action = HISTORY_RESTORE,
                                     .scope = command->invocation.location.scope,
                                     .revision = command->when.revision,
-                                    .may_be_empty = command->is_forced};
-    enum err_code code = invocation_change(&command->invocation, &change, &response, err);
+                                    .may_be_empty = command->is_forced,
+                                    .edits = buf_bytes(&kept)};
+    if (code == ERR_OK)
+        code = invocation_change(&command->invocation, &change, &response, err);
+    buf_release(&kept);
     if (code == ERR_OK && response.result.txn.succeeded)
         command->revision = response.revision;
     return code;
@@ -225,7 +257,7 @@ static void print_json(struct restore_command *command)
 /* ---- the command ---- */
 
 /* Opens path, resolves WHEN for it, and checks that it can be restored. */
-static int prepare(struct restore_command *command, const char *path, bool is_one_of_several)
+static int prepare(struct restore_command *command, const char *path)
 {
     struct invocation *invocation = &command->invocation;
     struct err err = {0};
@@ -234,10 +266,8 @@ static int prepare(struct restore_command *command, const char *path, bool is_on
         status = operands_resolve(invocation, invocation->words[0], &command->when);
     if (status != CMD_OK)
         return status;
-    change_list_clear(&command->changes);
-    enum err_code code = command->is_dry_run || !command->is_forced ? check(command, &err)
-                         : is_one_of_several                        ? plan(command, &err)
-                                                                    : ERR_OK;
+    notice_middle_of_command(invocation, command->when.revision);
+    enum err_code code = check(command, &err);
     return code == ERR_OK ? CMD_OK : explain_failure(command, code, &err);
 }
 
@@ -272,7 +302,7 @@ static int restore_paths(struct restore_command *command, char **paths, int coun
     struct revision_argument *whens = mem_xalloc((size_t)count * sizeof(*whens));
     int status = CMD_OK;
     for (int i = 0; i < count && status == CMD_OK; i++) {
-        status = prepare(command, paths[i], count > 1);
+        status = prepare(command, paths[i]);
         whens[i] = command->when;
         if (status == CMD_OK && command->is_dry_run)
             status = complete(command);
@@ -327,6 +357,7 @@ static int restore_main(void *state, struct command_line *line)
     (void)line;
     int status = run(command);
     change_list_release(&command->changes);
+    change_list_release(&command->leased);
     buf_release(&command->undo);
     return invocation_finish(&command->invocation, status);
 }

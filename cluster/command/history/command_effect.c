@@ -12,12 +12,6 @@ struct effect_part {
     struct buf revisions; /* of kv_rev, descending */
 };
 
-struct effect_move {
-    struct effect_move *next;
-    kv_rev revision;
-    struct bytes from, to;
-};
-
 static void add_revision(struct command_effect *effect, struct history_scope scope, kv_rev revision)
 {
     struct effect_part *part = effect->parts;
@@ -33,19 +27,26 @@ static void add_revision(struct command_effect *effect, struct history_scope sco
         buf_append(&part->revisions, added);
 }
 
+static void add_move(struct command_effect *effect, struct effect_move **list, kv_rev revision,
+                     const struct note_rename *rename)
+{
+    struct effect_move *move = ARENA_NEW(&effect->arena, struct effect_move);
+    *move = (struct effect_move){*list, revision, arena_copy(&effect->arena, rename->from),
+                                 arena_copy(&effect->arena, rename->to)};
+    *list = move;
+}
+
 void command_effect_add(struct command_effect *effect, const struct log_step *step)
 {
     add_revision(effect, step->scope, step->revision);
     if (step->earlier_name.size)
         add_revision(effect, (struct history_scope){step->scope.kind, step->earlier_name},
                      step->revision);
-    for (size_t i = 0; i < step->note.rename_count; i++) {
-        struct effect_move *move = ARENA_NEW(&effect->arena, struct effect_move);
-        *move = (struct effect_move){effect->moves, step->revision,
-                                     arena_copy(&effect->arena, step->note.renames[i].from),
-                                     arena_copy(&effect->arena, step->note.renames[i].to)};
-        effect->moves = move;
-    }
+    for (size_t i = 0; i < step->note.rename_count; i++)
+        add_move(effect, &effect->moves, step->revision, &step->note.renames[i]);
+    for (size_t i = 0; i < step->all_rename_count; i++)
+        if (!step->all_renames[i].is_link)
+            add_move(effect, &effect->all_moves, step->revision, &step->all_renames[i]);
 }
 
 void command_effect_release(struct command_effect *effect)

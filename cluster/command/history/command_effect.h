@@ -5,12 +5,18 @@
 #include "cluster/command/history/change_log.h"
 
 struct effect_part;
-struct effect_move;
+
+struct effect_move {
+    struct effect_move *next;
+    kv_rev revision;
+    struct bytes from, to;
+};
 
 /* What the steps of one command have changed. Zeroed memory has no steps. */
 struct command_effect {
-    struct effect_part *parts; /* the revisions, by the name that a scope had */
-    struct effect_move *moves; /* ascending */
+    struct effect_part *parts;     /* the revisions, by the name that a scope had */
+    struct effect_move *moves;     /* ascending */
+    struct effect_move *all_moves; /* also replacements and exchanges, with their whole names */
     struct arena arena;
 };
 

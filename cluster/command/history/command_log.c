@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "cluster/client/patience.h"
-#include "cluster/command/history/command_effect.h"
 #include "cluster/command/history/command_rule.h"
 #include "cluster/command/history/describe.h"
 #include "proto/base/list.h"
@@ -366,6 +365,7 @@ static enum err_code read_entry(struct command_log *log, struct gathered *comman
         .net = command->last,
         .revisions = revisions_ascending(buf_bytes(&command->revisions), &log->changes.arena),
         .revision_count = count,
+        .moves = command->effect.all_moves,
         .first_time = command->earliest.time,
         .is_partial = command->is_partial};
     log->entry.net.changes = log->changes.items;

@@ -11,7 +11,7 @@
 #ifndef CLUSTER_COMMAND_HISTORY_COMMAND_LOG_H
 #define CLUSTER_COMMAND_HISTORY_COMMAND_LOG_H
 
-#include "cluster/command/history/change_log.h"
+#include "cluster/command/history/command_effect.h"
 
 struct command_log;
 
@@ -36,8 +36,9 @@ struct command_entry {
      * Each change compares the state before the command first changed that key (before_revision)
      * with the state after it last did (after_revision). Others may have changed it in between. */
     struct log_entry net;
-    const kv_rev *revisions; /* those that changed a scope, ascending */
-    size_t revision_count;   /* at least 1 */
+    const kv_rev *revisions;         /* those that changed a scope, ascending */
+    size_t revision_count;           /* at least 1 */
+    const struct effect_move *moves; /* the renames of these revisions, ascending */
     kv_time first_time;
     /* The process wrote without a pause for longer than an entry may be, so it has further ones. */
     bool is_partial;

@@ -220,6 +220,8 @@ void describe_action(const struct note *note, struct buf *ret)
                           (const char *)note->pin.data);
     else if (note->action == HISTORY_RESTORE)
         buf_append_format(ret, "restored revision %" PRId64, note->source);
+    else if (note->action == HISTORY_UNDO)
+        buf_append_format(ret, "undid the command of revision %" PRId64, note->source);
     else if (note->action == HISTORY_PUBLISH)
         buf_append(ret, BYTES_LITERAL("published"));
 }

@@ -115,6 +115,8 @@ static void print_heading_json(const struct log_printer *printer,
         buf_append_format(&json, ",\"restored_revision\":%" PRId64, note->source);
     if (note->action == HISTORY_RESTORE && note->pin.size)
         describe_json_text("restored_pin", note->pin, &json);
+    if (note->action == HISTORY_UNDO)
+        buf_append_format(&json, ",\"undone_revision\":%" PRId64, note->source);
     if (note->action == HISTORY_PUBLISH)
         buf_append(&json, BYTES_LITERAL(",\"published\":true"));
     if (note->message.size)

@@ -129,10 +129,16 @@ static bool has_key_below(const struct key_list *list, struct bytes folder)
     return is_found;
 }
 
-bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found)
+static bool matches_exclusions(const struct publish_plan *plan,
+                               const struct history_difference *found)
 {
     struct exclusions_top top = publish_plan_top(plan);
     return exclusions_match(plan->source->exclusions, &top, found);
+}
+
+bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found)
+{
+    return history_ends_with_lease(found) || matches_exclusions(plan, found);
 }
 
 bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix)
@@ -471,13 +477,19 @@ static enum err_code compare_entry(struct planner *planner, const struct source_
 
 static void add_change(struct planner *planner, const struct history_difference *difference)
 {
-    change_list_add(&planner->plan->changes, difference, planner->plan->revision, 0);
+    struct publish_plan *plan = planner->plan;
+    if (difference->before.has_lease)
+        change_list_add(&plan->leased, difference, plan->revision, 0)->difference.obstacle =
+            HISTORY_HAS_LEASE;
+    else
+        change_list_add(&plan->changes, difference, plan->revision, 0);
 }
 
 static enum err_code obstructed(struct planner *planner, const struct source_key *file)
 {
     return err_set(planner->err, ERR_INVALID,
-                   "the file \"%s\" would replace a folder that is excluded or has excluded paths",
+                   "the file \"%s\" would replace a folder that is excluded or has excluded paths, "
+                   "or keys with a lease",
                    file->entry->path);
 }
 
@@ -513,7 +525,7 @@ static enum err_code plan_surplus(struct planner *planner, const struct history_
     /* No mount shows a value at the key of its root. */
     if (planner->base.size == 0 && bytes_equal(found->key, planner->plan->location->scope.key))
         return ERR_OK;
-    if (!publish_plan_excludes(planner->plan, found) &&
+    if (!matches_exclusions(planner->plan, found) &&
         !(found->is_directory && has_key_below(&planner->excluded, found->key))) {
         add_change(planner, &(struct history_difference){.key = found->key,
                                                          .is_directory = found->is_directory,
@@ -549,6 +561,7 @@ enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
 {
     struct planner planner = {.plan = plan, .err = err, .top = publish_plan_top(plan)};
     change_list_clear(&plan->changes);
+    change_list_clear(&plan->leased);
     arena_clear(&plan->arena);
     plan->warnings = ARENA_NEW_ARRAY(&plan->arena, struct publish_warning, plan->source->count);
     plan->warning_count = 0;
@@ -571,5 +584,6 @@ enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
 void publish_plan_release(struct publish_plan *plan)
 {
     change_list_release(&plan->changes);
+    change_list_release(&plan->leased);
     arena_release(&plan->arena);
 }

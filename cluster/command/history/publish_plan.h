@@ -4,7 +4,7 @@
  *   - An existing file keeps its other attributes. A new one, or one of another type, gets the
  *     owner of the cluster's folder and the source's mode without set-id bits. As with cp, it
  *     inherits the group of a set-group-ID folder, and the default ACL, which may narrow its mode.
- *   - Excluded paths stay, and so do the folders that contain them.
+ *   - Excluded paths and keys with a lease stay, and so do the folders that contain them.
  */
 #ifndef CLUSTER_COMMAND_HISTORY_PUBLISH_PLAN_H
 #define CLUSTER_COMMAND_HISTORY_PUBLISH_PLAN_H
@@ -33,6 +33,7 @@ struct publish_plan {
 
     kv_rev revision;            /* with which the source was compared */
     struct change_list changes; /* in the order of keys; "after" is the state that is published */
+    struct change_list leased;  /* the keys that would be changed if they had no lease */
     struct publish_warning *warnings; /* in the order of keys, also of unchanged files */
     size_t warning_count;
 
@@ -48,7 +49,7 @@ struct publish_plan {
 enum err_code publish_plan_make(struct publish_plan *plan, struct err *err) MUST_USE;
 /* Returns the source of the file at key, which a change creates or modifies. */
 const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key);
-/* Returns true if the exclusions match a file or folder of the cluster's folder. */
+/* Returns true if a file or folder of the cluster's folder is excluded, or has a lease. */
 bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found);
 struct exclusions_top publish_plan_top(const struct publish_plan *plan);
 /* Returns true if a host with this prefix has a changed path, or if the plan has no changes. */

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "cluster/command/history/undo_notices.h"
+
 #define NAMED_MAX 20 /* of each kind; the others are counted */
 
 static void warn_of_hard_links(const struct invocation *invocation,
@@ -35,6 +37,7 @@ void publish_warnings_print(const struct invocation *invocation, const struct pu
         [PUBLISH_LINK_LEADS_OUT] = "links that lead out of the folder",
         [PUBLISH_MORE_READABLE] = "files that stay more readable than their source"};
     size_t counts[PUBLISH_WARNING_KIND_COUNT] = {0};
+    notice_obstacles(invocation, &plan->leased);
     warn_of_hard_links(invocation, &plan->changes);
     for (size_t i = 0; i < plan->warning_count; i++)
         if (++counts[plan->warnings[i].kind] <= NAMED_MAX)

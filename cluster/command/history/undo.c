@@ -1,0 +1,496 @@
+#include "cluster/command/history/undo.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/command/history/command_rule.h"
+#include "proto/history_edit.h"
+#include "proto/level.h"
+#include "proto/revision_set.h"
+
+static const struct history_scope everything = {.kind = HISTORY_EVERYTHING};
+
+/* ---- paths outside the scope ---- */
+
+static size_t path_count(const struct undo *undo)
+{
+    return undo->paths.size / sizeof(struct history_edit);
+}
+
+static int by_path(const void *left, const void *right)
+{
+    return history_edit_compare(left, right);
+}
+
+/* The path counts after sort_paths. */
+static void add_path(struct undo *undo, struct bytes key, bool is_folder_alone)
+{
+    struct history_edit path = {.key = arena_copy(&undo->arena, key),
+                                .is_directory = is_folder_alone};
+    buf_append(&undo->paths, bytes_of(&path, sizeof path));
+}
+
+static void sort_paths(struct undo *undo)
+{
+    struct history_edit *paths = (void *)undo->paths.data;
+    size_t count = path_count(undo), kept = 0;
+    if (count)
+        qsort(paths, count, sizeof *paths, by_path);
+    for (size_t i = 0; i < count; i++)
+        if (!kept || by_path(&paths[kept - 1], &paths[i]) != 0)
+            paths[kept++] = paths[i];
+    undo->paths.size = kept * sizeof *paths;
+}
+
+/* Looks at the scope, and at the first count paths, which are sorted. */
+static bool is_selected(const struct undo *undo, size_t count, struct bytes key)
+{
+    if (history_scope_contains(&undo->scope, key))
+        return true;
+    for (struct history_scope tree = {HISTORY_TREE, key}; count && tree.kind == HISTORY_TREE;
+         tree = history_scope_of_directory(kv_lookup_of(tree.key).directory))
+        if (bsearch(&(struct history_edit){.key = tree.key}, undo->paths.data, count,
+                    sizeof(struct history_edit), by_path))
+            return true;
+    return false;
+}
+
+/* Returns true if move leads into or out of what is selected, or takes the scope along. */
+static bool crosses(const struct undo *undo, size_t count, const struct effect_move *move)
+{
+    bool has_source = is_selected(undo, count, move->from);
+    if (has_source || is_selected(undo, count, move->to))
+        return has_source != is_selected(undo, count, move->to);
+    return history_scope_contains(&(struct history_scope){HISTORY_TREE, move->from},
+                                  undo->scope.key) ||
+           history_scope_contains(&(struct history_scope){HISTORY_TREE, move->to}, undo->scope.key);
+}
+
+/* Returns the first change whose key is not before key, or NULL. */
+static const struct file_change *seek_change(const struct log_entry *net, struct bytes key)
+{
+    size_t low = 0, high = net->change_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (bytes_compare(net->changes[middle].difference.key, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < net->change_count ? &net->changes[low] : NULL;
+}
+
+/* Returns false for a temporary name, which the command may have used for many files. */
+static bool has_effect(const struct log_entry *net, const struct effect_move *move,
+                       struct bytes key)
+{
+    struct buf below = {0};
+    buf_append(&below, key);
+    buf_append_u8(&below, '/');
+    const struct file_change *own = seek_change(net, key), *target = seek_change(net, move->to);
+    const struct file_change *inner = seek_change(net, buf_bytes(&below));
+    bool has = (own && bytes_equal(own->difference.key, key)) ||
+               (target && bytes_equal(target->from, key)) ||
+               (inner && bytes_starts_with(inner->difference.key, buf_bytes(&below)));
+    buf_release(&below);
+    return has;
+}
+
+/* Selects both ends of each move that crosses. Returns true if that has added a path. */
+static bool follow_moves(struct undo *undo, const struct command_entry *entry)
+{
+    size_t count = path_count(undo);
+    for (const struct effect_move *move = entry->moves; move; move = move->next) {
+        const struct bytes ends[] = {move->from, move->to};
+        for (size_t i = 0; i < ARRAY_COUNT(ends) && crosses(undo, count, move); i++)
+            if (!is_selected(undo, count, ends[i]) && has_effect(&entry->net, move, ends[i]))
+                add_path(undo, ends[i], false);
+    }
+    sort_paths(undo);
+    return path_count(undo) > count;
+}
+
+/* An undo notes no renames, but a file that it has moved back has kept its birth time and size. */
+struct identity {
+    kv_time birth;
+    uint64_t size;
+    bool is_after;
+};
+
+static int by_identity(const void *left, const void *right)
+{
+    const struct identity *a = left, *b = right;
+    if (a->birth != b->birth)
+        return a->birth < b->birth ? -1 : 1;
+    return a->size != b->size ? (a->size < b->size ? -1 : 1) : a->is_after - b->is_after;
+}
+
+static bool has_identity(const struct buf *known, const struct history_state *state, bool is_after)
+{
+    struct identity wanted = {state->meta.birth, state->size, is_after};
+    return state->exists && known->size &&
+           bsearch(&wanted, known->data, known->size / sizeof wanted, sizeof wanted, by_identity);
+}
+
+static void add_identity(struct buf *known, const struct history_state *state, bool is_after)
+{
+    struct identity identity = {state->meta.birth, state->size, is_after};
+    if (state->exists)
+        buf_append(known, bytes_of(&identity, sizeof identity));
+}
+
+static void follow_undone_moves(struct undo *undo, const struct log_entry *net)
+{
+    struct buf known = {0};
+    for (size_t i = 0; i < net->change_count; i++) {
+        const struct history_difference *found = &net->changes[i].difference;
+        if (history_scope_contains(&undo->scope, found->key)) {
+            add_identity(&known, &found->before, false);
+            add_identity(&known, &found->after, true);
+        }
+    }
+    if (known.size)
+        qsort(known.data, known.size / sizeof(struct identity), sizeof(struct identity),
+              by_identity);
+    for (size_t i = 0; i < net->change_count; i++) {
+        const struct history_difference *found = &net->changes[i].difference;
+        bool has_moved = has_identity(&known, &found->before, true) ||
+                         has_identity(&known, &found->after, false);
+        if (has_moved && !history_scope_contains(&undo->scope, found->key))
+            add_path(undo, found->key, found->is_directory);
+    }
+    sort_paths(undo);
+    buf_release(&known);
+}
+
+/* ---- finding the command ---- */
+
+static void take_revisions(struct undo *undo, const struct command_entry *entry)
+{
+    buf_assign(&undo->revisions,
+               bytes_of(entry->revisions, entry->revision_count * sizeof(kv_rev)));
+    undo->is_partial |= entry->is_partial;
+}
+
+static void take_identity(struct undo *undo, const struct command_entry *entry)
+{
+    struct buf note = {0};
+    undo->first = entry->revisions[0];
+    undo->last = entry->revisions[entry->revision_count - 1];
+    undo->time = entry->net.time;
+    note_encode(&entry->net.note, &note);
+    undo->has_note = entry->net.has_note && note_decode(arena_copy(&undo->arena, buf_bytes(&note)),
+                                                        &undo->arena, &undo->note);
+    buf_release(&note);
+}
+
+static void take_command(struct undo *undo, const struct command_entry *entry)
+{
+    take_identity(undo, entry);
+    take_revisions(undo, entry);
+    for (const struct effect_move *move = entry->moves; move; move = move->next) {
+        if (!crosses(undo, 0, move))
+            continue;
+        undo->crossing =
+            arena_copy(&undo->arena, is_selected(undo, 0, move->to) ? move->from : move->to);
+        undo->crossing_revision = move->revision;
+        undo->crossing_count++;
+    }
+    /* The log may have followed a folder above the scope to its earlier name. */
+    for (size_t i = 0; i < entry->net.change_count; i++) {
+        const struct file_change *change = &entry->net.changes[i];
+        if (!change->from.size && !history_scope_contains(&undo->scope, change->difference.key))
+            add_path(undo, change->difference.key, change->difference.is_directory);
+    }
+    sort_paths(undo);
+}
+
+static void take_other_end(struct undo *undo, const struct command_entry *entry)
+{
+    (void)entry;
+    undo->crossing_count++;
+}
+
+static void take_whole_command(struct undo *undo, const struct command_entry *entry)
+{
+    take_revisions(undo, entry);
+    if (undo->note.action == HISTORY_UNDO)
+        follow_undone_moves(undo, &entry->net);
+    while (follow_moves(undo, entry))
+        continue;
+}
+
+/* For a revision outside the scope, whose command may have others inside. */
+static void take_if_in_scope(struct undo *undo, const struct command_entry *entry)
+{
+    bool is_in_scope = false;
+    for (size_t i = 0; i < entry->net.change_count; i++)
+        is_in_scope |= is_selected(undo, 0, entry->net.changes[i].difference.key);
+    take_whole_command(undo, entry);
+    if (is_in_scope || path_count(undo))
+        take_identity(undo, entry);
+}
+
+/* Calls take with the entry, if there is one. */
+static enum err_code read_command(struct undo *undo, const struct history_scope *scope,
+                                  kv_rev containing,
+                                  void (*take)(struct undo *, const struct command_entry *),
+                                  struct err *err)
+{
+    const struct command_entry *entry = NULL;
+    struct command_query query = {.scopes = scope, .scope_count = 1, .containing = containing};
+    struct command_log *log = command_log_new(undo->client, &query);
+    enum err_code code = command_log_next(log, &entry, err);
+    if (!code && entry)
+        take(undo, entry);
+    command_log_free(log);
+    return code;
+}
+
+static enum err_code find_from_outside(struct undo *undo, struct err *err)
+{
+    enum err_code code = read_command(undo, &everything, undo->containing, take_if_in_scope, err);
+    if (code || undo->last)
+        return code;
+    return err_set(err, ERR_NOT_FOUND, "the command of revision %" PRId64 " changed no file",
+                   undo->containing);
+}
+
+static enum err_code find_command(struct undo *undo, struct err *err)
+{
+    enum err_code code = read_command(undo, &undo->scope, undo->containing, take_command, err);
+    if (!code && !undo->last && undo->containing)
+        return find_from_outside(undo, err);
+    if (!code && !undo->last)
+        return err_set(err, ERR_NOT_FOUND, "the history has no change");
+    /* The save of one file under a temporary name needs no look at the rest of a large command. */
+    if (!code && undo->crossing_count == 1) {
+        undo->crossing_count = 0;
+        code = read_command(undo, &(struct history_scope){HISTORY_TREE, undo->crossing},
+                            undo->crossing_revision, take_other_end, err);
+    }
+    if (code || !(undo->crossing_count || path_count(undo) || undo->note.action == HISTORY_UNDO))
+        return code;
+    return read_command(undo, &everything, undo->last, take_whole_command, err);
+}
+
+/* Returns true if the command's process has made a revision with this note, however long before or
+ * after. */
+static bool is_own(struct undo *undo, struct bytes encoded)
+{
+    struct note note;
+    return undo->has_note && encoded.size && note_decode(encoded, &undo->arena, &note) &&
+           command_includes(&(struct command_step){undo->last + 1, undo->time, &undo->note},
+                            &(struct command_step){undo->last, undo->time, &note});
+}
+
+/* The note of the floor is the only one that is left of the compacted revisions. */
+static enum err_code check_beginning(struct undo *undo, kv_rev floor, struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = BYTES_LITERAL(KV_NOTE_KEY), .revision = floor, .serializable = true}};
+    if (floor <= 1 || undo->first - floor > COMMAND_GAP_MAX)
+        return ERR_OK;
+    enum err_code code = client_call(undo->client, &request, &response, err);
+    undo->is_cut =
+        !code && response.result.range.count && is_own(undo, response.result.range.items[0].value);
+    return code;
+}
+
+/* ---- planning ---- */
+
+static int by_revision(const void *left, const void *right)
+{
+    kv_rev a = *(const kv_rev *)left, b = *(const kv_rev *)right;
+    return (a > b) - (a < b);
+}
+
+static void encode(struct undo *undo)
+{
+    kv_rev *revisions = (void *)undo->revisions.data;
+    const struct history_edit *paths = (void *)undo->paths.data;
+    size_t count = undo->revisions.size / sizeof *revisions, kept = 0;
+    qsort(revisions, count, sizeof *revisions, by_revision);
+    for (size_t i = 0; i < count; i++)
+        if (!kept || revisions[kept - 1] != revisions[i])
+            revisions[kept++] = revisions[i];
+    undo->revisions.size = kept * sizeof *revisions;
+    buf_clear(&undo->encoded_revisions);
+    revision_set_encode(revisions, kept, &undo->encoded_revisions);
+    sort_paths(undo);
+    buf_clear(&undo->encoded_paths);
+    for (size_t i = 0; i < path_count(undo); i++)
+        history_edit_append(&paths[i], &undo->encoded_paths);
+}
+
+static enum err_code plan(struct undo *undo, kv_rev *ret_floor, struct err *err)
+{
+    struct history_result result;
+    encode(undo);
+    struct history_query query = {.kind = HISTORY_UNDO_PLAN,
+                                  .scope = undo->scope,
+                                  .undone = buf_bytes(&undo->encoded_revisions),
+                                  .edits = buf_bytes(&undo->encoded_paths)};
+    enum err_code code = client_query_history(undo->client, &query, &result, err);
+    if (code)
+        return code;
+    change_list_clear(&undo->changes);
+    change_list_clear(&undo->obstacles);
+    undo->overlap_count = 0;
+    for (size_t i = 0; i < result.count; i++) {
+        const struct history_difference *found = &result.differences[i];
+        change_list_add(found->obstacle ? &undo->obstacles : &undo->changes, found, result.newest,
+                        undo->first - 1);
+        undo->overlap_count += history_is_overlap(found->obstacle);
+    }
+    *ret_floor = result.floor;
+    return ERR_OK;
+}
+
+/* Finds the last revision of the command's process in folder; 0 if there is none. Sets
+ * *ret_is_last unless others have changed the folder later. */
+static enum err_code find_last_own(struct undo *undo, struct history_scope folder, kv_rev *ret,
+                                   bool *ret_is_last, struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {
+        .kind = HISTORY_LOG, .scope = folder, .serializable = true, .limit = 1, .want_notes = true};
+    *ret = 0;
+    *ret_is_last = true;
+    do {
+        enum err_code code = client_query_history(undo->client, &query, &result, err);
+        if (code)
+            return code;
+        for (size_t i = 0; i < result.count && !*ret; i++) {
+            if (result.points[i].revision == undo->last || is_own(undo, result.points[i].note))
+                *ret = result.points[i].revision;
+            *ret_is_last &= *ret != 0;
+        }
+        query.revision = result.next;
+        query.limit = HISTORY_PAGE_MAX;
+    } while (!*ret && query.revision >= undo->first);
+    return ERR_OK;
+}
+
+/* Selects a missing folder if the command itself has removed it. */
+static enum err_code add_removed_folder(struct undo *undo, struct bytes key, struct err *err)
+{
+    struct history_scope folder = {HISTORY_TREE, key};
+    kv_rev revision;
+    bool is_last, has_remained = false;
+    enum err_code code = find_last_own(undo, folder, &revision, &is_last, err);
+    if (!code && revision && !is_last)
+        code = reader_exists(undo->client, folder, revision, &has_remained, err);
+    if (!code && revision && !has_remained) {
+        buf_append(&undo->revisions, bytes_of(&revision, sizeof revision));
+        add_path(undo, key, true);
+    }
+    return code;
+}
+
+static enum err_code check_level(struct client *client, struct err *err)
+{
+    unsigned level;
+    enum err_code code = client_read_level(client, &level, err);
+    if (code || level >= LEVEL_UNDO)
+        return code;
+    return err_set(err, ERR_NOT_CAPABLE,
+                   "undo needs version 0.4 or later on every member; until they are upgraded, use "
+                   "\"concordfs restore\"");
+}
+
+enum err_code undo_prepare(struct undo *undo, struct err *err)
+{
+    kv_rev floor = 0;
+    enum err_code code = check_level(undo->client, err);
+    if (!code)
+        code = find_command(undo, err);
+    if (!code)
+        code = plan(undo, &floor, err);
+    size_t count = path_count(undo);
+    for (size_t i = 0; i < undo->obstacles.count && !code; i++)
+        if (undo->obstacles.items[i].difference.obstacle == HISTORY_FOLDER_GONE)
+            code = add_removed_folder(undo, undo->obstacles.items[i].difference.key, err);
+    if (!code && path_count(undo) > count)
+        code = plan(undo, &floor, err);
+    return code ? code : check_beginning(undo, floor, err);
+}
+
+/* ---- applying ---- */
+
+/* The plan stays if the revision cannot be read: the undo has succeeded all the same. */
+static void read_outcome(struct undo *undo)
+{
+    struct change_list written = {0};
+    if (reader_compare(undo->client, everything, undo->revision - 1, undo->revision, &written,
+                       &(struct err){0}) == ERR_OK) {
+        change_list_release(&undo->changes);
+        undo->changes = written;
+    } else {
+        change_list_release(&written);
+    }
+}
+
+enum err_code undo_apply(struct undo *undo, struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_HISTORY_CHANGE,
+                                     .change = {.action = HISTORY_UNDO,
+                                                .scope = undo->scope,
+                                                .undone = buf_bytes(&undo->encoded_revisions),
+                                                .edits = buf_bytes(&undo->encoded_paths)}};
+    CHECK(undo->last > 0);
+    if (undo->overlap_count)
+        return err_set(err, ERR_CONFLICT, "the command overlaps with changes by others");
+    enum err_code code = client_call(undo->client, &request, &response, err);
+    if (err_kind(code) == ERR_KIND_UNKNOWN || err_kind(code) == ERR_KIND_FAULT)
+        return err_wrap(err, ERR_TIMEOUT,
+                        "the outcome is unknown; check it with \"concordfs log\"");
+    if (code == ERR_CONFLICT)
+        (void)plan(undo, &(kv_rev){0}, &(struct err){0}); /* err names one of the overlaps */
+    if (code)
+        return code;
+    undo->revision = response.result.txn.succeeded ? response.revision : 0;
+    if (undo->revision)
+        read_outcome(undo);
+    else
+        change_list_clear(&undo->changes);
+    return ERR_OK;
+}
+
+void undo_release(struct undo *undo)
+{
+    change_list_release(&undo->changes);
+    change_list_release(&undo->obstacles);
+    buf_release(&undo->revisions);
+    buf_release(&undo->paths);
+    buf_release(&undo->encoded_revisions);
+    buf_release(&undo->encoded_paths);
+    arena_release(&undo->arena);
+}
+
+/* ---- obstacles ---- */
+
+static const struct {
+    const char *name, *text;
+} obstacles[] = {
+    [HISTORY_NO_OBSTACLE] = {"unknown", "cannot be undone"},
+    [HISTORY_HAS_LEASE] = {"lease", "is or was attached to a lease, and stays as it is"},
+    [HISTORY_CHANGED_SINCE] = {"changed-since", "has changed since"},
+    [HISTORY_CHANGED_BETWEEN] = {"changed-between", "was changed by others while the command ran"},
+    [HISTORY_IN_THE_WAY] = {"in-the-way", "was put there by others, and is in the way"},
+    [HISTORY_FOLDER_GONE] = {"folder-gone", "has been removed or renamed since"},
+    [HISTORY_LINK_CHANGED] = {"link-changed", "is a hard link of a file that has changed since"},
+};
+
+const char *undo_obstacle_text(enum history_obstacle obstacle)
+{
+    return obstacles[(size_t)obstacle < ARRAY_COUNT(obstacles) ? obstacle : 0].text;
+}
+
+const char *undo_obstacle_name(enum history_obstacle obstacle)
+{
+    return obstacles[(size_t)obstacle < ARRAY_COUNT(obstacles) ? obstacle : 0].name;
+}
