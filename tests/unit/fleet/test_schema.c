@@ -299,23 +299,23 @@ static void items_match_the_schema(void **state)
     check_put((struct feed_item){.is_jump = true}, "3203b00101");
     check_put((struct feed_item){.source.is_pinned = true}, "3203b80101");
     check_put((struct feed_item){.source.scrubbed = 7}, "3203c00107");
-    check_put(
-        (struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, false},
-                           .point = {300, -2},
-                           .created = {3, 4},
-                           .key = BYTES_LITERAL("/x/a"),
-                           .to = BYTES_LITERAL("/x/b"),
-                           .value = BYTES_LITERAL("v"),
-                           .value_kind = FEED_VALUE_SAME,
-                           .version = 9,
-                           .piece_id = 10,
-                           .offset = 11,
-                           .barrier = 12,
-                           .remaining = 19,
-                           .is_exchange = true},
-        "324908ac0210feffffffffffffffff01180320042a042f782f6132042f782f623a017640"
-        "024809500a580b600c680170ffffffffffffffffff01780f8201032f782f880101900112"
-        "980113");
+    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0,
+                                            false},
+                                 .point = {300, -2},
+                                 .created = {3, 4},
+                                 .key = BYTES_LITERAL("/x/a"),
+                                 .to = BYTES_LITERAL("/x/b"),
+                                 .value = BYTES_LITERAL("v"),
+                                 .value_kind = FEED_VALUE_SAME,
+                                 .version = 9,
+                                 .piece_id = 10,
+                                 .offset = 11,
+                                 .barrier = 12,
+                                 .remaining = 19,
+                                 .is_exchange = true},
+              "324908ac0210feffffffffffffffff01180320042a042f782f6132042f782f623a017640"
+              "024809500a580b600c680170ffffffffffffffffff01780f8201032f782f880101900112"
+              "980113");
 }
 
 /* ---- validation ---- */
