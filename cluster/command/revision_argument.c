@@ -219,19 +219,24 @@ static enum err_code resolve_time(struct resolution *resolution, const struct wh
 
 /* ---- numbers ---- */
 
-static enum err_code resolve_number(struct resolution *resolution, kv_rev number)
+bool revision_argument_resembles_time(const char *text, struct err *ret_warning)
 {
     char time[WHEN_NAME_SIZE];
-    struct err *message = &resolution->message;
-    struct resolution now = *resolution;
-    now.is_local = true;
+    if (!when_digits_resemble_time(bytes_of_text(text), current_time(), time))
+        return false;
+    err_set(ret_warning, ERR_INVALID, "\"%s\" is taken as a revision; for a time, write %s", text,
+            time);
+    return true;
+}
+
+static enum err_code resolve_number(struct resolution *resolution, kv_rev number)
+{
+    struct resolution now = {.client = resolution->client, .text = "now"};
     resolution->result.revision = resolution->result.source = number;
-    if (when_digits_resemble_time(bytes_of_text(resolution->text), current_time(), time))
-        err_set(message, ERR_INVALID, "\"%s\" is taken as a revision; for a time, write %s",
-                resolution->text, time);
-    else if (is_bound(resolution) && !resolution->is_local && resolve_now(&now) == ERR_OK &&
-             number > now.result.revision)
-        err_set(message, ERR_INVALID,
+    if (!revision_argument_resembles_time(resolution->text, &resolution->message) &&
+        is_bound(resolution) && !resolution->is_local && resolve_now(&now) == ERR_OK &&
+        number > now.result.revision)
+        err_set(&resolution->message, ERR_INVALID,
                 "revision %" PRId64 " does not exist yet; the newest is %" PRId64, number,
                 now.result.revision);
     return ERR_OK;

@@ -48,6 +48,8 @@ int revision_argument_take(const struct option_use *use);
 struct when revision_argument_parse(const char *text);
 /* Returns true if text is a plain number, which needs no member to be resolved. */
 bool revision_argument_is_number(const char *text, kv_rev *ret);
+/* Returns true if text is a number that looks like a date, and words a warning. */
+bool revision_argument_resembles_time(const char *text, struct err *ret_warning);
 /* Resolves text. For a time or a pin it prints the result on standard error, and says if the scope
  * has other changes in the same second. A number is returned unchecked, with a warning if it looks
  * like a date. Except as a bound it needs no request, so it works with every server. scope may be

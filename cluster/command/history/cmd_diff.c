@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cluster/command/history/change_log.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/diff_stat.h"
+#include "cluster/command/history/merged_log.h"
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/patch.h"
@@ -179,22 +179,32 @@ static enum err_code print_entry(struct diff_command *command, struct patch_writ
     return code;
 }
 
+/* Prints the last entry that has a patch. For a folder, that is a command: the last revision of
+ * "rm -r" deletes only the empty folder. */
 static enum err_code print_last_change(struct diff_command *command, struct patch_writer *writer,
                                        struct err *err)
 {
     struct invocation *invocation = &command->invocation;
-    struct change_log *log =
-        change_log_new(&invocation->client, invocation->location.scope, 0, INT64_MAX);
-    const struct log_entry *entry = NULL;
-    enum err_code code;
+    struct command_query query = {
+        .scopes = &invocation->location.scope, .scope_count = 1, .until = INT64_MAX};
+    struct bytes key = invocation->location.scope.key;
+    struct history_state file = {0};
+    kv_rev last = 0;
+    enum err_code code =
+        key.size ? reader_find_last_file(&invocation->client, key, &last, &file, err) : ERR_OK;
+    if (code != ERR_OK)
+        return code;
+    struct merged_log *log = merged_log_new(&invocation->client, &query,
+                                            file.exists ? LOG_OF_REVISIONS : LOG_OF_COMMANDS);
+    const struct command_entry *entry = NULL;
     do
-        code = change_log_next(log, &entry, err);
-    while (code == ERR_OK && entry && !has_patch(entry));
+        code = merged_log_next(log, &entry, err);
+    while (code == ERR_OK && entry && !has_patch(&entry->net));
     if (code == ERR_OK && entry)
-        code = print_entry(command, writer, entry, err);
+        code = print_entry(command, writer, &entry->net, err);
     else if (code == ERR_OK && (code = check_exists(command, err)) == ERR_OK)
-        invocation_warn(invocation, invocation->location.scope.key, "has no change in the history");
-    change_log_free(log);
+        invocation_warn(invocation, key, "has no change in the history");
+    merged_log_free(log);
     return code;
 }
 

@@ -319,13 +319,20 @@ static int restore_paths(struct restore_command *command, char **paths, int coun
 }
 
 /* Refuses "restore PATH WHEN", and prints the command in the right order. */
-static int check_order(struct invocation *invocation)
+static int check_order(struct restore_command *command)
 {
+    struct invocation *invocation = &command->invocation;
     const char *last = invocation->words[invocation->word_count - 1];
     if (revision_argument_parse(last).kind == WHEN_INVALID ||
         !operands_is_path(invocation, invocation->words[0]) || operands_is_path(invocation, last))
         return CMD_OK;
     struct buf words = {0};
+    if (command->is_dry_run)
+        terminal_shell_word("--dry-run", &words);
+    if (invocation->data) {
+        terminal_shell_word("--data", &words);
+        terminal_shell_word(invocation->data, &words);
+    }
     terminal_shell_word(last, &words);
     for (int i = 0; i < invocation->word_count - 1; i++)
         terminal_shell_word(invocation->words[i], &words);
@@ -343,7 +350,7 @@ static int run(struct restore_command *command)
         return cmd_usage("restore", "WHEN and PATH are needed; \".\" is the working directory");
     int status = operands_check_quoted(invocation, 0, 2);
     if (status == CMD_OK)
-        status = check_order(invocation);
+        status = check_order(command);
     if (status == CMD_OK)
         status = revision_argument_check("restore", "WHEN", invocation->words[0], 1);
     if (status == CMD_OK)

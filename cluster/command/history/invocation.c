@@ -119,7 +119,7 @@ static bool has_existed(struct invocation *invocation)
 {
     struct err ignored;
     bool is_known = false;
-    return reader_has_existed(&invocation->client, invocation->location.scope, &is_known,
+    return reader_has_existed(&invocation->client, invocation->location.scope, false, &is_known,
                               &ignored) != ERR_OK ||
            is_known;
 }

@@ -40,7 +40,7 @@ static bool is_known_path(struct invocation *invocation, const char *word)
     bool is_known = false;
     struct err ignored;
     return invocation_try_open(invocation, word) &&
-           reader_has_existed(&invocation->client, invocation->location.scope, &is_known,
+           reader_has_existed(&invocation->client, invocation->location.scope, false, &is_known,
                               &ignored) == ERR_OK &&
            is_known;
 }

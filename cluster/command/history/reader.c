@@ -124,6 +124,21 @@ enum err_code reader_find_file(struct client *client, struct bytes key, kv_rev r
     return code;
 }
 
+enum err_code reader_find_last_file(struct client *client, struct bytes key, kv_rev *ret_revision,
+                                    struct history_state *ret, struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {
+        .kind = HISTORY_LOG, .scope = {HISTORY_FILE, key}, .serializable = true, .limit = 1};
+    enum err_code code = reader_find_file(client, key, 0, ret, err);
+    if (code || ret->exists)
+        return code;
+    if ((code = client_query_history(client, &query, &result, err)) != ERR_OK || !result.count)
+        return code;
+    *ret_revision = result.points[0].revision - 1;
+    return reader_find_file(client, key, *ret_revision, ret, err);
+}
+
 /* Looks for the key area + key, or with is_below for any key below it. */
 static enum err_code has_key(struct client *client, const char *area, struct bytes key,
                              bool is_below, kv_rev revision, bool *ret, struct err *err)
@@ -162,15 +177,13 @@ enum err_code reader_exists(struct client *client, struct history_scope scope, k
     return code;
 }
 
-enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool *ret,
-                                 struct err *err)
+enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool is_local,
+                                 bool *ret, struct err *err)
 {
     struct history_result result;
     struct history_query query = {
-        .kind = HISTORY_LOG, .scope = scope, .serializable = true, .limit = 1};
-    enum err_code code = reader_exists(client, scope, 0, ret, err);
-    if (code == ERR_OK && !*ret &&
-        (code = client_query_history(client, &query, &result, err)) == ERR_OK)
-        *ret = result.count || result.next;
-    return code;
+        .kind = HISTORY_LOG, .scope = scope, .serializable = is_local, .limit = 1};
+    enum err_code code = client_query_history(client, &query, &result, err);
+    *ret = code == ERR_OK && (result.count || result.next);
+    return code || *ret ? code : reader_exists(client, scope, result.newest, ret, err);
 }

@@ -59,12 +59,17 @@ enum err_code reader_content(struct client *client, struct bytes key, kv_rev rev
  * next call. */
 enum err_code reader_find_file(struct client *client, struct bytes key, kv_rev revision,
                                struct history_state *ret, struct err *err) MUST_USE;
+/* The same for the newest file that key has had. If that was deleted, it sets *ret_revision to the
+ * last revision that has it. */
+enum err_code reader_find_last_file(struct client *client, struct bytes key, kv_rev *ret_revision,
+                                    struct history_state *ret, struct err *err) MUST_USE;
 /* Finds whether the scope has a file or folder at revision (0: the newest). Any other revision
  * is one that this member has. */
 enum err_code reader_exists(struct client *client, struct history_scope scope, kv_rev revision,
                             bool *ret, struct err *err) MUST_USE;
-/* Finds whether the scope has a file or folder now, or may have had one in the history. */
-enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool *ret,
-                                 struct err *err) MUST_USE;
+/* Finds whether the scope has a file or folder now, or may have had one in the history. With
+ * is_local, it needs no quorum. */
+enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool is_local,
+                                 bool *ret, struct err *err) MUST_USE;
 
 #endif

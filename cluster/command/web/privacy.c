@@ -46,22 +46,6 @@ static enum err_code check_folder(const struct privacy *privacy, struct bytes fo
     return code;
 }
 
-/* *ret_revision stays 0 if the file exists. */
-static enum err_code find_last(struct client *client, struct bytes key, kv_rev *ret_revision,
-                               struct history_state *ret, struct err *err)
-{
-    struct history_result result;
-    struct history_query query = {
-        .kind = HISTORY_LOG, .scope = {HISTORY_FILE, key}, .serializable = true, .limit = 1};
-    enum err_code code = reader_find_file(client, key, 0, ret, err);
-    if (code || ret->exists)
-        return code;
-    if ((code = client_query_history(client, &query, &result, err)) != ERR_OK || !result.count)
-        return code;
-    *ret_revision = result.points[0].revision - 1;
-    return reader_find_file(client, key, *ret_revision, ret, err);
-}
-
 enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev revision,
                             const struct history_state *state, bool *is_public, struct err *err)
 {
@@ -71,7 +55,7 @@ enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev re
         return ERR_OK;
     enum err_code code = privacy->is_known ? ERR_OK : learn_default(privacy, err);
     if (!code)
-        code = find_last(privacy->client, key, &last, &now, err);
+        code = reader_find_last_file(privacy->client, key, &last, &now, err);
     *is_public = allows(&state->meta, S_IROTH, !privacy->has_private_keys) &&
                  (!now.exists || allows(&now.meta, S_IROTH, !privacy->has_private_keys));
     for (size_t size = 0; size < key.size && !code && *is_public; size++) {
