@@ -15,6 +15,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 from urllib.request import urlopen
@@ -68,9 +69,9 @@ class Test:
     def kill(self, member: str) -> None:
         os.kill(int((self.work / member / "pid").read_text()), signal.SIGKILL)
 
-    def run_shown_command(self) -> None:
+    def run_shown_command(self, name: str = "restore") -> None:
         path = f"{self.program.parent}:{os.environ['PATH']}"
-        command = self.browser.wait_for(".command code", "concordfs restore")
+        command = self.browser.wait_for(".command code", f"concordfs {name}")
         subprocess.run(
             ["bash", "-c", command], check=True, cwd=self.work, env={"PATH": path}, capture_output=True
         )
@@ -116,7 +117,7 @@ class Test:
         page.wait_for(".added", "+port = 81")
         page.activate("button", "Copy")
         page.wait_for("#notice", "op")
-        self.run_shown_command()
+        self.run_shown_command("undo")
         assert (self.app / "conf").read_text() == "port = 80\n"
 
     def filters_and_compares(self) -> None:
@@ -130,6 +131,10 @@ class Test:
         assert len(json.loads(self.api("log?path=/app/&author=root@b%20tee"))["entries"]) == 1
         self.open("history?until=2001-01-01").wait_for(".state", "No change matches")
         self.open("history?since=no/time").wait_for(".state", "is not valid")
+        today = time.strftime("%Y%m%d")
+        self.open(f"history?since={today}").wait_for(".note", "is taken as a revision")
+        self.open(f"files?at={today}").wait_for(".state", "is taken as a revision")
+        self.open("history?path=/typo").wait_for(".state", "no such path")
         self.run("pin", "before", "/app")
         (self.app / "conf").write_text("port = 82\n")
         self.open("diff?path=/app/&from=before").wait_for(".added", "+port = 82")
@@ -137,6 +142,67 @@ class Test:
         page.activate("td a", "conf")
         page.wait_for(".patch", "port = 80")
         page.wait_for(".card", "Versions", "tee")
+
+    def undoes_a_command(self) -> None:
+        folder = self.app / "etc"
+        (folder / "sub").mkdir(parents=True)
+        for number in range(30):
+            (folder / f"sub/{number:02}").write_text(f"text {number}\n")
+        complete = (self.app.parent / ".fs/revision").read_text().strip()
+        subprocess.run(["rm", "-r", folder], check=True)
+        page = self.open("files?path=/app/")
+        page.wait_for(".card", "Deleted", "etc/", "rm")
+        page.activate("td a", "etc/")
+        page.activate("td a", "sub/")
+        page.wait_for("td a", "29")
+        assert len(page.texts("td a")) == 30
+        self.open("files?path=/app/etc/sub/07").activate("td a", "/app/etc/sub/07")
+        page.wait_for(".patch", "text 7")
+        self.open("history").activate(".timeline > li:first-child summary", "deleted 30 files")
+        page.wait_for("details[open]", "/app/etc/sub/00", "concordfs undo")
+        page.activate("details[open] a", "All 32 changes")
+        page.wait_for(".removed", "-text 0")
+        restore = json.loads(self.api("diff?command=now"))["files"][0]["commands"][0]["text"]
+        assert restore.endswith(f" {complete} /app/etc"), restore
+        self.run_shown_command("undo")
+        assert len(list((folder / "sub").iterdir())) == 30
+        assert not json.loads(self.api("deleted?path=/app/etc/"))["deleted"]
+
+    def accepts_what_a_shell_has(self) -> None:
+        (self.work / "link").symlink_to("a/mnt/app")
+        for path in (f"{self.work}/a/mnt/app/conf", f"{self.work}/link/conf", "app/conf", "./app//conf"):
+            assert json.loads(self.api(f"files?path={quote(path)}"))["path"] == "/app/conf", path
+        assert "error" in json.loads(self.api(f"files?path={quote(str(self.work))}/token"))
+        self.open("history?path=app/etc/").wait_for(".timeline", "deleted 30 files")
+        page = self.open("files?path=/app/conf")
+        page.wait_for(".card", "Versions")
+        shown = page.texts("td.wide")[0]
+        assert json.loads(self.api(f"files?path=/app/conf&at={quote(shown)}"))["content"] == "port = 82\n"
+
+    def downloads_a_version(self) -> None:
+        path, content = self.app / 'a "page".html', HTML.encode() + bytes(range(256)) * 5000
+        path.write_bytes(content)
+        revision = (self.app.parent / ".fs/revision").read_text().strip()
+        path.write_bytes(b"newer")
+        view = f"files?path={quote('/app/' + path.name)}&at={revision}"
+        page = self.open(view)
+        page.wait_for("a[download]", "Download")
+        address = page.evaluate("document.querySelector('a[download]').href")
+        with urlopen(address, timeout=30) as response:
+            assert response.read() == content
+            assert response.headers.get_content_type() == "application/octet-stream"
+            assert response.headers.get_content_disposition() == "attachment"
+            assert response.headers.get_filename() == path.name
+            assert "sandbox" in response.headers.get_all("Content-Security-Policy")
+        path.chmod(0o600)
+        page.wait_for(".withheld", "not world-readable")
+        assert not page.texts("a[download]")
+        assert self.get(address[address.index("/", 8) :])[0] == 403
+        page.activate("button", "Show the content")
+        page.wait_for("a[download]", "Download")
+        with urlopen(page.evaluate("document.querySelector('a[download]').href"), timeout=30) as response:
+            assert response.read() == content
+        path.unlink()
 
     def keeps_a_command_with_its_file(self) -> None:
         folder = self.app / "live"
@@ -209,6 +275,7 @@ class Test:
         for request in ("files?path=/app/closed/key", "files?path=/app/put", "diff?from=1") + (
             f"files?path=/app/key&at={revision}",
             f"diff?revision={revision}",
+            f"diff?command={revision}",
         ):
             assert "secret" not in self.api(request) and "error" not in json.loads(self.api(request))
         for view in ("files?path=/app/key", f"diff?revision={revision}"):
@@ -236,7 +303,7 @@ class Test:
     def is_careful_with_renames(self) -> None:
         (self.app / "key").rename(self.app / "moved")
         (self.app / "closed").rename(self.app.parent / "closed")
-        page = self.open("history")
+        page = self.open("history?each=1")
         page.activate(".timeline > li:first-child a", "Revision")
         page.wait_for(".card", "To make /app/closed", "--dry-run", "To delete /closed")
         self.open("files?path=/app/moved").wait_for("td", "modified as /app/key")
@@ -262,7 +329,7 @@ class Test:
         page.activate(".pager a", "More names")
         page.wait_for("td a", "119")
         assert page.texts("td a") == [f"{number:03}" for number in range(100, 120)]
-        self.open("history?path=/app/many").activate(".pager a", "Older")
+        self.open("history?path=/app/many&each=1").activate(".pager a", "Older")
         page.wait_for(".timeline > li:first-child", "/app/many/069")
         self.open("diff?path=/app/many&from=1").activate(".pager a", "More files")
         page.wait_for(".card", "/app/many/019")
@@ -297,7 +364,8 @@ class Test:
         for number in range(1100):
             (self.work / f"large/{number:04}").touch()
         self.run("publish", "-m", HTML, str(self.work / "large"), "/large")
-        page = self.open("history")
+        self.open("history").wait_for(".timeline > li:first-child", HTML, "1,100 files")
+        page = self.open("history?each=1")
         page.wait_for(".timeline > li:first-child", HTML, "and over 1,020 more changes")
         page.activate(".timeline > li:first-child a", "Revision")
         assert page.wait_for(".body .command code", "--dry-run").endswith(" /large")
@@ -408,6 +476,9 @@ def main() -> None:
             test.shows_the_cluster,
             test.shows_a_save,
             test.filters_and_compares,
+            test.undoes_a_command,
+            test.accepts_what_a_shell_has,
+            test.downloads_a_version,
             test.keeps_a_command_with_its_file,
             test.offers_no_command_with_another_pin,
             test.stays_in_the_outer_pin,

@@ -10,13 +10,11 @@ static const struct handler {
     const char *name;
     enum err_code (*run)(struct web_call *call);
 } handlers[] = {
-    {"api/status", web_status},
-    {"api/activity", web_activity},
-    {"api/hosts", web_hosts},
-    {"api/log", web_log},
-    {"api/diff", web_diff},
-    {"api/files", web_files},
-    {0},
+    {"api/status", web_status},     {"api/activity", web_activity},
+    {"api/hosts", web_hosts},       {"api/log", web_log},
+    {"api/commands", web_commands}, {"api/deleted", web_deleted},
+    {"api/diff", web_diff},         {"api/files", web_files},
+    {"api/download", web_download}, {0},
 };
 
 /* Times that a user types are those of the browser. TZ could also name any file. */
@@ -47,24 +45,34 @@ static int append(const char *text, size_t size, void *to)
     return 0;
 }
 
-bool web_api_call(const char *data, const struct web_request *request, struct buf *ret)
+bool web_api_call(const char *data, const struct web_request *request, struct web_response *ret)
 {
     const struct handler *handler = handlers;
     while (handler->name && !bytes_equal(request->name, bytes_of_text(handler->name)))
         handler++;
     if (!handler->name)
         return false;
-    struct web_call call = {.data = data, .query = request->query, .response = json_object()};
+    struct web_call call = {
+        .data = data, .query = request->query, .response = json_object(), .raw = ret};
     use_zone(call_parameter(&call, "zone"));
     enum err_code code = client_open(&call.client, data, &call.err);
     call.client.timeout_ms = MEMBER_PATIENCE_MS;
     if (!code)
         code = handler->run(&call);
+    ret->status = WEB_OK;
+    ret->is_download = !code && handler->run == web_download;
     if (code) {
+        json_t *error = error_of(code, &call.err);
+        json_t *warning = json_object_get(call.response, "warning");
+        if (warning)
+            json_object_set(json_object_get(error, "error"), "text", warning);
         json_decref(call.response);
-        call.response = error_of(code, &call.err);
+        call.response = error;
     }
-    (void)json_dump_callback(call.response, append, ret, JSON_COMPACT);
+    if (code && handler->run == web_download)
+        ret->status = code == ERR_DENIED ? WEB_FORBIDDEN : WEB_NOT_FOUND;
+    if (!ret->is_download)
+        (void)json_dump_callback(call.response, append, &ret->body, JSON_COMPACT);
     json_decref(call.response);
     client_close(&call.client);
     arena_release(&call.arena);

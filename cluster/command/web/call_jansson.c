@@ -6,6 +6,7 @@
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/reader.h"
 #include "cluster/command/web/request.h"
+#include "cluster/command/web/typed_path.h"
 #include "proto/base/limits.h"
 
 struct bytes call_parameter(struct web_call *call, const char *name)
@@ -19,6 +20,16 @@ struct bytes call_parameter(struct web_call *call, const char *name)
     }
     buf_release(&value);
     return found;
+}
+
+struct bytes call_path(struct web_call *call)
+{
+    struct buf key = {0};
+    if (!typed_path_find_key(&call->client, call_parameter(call, "path"), &key))
+        json_object_set_new(call->response, "isUnknown", json_true());
+    struct bytes path = arena_copy(&call->arena, buf_bytes(&key));
+    buf_release(&key);
+    return path;
 }
 
 int64_t call_number(struct web_call *call, const char *name, int64_t minimum, int64_t maximum,
@@ -43,7 +54,10 @@ enum err_code call_revision(struct web_call *call, const char *name, const char 
     struct bytes given = call_parameter(call, name);
     const char *text = given.size ? (const char *)given.data : fallback;
     struct history_scope where = call_pin_scope(call, *scope);
+    struct err warning;
     enum err_code code = revision_argument_find(&call->client, text, &where, use, ret, &call->err);
+    if (!code && revision_argument_resembles_time(text, &warning))
+        json_object_set_new(call->response, "warning", web_line(bytes_of_text(warning.text)));
     if (!code && use == REVISION_TO_READ && ret->revision == 0)
         return err_set(&call->err, ERR_INVALID, "revisions begin with 1");
     return code;

@@ -5,12 +5,14 @@
 #include <jansson.h>
 
 #include "cluster/command/revision_argument.h"
+#include "cluster/command/web/api.h"
 
 struct web_call {
     const char *data;
     struct bytes query;
     struct client client;
     json_t *response;
+    struct web_response *raw; /* for a handler that responds with a file */
     struct arena arena;
     struct err err;
 };
@@ -19,20 +21,26 @@ enum err_code web_status(struct web_call *call) MUST_USE;
 enum err_code web_activity(struct web_call *call) MUST_USE;
 enum err_code web_hosts(struct web_call *call) MUST_USE;
 enum err_code web_log(struct web_call *call) MUST_USE;
+enum err_code web_commands(struct web_call *call) MUST_USE;
+enum err_code web_deleted(struct web_call *call) MUST_USE;
 enum err_code web_diff(struct web_call *call) MUST_USE;
 enum err_code web_files(struct web_call *call) MUST_USE;
+enum err_code web_download(struct web_call *call) MUST_USE;
 
 /* ---- parameters; they live as long as the call ---- */
 
 /* A NUL follows the result. Its data is NULL if the parameter is missing. */
 struct bytes call_parameter(struct web_call *call, const char *name);
+/* Returns the key of the parameter "path" (typed_path.h). Adds "isUnknown" if it has none. */
+struct bytes call_path(struct web_call *call);
 /* Returns fallback unless the parameter is a number from minimum to maximum. */
 int64_t call_number(struct web_call *call, const char *name, int64_t minimum, int64_t maximum,
                     int64_t fallback);
 /* Returns where the names of pins are looked up for scope. That is the folder "pinned" if it
  * contains scope, so that a user who goes down stays in the pin, whatever other pins are there. */
 struct history_scope call_pin_scope(struct web_call *call, struct history_scope scope);
-/* Resolves a revision, a time or a pin. A missing or empty parameter counts as fallback. */
+/* Resolves a revision, a time or a pin. A missing or empty parameter counts as fallback. Adds
+ * "warning" if it is a number that looks like a date. */
 enum err_code call_revision(struct web_call *call, const char *name, const char *fallback,
                             const struct history_scope *scope, enum revision_use use,
                             struct revision_argument *ret) MUST_USE;

@@ -1,15 +1,17 @@
-/* The request files. */
+/* The requests files and download. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "cluster/command/history/describe.h"
 #include "cluster/command/web/call_jansson.h"
 #include "cluster/command/web/privacy.h"
+#include "cluster/command/web/request.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
 #define NAMES_MAX 100
 #define CONTENT_BYTES_MAX MIB
+#define DOWNLOAD_PATIENCE_MS 30000
 
 static json_t *attributes_of(struct bytes key, const struct history_state *state)
 {
@@ -55,29 +57,61 @@ static enum err_code add_folder(struct web_call *call, struct history_scope scop
     return ERR_OK;
 }
 
-static enum err_code add_file(struct web_call *call, struct bytes key, kv_rev revision,
-                              const struct history_state *found)
+/* What the parameters "path" and "at" name. */
+struct target {
+    struct bytes path;
+    struct revision_argument at;
+    const struct history_state *file; /* NULL: there is none */
+    struct change_list copy;          /* the memory of file */
+};
+
+/* A path that ends with '/' is a file only with the parameter "file". */
+static enum err_code find_target(struct web_call *call, struct target *ret)
 {
-    struct change_list copy = {0}; /* found ends with the next request */
-    const struct history_state *state =
-        &change_list_add(&copy, &(struct history_difference){.after = *found}, 0, 0)
-             ->difference.after;
+    struct history_difference found = {0};
+    *ret = (struct target){.path = call_path(call)};
+    struct history_scope scope = revision_argument_scope(ret->path);
+    enum err_code code = call_revision(call, "at", "now", &scope, REVISION_TO_READ, &ret->at);
+    if (!code && ret->path.size &&
+        (ret->path.size == scope.key.size || call_parameter(call, "file").size))
+        code =
+            reader_find_file(&call->client, ret->path, ret->at.revision, &found.after, &call->err);
+    if (found.after.exists)
+        ret->file = &change_list_add(&ret->copy, &found, 0, 0)->difference.after;
+    return code;
+}
+
+static enum err_code may_show(struct web_call *call, struct bytes key, kv_rev revision,
+                              const struct history_state *state, bool *ret)
+{
     struct privacy privacy = {.client = &call->client};
+    *ret = true;
+    return call_reveals(call, key) ? ERR_OK
+                                   : privacy_check(&privacy, key, revision, state, ret, &call->err);
+}
+
+static bool can_download(const struct history_state *state)
+{
+    return state->meta.type == META_FILE && state->size <= VALUE_BY_NAME_MAX;
+}
+
+static enum err_code add_file(struct web_call *call, struct bytes key, kv_rev revision,
+                              const struct history_state *state)
+{
     struct buf content = {0};
-    bool is_shown = true, is_large = state->size > CONTENT_BYTES_MAX;
-    enum err_code code = call_reveals(call, key)
-                             ? ERR_OK
-                             : privacy_check(&privacy, key, revision, state, &is_shown, &call->err);
+    bool is_shown, is_large = state->size > CONTENT_BYTES_MAX;
+    enum err_code code = may_show(call, key, revision, state, &is_shown);
     if (!code && is_shown && !is_large)
         code = reader_content(&call->client, key, revision, &content, &call->err);
     bool is_binary = content.size && memchr(content.data, 0, content.size);
-    const char *withheld = is_large ? "large" : !is_shown ? "private" : is_binary ? "binary" : NULL;
+    const char *withheld = !is_shown ? "private" : is_large ? "large" : is_binary ? "binary" : NULL;
     json_object_set_new(call->response, "path", web_key(key, false));
     json_object_set_new(call->response, "file", attributes_of(key, state));
     json_object_set_new(call->response, withheld ? "withheld" : "content",
                         withheld ? json_string(withheld) : web_text(buf_bytes(&content)));
+    json_object_set_new(call->response, "canDownload",
+                        json_boolean(is_shown && can_download(state)));
     buf_release(&content);
-    change_list_release(&copy);
     return code;
 }
 
@@ -98,31 +132,58 @@ static enum err_code add_pins(struct web_call *call, struct history_scope scope)
     return code;
 }
 
-enum err_code web_files(struct web_call *call)
+/* file: NULL for a folder. */
+static enum err_code add_state(struct web_call *call, struct bytes path,
+                               const struct revision_argument *at, const struct history_state *file)
 {
-    struct bytes path = call_parameter(call, "path");
     struct history_scope scope = revision_argument_scope(path);
-    struct revision_argument at;
-    struct history_state file = {0};
-    enum err_code code = call_revision(call, "at", "now", &scope, REVISION_TO_READ, &at);
-    bool is_plain = path.size == scope.key.size;
-    if (!code && path.size && (is_plain || call_parameter(call, "file").size))
-        code = reader_find_file(&call->client, path, at.revision, &file, &call->err);
-    if (code)
-        return code;
-    char *when = at.revision == at.source ? mem_xformat("%" PRId64, at.source)
-                                          : bytes_to_text(call_parameter(call, "at"));
-    json_object_set_new(call->response, "revision", json_integer(at.source));
-    if (at.revision != at.source)
+    char *when = at->revision == at->source ? mem_xformat("%" PRId64, at->source)
+                                            : bytes_to_text(call_parameter(call, "at"));
+    json_object_set_new(call->response, "revision", json_integer(at->source));
+    if (at->revision != at->source)
         json_object_set_new(call->response, "pinned", folder_key(call_pin_scope(call, scope)));
     json_t *commands = json_array();
     json_object_set_new(call->response, "commands", commands);
-    code = file.exists ? add_file(call, path, at.revision, &file)
-                       : add_folder(call, scope, at.revision);
-    if (!code && !file.exists)
+    enum err_code code =
+        file ? add_file(call, path, at->revision, file) : add_folder(call, scope, at->revision);
+    if (!code && !file)
         code = add_pins(call, scope);
-    if (!code && call_parameter(call, "at").size && (is_plain || !file.exists))
-        code = call_add_restore(call, when, at.revision, path, commands);
+    if (!code && call_parameter(call, "at").size && (path.size == scope.key.size || !file))
+        code = call_add_restore(call, when, at->revision, path, commands);
     free(when);
+    return code;
+}
+
+enum err_code web_files(struct web_call *call)
+{
+    struct target target;
+    enum err_code code = find_target(call, &target);
+    if (!code)
+        code = add_state(call, target.path, &target.at, target.file);
+    change_list_release(&target.copy);
+    return code;
+}
+
+static enum err_code read_download(struct web_call *call, const struct target *target)
+{
+    bool is_shown;
+    if (!target->file || !can_download(target->file))
+        return err_set(&call->err, ERR_NOT_FOUND, "there is no file to download");
+    enum err_code code = may_show(call, target->path, target->at.revision, target->file, &is_shown);
+    if (code || !is_shown)
+        return code ? code : err_set(&call->err, ERR_DENIED, "this file is not world-readable");
+    web_encode(kv_lookup_of(target->path).name, &call->raw->file_name);
+    call->client.timeout_ms = DOWNLOAD_PATIENCE_MS;
+    return reader_content(&call->client, target->path, target->at.revision, &call->raw->body,
+                          &call->err);
+}
+
+enum err_code web_download(struct web_call *call)
+{
+    struct target target;
+    enum err_code code = find_target(call, &target);
+    if (!code)
+        code = read_download(call, &target);
+    change_list_release(&target.copy);
     return code;
 }

@@ -1,88 +1,37 @@
 /* The requests log and diff. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "cluster/client/patience.h"
-#include "cluster/command/history/change_log.h"
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/patch.h"
-#include "cluster/command/web/call_jansson.h"
+#include "cluster/command/web/entry_jansson.h"
 #include "cluster/command/web/privacy.h"
 
-#define ENTRIES_MAX 50
 #define NAMED_CHANGES_MAX 4 /* of an entry */
 #define FILES_MAX 20        /* of a diff */
 #define PATCH_BYTES_MAX (64 * KIB)
-#define SEARCH_MS 1500 /* then a page ends early */
 #define NUMBER_SIZE 24
-
-static const struct location keys = {0};
-
-static json_t *change_of(const struct file_change *change)
-{
-    const struct history_difference *difference = &change->difference;
-    struct buf text = {0};
-    describe_change(&keys, change, &text);
-    return json_pack("{ss so so}", "kind", describe_kind(change->kind), "key",
-                     web_key(difference->key, difference->is_directory), "text",
-                     web_take_line(&text));
-}
-
-static json_t *author_of(const struct log_entry *entry)
-{
-    struct buf text = {0};
-    if (entry->has_note)
-        describe_author(&entry->note, &text);
-    else
-        buf_append(&text, BYTES_LITERAL("unknown"));
-    return web_take_line(&text);
-}
-
-static json_t *entry_of(const struct log_entry *entry)
-{
-    struct buf action = {0};
-    json_t *changes = json_array();
-    for (size_t i = 0; i < entry->change_count && i < NAMED_CHANGES_MAX; i++)
-        json_array_append_new(changes, change_of(&entry->changes[i]));
-    describe_action(&entry->note, &action);
-    return json_pack("{sI so so so so so sI sb}", "revision", (json_int_t)entry->revision, "time",
-                     web_time(entry->time), "author", author_of(entry), "action",
-                     web_take_line(&action), "message", web_line(entry->note.message), "changes",
-                     changes, "count", (json_int_t)entry->change_count, "isCut", entry->is_cut);
-}
 
 /* ---- log ---- */
 
-static bool has_author(const struct log_entry *entry, struct bytes wanted)
-{
-    char *words = bytes_to_text(wanted);
-    bool is_match = describe_author_matches(entry->has_note ? &entry->note : NULL, words);
-    free(words);
-    return is_match;
-}
-
 static enum err_code read_log(struct web_call *call, struct change_log *log, bool is_folder)
 {
-    struct bytes author = call_parameter(call, "author");
-    size_t limit = (size_t)call_number(call, "limit", 1, ENTRIES_MAX, ENTRIES_MAX);
-    int64_t until_ms = deadline_after_ms(SEARCH_MS);
+    const char *author = (const char *)call_parameter(call, "author").data;
+    size_t limit = (size_t)call_number(call, "limit", 1, WEB_ENTRIES_MAX, WEB_ENTRIES_MAX);
+    int64_t until_ms = deadline_after_ms(WEB_SEARCH_MS);
     json_t *entries = json_array();
     const struct log_entry *entry = NULL;
     enum err_code code;
     json_object_set_new(call->response, "entries", entries);
     while ((code = change_log_next(log, &entry, &call->err)) == ERR_OK && entry) {
-        if (has_author(entry, author))
-            json_array_append_new(entries, entry_of(entry));
+        if (!author || describe_author_matches(entry->has_note ? &entry->note : NULL, author))
+            json_array_append_new(entries, web_entry(entry, NAMED_CHANGES_MAX));
         if (json_array_size(entries) == limit || deadline_left_ms(until_ms) == 0)
             break;
     }
-    kv_time time = 0;
-    kv_rev floor = code || entry ? 0 : change_log_floor(log, &time);
-    if (floor)
-        json_object_set_new(
-            call->response, "floor",
-            json_pack("{sI so}", "revision", (json_int_t)floor, "time", web_time(time)));
+    if (!code && !entry)
+        call_add_floor(call, log);
     if (!code && entry)
         json_object_set_new(call->response, "next",
                             json_pack("{sI so so}", "revision", (json_int_t)entry->revision, "time",
@@ -93,32 +42,24 @@ static enum err_code read_log(struct web_call *call, struct change_log *log, boo
 
 enum err_code web_log(struct web_call *call)
 {
-    struct bytes path = call_parameter(call, "path");
+    struct bytes path = call_path(call);
     struct history_scope scope = call_parameter(call, "file").size
                                      ? (struct history_scope){HISTORY_FILE, path}
                                      : revision_argument_scope(path);
-    struct revision_argument since, until = {0}, now = {0};
-    enum err_code code = call_revision(call, "since", "0", &scope, REVISION_BOUND, &since);
-    if (!code)
-        code = call_revision(call, "until", "now", &scope, REVISION_BOUND, &until);
-    if (!code)
-        code = revision_argument_find(&call->client, "now", NULL, REVISION_BOUND, &now, &call->err);
+    kv_rev since, until;
+    enum err_code code = call_bounds(call, &scope, &since, &until);
     if (code)
         return code;
-    kv_rev last = call_number(call, "after", 1, now.revision, now.revision + 1) - 1;
-    last = until.revision < last ? until.revision : last;
-    if (since.revision >= last) {
+    kv_rev last = call_number(call, "after", 1, until, until + 1) - 1;
+    if (since >= last) {
         json_object_set_new(call->response, "entries", json_array());
         return ERR_OK;
     }
-    struct change_log *log = change_log_new(&call->client, scope, since.revision, last);
+    struct change_log *log = change_log_new(&call->client, scope, since, last);
     change_log_skim(log);
-    kv_rev omitted = 0;
     code = read_log(call, log, path.size > scope.key.size);
     if (!code)
-        code = change_log_find_omitted(log, scope, &omitted, &call->err);
-    if (omitted)
-        json_object_set_new(call->response, "omitted", json_integer(omitted));
+        code = call_add_omitted(call, log, scope);
     change_log_free(log);
     return code;
 }
@@ -193,8 +134,11 @@ static enum err_code add_file(struct diff *diff, const struct file_change *chang
     bool is_cut = patch.size > PATCH_BYTES_MAX;
     if (is_cut)
         patch.size = cut_size(buf_bytes(&patch));
-    json_t *file = change_of(change);
+    json_t *file = web_change(change);
     json_object_set_new(file, "patch", is_shown ? web_text(buf_bytes(&patch)) : json_null());
+    if (change->kind == CHANGE_DELETED && !change->difference.is_directory &&
+        !kv_is_pin(change->before_revision))
+        json_object_set_new(file, "before", json_integer(change->before_revision));
     json_object_set_new(file, "isCut", json_boolean(is_cut));
     if (!code)
         code = add_commands(diff, file, change->from, path_of(change));
@@ -325,11 +269,67 @@ static enum err_code diff_revision(struct diff *diff, struct history_scope scope
         diff->revision = entry->changes[0].before_revision;
         snprintf(before, sizeof(before), "%" PRId64, diff->revision);
         diff->before = before;
-        json_object_set_new(call->response, "entry", entry_of(entry));
+        json_object_set_new(call->response, "entry", web_entry(entry, NAMED_CHANGES_MAX));
         code = entry->is_cut ? add_large_entry(diff, scope, entry) : add_entry(diff, entry);
         diff->before = NULL;
     }
     change_log_free(log);
+    return code;
+}
+
+/* Returns the revision before the command first changed the key of change, or anything below it. */
+static kv_rev revision_before(const struct log_entry *net, const struct file_change *change)
+{
+    struct history_scope scope = {HISTORY_TREE, change->difference.key};
+    kv_rev before = change->before_revision;
+    for (size_t i = 0; i < net->change_count; i++)
+        if (net->changes[i].before_revision < before &&
+            history_scope_contains(&scope, net->changes[i].difference.key))
+            before = net->changes[i].before_revision;
+    return before;
+}
+
+static enum err_code add_command_files(struct diff *diff, const struct log_entry *net)
+{
+    size_t index = (size_t)call_number(diff->call, "after", 0, INT32_MAX, 0);
+    char before[NUMBER_SIZE];
+    enum err_code code = ERR_OK;
+    diff->before = before;
+    for (; !code && index < net->change_count && !is_full(diff); index++) {
+        diff->revision = revision_before(net, &net->changes[index]);
+        snprintf(before, sizeof(before), "%" PRId64, diff->revision);
+        code = add_file(diff, &net->changes[index]);
+    }
+    diff->before = NULL;
+    if (index < net->change_count)
+        json_object_set_new(diff->call->response, "next", json_sprintf("%zu", index));
+    return code;
+}
+
+static enum err_code diff_command(struct diff *diff, struct bytes path)
+{
+    struct web_call *call = diff->call;
+    struct history_scope scope = revision_argument_scope(path);
+    struct revision_argument at, now = {0};
+    const struct command_entry *entry = NULL;
+    enum err_code code = call_revision(call, "command", "now", &scope, REVISION_NUMBER, &at);
+    if (!code)
+        code = revision_argument_find(&call->client, "now", NULL, REVISION_BOUND, &now, &call->err);
+    if (code || at.revision < 2)
+        return code;
+    struct command_query query = {.scopes = &scope,
+                                  .scope_count = 1,
+                                  .until = now.revision,
+                                  .containing = at.revision,
+                                  .is_local = true};
+    struct command_log *log = command_log_new(&call->client, &query);
+    code = command_log_next(log, &entry, &call->err);
+    if (!code && entry) {
+        json_object_set_new(call->response, "command", web_command_entry(call, entry, path, true));
+        diff->until_ms = deadline_after_ms(WEB_SEARCH_MS);
+        code = add_command_files(diff, &entry->net);
+    }
+    command_log_free(log);
     return code;
 }
 
@@ -359,14 +359,15 @@ static enum err_code diff_range(struct diff *diff, struct bytes path)
 
 enum err_code web_diff(struct web_call *call)
 {
-    struct bytes path = call_parameter(call, "path");
+    struct bytes path = call_path(call);
     struct diff diff = {.call = call,
-                        .writer = {.client = &call->client, .location = &keys},
+                        .writer = {.client = &call->client, .location = &web_keys},
                         .privacy = {.client = &call->client},
                         .files = json_array(),
-                        .until_ms = deadline_after_ms(SEARCH_MS)};
+                        .until_ms = deadline_after_ms(WEB_SEARCH_MS)};
     json_object_set_new(call->response, "files", diff.files);
-    enum err_code code = call_parameter(call, "revision").size
+    enum err_code code = call_parameter(call, "command").size ? diff_command(&diff, path)
+                         : call_parameter(call, "revision").size
                              ? diff_revision(&diff, revision_argument_scope(path))
                              : diff_range(&diff, path);
     patch_writer_release(&diff.writer);

@@ -50,21 +50,45 @@ struct loop {
 
 /* ---- responses ---- */
 
+static bool send_all(int fd, struct bytes data)
+{
+    ssize_t sent = 0;
+    while (data.size && (sent = send(fd, data.data, data.size, MSG_NOSIGNAL)) >= 0)
+        data = bytes_skip(data, (size_t)sent);
+    return sent >= 0;
+}
+
 /* Blocks only if the descriptor does. more: header lines. */
 static void respond(const struct connection *connection, int status, const char *type,
                     const char *more, struct bytes body)
 {
-    struct buf all = {0};
-    buf_append_format(&all,
+    struct buf head = {0};
+    buf_append_format(&head,
                       "HTTP/1.1 %d \r\nContent-Type: %s; charset=utf-8\r\nContent-Length: %zu\r\n"
                       "Connection: close\r\n" SECURITY_HEADERS "%s\r\n",
                       status, type, body.size, more);
-    if (!connection->request.is_head)
-        buf_append(&all, body);
-    ssize_t sent = 0;
-    for (size_t at = 0; at < all.size && sent >= 0; at += (size_t)sent)
-        sent = send(connection->fd, all.data + at, all.size - at, MSG_NOSIGNAL);
-    buf_release(&all);
+    if (send_all(connection->fd, buf_bytes(&head)) && !connection->request.is_head)
+        (void)send_all(connection->fd, body);
+    buf_release(&head);
+}
+
+/* The type, the disposition and the sandbox each keep a browser from running the content. A slow
+ * link may take longer than CHILD_S, as long as it makes progress. */
+static void respond_with_file(const struct connection *connection,
+                              const struct web_response *response)
+{
+    struct timeval patience = {.tv_sec = CHILD_S};
+    struct buf more = {0};
+    buf_append(&more, BYTES_LITERAL("Content-Security-Policy: sandbox\r\n"
+                                    "Content-Disposition: attachment; filename*=UTF-8''"));
+    buf_append(&more, response->file_name.size ? buf_bytes(&response->file_name)
+                                               : BYTES_LITERAL("download"));
+    buf_append(&more, bytes_of("\r\n", sizeof("\r\n")));
+    if (setsockopt(connection->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) == 0)
+        alarm(0);
+    respond(connection, WEB_OK, "application/octet-stream", (const char *)more.data,
+            buf_bytes(&response->body));
+    buf_release(&more);
 }
 
 static void refuse(const struct connection *connection, int status, const char *token)
@@ -97,16 +121,20 @@ static void serve(const struct web_server *server, const struct connection *conn
     const struct web_request *request = &connection->request;
     struct bytes name = request->name.size ? request->name : BYTES_LITERAL("index.html");
     const struct page_file *file = page_files;
-    struct buf json = {0};
+    struct web_response response = {0};
     while (file->name && !bytes_equal(name, bytes_of_text(file->name)))
         file++;
     if (file->name)
         respond(connection, WEB_OK, type_of(file->name), "", bytes_of(file->data, file->size));
-    else if (web_api_call(server->data, request, &json))
-        respond(connection, WEB_OK, "application/json", "", buf_bytes(&json));
-    else
+    else if (!web_api_call(server->data, request, &response))
         refuse(connection, WEB_NOT_FOUND, NULL);
-    buf_release(&json);
+    else if (response.is_download)
+        respond_with_file(connection, &response);
+    else
+        respond(connection, (int)response.status, "application/json", "",
+                buf_bytes(&response.body));
+    buf_release(&response.body);
+    buf_release(&response.file_name);
 }
 
 /* ---- connections ---- */

@@ -14,18 +14,26 @@ export class ApiError extends Error {
 }
 
 /**
+ * @param {string} name
+ * @param {Params} params
+ * @param {{revealed?: Key[]}} context
+ */
+export function addressOfRequest(name, params, {revealed = []}) {
+  const zone = encode(Intl.DateTimeFormat().resolvedOptions().timeZone || "");
+  return `api/${name}?${queryOf({...params, zone})}${revealed.map(key => `&reveal=${key}`).join("")}`;
+}
+
+/**
  * @template {keyof Responses} Name
  * @param {Name} name
  * @param {Params} params
  * @param {{signal: AbortSignal, revealed?: Key[]}} context
  * @returns {Promise<Responses[Name]>}
  */
-export async function request(name, params, {signal, revealed = []}) {
-  const zone = encode(Intl.DateTimeFormat().resolvedOptions().timeZone || "");
-  const query = queryOf({...params, zone}) + revealed.map(key => `&reveal=${key}`).join("");
+export async function request(name, params, context) {
   let response, body;
   try {
-    response = await fetch(`api/${name}?${query}`, {signal});
+    response = await fetch(addressOfRequest(name, params, context), {signal: context.signal});
     body = response.ok ? await response.json() : null;
   } catch (error) {
     throw new ApiError("lost", "The page cannot reach “concordfs web”.");

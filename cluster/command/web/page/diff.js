@@ -1,9 +1,11 @@
-// The part of "History" that shows one change, or compares two points.
+// The part of "History" that shows one revision or command, or compares two points.
 import {request} from "./api.js";
 import {element, identified, tag} from "./dom.js";
 import {counted, moment, visible} from "./format.js";
-import {authorOf} from "./history.js";
-import {buttonLink, card, foldedCommands, form, link, pager, restoreCommands, reveal, state} from "./parts.js";
+import {authorOf, revisionsOf, summaryOf} from "./history.js";
+import {
+  buttonLink, card, foldedCommands, form, link, pager, remarks, restoreCommands, reveal, state, undoCommand, unknownPath,
+} from "./parts.js";
 import {decode} from "./route.js";
 
 /**
@@ -33,7 +35,8 @@ function fileCard(file, at, hasOwnCommand) {
   const shown = file.patch === null ? [] : lines(file.patch);
   return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", visible(file.text))],
     [link("history", {path: file.key}, "History"),
-      file.kind !== "deleted" && link("files", {path: file.key, at}, "Open")],
+      file.kind === "deleted" ? file.before && link("files", {path: file.key, at: String(file.before)}, "Last version")
+        : link("files", {path: file.key, at}, "Open")],
     file.patch === null && reveal(file.key),
     shown.length > 0 && element("div.patch", {"tabindex": 0, "role": "group", "aria-label": "Diff"}, shown),
     file.isCut && tag("p.note", "This diff is cut short; “concordfs diff” prints all of it."),
@@ -49,29 +52,41 @@ function overview({entry, from, to}, commands) {
   if (!entry)
     return card(`From revision ${from} to ${to}`, null, restore && tag("div.body", restore));
   const size = `${entry.isCut ? "over " : ""}${counted(entry.count, "change")}`;
-  return card(authorOf(entry), `${moment(entry.time)}, ${size}`,
+  return card(authorOf(entry),
+    [`${moment(entry.time)}, ${size}`, link("diff", {command: String(entry.revision)}, "The whole command, and its undo")],
     (entry.message || restore) && tag("div.body", entry.message && tag("p.message", entry.message), restore));
 }
+
+/** @param {Command} command */
+const commandOverview = command => card([authorOf(command), " ", summaryOf(command)],
+  `${moment(command.time)}, ${revisionsOf(command).toLowerCase()}`,
+  tag("div.body", command.message && tag("p.message", command.message), command.undo && undoCommand(command.undo)));
 
 /** @type {View} */
 export const diff = {
   title: "History",
-  controls: params => params.revision
-    ? tag("h1", link("history", {path: params.path}, "History"), ` › Revision ${decode(params.revision)}`)
+  controls: params => params.revision || params.command
+    ? tag("h1", link("history", {path: params.path}, "History"),
+      params.command ? ` › Command of revision ${decode(params.command)}` : ` › Revision ${decode(params.revision)}`)
     : [tag("h1", link("history", {path: params.path}, "History"), " › Compare"),
       form("diff", params,
         [["path", "Path", "all paths"], ["from", "From", "revision, time or pin"], ["to", "To", "now"]], "Compare")],
   async content(context) {
     const {params} = context;
-    if (!params.revision && !params.from)
-      return state("Choose a point to compare", "A revision (812), a time (15m, yesterday 09:00), or a pin.");
-    const response = await request("diff", params, context), {files, next} = response;
+    const revision = params.command || params.revision;
+    if (!revision && !params.from)
+      return state("Choose a point to compare", "A revision (812), a time (an hour ago, monday 9am), or a pin.");
+    const response = await request("diff", params, context), {files, next, command} = response;
     if (!files.length && !next)
-      return state(params.revision ? "This revision has changed no file here" : "There are no differences");
-    const isSingle = response.entry ? response.entry.count === 1 : files.length === 1 && !next && !params.after;
+      return [remarks(response), response.isUnknown ? unknownPath()
+        : state(revision ? "This revision has changed no file here" : "There are no differences")];
+    const isSingle = !command
+      && (response.entry ? response.entry.count === 1 : files.length === 1 && !next && !params.after);
+    const at = command ? String(command.revision) : revision || params.to;
     return [
-      overview(response, isSingle ? files[0].commands : response.commands || []),
-      files.map(file => identified(file.key, fileCard(file, params.revision || params.to, !isSingle))),
+      remarks(response),
+      command ? commandOverview(command) : overview(response, isSingle ? files[0].commands : response.commands || []),
+      files.map(file => identified(file.key, fileCard(file, at, !isSingle))),
       pager(params.after && buttonLink("diff", {...params, after: undefined}, "First files"),
         next && buttonLink("diff", {...params, after: next}, "More files")),
     ];

@@ -1,9 +1,9 @@
 // The view "Files": a folder or a file, now or at a point of the history.
-import {request} from "./api.js";
+import {addressOfRequest, ApiError, request} from "./api.js";
 import {element, tag} from "./dom.js";
-import {bytes, moment, visible} from "./format.js";
+import {bytes, counted, moment, visible} from "./format.js";
 import {authorOf, diffOf} from "./history.js";
-import {badge, buttonLink, card, foldedCommands, form, link, pager, reveal, state, table} from "./parts.js";
+import {badge, buttonLink, card, foldedCommands, form, link, pager, reveal, state, table, unknownPath} from "./parts.js";
 import {decode} from "./route.js";
 
 const VERSIONS_MAX = 10, PINS_MAX = 20, LINES_MAX = 5000;
@@ -79,7 +79,7 @@ async function versions({path, revision}, context) {
         change && change.key !== path && tag("span.muted", ` as ${decode(change.key)}`)],
     ];
   });
-  return card("Versions", next && link("history", {path}, "All versions"),
+  return card("Versions", next && link("history", {path, each: "1"}, "All versions"),
     rows.length ? table(["Revision.whole", "Time.wide", "Author.text", "Change.label"], rows)
       : tag("p.note", "The history has no change of it."));
 }
@@ -93,6 +93,70 @@ function pinList(pins) {
         moment(pin.time)])));
 }
 
+/**
+ * @param {Key} path
+ * @param {Deleted} response
+ * @param {Params} params
+ */
+function deletedList(path, {deleted, unlisted, next}, params) {
+  const rows = deleted.map(({key, at, entry}) => [
+    link("files", {path: key, at: String(at)}, tag(key.endsWith("/") ? "span.folder" : "span.file",
+      decode(key.length > path.length && path.endsWith("/") && key.startsWith(path) ? key.slice(path.length) : key))),
+    moment(entry.time), authorOf(entry), link("diff", {command: String(entry.revision), path: key}, "Undo"),
+  ]);
+  return (rows.length > 0 || next || params.older) && card("Deleted", "Each name opens its last version",
+    rows.length ? table(["Name.text", "Deleted.wide", "By.label", "Command.number"], rows)
+      : tag("p.note", "Nothing was deleted in this part of the history."),
+    Boolean(unlisted) && tag("p.note", `The last of these commands made ${counted(unlisted || 0, "more deletion")}. `,
+      link("diff", {command: String(deleted[deleted.length - 1].entry.revision), path}, "Show all.")),
+    pager(params.older && buttonLink("files", {...params, older: undefined}, "Latest deletions"),
+      next && buttonLink("files", {...params, older: String(next.revision)}, "Older deletions")));
+}
+
+/**
+ * @param {Key} path
+ * @param {Context} context
+ */
+const requestDeleted = (path, context) => request("deleted", {path, after: context.params.older}, context);
+
+/**
+ * @param {Files} response
+ * @param {Context} context
+ */
+function download({path, pinned, revision, canDownload}, context) {
+  const params = {path, file: "1", pinned, at: pinned === undefined ? String(revision) : context.params.at};
+  return canDownload && element("a", {href: addressOfRequest("download", params, context), download: ""}, "Download");
+}
+
+/**
+ * @param {Files} response
+ * @param {Context} context
+ */
+async function present(response, context) {
+  const {params} = context, {at} = params, {path, pinned} = response;
+  return [
+    card(crumbs(response, params), [at && badge("late", `as of revision ${response.revision}`),
+      at && link("diff", {path, from: at, pinned}, "Compare with now"), download(response, context),
+      link("history", {path}, "History")],
+    response.file ? file(response.file, response) : folder(response, params),
+    foldedCommands("Restore this state", response.commands)),
+    response.file ? await versions(response, context)
+      : [!at && deletedList(path, await requestDeleted(path, context), params), pinList(response.pins || [])],
+  ];
+}
+
+/**
+ * @param {Key} path
+ * @param {Context} context
+ */
+async function missing(path, context) {
+  const response = await requestDeleted(path, context);
+  return response.isUnknown ? unknownPath() : [
+    state("This no longer exists", buttonLink("history", {path}, "Show its history")),
+    deletedList(path, response, context.params),
+  ];
+}
+
 /** @type {View} */
 export const files = {
   title: "Files",
@@ -101,14 +165,13 @@ export const files = {
       [["path", "Path", "/"], ["at", "As of", "now, a time or a pin"]], "Open",
       params.at && buttonLink("files", {path: params.path}, "Back to now"))],
   async content(context) {
-    const {params} = context, {at} = params;
-    const response = await request("files", {...params, path: pathOf(params)}, context), {path, pinned} = response;
-    return [
-      card(crumbs(response, params), [at && badge("late", `as of revision ${response.revision}`),
-        at && link("diff", {path, from: at, pinned}, "Compare with now"), link("history", {path}, "History")],
-      response.file ? file(response.file, response) : folder(response, params),
-      foldedCommands("Restore this state", response.commands)),
-      response.file ? await versions(response, context) : pinList(response.pins || []),
-    ];
+    const {params} = context, path = pathOf(params);
+    try {
+      return await present(await request("files", {...params, path}, context), context);
+    } catch (error) {
+      if (params.at || !(error instanceof ApiError) || error.kind !== "missing")
+        throw error;
+      return missing(path, context);
+    }
   },
 };

@@ -36,8 +36,17 @@ export const day = time => local(time).slice(0, 10);
 /** @param {number} time */
 export const clock = time => local(time).slice(11, 19);
 
-/** @param {number | null} time */
-export const moment = time => time === null ? "" : `${day(time)} ${clock(time)}`;
+/** @param {number} time */
+function zone(time) {
+  const east = -new Date(time).getTimezoneOffset(), minutes = Math.abs(east);
+  return `${east < 0 ? "-" : "+"}${String(Math.floor(minutes / 60) * 100 + minutes % 60).padStart(4, "0")}`;
+}
+
+/**
+ * As “concordfs log” prints it, so that a command takes it for the end of that second.
+ * @param {number | null} time
+ */
+export const moment = time => time === null ? "" : `${day(time)} ${clock(time)} ${zone(time)}`;
 
 /** @param {string} text */
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + (/[.?]$/.test(text) ? "" : ".");

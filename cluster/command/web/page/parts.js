@@ -1,5 +1,6 @@
 // Elements that several views use. main.js handles their data-action and their forms.
 import {element, identified, tag} from "./dom.js";
+import {sentence} from "./format.js";
 import {address, decode} from "./route.js";
 
 /**
@@ -55,6 +56,17 @@ export const restoreCommands = commands => commands.map(({text, path, isDryRun, 
  */
 export const foldedCommands = (summary, commands) =>
   commands.length > 0 && tag("details.restore", tag("summary", summary), restoreCommands(commands));
+
+/** @param {string} text */
+export const undoCommand = text => [
+  tag("p.muted", "To undo this, run the command on the member. It keeps what others have changed since:"),
+  command(text)];
+
+/** @param {Remarks} response */
+export const remarks = ({warning}) => warning && tag("p.note", sentence(warning));
+
+export const unknownPath = () => state("There is no such path, now or in the history",
+  "Enter a key such as /app/port, or a path in the mount of this member.");
 
 /** @param {Key} key */
 export const reveal = key => tag("div.withheld", "This file is not world-readable.",

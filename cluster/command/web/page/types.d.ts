@@ -105,9 +105,36 @@ interface Entry {
   isCut: boolean;
 }
 
-interface Log {
-  entries: Entry[];
-  next?: {revision: number; time: number; path: Key};
+/** The net changes of one process. revision and time are those of its last revision. */
+interface Command extends Entry {
+  summary: string;
+  first: number;
+  revisionCount: number;
+  /** The path of the filter, with the name that it had then. */
+  path: Key;
+  /** The process went on without a pause, so it has further entries. */
+  isPartial: boolean;
+  /** The command that reverts it. */
+  undo: string | null;
+}
+
+/** What any response can say about its parameters. */
+interface Remarks {
+  /** The history has never had the path. */
+  isUnknown?: boolean;
+  warning?: string;
+}
+
+interface Deleted extends Remarks {
+  /** at: the last revision that has all of it. */
+  deleted: {key: Key; at: number; entry: Entry}[];
+  unlisted?: number;
+  next?: {revision: number; path: Key};
+}
+
+interface Log<Item> extends Remarks {
+  entries: Item[];
+  next?: {revision: number; path: Key};
   floor?: {revision: number; time: number | null};
   /** The path had something else until this revision. */
   omitted?: number;
@@ -124,13 +151,16 @@ interface Restore {
 interface FileDiff extends Change {
   /** null: it is not world-readable. */
   patch: string | null;
+  /** Of a deleted file: the revision of the old side, unless that is a pin. */
+  before?: number;
   isCut: boolean;
   commands: Restore[];
 }
 
-interface Diff {
+interface Diff extends Remarks {
   files: FileDiff[];
   entry?: Entry;
+  command?: Command;
   from?: number;
   to?: number;
   commands?: Restore[];
@@ -164,13 +194,16 @@ interface Files {
   file?: Attributes;
   content?: string;
   withheld?: "private" | "large" | "binary";
+  canDownload?: boolean;
 }
 
 interface Responses {
   status: Status;
   activity: Activity;
   hosts: Hosts;
-  log: Log;
+  log: Log<Entry>;
+  commands: Log<Command>;
+  deleted: Deleted;
   diff: Diff;
   files: Files;
 }
