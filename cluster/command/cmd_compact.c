@@ -26,8 +26,8 @@ static const char help[] =
     "  concordfs compact \"7 days ago\"\n"
     "  rm ~/cfg/token && concordfs compact --scrub\n"
     "\n"
-    "Exit status: 0 done, 1 failed (the revision is in the future, or compacted already; a member or\n"
-    "client mount has not finished the scrub), 2 usage.\n";
+    "Exit status: 0 done, 1 failed (the revision is in the future, or compacted already; a member has\n"
+    "not finished the scrub), 2 usage.\n";
 
 struct choices {
     struct flags flags;

@@ -151,8 +151,9 @@ static int finish(struct client *client, kv_rev revision, size_t unpacked_count)
               stderr);
     buf_release(&pending);
     (void)fflush(stdout);
-    bool are_hosts_clean = !code && scrub_hosts_wait(client, revision, begun_ms);
-    return is_done && are_hosts_clean && !unpacked_count ? CMD_OK : CMD_FAILED;
+    if (!code)
+        scrub_hosts_wait(client, revision, begun_ms);
+    return is_done && !unpacked_count ? CMD_OK : CMD_FAILED;
 }
 
 int scrub_run(struct client *client, const char *when, bool is_sure)

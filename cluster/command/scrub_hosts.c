@@ -90,7 +90,7 @@ static enum err_code wait_for_hosts(const struct waiting *waiting, struct err *e
     return code;
 }
 
-static bool print_result(const struct waiting *waiting)
+static void print_result(const struct waiting *waiting)
 {
     size_t clean = count_hosts(waiting, CLEAN, NULL), total = clean;
     struct buf names = {0};
@@ -105,10 +105,9 @@ static bool print_result(const struct waiting *waiting)
     buf_release(&names);
     if (total)
         printf("cleaned %zu of %zu client mount%s\n", clean, total, total == 1 ? "" : "s");
-    return clean == total;
 }
 
-bool scrub_hosts_wait(struct client *client, kv_rev revision, int64_t begun_ms)
+void scrub_hosts_wait(struct client *client, kv_rev revision, int64_t begun_ms)
 {
     struct waiting waiting = {.revision = revision, .begun_ms = begun_ms};
     struct err err = {0};
@@ -119,7 +118,7 @@ bool scrub_hosts_wait(struct client *client, kv_rev revision, int64_t begun_ms)
     if (code)
         (void)cmd_fail_reading("compact", err_wrap(&err, code, "cannot check the client mounts"),
                                &err);
-    bool is_done = !code && print_result(&waiting);
+    else
+        print_result(&waiting);
     survey_free(waiting.survey);
-    return is_done;
 }

@@ -8,7 +8,7 @@ plain=$work/plain checked=$work/checked away=$work/away
 export work
 start_source
 applied() { ends 0 concordfs wait --timeout "${WAIT_S}s"; }
-scrub() { ends "$1" concordfs compact --scrub --yes; }
+scrub() { ends 0 concordfs compact --scrub --yes; }
 find_secret() { python3 "$(dirname "$0")/../script/find_secret.py" "$@"; }
 has_secret() { [ -n "$(find_secret "$secret" "$work/$1.data" 2>/dev/null)" ]; }
 is_clean() { ! has_secret "$1"; }
@@ -43,7 +43,7 @@ applied
 ends 0 "$program" umount "$away"
 runs=$(wc -l <"$work/runs")
 exec 3<"$plain/conf"
-scrub 1
+scrub
 says "scrubbed revision .* on every member"
 says "cleaned 2 of 3 client mounts"
 says "NOT cleaned (not reachable.*): away$"
@@ -69,7 +69,7 @@ leak second-secret
 touch "$app/bad"
 ends 1 concordfs wait --timeout "${WAIT_S}s"
 remove
-scrub 1
+scrub
 says "NOT cleaned (--check keeps.*): checked$"
 assert_clean plain
 is "the accepted state" "$(cat "$checked/small")" "$secret"
@@ -81,7 +81,7 @@ applied
 leak third-secret
 ends 0 "$program" rollout set --steps nobody --bake 0 "$app"
 remove
-scrub 1
+scrub
 says "NOT cleaned (a rollout holds.*): checked, plain$"
 is "the confirmed state" "$(cat "$plain/small")" "$secret"
 ends 0 "$program" rollout promote "$app"
