@@ -295,7 +295,7 @@ static void move_any(struct change *change)
 void source_change(struct source *source, bool may_be_huge)
 {
     struct change change = {.source = source};
-    size_t kind = below(&change, 51);
+    size_t kind = below(&change, 48);
     if (kind < 10)
         put(&change, (struct kv_put){.key = any_file(&change),
                                      .value = any_value(&change),
@@ -318,14 +318,14 @@ void source_change(struct source *source, bool may_be_huge)
         move_any(&change);
     else if (kind == 34)
         put_many(&change);
+    else if (kind == 35)
+        undo(&change);
     else if (kind < 38)
         change_history(&change, kind < 37 ? HISTORY_RESTORE : HISTORY_PIN + below(&change, 2));
     else if (kind == 38)
         source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
                                                      .compact = {.revision = any_revision(&change),
                                                                  .scrub = source->count % 2}});
-    else if (kind >= 48)
-        undo(&change);
     else if (kind >= 43)
         put_edit(&change, any_file(&change));
     else if (kind >= 40)
