@@ -340,7 +340,8 @@ static enum err_code plan(struct undo *undo, kv_rev *ret_floor, struct err *err)
     change_list_clear(&undo->obstacles);
     undo->overlap_count = 0;
     for (size_t i = 0; i < result.count; i++) {
-        const struct history_difference *found = &result.differences[i];
+        struct history_difference *found = &result.differences[i];
+        found->after.meta.has_mtime = false; /* it will be that of the undo */
         change_list_add(found->obstacle ? &undo->obstacles : &undo->changes, found, result.newest,
                         undo->first - 1);
         undo->overlap_count += history_is_overlap(found->obstacle);
