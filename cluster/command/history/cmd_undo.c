@@ -4,6 +4,7 @@
 
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/restore_risks.h"
 #include "cluster/command/history/undo.h"
@@ -50,7 +51,9 @@ static const struct option_row options[] = {
 /* Returns 0 unless word is the number of a revision. */
 static kv_rev revision_of(const char *word)
 {
-    struct when when = when_parse_name(bytes_of_text(word));
+    /* "revision 812" is how log prints it, but "r812" may be a file. */
+    struct when when =
+        strchr(word, ' ') ? revision_argument_parse(word) : when_parse_name(bytes_of_text(word));
     return when.kind == WHEN_REVISION && !kv_is_pin(when.revision) ? when.revision : 0;
 }
 
@@ -69,7 +72,9 @@ static int open_arguments(struct undo_command *command)
     struct invocation *invocation = &command->invocation;
     int count = invocation->word_count, dash = invocation->dash_index;
     const char *first = count ? invocation->words[0] : "";
-    bool has_revision = dash > 0 || count == 2 || (dash < 0 && revision_of(first));
+    bool is_time = dash < 0 && revision_argument_parse(first).kind == WHEN_TIME &&
+                   !operands_is_known_path(invocation, first);
+    bool has_revision = dash > 0 || count == 2 || is_time || (dash < 0 && revision_of(first));
     struct stat ignored;
     if (count > 2 || dash > 1)
         return cmd_usage("undo", "too many arguments");

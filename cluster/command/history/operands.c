@@ -35,7 +35,7 @@ static bool has_pin(struct invocation *invocation, const char *name, bool is_any
     return false;
 }
 
-static bool is_known_path(struct invocation *invocation, const char *word)
+bool operands_is_known_path(struct invocation *invocation, const char *word)
 {
     bool is_known = false;
     struct err ignored;
@@ -47,8 +47,9 @@ static bool is_known_path(struct invocation *invocation, const char *word)
 
 bool operands_is_path(struct invocation *invocation, const char *word)
 {
-    return strchr(word, '/') || (!is_always_revision(word) && is_known_path(invocation, word) &&
-                                 !has_pin(invocation, word, true));
+    return strchr(word, '/') ||
+           (!is_always_revision(word) && operands_is_known_path(invocation, word) &&
+            !has_pin(invocation, word, true));
 }
 
 /* A last word has no path after it, so only the pins of the working directory count. */
@@ -58,7 +59,7 @@ static bool is_last_word_revision(struct invocation *invocation, const char *wor
         return true;
     if (invocation_try_open(invocation, NULL) && has_pin(invocation, word, false))
         return true;
-    return revision_argument_parse(word).may_be_pin && !is_known_path(invocation, word);
+    return revision_argument_parse(word).may_be_pin && !operands_is_known_path(invocation, word);
 }
 
 int operands_find_when(struct invocation *invocation, bool *ret_has_when)
@@ -84,7 +85,7 @@ int operands_find_when(struct invocation *invocation, bool *ret_has_when)
 
 static bool is_name(struct invocation *invocation, const char *word)
 {
-    return is_known_path(invocation, word) ||
+    return operands_is_known_path(invocation, word) ||
            (invocation_try_open(invocation, NULL) && has_pin(invocation, word, true));
 }
 

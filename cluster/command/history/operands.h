@@ -10,8 +10,9 @@
 
 #include "cluster/command/history/invocation.h"
 
-/* Returns true if word has a '/', or if the history knows it as a path and no pin has this name.
- * It changes what the invocation has open. */
+/* Returns true if the history knows word as a path. It changes what the invocation has open. */
+bool operands_is_known_path(struct invocation *invocation, const char *word);
+/* The same, unless word is a revision or a pin. A word with a '/' is always a path. */
 bool operands_is_path(struct invocation *invocation, const char *word);
 /* Finds whether the second word is a revision, in "FIRST [WHEN] [--] [PATH..]". Without "--", a
  * last word that is both a revision and an existing file is an error. It changes what is open. */
