@@ -178,7 +178,7 @@ class CommandDay:
         if files:
             choices += [["sed", "-i", f"1s/=.*/= {rng.randrange(99)}/",
                          *rng.sample(files, min(3, len(files)))],
-                        ["vim", "-N", "-u", "NONE", "-i", "NONE", "-es", "-c",
+                        ["vi", "-N", "-u", "NONE", "-i", "NONE", "-es", "-c",
                          "set backupskip= updatecount=200", "-c", f"normal o{new}", "-c", "wq",
                          rng.choice(files)]]
         return rng.choice(choices)
@@ -212,7 +212,7 @@ class CommandDay:
             self.counts["interleaved"] += any(
                 own and own[-1] < entry["revision"] < own[0] and entry["host"] != host
                 for entry in made)
-            if own and not (may_have_paused and command.words[0] in ("vim", "git")):
+            if own and not (may_have_paused and command.words[0] in ("vi", "git")):
                 command.revision = self.rng.choice(own)
             self.commands.append(command)
 
