@@ -80,6 +80,22 @@ static enum err_code step_read(struct transport *transport, const struct raft_me
     return code;
 }
 
+/* The core ignores an append that begins below its commit index, as etcd's does. On a narrow link,
+ * sending its new entries again would take seconds. */
+static enum err_code step_append(struct raft *raft, const struct raft_message *message)
+{
+    struct raft_message rest = *message;
+    raft_index committed = raft_committed(raft);
+    if (message->index < committed && committed - message->index < message->entry_count) {
+        size_t known = committed - message->index;
+        rest.index = committed;
+        rest.log_term = message->entries[known - 1].term;
+        rest.entries += known;
+        rest.entry_count -= known;
+    }
+    return raft_step(raft, &rest);
+}
+
 static bool is_from_leader(const struct transport *transport, const struct raft_message *message)
 {
     return message->from == raft_leader(transport->common->raft) &&
@@ -93,6 +109,8 @@ static void step(struct transport *transport, const struct raft_message *message
     enum err_code code = ERR_OK;
     if (message->type == RAFT_MSG_SNAP)
         code = transfer_offered(transport->transfer, message);
+    else if (message->type == RAFT_MSG_APP)
+        code = step_append(common->raft, message);
     else if (message->type == RAFT_MSG_PROP && raft_role(common->raft) == RAFT_LEADER)
         code = step_proposal(transport, message);
     else if (message->type == RAFT_MSG_READ_INDEX && message->entry_count == 1)
