@@ -63,7 +63,7 @@ int64_t sim_net_end_slowness(struct sim_net *sim)
 void sim_net_stall(struct sim_net *sim, uint64_t host, int64_t until_ns)
 {
     sim_net_host_of(sim, host)->stalled_until_ns = until_ns;
-    sim->counters.stalls++;
+    sim->counters.stalls += until_ns != 0;
 }
 
 void sim_net_set_present(struct sim_net *sim, int64_t now_ns)

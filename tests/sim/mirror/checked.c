@@ -173,7 +173,9 @@ bool checked_settle(struct checked *checked)
     mirror_state_get(checked->shown.mirror, &state);
     const struct mirror_state *received = &checked->received->seen;
     kv_rev scrubbed = store_scrub_get(checked->received->source->newest.store).requested.floor;
-    if (!state.is_connected || state.durable_through != received->durable_through ||
+    bool is_same_history = state.source.cluster_id == received->source.cluster_id &&
+                           state.source.adopted == received->source.adopted;
+    if (!state.is_connected || !is_same_history || state.durable_through != received->durable_through ||
         received->durable_through != received->revision ||
         (state.oldest_stored < scrubbed && received->oldest_stored >= scrubbed))
         return false;

@@ -609,6 +609,7 @@ bool sim_host_start(struct sim_host *host, const struct membership_member *known
     enum err_code code = ERR_OK;
     host->counters.starts++;
     host->busy_until_ns = 0;
+    sim_net_stall(host->net, host->number, 0);      /* a start that was refused may have blocked */
     if (host->forms) {
         options.generations = &host->own_generations;
         code = generations_open(&host->own_generations, &host->slow_disk, &err);
