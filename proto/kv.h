@@ -163,6 +163,7 @@ struct kv_lookup {
      * (0: that stood there last): as it is now, or as it was before it was removed, moved or replaced. The answer
      * has that part alone. */
     enum kv_life life;
+    kv_rev since;                               /* with a life; not 0: asks for kv_name.permission_changes */
     /* Not 0: any name of this file that begins with directory, if it ever had hard links. The answer's name is the whole
      * key. Not with a revision. */
     uint64_t file_id;
@@ -230,6 +231,12 @@ struct kv_range_result {
     bool is_unchanged;                          /* since known_revision; nothing else is filled in */
 };
 
+/* A change of mode, owner or ACL. Both are encoded records with only these. */
+struct kv_permission_change {
+    const struct kv_permission_change *next;
+    struct bytes before, after;
+};
+
 /* What stands at a name. At least one of has_value, has_node, is_directory holds when found. */
 struct kv_name {
     struct bytes name;                          /* the raw component */
@@ -257,6 +264,9 @@ struct kv_name {
      * at which the file had that key. 0: the successor is another file. See mvcc/history/successor.h. */
     struct bytes successor;
     kv_rev successor_revision;
+    /* Those after kv_lookup.since, in no order: under the names that the life was renamed to, and, for a lookup without
+     * a revision, of all lives at the key. See mvcc/history/permissions.h. */
+    const struct kv_permission_change *permission_changes;
 };
 
 struct kv_list_result {

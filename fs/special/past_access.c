@@ -61,15 +61,43 @@ static bool needs_check(const struct fs_op *op)
     }
 }
 
-/* Returns true if the file that was looked up last grants what the check needs of it. */
-static bool is_granted(const struct fs_op *op)
+/* Returns true if file grants what the check needs of it. */
+static bool is_granted(const struct fs_op *op, const struct fs_file *file)
 {
     const struct caller caller = caller_of(op);
-    const struct fs_file *file = &op->task.file;
     struct bytes acl = xattr_get(&file->meta, ACL_ACCESS);
     if (op->keep.past.for_all)
         return (file->attr.st_mode & 0111) == 0111 && acl.size == 0;
     return access_permits(&caller, &file->attr, acl, op->keep.past.wants);
+}
+
+/* Returns the file that was looked up last, with the permissions of record. */
+static struct fs_file with_permissions(struct fs_op *op, struct bytes record)
+{
+    struct fs_task *task = &op->task;
+    struct kv_name name = task->kv.name;
+    struct fs_file file;
+    name.meta = name.directory_record = record;
+    name.meta_mod_revision = name.directory_mod_revision = 1; /* not 0: the record counts */
+    bool is_found =
+        layout_file(&task->fs->layout, task->directory, &name, false, 0, &task->arena, &file);
+    CHECK(is_found);
+    return file;
+}
+
+/* Returns true if one of the changes that the last lookup has found took the access away. */
+static bool was_closed(struct fs_op *op)
+{
+    for (const struct kv_permission_change *change = op->task.kv.name.permission_changes; change;
+         change = change->next) {
+        const struct fs_file before = with_permissions(op, change->before);
+        const struct fs_file after = with_permissions(op, change->after);
+        if (!is_granted(op, &after) &&
+            (op->keep.past.for_all ||
+             (is_granted(op, &before) && after.attr.st_uid != op->request.uid)))
+            return true;
+    }
+    return false;
 }
 
 /* A "x%+" has no permissions, nor has a root that no key names. */
@@ -110,7 +138,7 @@ static bool try_reject(struct fs_op *op, enum err_code code)
 {
     if (code != ERR_OK && code != ERR_NOT_FOUND)
         check_end(op, code);
-    else if (code == ERR_OK && !is_granted(op))
+    else if (code == ERR_OK && (!is_granted(op, &op->task.file) || was_closed(op)))
         check_end(op, ERR_DENIED);
     else
         return false;
@@ -129,7 +157,7 @@ static void look(struct fs_op *op, enum kv_life life, kv_rev revision, op_step s
 {
     bool current = !op->keep.past.is_current;
     op->keep.past.is_current = true;
-    op_look_history(op, op->keep.past.key, life, revision, current, step);
+    op_look_history(op, op->keep.past.key, life, revision, op->keep.past.since, current, step);
 }
 
 static void look_at_last_state(struct fs_op *op, kv_rev revision, op_step step)
@@ -160,6 +188,15 @@ static void check_folder(struct fs_op *op, struct bytes key, int wants)
         look(op, KV_LIFE_ANY, op->keep.past.revision, check_on_old_state);
 }
 
+/* An editor's swap file keeps its mode, and gets new versions, while the original is closed. */
+static void check_on_old_original(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK && S_ISDIR(op->task.file.attr.st_mode))
+        code = ERR_NOT_FOUND;
+    if (!try_reject(op, code))
+        look_at_last_state(op, 0, check_on_last_at_key);
+}
+
 static void check_next_successor(struct fs_op *op)
 {
     struct past_successor *successor = op->keep.past.successors;
@@ -175,7 +212,10 @@ static void check_next_successor(struct fs_op *op)
     op->keep.past.revision = successor->revision;
     op->keep.past.is_directory = successor->is_directory;
     op->keep.past.wants = successor->wants;
-    look_at_last_state(op, 0, check_on_last_at_key);
+    if (!successor->revision && !successor->is_directory && op->keep.past.since)
+        look(op, KV_LIFE_ANY, op->keep.past.since, check_on_old_original);
+    else
+        look_at_last_state(op, 0, check_on_last_at_key);
 }
 
 /* The folders above the node have been checked. Those of another file do not matter. */
@@ -250,7 +290,7 @@ void past_access_test(struct fs_op *op, const struct past_question *question, op
     }
     op->keep.past.node = question->node;
     op->keep.past.node_key = op->keep.past.key = task_key(&op->task, question->node);
-    op->keep.past.revision = question->revision;
+    op->keep.past.since = op->keep.past.revision = question->revision;
     op->keep.past.wants = question->wants;
     op->keep.past.is_current = question->is_current;
     op->keep.past.for_all = question->for_all;

@@ -35,7 +35,8 @@ static void search_look(struct fs_op *op, enum kv_life life, kv_rev revision, op
     struct versions_search *search = op->snapshot.search;
     bool is_first = life == KV_LIFE_ANY && revision == 0;
     search->life = life;
-    op_look_history(op, task_key(&op->task, search->question.node), life, revision, is_first, step);
+    op_look_history(op, task_key(&op->task, search->question.node), life, revision, 0, is_first,
+                    step);
 }
 
 static void search_on_confirmed(struct fs_op *op, enum err_code code)

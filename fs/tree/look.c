@@ -193,7 +193,7 @@ static void look_below_on_found(struct fs_task *task, enum err_code code)
 /* ---- in the history ---- */
 
 void task_look_history(struct fs_task *task, struct bytes key, enum kv_life life, kv_rev revision,
-                       bool current, task_step step)
+                       kv_rev since, bool current, task_step step)
 {
     task->look.node = task->fs->nodes.root;
     task->look.step = step;
@@ -205,6 +205,7 @@ void task_look_history(struct fs_task *task, struct bytes key, enum kv_life life
                            .name = task->base,
                            .revision = revision,
                            .life = life,
+                           .since = since,
                            .serializable = !current || task->fs->options.reads == FS_READS_LOCAL};
     task_submit(task, look_below_on_found);
 }

@@ -245,11 +245,11 @@ void op_look_key(struct fs_op *op, struct bytes key, op_step step)
     op_wait(op);
 }
 
-void op_look_history(struct fs_op *op, struct bytes key, enum kv_life life, kv_rev revision, bool current,
-                     op_step step)
+void op_look_history(struct fs_op *op, struct bytes key, enum kv_life life, kv_rev revision, kv_rev since,
+                     bool current, op_step step)
 {
     op->step = step;
-    task_look_history(&op->task, key, life, revision, current, op_on_task);
+    task_look_history(&op->task, key, life, revision, since, current, op_on_task);
     op_wait(op);
 }
 

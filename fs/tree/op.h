@@ -102,6 +102,7 @@ struct fs_op {
             const struct node *node;    /* where the check began */
             struct bytes node_key;      /* its key at that time */
             kv_rev revision;
+            kv_rev since;               /* the revision of the question; the one above follows successors */
             struct bytes key;           /* that is being checked: node_key or a folder above it */
             bool is_directory;
             int wants;                  /* there: R_OK or X_OK */
@@ -132,8 +133,8 @@ void op_look_at(struct fs_op *op, struct node *node, struct bytes key, bool curr
 void op_look_below(struct fs_op *op, struct node *parent, enum node_step how, struct bytes name,
                    op_step step);
 void op_look_key(struct fs_op *op, struct bytes key, op_step step);
-void op_look_history(struct fs_op *op, struct bytes key, enum kv_life life, kv_rev revision, bool current,
-                     op_step step);
+void op_look_history(struct fs_op *op, struct bytes key, enum kv_life life, kv_rev revision, kv_rev since,
+                     bool current, op_step step);
 void op_parent_again(struct fs_op *op, struct node *parent, op_step step);
 struct tree;
 void op_submit_tree(struct fs_op *op, struct tree *tree, op_step step);

@@ -96,9 +96,10 @@ void task_look_below(struct fs_task *task, struct node *parent, enum node_step h
 void task_look_key(struct fs_task *task, struct bytes key, bool own_value, task_step step);
 /* Looks up the file or directory that was at key at revision. KV_LIFE_ANY returns its state at that
  * revision. The other lives return its last state, as it is now or was before it ended; revision 0
- * then selects the last one at that key (kv_lookup.life). Otherwise as task_look. */
+ * then selects the last one at that key (kv_lookup.life). since is kv_lookup.since. Otherwise as
+ * task_look. */
 void task_look_history(struct fs_task *task, struct bytes key, enum kv_life life, kv_rev revision,
-                       bool current, task_step step);
+                       kv_rev since, bool current, task_step step);
 
 /* ---- keys; in the arena where they come from a task ---- */
 

@@ -1,6 +1,7 @@
 #include "mvcc/history/successor.h"
 
 #include "mvcc/history/compare.h"
+#include "mvcc/history/permissions.h"
 #include "mvcc/history/query.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/names.h"
@@ -131,7 +132,8 @@ static enum err_code find_next_name(const struct history_source *source, const s
 /* ---- the three kinds of successors ---- */
 
 /* Each step ends at a later revision. */
-static enum err_code follow_renames(const struct history_source *source, struct life *life)
+static enum err_code follow_renames(const struct history_source *source, struct life *life,
+                                    kv_rev since, struct kv_name *name)
 {
     for (;;) {
         struct life next = *life;
@@ -139,6 +141,10 @@ static enum err_code follow_renames(const struct history_source *source, struct 
         if (code || !next.key.size)
             return code;
         code = find_end(source, &next, life->last + 1);
+        if (!code && since)
+            code =
+                permissions_find_changes(source, next.key, next.kind,
+                                         since > life->last ? since : life->last, next.last, name);
         if (code)
             return code == ERR_NOT_FOUND ? ERR_OK : code;
         *life = next;
@@ -227,7 +233,7 @@ enum err_code successor_find(const struct history_source *source, const struct k
     if (code || life.last == source->newest)
         return code;
     struct life final = life;
-    code = follow_renames(source, &final);
+    code = follow_renames(source, &final, lookup->since, name);
     if (!code && final.last != life.last) {
         name->successor = final.key;
         name->successor_revision = final.last;

@@ -14,7 +14,8 @@
 
 #include "mvcc/history/source.h"
 
-/* Sets successor and successor_revision of name, the result of lookup, which has a life. */
+/* Sets successor and successor_revision of name, the result of lookup, which has a life.
+ * Adds the changes of permissions under its later names. */
 enum err_code successor_find(const struct history_source *source, const struct kv_lookup *lookup,
                              struct kv_name *name) MUST_USE;
 

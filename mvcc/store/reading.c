@@ -2,10 +2,12 @@
 #include "mvcc/store/store.h"
 
 #include "mvcc/history/pins.h"
+#include "mvcc/history/permissions.h"
 #include "mvcc/history/query.h"
 #include "mvcc/history/successor.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/names.h"
+#include "mvcc/index/names_internal.h"
 #include "mvcc/index/range.h"
 #include "mvcc/index/unchanged.h"
 #include "mvcc/store/lease_rows.h"
@@ -162,6 +164,9 @@ static enum err_code read_life(const struct reader *reader, const struct reading
 {
     struct history_source source = source_of(reader, reading);
     enum err_code code = names_lookup_life(&reading->view, lookup, reading->newest, reader->arena, ret, reader->err);
+    if (!code && !lookup->revision)
+        code = permissions_find_changes(&source, name_joined(reader->arena, lookup->directory, lookup->name), lookup->life,
+                                        lookup->since, reading->newest, ret);
     return code ? code : successor_find(&source, lookup, ret);
 }
 
