@@ -37,15 +37,20 @@ static void print_pin(const struct history_pin *pin)
     fprintf(stderr, ", from revision %lld\n", (long long)pin->source);
 }
 
-/* Sets *ret_revision to the oldest revision that will be readable, and *ret_newest. */
-static enum err_code warn(struct client *client, kv_rev revision, kv_rev *ret_revision,
-                          kv_rev *ret_newest, struct err *err)
+static enum err_code query_pins(struct client *client, struct socket_response *ret, struct err *err)
 {
     struct socket_request request = {
         .kind = SOCKET_HISTORY_QUERY,
         .query = {.kind = HISTORY_PINS, .scope.kind = HISTORY_EVERYTHING}};
+    return client_call(client, &request, ret, err);
+}
+
+/* Sets *ret_revision to the oldest revision that will be readable, and *ret_newest. */
+static enum err_code warn(struct client *client, kv_rev revision, kv_rev *ret_revision,
+                          kv_rev *ret_newest, struct err *err)
+{
     struct socket_response response;
-    enum err_code code = client_call(client, &request, &response, err);
+    enum err_code code = query_pins(client, &response, err);
     if (code)
         return code;
     const struct history_result *found = &response.history;
@@ -76,6 +81,74 @@ static enum err_code confirm(struct err *err)
         return err_set(err, ERR_INVALID, "nothing was changed; without a terminal, use --yes");
     fputs("Erase this history?", stderr);
     return flags_ask_yes(err);
+}
+
+/* ---- pins that keep what the scrub erases ---- */
+
+struct old_pins {
+    struct buf array; /* of struct history_pin */
+    struct arena arena;
+};
+
+static bool has_pin(const struct old_pins *pins, kv_rev id)
+{
+    const struct history_pin *known = (const void *)pins->array.data;
+    for (size_t i = 0; i < pins->array.size / sizeof *known; i++)
+        if (known[i].revision == id)
+            return true;
+    return false;
+}
+
+/* A rollout policy always has a pin of the confirmed state, which mostly has nothing old. */
+static bool is_same_as(struct client *client, const struct history_pin *pin, kv_rev revision)
+{
+    struct socket_request request = {.kind = SOCKET_HISTORY_QUERY,
+                                     .query = {.kind = HISTORY_DIFF,
+                                               .scope = pin->scope,
+                                               .revision = pin->revision,
+                                               .other = revision,
+                                               .limit = 1}};
+    struct socket_response response;
+    return client_call(client, &request, &response, &(struct err){0}) == ERR_OK &&
+           !response.history.count && !response.history.more;
+}
+
+/* Adds the pins that have something from before revision. It runs before and after the compaction,
+ * because a rollout may create or release a pin at any time. */
+static enum err_code note_old_pins(struct client *client, kv_rev revision, struct old_pins *pins,
+                                   struct err *err)
+{
+    struct socket_response response;
+    enum err_code code = query_pins(client, &response, err);
+    if (code)
+        return code;
+    size_t count = response.history.count;
+    struct history_pin *found = ARENA_NEW_ARRAY(&pins->arena, struct history_pin, count);
+    for (size_t i = 0; i < count; i++) {
+        found[i] = response.history.pins[i];
+        found[i].name = arena_copy(&pins->arena, found[i].name);
+        found[i].scope.key = arena_copy(&pins->arena, found[i].scope.key);
+    }
+    for (const struct history_pin *pin = found; count--; pin++)
+        if (pin->source < revision && !has_pin(pins, pin->revision) &&
+            !is_same_as(client, pin, revision))
+            buf_append(&pins->array, bytes_of(pin, sizeof *pin));
+    return ERR_OK;
+}
+
+static void print_old_pins(const struct old_pins *pins)
+{
+    const struct history_pin *known = (const void *)pins->array.data;
+    if (!pins->array.size)
+        return;
+    (void)fflush(stdout);
+    fputs("concordfs compact: these pins keep older data, which was NOT erased:\n", stderr);
+    for (size_t i = 0; i < pins->array.size / sizeof *known; i++)
+        print_pin(&known[i]);
+    fputs("If one has the secret, scrub again after its release. A rollout policy releases its pin "
+          "when "
+          "the next change is confirmed.\n",
+          stderr);
 }
 
 /* ---- waiting ---- */
@@ -156,25 +229,47 @@ static int finish(struct client *client, kv_rev revision, size_t unpacked_count)
     return is_done && !unpacked_count ? CMD_OK : CMD_FAILED;
 }
 
+static int scrub(struct client *client, kv_rev revision, size_t unpacked_count,
+                 struct old_pins *pins)
+{
+    struct socket_request request = {.kind = SOCKET_COMPACT,
+                                     .compact = {.revision = revision, .scrub = true}};
+    struct socket_response response;
+    struct err err = {0};
+    enum err_code code = note_old_pins(client, revision, pins, &err);
+    if (code)
+        return cmd_fail_history("compact", code, &err);
+    code = client_call(client, &request, &response, &err);
+    if (code)
+        return cmd_fail("compact", code, &err);
+    if (note_old_pins(client, revision, pins, &err))
+        terminal_print_line(stderr, "concordfs compact: warning: cannot list the pins again: %s",
+                            err.text);
+    int status = finish(client, revision, unpacked_count);
+    print_old_pins(pins);
+    return status;
+}
+
 int scrub_run(struct client *client, const char *when, bool is_sure)
 {
     struct revision_argument found;
-    struct socket_request request = {.kind = SOCKET_COMPACT, .compact.scrub = true};
-    struct socket_response response;
+    struct old_pins pins = {0};
     struct err err = {0};
     int status = revision_argument_resolve(client, "compact", when, NULL, REVISION_BOUND, &found);
     if (status != CMD_OK)
         return status;
-    kv_rev *revision = &request.compact.revision, newest = 0;
+    kv_rev revision = 0, newest = 0;
     size_t unpacked_count = 0;
-    enum err_code code = warn(client, found.revision, revision, &newest, &err);
-    bool is_now = strcasecmp(when, "now") == 0 || *revision == newest;
+    enum err_code code = warn(client, found.revision, &revision, &newest, &err);
+    bool is_now = strcasecmp(when, "now") == 0 || revision == newest;
     if (!code && !is_sure)
         code = confirm(&err);
     if (!code)
-        code = repack_files(client, is_now, revision, &unpacked_count, &err);
+        code = repack_files(client, is_now, &revision, &unpacked_count, &err);
     if (code)
         return cmd_fail_history("compact", code, &err);
-    code = client_call(client, &request, &response, &err);
-    return code ? cmd_fail("compact", code, &err) : finish(client, *revision, unpacked_count);
+    status = scrub(client, revision, unpacked_count, &pins);
+    buf_release(&pins.array);
+    arena_release(&pins.arena);
+    return status;
 }

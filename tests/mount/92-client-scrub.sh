@@ -46,6 +46,7 @@ exec 3<"$plain/conf"
 scrub
 says "scrubbed revision .* on every member"
 says "cleaned 2 of 3 client mounts"
+! grep -q "pins keep older" "$work/err" || wrong "a scrub without pins names some"
 says "NOT cleaned (not reachable.*): away$"
 assert_clean plain checked
 is "a file that was open" "$(cat <&3)" kept
@@ -83,6 +84,8 @@ ends 0 "$program" rollout set --steps nobody --bake 0 "$app"
 remove
 scrub
 says "NOT cleaned (a rollout holds.*): checked, plain$"
+says "these pins keep older data"
+says "scrub again after its release"
 is "the confirmed state" "$(cat "$plain/small")" "$secret"
 ends 0 "$program" rollout promote "$app"
 applied
@@ -90,4 +93,8 @@ for name in plain checked; do
     until_true "$name cleans itself after the rollout" is_clean "$name"
     same "$app" "$work/$name"
 done
+has_only_current_pin() { [ "$(concordfs pin --list | wc -l)" = 1 ] && [ ! -e "$(echo "$app"/.snapshot/rollout-*/small)" ]; }
+until_true "the rollout releases its old pin" has_only_current_pin
+scrub
+! grep -q "pins keep older" "$work/err" || wrong "a pin without old data is named: $(cat "$work/err")"
 finish
