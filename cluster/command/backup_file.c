@@ -172,10 +172,10 @@ bool backup_file_shares(const struct backup_file *file, int fd)
     return fstat(fd, &status) == 0 && is_same_file(file->fd, &status);
 }
 
-bool backup_file_discards(const struct backup_file *file)
+bool backup_file_is_durable(const struct backup_file *file)
 {
     struct stat status;
-    return stat("/dev/null", &status) == 0 && is_same_file(file->fd, &status);
+    return fstat(file->fd, &status) == 0 && (S_ISREG(status.st_mode) || S_ISBLK(status.st_mode));
 }
 
 /* ---- writing ---- */

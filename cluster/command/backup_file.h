@@ -34,8 +34,9 @@ enum err_code backup_file_create(struct backup_file *ret, const char *folder,
                                  struct err *err) MUST_USE;
 /* Returns true if what is written to fd would become part of the backup. */
 bool backup_file_shares(const struct backup_file *file, int fd);
-/* Returns true for /dev/null. */
-bool backup_file_discards(const struct backup_file *file);
+/* Returns true for a file or a block device. Nobody knows what becomes of the data in a pipe, a
+ * socket or a character device. */
+bool backup_file_is_durable(const struct backup_file *file);
 
 enum err_code backup_file_write(struct backup_file *file, struct bytes bytes,
                                 struct err *err) MUST_USE;

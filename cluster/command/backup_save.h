@@ -2,7 +2,8 @@
  *
  *     download ─▶ sync ─▶ with keep: verify ─▶ name ─▶ record in the cluster ─▶ with keep: prune
  *
- * A failure to record is only a warning. No message goes to a descriptor that carries the backup.
+ * Only a durable backup is recorded. A failure to record is only a warning.
+ * No message goes to a descriptor that carries the backup.
  */
 #ifndef CLUSTER_COMMAND_BACKUP_SAVE_H
 #define CLUSTER_COMMAND_BACKUP_SAVE_H

@@ -115,6 +115,12 @@ static void print_removed(const char *path)
     terminal_print_line(stdout, "Removed %s", path);
 }
 
+static void print_damaged(const char *path, const char *reason)
+{
+    terminal_print_line(
+        stderr, "concordfs snapshot: warning: \"%s\" does not count as a backup: %s", path, reason);
+}
+
 static enum err_code finish(struct saving *saving)
 {
     const struct backup_save *options = saving->options;
@@ -123,15 +129,19 @@ static enum err_code finish(struct saving *saving)
         warn(saving,
              "no quorum has confirmed that the member is current, so the backup may be stale; ",
              "if other members run, save one from them too");
-    else if (!backup_file_discards(file))
+    else if (backup_file_is_durable(file))
         record(saving);
     if (!backup_file_shares(file, STDOUT_FILENO))
         terminal_print_line(stdout, "Snapshot saved at %s",
                             options->keep ? file->target : options->path);
     if (!options->keep)
         return ERR_OK;
+    if (saving->name.number == 1)
+        warn(saving, "the folder has no earlier backup of this cluster; ",
+             "if it should, check that its disk is mounted");
+    const struct backup_series_report report = {print_removed, print_damaged};
     return backup_series_prune(file->folder, &saving->name, saving->revision, options->keep,
-                               print_removed, &saving->err);
+                               &report, &saving->err);
 }
 
 static int save(struct saving *saving, struct flags *flags, struct command_line *line)

@@ -95,17 +95,75 @@ enum err_code backup_series_number(const char *folder, struct backup_name *name,
     return code;
 }
 
-static bool is_backup_up_to(const char *path, kv_rev revision)
+/* ---- pruning ---- */
+
+static char *path_of(const char *folder, const struct backup_name *name)
 {
-    struct restore_summary summary;
+    char *text = backup_name_format(name), *path = mem_xformat("%s/%s", folder, text);
+    free(text);
+    return path;
+}
+
+/* Returns NULL for a link, and for a file that another run has removed. Reports other failures. */
+static FILE *open_backup(const char *path, const struct backup_series_report *report)
+{
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (fd < 0)
-        return false;
+    if (fd < 0) {
+        if (errno != ELOOP && errno != ENOENT)
+            report->damaged(path, strerror(errno));
+        return NULL;
+    }
     FILE *file = fdopen(fd, "r");
     CHECK(file);
+    return file;
+}
+
+static bool is_backup_up_to(const char *path, kv_rev revision,
+                            const struct backup_series_report *report)
+{
+    struct restore_summary summary;
+    FILE *file = open_backup(path, report);
+    if (!file)
+        return false;
     bool is_backup = archive_peek(file, &summary);
     fclose(file);
+    if (!is_backup)
+        report->damaged(path, "it is cut off, or its header is damaged");
     return is_backup && summary.revision <= revision;
+}
+
+/* Reads the whole backup from the disk. */
+static bool is_intact(const char *path, const struct backup_series_report *report)
+{
+    struct archive_summary summary;
+    struct err err = {0};
+    FILE *file = open_backup(path, report);
+    if (!file)
+        return false;
+    (void)posix_fadvise(fileno(file), 0, 0, POSIX_FADV_DONTNEED);
+    enum err_code code = archive_read(file, NULL, &summary, &err);
+    fclose(file);
+    if (code)
+        report->damaged(path, err.text);
+    return !code;
+}
+
+/* Leaves in listing the backups that made may displace, and made itself. */
+static void select_series(struct listing *listing, const char *folder,
+                          const struct backup_name *made, kv_rev revision,
+                          const struct backup_series_report *report)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < listing->count; i++) {
+        const struct backup_name name = listing->names[i];
+        if (name.has_history != made->has_history || (made->is_stale && !name.is_stale))
+            continue;
+        char *path = path_of(folder, &name);
+        if (is_backup_up_to(path, revision, report))
+            listing->names[count++] = name;
+        free(path);
+    }
+    listing->count = count;
 }
 
 static enum err_code remove_backup(const char *path, void (*removed)(const char *path),
@@ -120,25 +178,23 @@ static enum err_code remove_backup(const char *path, void (*removed)(const char 
 }
 
 enum err_code backup_series_prune(const char *folder, const struct backup_name *made,
-                                  kv_rev revision, uint64_t keep, void (*removed)(const char *path),
-                                  struct err *err)
+                                  kv_rev revision, uint64_t keep,
+                                  const struct backup_series_report *report, struct err *err)
 {
     struct listing listing;
     uint64_t kept = 0;
     CHECK(keep > 0);
     enum err_code code = list(folder, made->cluster_id, &listing, err);
-    for (size_t i = 0; i < listing.count; i++) {
+    select_series(&listing, folder, made, revision, report);
+    for (size_t i = 0; listing.count > keep && i < listing.count; i++) {
         const struct backup_name *name = &listing.names[i];
-        if (name->has_history != made->has_history || (made->is_stale && !name->is_stale))
-            continue;
-        char *text = backup_name_format(name), *path = mem_xformat("%s/%s", folder, text);
-        bool is_ours = is_backup_up_to(path, revision);
-        if (is_ours && kept < keep)
-            kept += name->is_stale == made->is_stale;
-        else if (is_ours && newest_first(name, made) > 0 && remove_backup(path, removed, err))
+        char *path = path_of(folder, name);
+        int order = newest_first(name, made);
+        if (kept < keep)
+            kept += name->is_stale == made->is_stale && (order == 0 || is_intact(path, report));
+        else if (order > 0 && remove_backup(path, report->removed, err))
             code = ERR_IO;
         free(path);
-        free(text);
     }
     free(listing.names);
     return code;

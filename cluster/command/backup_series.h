@@ -30,14 +30,22 @@ bool backup_name_parse(const char *text, struct backup_name *ret) MUST_USE;
 enum err_code backup_series_number(const char *folder, struct backup_name *name,
                                    struct err *err) MUST_USE;
 
+struct backup_series_report {
+    void (*removed)(const char *path);
+    void (*damaged)(const char *path, const char *reason);
+};
+
 /* Removes what is older than the keep newest backups of the series of made, which is verified and
- * has that revision. Calls removed with the path of each. Errors: IO.
+ * has that revision. Errors: IO.
+ *   - If there are more than keep, those that stay are verified first. A damaged one is reported
+ * and does not count. It is removed when keep good ones are newer.
  *   - Stale backups do not count towards keep. If made is stale, only stale ones count and are
  *     removed.
  *   - Links, files that cannot be whole backups, and backups of a higher revision neither count nor
  *     are removed. A cluster that was founded again can have its old id. */
 enum err_code backup_series_prune(const char *folder, const struct backup_name *made,
-                                  kv_rev revision, uint64_t keep, void (*removed)(const char *path),
+                                  kv_rev revision, uint64_t keep,
+                                  const struct backup_series_report *report,
                                   struct err *err) MUST_USE;
 
 #endif

@@ -29,7 +29,7 @@ static const char help[] =
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs snapshot save /backup/cfg\n"
-    "  concordfs snapshot save --keep 7 /backup\n"
+    "  concordfs snapshot save --keep 7 /backup/daily\n"
     "  concordfs snapshot mount /backup/cfg /mnt/old\n"
     "  concordfs snapshot restore --data /var/lib/restored /backup/cfg\n"
     "\n"

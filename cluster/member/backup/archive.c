@@ -200,18 +200,41 @@ static size_t count_magic_errors(struct bytes head)
     return count;
 }
 
+/* Returns the program that has compressed or encrypted the file, or NULL if none is recognised. */
+static const char *find_wrapper(struct bytes head)
+{
+    static const struct {
+        const char *magic, *program;
+    } wrappers[] = {
+        {"\x1f\x8b", "gzip"},    {"\x28\xb5\x2f\xfd", "zstd"}, {"\3757zXZ", "xz"},
+        {"BZh", "bzip2"},        {"age-encryption", "age"},    {"-----BEGIN PGP", "gpg"},
+        {"Salted__", "openssl"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(wrappers); i++)
+        if (bytes_starts_with(head, bytes_of_text(wrappers[i].magic)))
+            return wrappers[i].program;
+    return NULL;
+}
+
 /* Refuses a file that does not begin with MAGIC. If its whole header is lost, a backup is still
  * recognised by its size. A device may have no end. */
 static enum err_code refuse_magic(struct reader *reader, struct bytes head)
 {
     struct stat status;
+    const char *wrapper = find_wrapper(head);
+    if (wrapper)
+        return err_set(
+            reader->err, ERR_INVALID,
+            "not a backup of concordfs, but the output of %s; decompress or decrypt it first",
+            wrapper);
     bool is_device = fstat(fileno(reader->file), &status) == 0 && S_ISCHR(status.st_mode);
     if ((head.size >= sizeof MAGIC && count_magic_errors(head) <= MAGIC_DAMAGE_MAX) ||
         (!is_device && !has_checksum(reader) && reader->size > BLOCK_SIZE &&
          reader->size % BLOCK_SIZE == ARCHIVE_DIGEST_SIZE))
         return refuse_head(reader);
     return err_set(reader->err, ERR_INVALID,
-                   "not a backup of concordfs; a snapshot of etcd is read by etcdutl");
+                   "not a backup of concordfs; if it is compressed or encrypted, decompress or "
+                   "decrypt it first; a snapshot of etcd is read by etcdutl");
 }
 
 static enum err_code read_head(struct reader *reader, struct restore_summary *ret)
