@@ -110,10 +110,10 @@ class Member:
                        stdout=subprocess.DEVNULL, check=True)
         self.undone += 1
 
-    def remove_many(self, count: int) -> None:
-        os.mkdir(self.top + "/many")
-        self.put_many([b"/many/%d" % number for number in range(count)])
-        subprocess.run(["rm", "-r", self.top + "/many"], check=True)
+    def remove_many(self, folder: str, count: int) -> None:
+        os.mkdir(f"{self.top}/{folder}")
+        self.put_many([f"/{folder}/{number}".encode() for number in range(count)])
+        subprocess.run(["rm", "-r", f"{self.top}/{folder}"], check=True)
 
 
 def compare(name: str, work: Callable[[Member], object], count: int, members: list[Member]) -> None:
@@ -161,11 +161,15 @@ def main() -> None:
             compare(f"ls {folder}/.snapshot", list_snapshots, 20, members)
         compare("log -n 20 FILE", Member.log, 5, members)
         compare_commands(members)
-        members[0].remove_many(3 * ROUNDS * RUNS)
-        members[1].remove_many(REMOVED)
+        members[0].remove_many("many", 3 * ROUNDS * RUNS)
+        members[1].remove_many("many", REMOVED)
         print(f"behind an rm -r of {3 * ROUNDS * RUNS} files, then of {REMOVED}")
         compare_commands(members)
         compare("undo one of these files", lambda member: member.undo("many"), RUNS, members)
+        for member in members:
+            member.remove_many("more", REMOVED)
+        print(f"a page with an rm -r of {REMOVED} files and their creation, on both")
+        compare("log more, on a terminal", lambda member: member.log_on_terminal("more"), 1, members)
 
 
 if __name__ == "__main__":
