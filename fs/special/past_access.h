@@ -11,8 +11,8 @@
  *   - at the successor of each of these that no longer has its key: the name that it was renamed
  * to, or the file whose backup it was (mvcc/history/successor.h).
  *
- * A chmod, chown or change of the ACL since that revision, at any of these keys, keeps the version
- * closed to the users who lost access by it, even if a later one has let them in again
+ * A chmod, chown or change of the ACL of a file since that revision keeps the version closed to the
+ * users who lost access by it, if the file was written before a later one let them in again
  * (mvcc/history/permissions.h). The owner is exempt, who could have changed the mode at any time.
  *
  * The superuser and callers with the corresponding capabilities bypass the check

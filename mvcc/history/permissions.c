@@ -1,20 +1,20 @@
 #include "mvcc/history/permissions.h"
 
-#include "mvcc/history/compare.h"
 #include "proto/acl.h"
 #include "proto/xattr.h"
 
 /* One version of a record. Without a record, it is all zero but for the revision. */
 struct record {
     kv_rev revision;
-    kv_rev life; /* the create revision of the file's value, or of the folder's record */
+    kv_rev life; /* the create revision of the file's value */
     struct meta meta;
 };
 
 struct search {
     const struct history_source *source;
     struct bytes key, record_key;
-    bool is_directory;
+    kv_rev latest;  /* of the changes; 0: none was found yet */
+    kv_rev written; /* the last change of the content up to then */
     struct view_iterator *iterator;
     struct buf row_key;
     struct arena arena;
@@ -47,8 +47,7 @@ static enum err_code read_record(struct search *search, struct record *ret)
         code = index_value(source->view, search->record_key, &head, &search->arena, &value,
                            source->err);
     if (!code && !head.is_tombstone && meta_decode(value, &search->arena, &meta) == ERR_OK) {
-        kv_rev file_life = meta.for_create ? meta.for_create : head.mod.main;
-        ret->life = search->is_directory ? head.create_revision : file_life;
+        ret->life = meta.for_create ? meta.for_create : head.mod.main;
         ret->meta = meta;
     }
     view_iterator_next(search->iterator);
@@ -60,7 +59,7 @@ static struct bytes permissions_of(struct search *search, const struct meta *met
 {
     struct meta_xattr acl = {ACL_ACCESS, xattr_get(meta, ACL_ACCESS)};
     struct buf encoded = {0};
-    meta_encode(&(struct meta){.type = search->is_directory ? META_DIRECTORY : meta->type,
+    meta_encode(&(struct meta){.type = meta->type,
                                .has_mode = meta->has_mode,
                                .mode = meta->mode,
                                .has_owner = meta->has_owner,
@@ -74,13 +73,10 @@ static struct bytes permissions_of(struct search *search, const struct meta *met
     return result;
 }
 
-static void add_change(struct search *search, const struct meta *old, const struct meta *new)
+static void add_change(struct search *search, struct bytes before, struct bytes after)
 {
     struct arena *arena = search->source->arena;
-    struct bytes before = permissions_of(search, old), after = permissions_of(search, new);
     const struct kv_permission_change *first = search->name->permission_changes;
-    if (bytes_equal(before, after))
-        return;
     for (const struct kv_permission_change *known = first; known; known = known->next)
         if (bytes_equal(known->before, before) && bytes_equal(known->after, after))
             return;
@@ -90,36 +86,41 @@ static void add_change(struct search *search, const struct meta *old, const stru
     search->name->permission_changes = change;
 }
 
-/* A file or folder that gets its first record after its creation had the default permissions. */
+/* A file that gets its first record after its creation had the default permissions. */
 static enum err_code compare_records(struct search *search, const struct record *older,
                                      const struct record *newer)
 {
-    struct kv_name former = {0};
-    enum err_code code = ERR_OK;
-    if (!newer->life)
+    if (!newer->life || newer->life >= newer->revision)
         return ERR_OK;
-    if (search->is_directory && !older->life)
-        code = tree_name_at(search->source, search->key, newer->revision - 1, &former);
-    if (!code && (newer->life < newer->revision || former.is_directory))
-        add_change(search, older->life == newer->life ? &older->meta : &(struct meta){0},
-                   &newer->meta);
-    return code;
+    struct bytes after = permissions_of(search, &newer->meta);
+    struct bytes before =
+        permissions_of(search, older->life == newer->life ? &older->meta : &(struct meta){0});
+    if (bytes_equal(before, after))
+        return ERR_OK;
+    if (!search->latest) {
+        struct head head;
+        enum err_code code = index_newest(search->source->view, search->key, newer->revision, &head,
+                                          search->source->err);
+        if (code && code != ERR_NOT_FOUND)
+            return code;
+        search->latest = newer->revision;
+        search->written = code ? 0 : head.mod.main;
+    }
+    if (newer->revision == search->latest || newer->revision < search->written)
+        add_change(search, before, after);
+    return ERR_OK;
 }
 
 enum err_code permissions_find_changes(const struct history_source *source, struct bytes key,
                                        enum kv_life kind, kv_rev since, kv_rev until,
                                        struct kv_name *name)
 {
-    if (!since || since >= until)
+    if (kind == KV_LIFE_DIRECTORY || !since || since >= until)
         return ERR_OK;
-    struct search search = {.source = source,
-                            .key = key,
-                            .is_directory = kind == KV_LIFE_DIRECTORY,
-                            .iterator = view_iterator_new(source->view),
-                            .name = name};
+    struct search search = {
+        .source = source, .key = key, .iterator = view_iterator_new(source->view), .name = name};
     struct record newer, older;
-    search.record_key =
-        part_key(search.is_directory ? PART_DIRECTORY : PART_RECORD, key, &search.arena);
+    search.record_key = part_key(PART_RECORD, key, &search.arena);
     index_key_append(&search.row_key, search.record_key,
                      (struct revision){until, REVISION_SUB_MAX});
     view_iterator_seek(search.iterator, buf_bytes(&search.row_key));

@@ -131,14 +131,12 @@ if optional setpriv; then
     is "what ls -l shows" \
         "$(echo $(ls -l "$past" | awk 'NR > 1 { print substr($1, 1, 10), $NF }'))" '-rw-r--r-- file drwxr-xr-x folder -rw-r--r-- gone -rw-r--r-- secret'
     is "what stat shows" "$(echo $(stat -c %a "$past/file" "$past/folder" "$past/gone"))" '644 755 644'
-    chmod 644 "$mnt/open/file"
-    fails_with 'permission denied' plain cat "$past/file"
-    reopened=$mnt/.snapshot/$(revision)/open/file
-    is "the file, opened again" "$(plain cat "$reopened")" file
-    chgrp 3000 "$mnt/open/file"
     chmod 640 "$mnt/open/file"
-    is "the file, for its group" "$(setpriv --reuid 1000 --regid 1000 --groups 2000,3000 cat "$reopened")" file
-    fails_with 'permission denied' plain cat "$reopened"
+    chgrp 3000 "$mnt/open/file"
+    is "the file, for its group" "$(setpriv --reuid 1000 --regid 1000 --groups 2000,3000 cat "$past/file")" file
+    fails_with 'permission denied' plain cat "$past/file"
+    chmod 644 "$mnt/open/file"
+    is "the file, opened again" "$(plain cat "$past/file")" file
     cp -a "$past" "$work/open"
     chmod -R 700 "$mnt/open"
     cp -a "$past/." "$mnt/open/"

@@ -23,8 +23,8 @@ check_folders() {
     chmod 700 opened moved acl
     setfacl -m u:1001:x acl
     old=$(revision)
-    chmod 755 opened acl
     setfacl -b acl
+    chmod 755 opened acl
     mv moved elsewhere
     as 1000 mkdir -p moved/a/b
     chmod 700 closed_later
@@ -120,18 +120,16 @@ check_former_names() {
     is "what stays open" "$(readable)" "public-first secret-open"
     chmod 644 renamed
     is "what is opened again" "$(readable)" "public-first secret-open secret-sed"
-    is "its former names" "$(as 1000 grep -rls secret-sed .snapshot/@history | cut -d / -f 3)" renamed
     cd /
 }
 
-# A version stays closed to the users who have lost access since.
+# A version stays closed to the users who had no access when the file was written.
 check_reopened() {
     mkdir "$mnt/reopened" "$mnt/reopened/dir"
     cd "$mnt/reopened"
     concordfs put /reopened/key secret-key >/dev/null
-    concordfs put /reopened/implicit/f secret-implicit >/dev/null
-    for name in sed swap acl owner moved dir/f; do echo "secret-$name" >"$name"; done
-    for name in mktemp narrowed own; do echo "public-$name" >"$name"; done
+    for name in sed swap acl owner moved; do echo "secret-$name" >"$name"; done
+    for name in mktemp narrowed own unwritten dir/f; do echo "public-$name" >"$name"; done
     chown 1000 own
     chown 1000 owner && chmod 600 owner
     sed -i 's/$/!/' sed
@@ -139,21 +137,22 @@ check_reopened() {
     mv moved aside
     readable() { as 1000 sh -c 'grep -rhos "^[a-z]*-[a-z./]*" .snapshot/*_r*/ .snapshot/@history' | sort -u | xargs; }
     is "what is open at first" "$(readable | wc -w)" 11
-    chmod 600 sed swap key aside
-    chmod 700 dir implicit
+    chmod 600 sed swap key aside unwritten
+    chmod 700 dir
     chmod 000 own
     chmod 604 narrowed
     chown 1 owner
     setfacl -m u:1000:- acl
     echo secret-typed >>.swap.swp && rm .swap.swp
     mv aside moved
-    sed -i 's/.*/clean/' sed swap key moved acl owner dir/f implicit/f
+    sed -i 's/.*/clean/' sed swap key moved acl owner dir/f
     (umask 077 && echo public-new >tmp) && mv tmp mktemp && chown 1 mktemp
     setfacl -b acl
-    chmod 644 sed swap key moved acl owner own narrowed mktemp
-    chmod 755 dir implicit
+    chmod 644 sed swap key moved acl owner own narrowed mktemp unwritten
+    chmod 755 dir
     ls -lR .snapshot/*_r*/ >/dev/null
-    is "what is open again" "$(readable)" "public-mktemp public-narrowed public-new public-own"
+    is "what is open again" "$(readable)" \
+        "public-dir/f public-mktemp public-narrowed public-new public-own public-unwritten"
     is "a new version" "$(as 1000 cat ".snapshot/$(revision)/sed" ".snapshot/$(revision)/dir/f" | xargs)" "clean clean"
     cd /
 }

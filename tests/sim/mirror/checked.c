@@ -175,7 +175,8 @@ bool checked_settle(struct checked *checked)
     kv_rev scrubbed = store_scrub_get(checked->received->source->newest.store).requested.floor;
     bool is_same_history = state.source.cluster_id == received->source.cluster_id &&
                            state.source.adopted == received->source.adopted;
-    if (!state.is_connected || !is_same_history || state.durable_through != received->durable_through ||
+    if (!state.is_connected || !is_same_history ||
+        state.durable_through != received->durable_through ||
         received->durable_through != received->revision ||
         (state.oldest_stored < scrubbed && received->oldest_stored >= scrubbed))
         return false;
