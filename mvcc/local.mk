@@ -38,6 +38,7 @@ libmvcc_a_SOURCES += \
 	mvcc/history/query.c mvcc/history/query.h mvcc/history/source.c mvcc/history/source.h \
 	mvcc/history/effect.c mvcc/history/effect.h \
 	mvcc/history/edits.c mvcc/history/edits.h mvcc/history/undo.c mvcc/history/undo.h mvcc/history/undo_links.c \
+	mvcc/history/undo_moves.c \
 	mvcc/history/permissions.c mvcc/history/permissions.h \
 	mvcc/history/successor.c mvcc/history/successor.h \
 	mvcc/history/times.c mvcc/history/compare.c mvcc/history/compare.h

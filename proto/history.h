@@ -84,6 +84,10 @@ enum history_action {
      *   - At an overlap with other changes (enum history_obstacle), nothing is written.
      *   - Files get the time of the new revision as their modification time. Times never differ.
      *   - Keys that have a lease, or had one, stay as they are.
+     *   - Renames are undone by renames, which take the changes of others along, unless the
+     *     revisions have also changed what they moved (mvcc/history/undo.h).
+     *   - An editor's swap file never returns and never overlaps, unless the scope or a path names
+     *     it. It is deleted with its folder.
      *   - A change in place is undone through all hard links; a removed link rejoins its file.
      *   - rename_keys limits the files that it writes, and those that it deletes; likewise folders.
      */
@@ -244,6 +248,9 @@ struct history_difference {
     struct history_state before, after;
     kv_rev first, last;             /* EFFECT: the revisions that changed the key */
     enum history_obstacle obstacle; /* only in plans */
+    /* UNDO_PLAN. Not empty: this is renamed to key, with everything below it; aspects is 0. */
+    struct bytes from;
+    bool is_exchange;
 };
 
 /* Returns true for a key that has a lease afterwards, or had one when it was deleted. */
@@ -286,6 +293,8 @@ struct history_result {
 struct history_scope history_scope_of_directory(struct bytes directory);
 bool history_scope_contains(const struct history_scope *scope, struct bytes key);
 bool history_scope_equal(const struct history_scope *left, const struct history_scope *right);
+/* Returns true if key has the name of an editor's swap or lock file. This is a rule of apply. */
+bool history_is_swap_file(struct bytes key);
 /* Returns the aspects in which two states of a file, or of a folder, differ, except the content. */
 unsigned history_attribute_aspects(const struct history_state *before,
                                    const struct history_state *after);

@@ -190,6 +190,8 @@ static History__Difference *difference_build(const struct history_difference *di
     message->first = difference->first;
     message->last = difference->last;
     message->obstacle = difference->obstacle;
+    message->from = message_field(difference->from);
+    message->is_exchange = difference->is_exchange;
     message->before = state_build(&difference->before, arena);
     message->after = state_build(&difference->after, arena);
     return message;
@@ -253,6 +255,8 @@ static bool difference_decode(const History__Difference *message, struct arena *
     ret->first = message->first;
     ret->last = message->last;
     ret->obstacle = message->obstacle;
+    ret->from = message_bytes(message->from);
+    ret->is_exchange = message->is_exchange;
     return state_decode(message->before, arena, &ret->before) &&
            state_decode(message->after, arena, &ret->after);
 }

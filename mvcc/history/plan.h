@@ -31,6 +31,9 @@ struct plan {
     bool creates;                         /* false: it only deletes */
     struct history_difference *obstacles; /* what it leaves as it is, in the order of keys */
     size_t obstacle_count, obstacle_capacity;
+    struct history_difference
+        *moves; /* of an undo: renames, applied in this order, before the steps */
+    size_t move_count;
 };
 
 enum err_code plan_restore(const struct history_source *source, const struct history_change *change,

@@ -139,8 +139,10 @@ static enum err_code run_plan(const struct history_source *source,
     if (code)
         return code;
     size_t obstacle_count = is_undo || query->want_obstacles ? plan.obstacle_count : 0;
-    ret->differences =
-        ARENA_NEW_ARRAY(source->arena, struct history_difference, plan.count + obstacle_count);
+    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference,
+                                       plan.move_count + plan.count + obstacle_count);
+    for (size_t i = 0; i < plan.move_count; i++)
+        ret->differences[ret->count++] = plan.moves[i];
     for (size_t i = 0; i < plan.count; i++)
         if (plan.steps[i]->pair.aspects)
             ret->differences[ret->count++] = tree_pair_difference(&plan.steps[i]->pair);

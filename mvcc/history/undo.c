@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "mvcc/history/query.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/range.h"
 #include "proto/base/limits.h"
@@ -21,6 +22,7 @@ struct touch {
     struct bytes key;
     bool is_directory;
     kv_rev revision;
+    bool is_of_rename; /* the revision has noted one */
 };
 
 struct undo {
@@ -28,8 +30,13 @@ struct undo {
     struct history_source scratch; /* its arena is cleared for each path */
     struct history_scope scope;
     struct plan_paths paths;
-    kv_rev first;          /* of all revisions */
-    struct buf touches;    /* of struct touch */
+    kv_rev first;       /* of all revisions */
+    struct buf touches; /* of struct touch */
+    struct buf renames; /* of struct undo_rename: those with a selected name */
+    struct buf
+        replaced; /* of struct bytes: files that return once the moves have freed their names */
+    struct buf leftovers;  /* of struct plan_step *: they delete swap files with their folders */
+    kv_rev noted, renamed; /* the last revision whose note was read, and that had a rename */
     uint64_t counts[2][2]; /* of steps, by is_directory and whether they delete */
     struct plan *plan;
 };
@@ -54,16 +61,46 @@ static bool is_selected(const struct undo *undo, const struct touch *touch)
     return false;
 }
 
-static void add_touch(struct undo *undo, const struct change_row *row)
+static bool is_tree_selected(const struct undo *undo, struct bytes key)
+{
+    return is_selected(undo, &(struct touch){.key = key});
+}
+
+static enum err_code add_renames(struct undo *undo, kv_rev revision)
+{
+    struct note note = {0};
+    struct history_point point = {.revision = revision};
+    enum err_code code = history_read_note(&undo->scratch, &point);
+    undo->noted = revision;
+    if (code || !note_decode(point.note, undo->scratch.arena, &note))
+        return code;
+    for (size_t i = 0; i < note.rename_count; i++) {
+        struct undo_rename noted = {note.renames[i], revision};
+        struct note_rename *rename = &noted.rename;
+        if (rename->is_link || !is_tree_selected(undo, rename->from) ||
+            !is_tree_selected(undo, rename->to))
+            continue;
+        rename->from = arena_copy(undo->source->arena, rename->from);
+        rename->to = arena_copy(undo->source->arena, rename->to);
+        buf_append(&undo->renames, bytes_of(&noted, sizeof noted));
+        undo->renamed = revision;
+    }
+    return ERR_OK;
+}
+
+static enum err_code add_touch(struct undo *undo, const struct change_row *row)
 {
     struct touch touch = {.is_directory = bytes_starts_with(row->key, part_prefix(PART_DIRECTORY)),
                           .revision = row->revision.main};
     if (!scope_is_changed_by(&(struct history_scope){.kind = HISTORY_EVERYTHING}, row->key,
                              &touch.key) ||
         !is_selected(undo, &touch))
-        return;
+        return ERR_OK;
+    enum err_code code = undo->noted == touch.revision ? ERR_OK : add_renames(undo, touch.revision);
+    touch.is_of_rename = undo->renamed == touch.revision;
     touch.key = arena_copy(undo->source->arena, touch.key);
     buf_append(&undo->touches, bytes_of(&touch, sizeof touch));
+    return code;
 }
 
 static enum err_code gather_run(struct undo *undo, struct revision_run run, uint64_t *seen)
@@ -76,10 +113,9 @@ static enum err_code gather_run(struct undo *undo, struct revision_run run, uint
     limit = limit > RENAME_KEYS_MAX_DEFAULT ? limit : RENAME_KEYS_MAX_DEFAULT;
     change_cursor_init(&cursor, source->view, (struct revision){run.first, 0});
     while (!(code = change_cursor_next(&cursor, source->arena, &row, source->err)) &&
-           row.revision.main <= run.last && ++*seen / CHANGES_PER_FILE <= limit) {
-        add_touch(undo, &row);
+           row.revision.main <= run.last && ++*seen / CHANGES_PER_FILE <= limit &&
+           !(code = add_touch(undo, &row)))
         arena_clear(source->arena);
-    }
     change_cursor_release(&cursor);
     if (*seen / CHANGES_PER_FILE > limit)
         return err_set(source->err, ERR_TOO_WIDE,
@@ -114,7 +150,84 @@ static enum err_code gather_touches(struct undo *undo, struct bytes revisions)
     return code;
 }
 
+/* ---- renames ---- */
+
+static int by_key(const void *left, const void *right)
+{
+    return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
+}
+
+/* Both names of each rename, and all folders above them. */
+struct ends {
+    struct buf names, folders; /* of struct bytes, sorted */
+};
+
+static void add_end(struct ends *ends, struct bytes key)
+{
+    buf_append(&ends->names, bytes_of(&key, sizeof key));
+    for (key = parent_of(key).key; key.size; key = parent_of(key).key)
+        buf_append(&ends->folders, bytes_of(&key, sizeof key));
+}
+
+static void sort_keys(struct buf *keys)
+{
+    if (keys->size)
+        qsort(keys->data, keys->size / sizeof(struct bytes), sizeof(struct bytes), by_key);
+}
+
+static bool has_key(const struct buf *keys, struct bytes key)
+{
+    return keys->size && bsearch(&key, keys->data, keys->size / sizeof key, sizeof key, by_key);
+}
+
+static bool is_moved(const struct ends *ends, struct bytes key)
+{
+    while (key.size && !has_key(&ends->names, key))
+        key = parent_of(key).key;
+    return key.size > 0;
+}
+
+/* Plans the reverse of the renames if that is possible, and then drops the touches that it undoes.
+ */
+static enum err_code plan_renames(struct undo *undo)
+{
+    const struct undo_rename *renames = (const void *)undo->renames.data;
+    struct touch *touches = (void *)undo->touches.data;
+    size_t count = undo->renames.size / sizeof *renames, kept = 0;
+    size_t touch_count = undo->touches.size / sizeof *touches;
+    struct ends ends = {0};
+    bool is_possible = count > 0;
+    for (size_t i = 0; i < count; i++) {
+        add_end(&ends, renames[i].rename.from);
+        add_end(&ends, renames[i].rename.to);
+    }
+    sort_keys(&ends.names);
+    sort_keys(&ends.folders);
+    for (size_t i = 0; i < touch_count && is_possible; i++)
+        is_possible = touches[i].is_of_rename ||
+                      !(is_moved(&ends, touches[i].key) || has_key(&ends.folders, touches[i].key));
+    enum err_code code = is_possible ? undo_plan_moves(undo->source, renames, count, undo->plan,
+                                                       &undo->replaced, &is_possible)
+                                     : ERR_OK;
+    for (size_t i = 0; i < touch_count; i++)
+        if (!is_possible || !is_moved(&ends, touches[i].key) ||
+            has_key(&undo->replaced, touches[i].key))
+            touches[kept++] = touches[i];
+    undo->touches.size = kept * sizeof *touches;
+    buf_release(&ends.names);
+    buf_release(&ends.folders);
+    return code;
+}
+
 /* ---- one file or folder ---- */
+
+/* One that the user has named is an ordinary file. */
+static bool is_swap_file(const struct undo *undo, const struct tree_pair *pair)
+{
+    return !pair->is_directory && history_is_swap_file(pair->key) &&
+           !bytes_equal(pair->key, undo->scope.key) &&
+           !plan_paths_contain(&undo->paths, pair->key, false);
+}
 
 struct states {
     struct touch path; /* with its last revision */
@@ -213,6 +326,10 @@ static enum err_code read_states(const struct undo *undo, kv_rev first, struct s
         code = side_at(undo, path, undo->source->newest, &states->current);
     if (!code)
         code = was_written(undo, path, undo->source->newest, &is_written);
+    if (has_key(&undo->replaced, path->key)) {
+        states->current = (struct tree_side){0};
+        is_written = false;
+    }
     states->result = states->current;
     return code || !is_written ? code : side_at(undo, path, path->revision, &states->result);
 }
@@ -307,6 +424,9 @@ static enum err_code plan_path(struct undo *undo, const struct touch *touches, s
         obstacle = tree_pair_has_lease(&pair) ? HISTORY_HAS_LEASE : HISTORY_CHANGED_BETWEEN;
     else if (!code)
         code = decide(undo, &states, &pair, &obstacle);
+    bool revives = pair.after.state.exists && (pair.aspects & (WHOLE | HISTORY_CONTENT));
+    if (is_swap_file(undo, &pair) && (revives || history_is_overlap(obstacle)))
+        return code;
     if (!code && obstacle)
         plan_add_obstacle(undo->source, undo->plan, &pair, obstacle);
     return code || obstacle || !pair.aspects ? code
@@ -349,11 +469,51 @@ struct emptiness_check {
     size_t found;
 };
 
+static void add_leftover(struct undo *undo, const struct tree_pair *listed)
+{
+    struct plan_step *step = ARENA_NEW(undo->source->arena, struct plan_step);
+    struct tree_pair pair = {
+        .key = listed->key, .aspects = HISTORY_EXISTENCE, .before = listed->after};
+    *step = (struct plan_step){.pair = tree_pair_copy(&pair, undo->source->arena)};
+    buf_append(&undo->leftovers, bytes_of((void *)&step, sizeof(struct plan_step *)));
+}
+
+static int by_step_path(const void *left, const void *right)
+{
+    const struct tree_pair *a = &(*(struct plan_step *const *)left)->pair;
+    const struct tree_pair *b = &(*(struct plan_step *const *)right)->pair;
+    int order = compare_paths(&(struct touch){.key = a->key, .is_directory = a->is_directory},
+                              &(struct touch){.key = b->key, .is_directory = b->is_directory});
+    return order ? order : a->after.state.exists - b->after.state.exists;
+}
+
+/* A deletion replaces another step of the same file. */
+static void merge_leftovers(struct undo *undo)
+{
+    struct plan *plan = undo->plan;
+    size_t size = sizeof(struct plan_step *);
+    if (!undo->leftovers.size)
+        return;
+    buf_append(&undo->leftovers, bytes_of((void *)plan->steps, plan->count * size));
+    struct plan_step **all = (struct plan_step **)(void *)undo->leftovers.data;
+    size_t count = undo->leftovers.size / size;
+    qsort((void *)all, count, size, by_step_path);
+    plan->steps = ARENA_NEW_ARRAY(undo->source->arena, struct plan_step *, count);
+    plan->count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!i || all[i]->pair.is_directory || !bytes_equal(all[i]->pair.key, all[i - 1]->pair.key))
+            plan->steps[plan->count++] = all[i];
+}
+
 static bool check_remainder(struct tree_visitor *visitor, const struct tree_pair *pair)
 {
     struct emptiness_check *check = container_of(visitor, struct emptiness_check, visitor);
-    if (pair->after.state.exists && !bytes_equal(pair->key, check->folder) &&
-        !deletes(check->undo, pair->key, pair->is_directory)) {
+    if (!pair->after.state.exists || bytes_equal(pair->key, check->folder) ||
+        deletes(check->undo, pair->key, pair->is_directory))
+        return true;
+    if (is_swap_file(check->undo, pair) && !tree_pair_has_lease(pair)) {
+        add_leftover(check->undo, pair);
+    } else {
         report(check->undo, pair->key, pair->is_directory, HISTORY_IN_THE_WAY);
         check->found++;
     }
@@ -433,6 +593,7 @@ static enum err_code check_tree(struct undo *undo)
         if (!code)
             code = check_parents(undo, step);
     }
+    merge_leftovers(undo);
     return code;
 }
 
@@ -461,12 +622,17 @@ enum err_code undo_plan(const struct history_source *source, const struct histor
     if (!code)
         code = gather_touches(&undo, change->undone);
     if (!code)
+        code = plan_renames(&undo);
+    if (!code)
         code = plan_paths(&undo);
     if (!code)
         code = check_tree(&undo);
     if (!code)
         code = undo_decide_links(source, ret);
     buf_release(&undo.touches);
+    buf_release(&undo.renames);
+    buf_release(&undo.replaced);
+    buf_release(&undo.leftovers);
     arena_release(&scratch);
     plan_sort_obstacles(ret);
     return code ? code : plan_measure(source, ret);

@@ -147,6 +147,43 @@ static enum err_code write_plan(struct txn *txn, const struct history_change *ch
     return code;
 }
 
+static struct kv_rename rename_of(const struct history_difference *move)
+{
+    return (struct kv_rename){.from = move->from,
+                              .to = move->key,
+                              .replace = !move->is_exchange,
+                              .exchange = move->is_exchange};
+}
+
+/* Checks the limits of each rename, and adds its cost to the plan. An earlier rename may free its
+ * target, so a target that exists is checked as an exchange. */
+static enum err_code measure_moves(struct txn *txn, struct plan *plan, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < plan->move_count && !code; i++) {
+        struct kv_rename rename = rename_of(&plan->moves[i]);
+        uint64_t bytes = 0;
+        rename.exchange |= i > 0 && bytes_equal(plan->moves[i - 1].from, rename.to);
+        rename.replace = !rename.exchange;
+        code = rename_validate(txn, &rename, &bytes, err);
+        plan->bytes += bytes;
+        plan->creates = true;
+    }
+    return code;
+}
+
+static enum err_code write_moves(struct txn *txn, const struct plan *plan, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < plan->move_count && !code; i++) {
+        struct kv_rename rename = rename_of(&plan->moves[i]);
+        struct note_rename noted = {rename.from, rename.to, rename.exchange, false};
+        txn_note(txn, &(struct note){.renames = &noted, .rename_count = 1});
+        code = rename_apply(txn, &rename, &(int64_t){0}, err);
+    }
+    return code;
+}
+
 static enum err_code undo_revisions(struct txn *txn, const struct history_source *source,
                                     const struct history_change *change)
 {
@@ -155,7 +192,11 @@ static enum err_code undo_revisions(struct txn *txn, const struct history_source
     if (!code)
         code = undo_check_overlaps(&plan, source->err);
     if (!code)
+        code = measure_moves(txn, &plan, source->err);
+    if (!code)
         code = plan_admit(txn, &plan, source->err);
+    if (!code)
+        code = write_moves(txn, &plan, source->err);
     return code ? code : write_plan(txn, change, &plan, source->err);
 }
 

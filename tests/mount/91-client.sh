@@ -35,6 +35,22 @@ done
 ends 1 flock "$web/file" flock -n "$web/file" true
 ends 0 flock "$web/file" flock -n "$app/file" true
 
+# The undo of two renames keeps a working directory and an open file.
+mkdir "$app/next"
+caught_up "$web"
+exec 8<"$web/dir/large"
+cd "$web/dir" || exit 1
+first=$(($(revision) + 1))
+mv "$app/dir" "$app/old" && mv "$app/next" "$app/dir"
+caught_up "$web"
+ends 0 "$program" undo "$first..$(revision)" "$app"
+caught_up "$web"
+is "the folder and the file after an undo" "$(env pwd -P) $(ls) $(wc -c <&8)" "$web/dir large 5000000"
+exec 8<&-
+cd "$OLDPWD" || exit 1
+same "$app" "$web"
+rmdir "$app/next"
+
 # Changes.
 mkdir "$app/unseen"
 mkfifo "$app/unseen-pipe"

@@ -53,11 +53,17 @@ static const struct option_row options[] = {
 
 /* ---- the command that undoes it ---- */
 
-/* Appends a space and word, quoted for the shell. Control characters and bytes that are not UTF-8
- * need $'..', because a terminal would show them escaped. */
+/* Below LEVEL_UNDO, only a restore can do it, which also reverts the later changes of others. */
 static void format_undo(struct restore_command *command, bool needs_force)
 {
     struct invocation *invocation = &command->invocation;
+    unsigned level;
+    if (client_read_level(&invocation->client, &level, &(struct err){0}) == ERR_OK &&
+        level >= LEVEL_UNDO) {
+        notice_undo_command(invocation, (struct revision_run){command->revision, command->revision},
+                            NULL, 0, &command->undo);
+        return;
+    }
     const char *path = invocation_path(invocation);
     buf_append(&command->undo, BYTES_LITERAL("concordfs restore"));
     if (invocation->data) {

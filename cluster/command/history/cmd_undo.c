@@ -1,6 +1,8 @@
 /* concordfs undo: reverts what one command has changed, in one new revision. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
@@ -8,20 +10,22 @@
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/restore_risks.h"
 #include "cluster/command/history/undo.h"
+#include "cluster/command/history/undo_advice.h"
 #include "cluster/command/history/undo_notices.h"
 #include "cluster/command/terminal.h"
 #include "proto/when.h"
 
 static const char help[] =
-    "usage: concordfs undo [OPTION..] [REVISION] [PATH]\n"
+    "usage: concordfs undo [OPTION..] [REVISION..] [PATH..]\n"
     "\n"
     "Reverts the last command that changed PATH, or the one that made REVISION, in one new\n"
     "revision. It keeps what others have changed since. If that overlaps with the command, it\n"
-    "changes nothing and names the files. A second undo reverts the first.\n"
+    "changes nothing and names the files. A second undo reverts the first. On a terminal, the\n"
+    "command of another user or host needs its REVISION.\n"
     "\n"
-    "Only changes at and below PATH are reverted, and moves into or out of it. PATH is the "
-    "working\n"
-    "directory by default, and with a REVISION the whole mount.\n"
+    "A range, as \"12..42\" or \"12 to 42\", stands for the commands of one user on one host.\n"
+    "Only changes at and below PATH are reverted, and moves into or out of it. PATH is the\n"
+    "working directory by default, and with a REVISION the whole mount.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs undo\n"
@@ -35,6 +39,8 @@ struct undo_command {
     bool is_dry_run, is_forced;
     bool is_whole_mount;
     struct undo undo;
+    struct undo_advice advice;
+    struct arena arena; /* of the arguments */
 };
 
 static const struct option_row options[] = {
@@ -48,51 +54,111 @@ static const struct option_row options[] = {
 
 /* ---- arguments ---- */
 
-/* Returns 0 unless word is the number of a revision. */
+/* Returns 0 unless word is the number of a revision. "revision 812" is how log prints it, but
+ * "r812" may be a file. */
 static kv_rev revision_of(const char *word)
 {
-    /* "revision 812" is how log prints it, but "r812" may be a file. */
     struct when when =
         strchr(word, ' ') ? revision_argument_parse(word) : when_parse_name(bytes_of_text(word));
     return when.kind == WHEN_REVISION && !kv_is_pin(when.revision) ? when.revision : 0;
 }
 
-static int open_mount(struct undo_command *command)
+/* Reads "A", "A..B" or "A to B" from count words. Returns how many that takes; 0 if it is none. */
+static int parse_revisions(char **words, int count, struct revision_run *ret)
+{
+    const char *word = words[0], *plural = "revisions ";
+    word += strncmp(word, plural, strlen(plural)) == 0 ? strlen(plural) : 0;
+    const char *separator = strstr(word, "..") ? ".." : " to ", *end = strstr(word, separator);
+    bool has_three = !end && count >= 3 && strcmp(words[1], "to") == 0;
+    char *first = bytes_to_text(bytes_of(word, end ? (size_t)(end - word) : strlen(word)));
+    ret->first = revision_of(first);
+    ret->last = revision_of(end ? end + strlen(separator) : has_three ? words[2] : word);
+    free(first);
+    return !ret->first || !ret->last ? 0 : has_three ? 3 : 1;
+}
+
+/* Sets *ret_count to the number of words before the paths. */
+static int read_revisions(struct undo_command *command, int *ret_count)
+{
+    struct invocation *invocation = &command->invocation;
+    char **words = invocation->words;
+    int dash = invocation->dash_index, end = dash < 0 ? invocation->word_count : dash;
+    struct revision_run *runs =
+        ARENA_NEW_ARRAY(&command->arena, struct revision_run, (size_t)end + 1);
+    struct stat ignored;
+    int at = 0;
+    command->undo.wanted = runs;
+    for (int size; at < end && (size = parse_revisions(words + at, end - at, runs)); at += size) {
+        if (runs->first > runs->last)
+            return cmd_usage("undo", "a range of revisions begins with the lower one");
+        if (dash < 0 && !invocation->data && (at || size == end) && lstat(words[at], &ignored) == 0)
+            return cmd_usage("undo",
+                             "\"%s\" is both a revision and a file; write \"--\" after a revision, "
+                             "or before a file",
+                             words[at]);
+        runs++;
+        command->undo.wanted_count++;
+    }
+    *ret_count = at;
+    bool is_time = !at && end && revision_argument_parse(words[0]).kind == WHEN_TIME &&
+                   !operands_is_known_path(invocation, words[0]);
+    if (at < dash || is_time)
+        return cmd_usage("undo",
+                         "\"%s\" is not the number of a revision, which \"concordfs log\" shows; "
+                         "to go back to a time, use \"concordfs restore\"",
+                         words[at]);
+    return CMD_OK;
+}
+
+static int open_mount(struct undo_command *command, struct history_scope *ret)
 {
     struct invocation *invocation = &command->invocation;
     int status = invocation_open_anywhere(invocation);
     const char *prefix = invocation->location.prefix;
     command->is_whole_mount = true;
-    command->undo.scope = history_scope_of_directory(prefix ? bytes_of_text(prefix) : BYTES_EMPTY);
+    *ret = history_scope_of_directory(prefix ? bytes_of_text(prefix) : BYTES_EMPTY);
     return status;
+}
+
+static int open_path(struct undo_command *command, const char *path, struct history_scope *ret)
+{
+    struct invocation *invocation = &command->invocation;
+    int status = invocation_open(invocation, path);
+    *ret = invocation->location.scope;
+    ret->key = arena_copy(&command->arena, ret->key);
+    return status == CMD_OK && !command->undo.wanted_count && advise_of_link(invocation)
+               ? CMD_FAILED
+               : status;
 }
 
 static int open_arguments(struct undo_command *command)
 {
     struct invocation *invocation = &command->invocation;
-    int count = invocation->word_count, dash = invocation->dash_index;
-    const char *first = count ? invocation->words[0] : "";
-    bool is_time = dash < 0 && revision_argument_parse(first).kind == WHEN_TIME &&
-                   !operands_is_known_path(invocation, first);
-    bool has_revision = dash > 0 || count == 2 || is_time || (dash < 0 && revision_of(first));
-    struct stat ignored;
-    if (count > 2 || dash > 1)
-        return cmd_usage("undo", "too many arguments");
-    command->undo.containing = has_revision ? revision_of(first) : 0;
-    if (has_revision && !command->undo.containing)
-        return cmd_usage("undo",
-                         "\"%s\" is not the number of a revision, which \"concordfs log\" shows; "
-                         "to go back to a time, use \"concordfs restore\"",
-                         first);
-    if (has_revision && count == 1 && dash < 0 && !invocation->data && lstat(first, &ignored) == 0)
-        return cmd_usage("undo",
-                         "\"%s\" is both a revision and a file; write \"--\" after a revision, or "
-                         "before a file",
-                         first);
-    if (has_revision && count == 1)
-        return open_mount(command);
-    int status = invocation_open(invocation, count ? invocation->words[count - 1] : NULL);
-    command->undo.scope = invocation->location.scope;
+    struct undo *undo = &command->undo;
+    int first = 0, status = read_revisions(command, &first);
+    int count = invocation->word_count - first;
+    char **paths = invocation->words + first;
+    if (status == CMD_OK)
+        status = operands_reduce_paths(invocation, paths, &count);
+    if (status != CMD_OK)
+        return status;
+    undo->scope_count = count ? (size_t)count : 1;
+    struct history_scope *scopes =
+        ARENA_NEW_ARRAY(&command->arena, struct history_scope, undo->scope_count);
+    undo->scopes = scopes;
+    command->advice = (struct undo_advice){invocation, undo, (const char *const *)paths, count};
+    if (!count && undo->wanted_count)
+        return open_mount(command, scopes);
+    for (size_t i = 0; i < undo->scope_count && status == CMD_OK; i++) {
+        status = open_path(command, count ? paths[i] : NULL, &scopes[i]);
+        if (status == CMD_OK && count > 1)
+            invocation_warn_if_unknown(invocation);
+    }
+    if (!count && status == CMD_OK) {
+        static const char *const here = ".", *const root = "/";
+        command->advice.paths = invocation->data ? &root : &here;
+        command->advice.path_count = 1;
+    }
     return status;
 }
 
@@ -106,12 +172,16 @@ static void format_command(struct undo_command *command, struct buf *ret)
         buf_append_format(ret, "revisions %" PRId64 " to %" PRId64, undo->first, undo->last);
     else
         buf_append_format(ret, "revision %" PRId64, undo->last);
-    if (undo->has_note) {
+    if (undo->command_count > 1) {
+        buf_append_format(ret, " (%zu commands)", undo->command_count);
+    } else if (undo->has_note) {
         buf_append(ret, BYTES_LITERAL(" ("));
         describe_author(&undo->note, ret);
         buf_append_u8(ret, ')');
     }
-    if (!command->is_whole_mount)
+    if (undo->scope_count > 1)
+        buf_append_format(ret, " in %zu paths", undo->scope_count);
+    else if (!command->is_whole_mount)
         buf_append_format(ret, " in \"%s\"", invocation_path(&command->invocation));
     buf_append_u8(ret, '\0');
 }
@@ -127,7 +197,7 @@ static void print_text(struct undo_command *command, struct bytes again)
     if (undo->overlap_count) {
         terminal_print_line(stderr,
                             "concordfs undo: cannot undo %s; nothing was changed. Undo the other "
-                            "changes first, or name a PATH without these files",
+                            "changes first, or name the paths to undo, without these files",
                             what);
     } else if (undo->revision) {
         terminal_print_line(stdout, "undid %s, as revision %" PRId64, what, undo->revision);
@@ -156,7 +226,7 @@ static void print_json(struct undo_command *command, struct bytes again)
         buf_append_format(&json, ",\"revision\":%" PRId64, undo->revision);
         describe_json_text("undo", again, &json);
     }
-    notice_obstacles_json(invocation, &undo->obstacles, &json);
+    notice_obstacles_json(invocation, undo, &json);
     buf_append(&json, BYTES_LITERAL(",\"changes\":["));
     output_json(&json);
     for (size_t i = 0; i < undo->changes.count && !undo->overlap_count; i++)
@@ -169,6 +239,17 @@ static void print_result(struct undo_command *command)
     const struct undo *undo = &command->undo;
     struct buf again = {0};
     notice_obstacles(&command->invocation, &undo->obstacles);
+    notice_overlaps(&command->invocation, undo);
+    if (undo->is_larger && command->is_whole_mount && !undo->overlap_count)
+        terminal_print_line(stderr,
+                            "concordfs undo: revision %" PRId64 " is part of a larger command, "
+                            "revisions %" PRId64 " to %" PRId64 "; a PATH selects a part of it",
+                            undo->wanted->last, undo->first, undo->last);
+    if (undo->kept_count)
+        terminal_print_line(stderr,
+                            "concordfs undo: the range has %zu command%s of other users, hosts or "
+                            "programs, whose changes stay",
+                            undo->kept_count, undo->kept_count > 1 ? "s" : "");
     if (undo->is_partial)
         fputs("concordfs undo: this is only a part of what the process has changed; \"concordfs "
               "log\" shows the others\n",
@@ -177,12 +258,17 @@ static void print_result(struct undo_command *command)
         fputs("concordfs undo: earlier changes of this process are compacted, and stay\n", stderr);
     if (!command->is_whole_mount)
         invocation_warn_of_link(&command->invocation);
-    notice_undo_command(&command->invocation, undo->revision, NULL, &again);
+    notice_undo_command(&command->invocation, (struct revision_run){undo->revision, undo->revision},
+                        NULL, 0, &again);
     if (command->invocation.is_json)
         print_json(command, buf_bytes(&again));
     else
         print_text(command, buf_bytes(&again));
     buf_release(&again);
+    fflush(stdout);
+    if (undo->changes.count && !undo->overlap_count && undo->wanted_count <= 1 &&
+        (!undo->wanted_count || undo->wanted->first == undo->wanted->last))
+        advise_of_series(&command->advice);
 }
 
 /* ---- running ---- */
@@ -190,7 +276,7 @@ static void print_result(struct undo_command *command)
 static int explain_failure(struct undo_command *command, enum err_code code, struct err *err)
 {
     struct err cause = *err;
-    if (code == ERR_NOT_FOUND && !command->is_whole_mount) {
+    if (code == ERR_NOT_FOUND && !command->is_whole_mount && command->undo.scope_count == 1) {
         err_set(err, code, "%s in \"%s\"", cause.text, invocation_path(&command->invocation));
         invocation_warn_of_link(&command->invocation);
     }
@@ -208,6 +294,12 @@ static int run(struct undo_command *command)
     undo->client = &command->invocation.client;
     enum err_code code = undo_prepare(undo, &err);
     bool has_work = !code && !undo->overlap_count && undo->changes.count;
+    bool is_interactive = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    if (!code && is_interactive && !undo->wanted_count && !command->is_dry_run &&
+        advise_of_colleague(&command->advice))
+        return CMD_FAILED;
+    if (has_work)
+        advise_of_copies(&command->advice);
     if (has_work && (command->is_dry_run || !command->is_forced))
         code = restore_risks_print(&command->invocation, &undo->changes, HISTORY_UNDO, &risk_count,
                                    &err);
@@ -227,9 +319,10 @@ static int undo_main(void *state, struct command_line *line)
     (void)line;
     int status = run(command);
     undo_release(&command->undo);
+    arena_release(&command->arena);
     return invocation_finish(&command->invocation, status);
 }
 
-COMMAND(undo, CMD_GROUP_HISTORY, "[REVISION] [PATH]", "revert what one command has changed", help,
-        options, undo_main, CMD_STATE(struct undo_command), CMD_OPERANDS("PATH", INT_MAX),
+COMMAND(undo, CMD_GROUP_HISTORY, "[REVISION..] [PATH..]", "revert what one command has changed",
+        help, options, undo_main, CMD_STATE(struct undo_command), CMD_OPERANDS("PATH", INT_MAX),
         .parse = invocation_parse);

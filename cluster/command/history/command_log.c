@@ -234,13 +234,35 @@ static struct gathered *assign(struct command_log *log, const struct log_step *s
     return command;
 }
 
-/* Gives the next revision to its command, which is stored in *ret. */
+/* Finds whether an editor's revision has changed only swap files that no scope names. */
+static enum err_code find_only_swap_files(struct command_log *log, const struct log_step *next,
+                                          bool *ret, struct err *err)
+{
+    struct change_list changes = {0};
+    enum err_code code = ERR_OK;
+    *ret = command_is_editor(&next->note);
+    for (size_t i = 0; i < log->query.scope_count && *ret && code == ERR_OK; i++) {
+        const struct log_step *step = log->sources[i].step;
+        if (!step || step->revision != next->revision)
+            continue;
+        *ret = !step->earlier_name.size && !history_is_swap_file(step->scope.key);
+        code = reader_compare(log->client, step->scope, step->revision - 1, step->revision,
+                              &changes, err);
+    }
+    for (size_t i = 0; i < changes.count; i++)
+        *ret &= command_is_swap_file(&next->note, changes.items[i].difference.key);
+    change_list_release(&changes);
+    return code;
+}
+
+/* Gives the next revision to its command, which is stored in *ret; NULL if it has none. */
 static enum err_code take_step(struct command_log *log, struct gathered **ret, struct err *err)
 {
     const struct log_step *next = next_step(log);
     kv_rev revision = next->revision;
-    enum err_code code = ERR_OK;
-    *ret = assign(log, next);
+    bool is_ignored;
+    enum err_code code = find_only_swap_files(log, next, &is_ignored, err);
+    *ret = is_ignored ? NULL : assign(log, next);
     for (size_t i = 0; i < log->query.scope_count && code == ERR_OK; i++) {
         struct source *source = &log->sources[i];
         if (!source->step || source->step->revision != revision)

@@ -1,6 +1,7 @@
 #include "cluster/command/history/command_rule.h"
 
 #include "proto/base/limits.h"
+#include "proto/history.h"
 
 #define TOOL_PAUSE_NS (60 * (kv_time)NS_PER_S)
 #define PAUSE_NS (2 * (kv_time)NS_PER_S) /* longer than an election */
@@ -62,26 +63,30 @@ size_t command_span_max(const struct note *note)
     return is_tool(note) ? TOOL_SPAN_MAX : note->host.size ? PROGRAM_SPAN_MAX : UNKNOWN_SPAN_MAX;
 }
 
-static bool ends_with(struct bytes text, const char *suffix)
+bool command_is_editor(const struct note *note)
 {
-    size_t size = strlen(suffix);
-    return text.size > size && memcmp(text.data + text.size - size, suffix, size) == 0;
+    static const char *const editors[] = {"editor", "emacs", "ex",   "gvim",    "kate",
+                                          "kwrite", "nano",  "nvim", "pico",    "soffice",
+                                          "vi",     "view",  "vim",  "vimdiff", "vimx"};
+    size_t size = strcspn(note->author.program, ".-"); /* "vim.basic", "emacs-29" */
+    for (size_t i = 0; i < ARRAY_COUNT(editors); i++)
+        if (bytes_equal(bytes_of(note->author.program, size), bytes_of_text(editors[i])))
+            return true;
+    return false;
 }
 
 bool command_is_swap_file(const struct note *note, struct bytes key)
 {
-    static const struct {
-        const char *prefix, *suffix;
-    } patterns[] = {
-        {".", ".swp"},      {".", ".swo"},    {".", ".swn"},
-        {".", ".swx"},      {".", ".swpx"},   /* vim, nano */
-        {".#", ""},         {"#", "#"},       /* Emacs */
-        {".", ".kate-swp"}, {".~lock.", "#"}, /* Kate, LibreOffice */
-    };
-    struct bytes name = kv_lookup_of(key).name;
-    for (size_t i = 0; i < ARRAY_COUNT(patterns); i++)
-        if (bytes_starts_with(name, bytes_of_text(patterns[i].prefix)) &&
-            ends_with(name, patterns[i].suffix))
-            return !is_tool(note) && !is_beginning(note);
-    return false;
+    return history_is_swap_file(key) && !is_tool(note) && !is_beginning(note);
+}
+
+bool command_has_same_user(const struct note *left, const struct note *right)
+{
+    const struct author *a = &left->author, *b = &right->author;
+    bool is_same = a->has_login_uid && b->has_login_uid
+                       ? a->login_uid == b->login_uid
+                       : a->has_uid == b->has_uid && a->uid == b->uid;
+    return is_same && bytes_equal(left->host, right->host) &&
+           bytes_equal(left->api_user, right->api_user) &&
+           left->publisher_id == right->publisher_id;
 }

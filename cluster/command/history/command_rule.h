@@ -33,6 +33,11 @@ bool command_may_reach(const struct command_step *step, const struct command_ste
 bool command_includes(const struct command_step *step, const struct command_step *earlier);
 /* Returns how many revisions of a log, with those of others, an entry of this writer may span. */
 size_t command_span_max(const struct note *note);
+/* Returns true if the same person made both on the same host, also if one was under sudo. */
+bool command_has_same_user(const struct note *left, const struct note *right);
+/* Returns true for a program that keeps swap files. Its revisions that change nothing else are in
+ * no command, so they do not join two saves. */
+bool command_is_editor(const struct note *note);
 /* Returns true if key is a swap or lock file of an editor, and not the object of a tool. */
 bool command_is_swap_file(const struct note *note, struct bytes key);
 

@@ -19,6 +19,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/reader.c cluster/command/history/reader.h \
 	cluster/command/history/invocation.c cluster/command/history/invocation.h \
 	cluster/command/history/undo.c cluster/command/history/undo.h cluster/command/history/cmd_undo.c \
+	cluster/command/history/undo_advice.c cluster/command/history/undo_advice.h \
 	cluster/command/history/undo_notices.c cluster/command/history/undo_notices.h \
 	cluster/command/history/source_tree.c cluster/command/history/source_tree.h \
 	cluster/command/history/publish_policy.c cluster/command/history/publish_policy.h \

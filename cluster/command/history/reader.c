@@ -31,6 +31,10 @@ struct file_change *change_list_add(struct change_list *list,
                                  .before_revision = before,
                                  .after_revision = after};
     change.difference.key = arena_copy(&list->arena, difference->key);
+    if (difference->from.size) {
+        change.from = change.difference.from = arena_copy(&list->arena, difference->from);
+        change.kind = difference->is_exchange ? CHANGE_EXCHANGED : CHANGE_RENAMED;
+    }
     copy_xattrs(&list->arena, &change.difference.before.meta);
     copy_xattrs(&list->arena, &change.difference.after.meta);
     if (list->count == list->capacity) {

@@ -6,7 +6,8 @@
 #include "cluster/command/history/command_rule.h"
 #include "proto/history_edit.h"
 #include "proto/level.h"
-#include "proto/revision_set.h"
+
+#define CAUSES_SEARCHED_MAX 64
 
 static const struct history_scope everything = {.kind = HISTORY_EVERYTHING};
 
@@ -110,7 +111,7 @@ static bool follow_moves(struct undo *undo, const struct command_entry *entry)
     return path_count(undo) > count;
 }
 
-/* An undo notes no renames, but a file that it has moved back has kept its birth time and size. */
+/* A file that an undo has moved back without a rename has kept its birth time and size. */
 struct identity {
     kv_time birth;
     uint64_t size;
@@ -142,9 +143,10 @@ static void add_identity(struct buf *known, const struct history_state *state, b
 static void follow_undone_moves(struct undo *undo, const struct log_entry *net)
 {
     struct buf known = {0};
+    size_t count = path_count(undo);
     for (size_t i = 0; i < net->change_count; i++) {
         const struct history_difference *found = &net->changes[i].difference;
-        if (history_scope_contains(&undo->scope, found->key)) {
+        if (is_selected(undo, count, found->key)) {
             add_identity(&known, &found->before, false);
             add_identity(&known, &found->after, true);
         }
@@ -178,6 +180,8 @@ static void take_identity(struct undo *undo, const struct command_entry *entry)
     undo->first = entry->revisions[0];
     undo->last = entry->revisions[entry->revision_count - 1];
     undo->time = entry->net.time;
+    undo->first_time = entry->first_time;
+    undo->command_count = 1;
     note_encode(&entry->net.note, &note);
     undo->has_note = entry->net.has_note && note_decode(arena_copy(&undo->arena, buf_bytes(&note)),
                                                         &undo->arena, &undo->note);
@@ -188,6 +192,11 @@ static void take_command(struct undo *undo, const struct command_entry *entry)
 {
     take_identity(undo, entry);
     take_revisions(undo, entry);
+    if (entry->net.change_count == 1) {
+        const struct file_change *only = entry->net.changes;
+        undo->only_key = arena_copy(&undo->arena, only->difference.key);
+        undo->only_change = (struct revision_run){only->before_revision, only->after_revision};
+    }
     for (const struct effect_move *move = entry->moves; move; move = move->next) {
         if (!crosses(undo, 0, move))
             continue;
@@ -211,13 +220,18 @@ static void take_other_end(struct undo *undo, const struct command_entry *entry)
     undo->crossing_count++;
 }
 
-static void take_whole_command(struct undo *undo, const struct command_entry *entry)
+static void follow_all_moves(struct undo *undo, const struct command_entry *entry)
 {
-    take_revisions(undo, entry);
-    if (undo->note.action == HISTORY_UNDO)
+    if (entry->net.note.action == HISTORY_UNDO)
         follow_undone_moves(undo, &entry->net);
     while (follow_moves(undo, entry))
         continue;
+}
+
+static void take_whole_command(struct undo *undo, const struct command_entry *entry)
+{
+    take_revisions(undo, entry);
+    follow_all_moves(undo, entry);
 }
 
 /* For a revision outside the scope, whose command may have others inside. */
@@ -272,6 +286,141 @@ static enum err_code find_command(struct undo *undo, struct err *err)
     if (code || !(undo->crossing_count || path_count(undo) || undo->note.action == HISTORY_UNDO))
         return code;
     return read_command(undo, &everything, undo->last, take_whole_command, err);
+}
+
+/* ---- several commands or paths ---- */
+
+struct command_query undo_query(const struct undo *undo)
+{
+    return (struct command_query){.scopes = undo->scopes, .scope_count = undo->scope_count};
+}
+
+/* Adds a command, if it has changed what is selected. */
+static void add_command(struct undo *undo, const struct command_entry *entry)
+{
+    size_t count = path_count(undo), command_count = undo->command_count;
+    kv_rev first = entry->revisions[0];
+    bool has_selected = false;
+    for (size_t i = 0; i < entry->net.change_count; i++) {
+        const struct file_change *change = &entry->net.changes[i];
+        has_selected |= is_selected(undo, count, change->difference.key) ||
+                        (change->from.size && is_selected(undo, count, change->from));
+    }
+    follow_all_moves(undo, entry);
+    if (!has_selected && path_count(undo) == count)
+        return;
+    buf_append(&undo->revisions,
+               bytes_of(entry->revisions, entry->revision_count * sizeof(kv_rev)));
+    undo->is_partial |= entry->is_partial;
+    first = command_count && undo->first < first ? undo->first : first;
+    command_count += entry->net.revision != undo->last;
+    if (entry->net.revision > undo->last)
+        take_identity(undo, entry);
+    undo->first = first;
+    undo->command_count = command_count;
+}
+
+/* ends has the commands of the range's first and last revision. */
+static bool is_of_range(const struct undo ends[2], const struct command_entry *entry)
+{
+    const struct note *note = &entry->net.note, *last = &ends[1].note;
+    bool is_one_program = strcmp(ends[0].note.author.program, last->author.program) == 0;
+    return command_has_same_user(note, last) &&
+           (!is_one_program || strcmp(note->author.program, last->author.program) == 0) &&
+           (ends[0].last != ends[1].last || note->author.process == last->author.process);
+}
+
+static enum err_code add_range(struct undo *undo, struct revision_run range, struct err *err)
+{
+    struct undo ends[2] = {{.client = undo->client}, {.client = undo->client}};
+    struct command_query query = {
+        .scopes = &everything, .scope_count = 1, .since = range.first - 1, .until = range.last};
+    struct command_log *log = command_log_new(undo->client, &query);
+    const struct command_entry *entry = NULL;
+    enum err_code code = read_command(&ends[0], &everything, range.first, take_identity, err);
+    if (!code)
+        code = read_command(&ends[1], &everything, range.last, take_identity, err);
+    if (!code && !ends[1].last)
+        code = err_set(err, ERR_NOT_FOUND, "the command of revision %" PRId64 " changed no file",
+                       range.last);
+    while (!code && !(code = command_log_next(log, &entry, err)) && entry) {
+        if (is_of_range(ends, entry))
+            add_command(undo, entry);
+        else
+            undo->kept_count++;
+    }
+    command_log_free(log);
+    undo_release(&ends[0]);
+    undo_release(&ends[1]);
+    return code;
+}
+
+/* A move that one command adds to the selection may concern those that were read before. */
+static enum err_code add_commands(struct undo *undo, const struct revision_run *wanted,
+                                  size_t wanted_count, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    size_t count;
+    do {
+        count = path_count(undo);
+        undo->last = 0;
+        undo->command_count = undo->kept_count = 0;
+        for (size_t i = 0; i < wanted_count && !code; i++)
+            code = wanted[i].first < wanted[i].last
+                       ? add_range(undo, wanted[i], err)
+                       : read_command(undo, &everything, wanted[i].last, add_command, err);
+    } while (!code && path_count(undo) > count);
+    return code || undo->last ? code : err_set(err, ERR_NOT_FOUND, "the revisions changed no file");
+}
+
+static enum err_code find_several(struct undo *undo, struct err *err)
+{
+    for (size_t i = 1; i < undo->scope_count; i++)
+        add_path(undo, undo->scopes[i].key, false);
+    sort_paths(undo);
+    if (undo->wanted_count)
+        return add_commands(undo, undo->wanted, undo->wanted_count, err);
+    const struct command_entry *entry = NULL;
+    struct command_query query = undo_query(undo);
+    struct command_log *log = command_log_new(undo->client, &query);
+    enum err_code code = command_log_next(log, &entry, err);
+    kv_rev last = !code && entry ? entry->net.revision : 0;
+    command_log_free(log);
+    if (!last)
+        return code ? code : err_set(err, ERR_NOT_FOUND, "the history has no change");
+    return add_commands(undo, &(struct revision_run){last, last}, 1, err);
+}
+
+static enum err_code find_commands(struct undo *undo, struct err *err)
+{
+    undo->scope = undo->scopes[0];
+    if (undo->scope_count > 1 || undo->wanted_count > 1 ||
+        (undo->wanted_count && undo->wanted->first < undo->wanted->last))
+        return find_several(undo, err);
+    undo->containing = undo->wanted_count ? undo->wanted->last : 0;
+    return find_command(undo, err);
+}
+
+/* ---- what surrounds the command ---- */
+
+static void take_difference(struct undo *undo, const struct command_entry *entry)
+{
+    undo->is_larger = entry->net.changes[0].before_revision != undo->only_change.first ||
+                      entry->net.changes[0].after_revision != undo->only_change.last;
+}
+
+/* The log of one file shows only a part of a command with several. It may also have a pause where
+ * the process wrote other files. */
+static enum err_code compare_with_log(struct undo *undo, struct err *err)
+{
+    if (!undo->containing || undo->first == undo->last)
+        return ERR_OK;
+    undo->is_larger = !undo->only_key.size;
+    if (undo->is_larger || history_scope_equal(&undo->scope, &(struct history_scope){
+                                                                 undo->scope.kind, undo->only_key}))
+        return ERR_OK;
+    return read_command(undo, &(struct history_scope){HISTORY_TREE, undo->only_key},
+                        undo->containing, take_difference, err);
 }
 
 /* Returns true if the command's process has made a revision with this note, however long before or
@@ -407,7 +556,9 @@ enum err_code undo_prepare(struct undo *undo, struct err *err)
     kv_rev floor = 0;
     enum err_code code = check_level(undo->client, err);
     if (!code)
-        code = find_command(undo, err);
+        code = find_commands(undo, err);
+    if (!code)
+        code = compare_with_log(undo, err);
     if (!code)
         code = plan(undo, &floor, err);
     size_t count = path_count(undo);
@@ -425,6 +576,8 @@ enum err_code undo_prepare(struct undo *undo, struct err *err)
 static void read_outcome(struct undo *undo)
 {
     struct change_list written = {0};
+    if (undo->changes.count && undo->changes.items[0].from.size)
+        return; /* a comparison would show renames as deletions and creations */
     if (reader_compare(undo->client, everything, undo->revision - 1, undo->revision, &written,
                        &(struct err){0}) == ERR_OK) {
         change_list_release(&undo->changes);
@@ -473,6 +626,27 @@ void undo_release(struct undo *undo)
 }
 
 /* ---- obstacles ---- */
+
+void undo_find_cause(const struct undo *undo, const struct history_difference *overlap,
+                     struct history_point *ret)
+{
+    struct history_result result;
+    struct history_query query = {
+        .kind = HISTORY_LOG,
+        .scope = {overlap->is_directory ? HISTORY_TREE : HISTORY_FILE, overlap->key},
+        .serializable = true,
+        .revision = overlap->obstacle == HISTORY_CHANGED_BETWEEN ? undo->last : 0,
+        .limit = CAUSES_SEARCHED_MAX,
+        .want_notes = true};
+    *ret = (struct history_point){0};
+    if (overlap->obstacle == HISTORY_LINK_CHANGED ||
+        client_query_history(undo->client, &query, &result, &(struct err){0}) != ERR_OK)
+        return;
+    for (size_t i = 0; i < result.count && !ret->revision; i++)
+        if (!bsearch(&result.points[i].revision, undo->revisions.data,
+                     undo->revisions.size / sizeof(kv_rev), sizeof(kv_rev), by_revision))
+            *ret = result.points[i];
+}
 
 static const struct {
     const char *name, *text;

@@ -1,6 +1,7 @@
-/* Undoes one command (command_log.h): finds it, plans, and applies HISTORY_UNDO. It prints nothing.
+/* Undoes commands (command_log.h): finds them, plans, and applies HISTORY_UNDO.
+ * It prints nothing.
  *
- *     struct undo undo = {.client = client, .scope = scope, .containing = revision};
+ *     struct undo undo = {.client = client, .scopes = &scope, .scope_count = 1};
  *     code = undo_prepare(&undo, err);     fills in changes and obstacles
  *     code = undo_apply(&undo, err);
  *     undo_release(&undo);
@@ -12,19 +13,28 @@
 #define CLUSTER_COMMAND_HISTORY_UNDO_H
 
 #include "cluster/command/history/command_log.h"
+#include "proto/revision_set.h"
 
-/* Fill in the first three fields, and zero the others. */
+/* Fill in the first five fields, and zero the others. */
 struct undo {
     struct client *client;
-    struct history_scope scope;
-    kv_rev containing; /* a revision of the command; 0: the last command in the scope */
+    const struct history_scope *scopes; /* at least one; none contains another */
+    size_t scope_count;
+    /* None: the last command in the scopes. One revision stands for its command. A range stands for
+     * the revisions in it that the user of its last one has made on that host; if both ends are of
+     * one command or program, only for those of that command or program. */
+    const struct revision_run *wanted;
+    size_t wanted_count;
 
-    /* The command, from undo_prepare on */
+    /* The commands, from undo_prepare on. The note is that of the last. */
     kv_rev first, last; /* of its revisions; 0: none was found */
-    kv_time time;
+    kv_time first_time, time;
+    size_t command_count;
+    size_t kept_count; /* of other commands in the ranges */
     bool has_note;
     struct note note;
     bool is_partial; /* its process has made further changes, which stay */
+    bool is_larger;  /* than the entry of the wanted revision in the log of its file */
     bool is_cut;     /* its beginning may be compacted, and then stays */
 
     struct change_list changes;   /* from the current state to the one after the undo */
@@ -33,6 +43,10 @@ struct undo {
     kv_rev revision;              /* that undo_apply has made; 0: none */
 
     /* private */
+    struct history_scope scope; /* the first; the others are paths */
+    kv_rev containing;
+    struct bytes only_key; /* if the command has one change: its key, and the revisions around it */
+    struct revision_run only_change;
     struct buf revisions;  /* of kv_rev, ascending */
     struct buf paths;      /* of struct history_edit, sorted */
     size_t crossing_count; /* of moves into or out of the scope */
@@ -52,6 +66,13 @@ enum err_code undo_prepare(struct undo *undo, struct err *err) MUST_USE;
  * unknown; those of HISTORY_UNDO. */
 enum err_code undo_apply(struct undo *undo, struct err *err) MUST_USE;
 void undo_release(struct undo *undo);
+
+/* Returns the query for all commands in the scopes. */
+struct command_query undo_query(const struct undo *undo);
+/* Finds the last change of an overlap that is not of the commands. ret->revision is 0 if that is
+ * unknown. ret lives until the client's next call. */
+void undo_find_cause(const struct undo *undo, const struct history_difference *overlap,
+                     struct history_point *ret);
 
 /* Returns what follows the name of a file in a message: "has changed since". */
 const char *undo_obstacle_text(enum history_obstacle obstacle);

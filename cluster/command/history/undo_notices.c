@@ -1,9 +1,9 @@
 #include "cluster/command/history/undo_notices.h"
 
 #include <inttypes.h>
+#include <sys/stat.h>
 
 #include "cluster/command/history/describe.h"
-#include "cluster/command/history/undo.h"
 #include "cluster/command/terminal.h"
 
 #define LEASES_NAMED_MAX 20
@@ -13,7 +13,7 @@ void notice_obstacles(const struct invocation *invocation, const struct change_l
     size_t leased = 0;
     for (size_t i = 0; i < obstacles->count; i++) {
         const struct history_difference *found = &obstacles->items[i].difference;
-        if (found->obstacle != HISTORY_HAS_LEASE || ++leased <= LEASES_NAMED_MAX)
+        if (found->obstacle == HISTORY_HAS_LEASE && ++leased <= LEASES_NAMED_MAX)
             invocation_warn(invocation, found->key, undo_obstacle_text(found->obstacle));
     }
     if (leased > LEASES_NAMED_MAX)
@@ -21,9 +21,55 @@ void notice_obstacles(const struct invocation *invocation, const struct change_l
                             invocation->command, leased - LEASES_NAMED_MAX);
 }
 
-void notice_obstacles_json(const struct invocation *invocation, const struct change_list *obstacles,
+void notice_author(const struct note *note, struct buf *ret)
+{
+    if (note)
+        describe_author(note, ret);
+    else
+        buf_append(ret, BYTES_LITERAL("unknown"));
+}
+
+/* Appends the revision and author of the change that overlaps, if that is known. */
+static void append_cause(const struct undo *undo, const struct history_difference *found,
+                         bool is_json, struct buf *ret)
+{
+    struct history_point cause = {0};
+    struct arena arena = {0};
+    struct note note;
+    if (history_is_overlap(found->obstacle))
+        undo_find_cause(undo, found, &cause);
+    bool has_note = cause.note.size && note_decode(cause.note, &arena, &note);
+    if (cause.revision && is_json) {
+        buf_append_format(ret, ",\"revision\":%" PRId64, cause.revision);
+        if (has_note)
+            describe_author_json(&note, ret);
+    } else if (cause.revision) {
+        buf_append_format(ret, ": revision %" PRId64 " (", cause.revision);
+        notice_author(has_note ? &note : NULL, ret);
+        buf_append_u8(ret, ')');
+    }
+    arena_release(&arena);
+}
+
+void notice_overlaps(const struct invocation *invocation, const struct undo *undo)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < undo->obstacles.count; i++) {
+        const struct history_difference *found = &undo->obstacles.items[i].difference;
+        if (!history_is_overlap(found->obstacle))
+            continue;
+        buf_assign(&text, bytes_of_text(undo_obstacle_text(found->obstacle)));
+        append_cause(undo, found, false, &text);
+        buf_append_u8(&text, '\0');
+        invocation_warn(invocation, found->key, (const char *)text.data);
+    }
+    buf_release(&text);
+}
+
+void notice_obstacles_json(const struct invocation *invocation, const struct undo *undo,
                            struct buf *ret)
 {
+    const struct change_list *obstacles = &undo->obstacles;
     struct buf path = {0};
     for (size_t i = 0; i < obstacles->count; i++) {
         const struct history_difference *found = &obstacles->items[i].difference;
@@ -32,22 +78,49 @@ void notice_obstacles_json(const struct invocation *invocation, const struct cha
         buf_clear(&path);
         location_append_path(&invocation->location, found->key, &path);
         describe_json_text("path", buf_bytes(&path), ret);
+        append_cause(undo, found, true, ret);
         buf_append_format(ret, "}%s", i + 1 == obstacles->count ? "]" : "");
     }
     buf_release(&path);
 }
 
-void notice_undo_command(const struct invocation *invocation, kv_rev revision, const char *path,
-                         struct buf *ret)
+/* Returns the mount point if a command without a path would not find it; otherwise NULL. */
+static const char *foreign_mountpoint(const struct location *location)
 {
+    if (!location->mountpoint)
+        return NULL;
+    struct history_scope mount = {HISTORY_TREE, bytes_of_text(location->mountpoint)};
+    return location->directory && history_scope_contains(&mount, bytes_of_text(location->directory))
+               ? NULL
+               : location->mountpoint;
+}
+
+void notice_undo_command(const struct invocation *invocation, struct revision_run revisions,
+                         const char *const *paths, int path_count, struct buf *ret)
+{
+    const char *mountpoint = foreign_mountpoint(&invocation->location);
+    struct buf word = {0};
+    struct stat ignored;
+    if (!path_count && mountpoint) {
+        paths = &mountpoint;
+        path_count = 1;
+    }
     buf_append(ret, BYTES_LITERAL("concordfs undo"));
     if (invocation->data) {
         terminal_shell_word("--data", ret);
         terminal_shell_word(invocation->data, ret);
     }
-    buf_append_format(ret, " %" PRId64 "%s", revision, path && path[0] == '-' ? " --" : "");
-    if (path)
-        terminal_shell_word(path, ret);
+    if (revisions.first < revisions.last)
+        buf_append_format(&word, "%" PRId64 "..", revisions.first);
+    buf_append_format(&word, "%" PRId64 "%c", revisions.last, '\0');
+    bool needs_dashes = lstat((const char *)word.data, &ignored) == 0;
+    for (int i = 0; i < path_count; i++)
+        needs_dashes |= paths[i][0] == '-' || (paths[i][0] >= '0' && paths[i][0] <= '9') ||
+                        strcmp(paths[i], "to") == 0;
+    buf_append_format(ret, " %s%s", (const char *)word.data, needs_dashes ? " --" : "");
+    for (int i = 0; i < path_count; i++)
+        terminal_shell_word(paths[i], ret);
+    buf_release(&word);
 }
 
 static void print_middle(struct invocation *invocation, kv_rev revision,
@@ -55,7 +128,9 @@ static void print_middle(struct invocation *invocation, kv_rev revision,
 {
     struct buf author = {0}, undo = {0};
     describe_author(&entry->net.note, &author);
-    notice_undo_command(invocation, entry->net.revision, invocation_path(invocation), &undo);
+    const char *path = invocation_path(invocation);
+    notice_undo_command(invocation, (struct revision_run){entry->net.revision, entry->net.revision},
+                        &path, 1, &undo);
     terminal_print_line(stderr,
                         "concordfs %s: revision %" PRId64 " is in the middle of a command (%.*s), "
                         "which had already made a part of its changes; the state before that "

@@ -3,17 +3,22 @@
 #define CLUSTER_COMMAND_HISTORY_UNDO_NOTICES_H
 
 #include "cluster/command/history/invocation.h"
+#include "cluster/command/history/undo.h"
 
-/* Names each path of obstacles with its difference.obstacle. Keys with a lease are only counted if
- * there are many. */
+/* Names the keys with a lease among obstacles. They are only counted if there are many. */
 void notice_obstacles(const struct invocation *invocation, const struct change_list *obstacles);
+/* Names each overlap, with the revision and author of the other change. */
+void notice_overlaps(const struct invocation *invocation, const struct undo *undo);
 /* Appends a comma and the JSON member "obstacles", unless there are none. */
-void notice_obstacles_json(const struct invocation *invocation, const struct change_list *obstacles,
+void notice_obstacles_json(const struct invocation *invocation, const struct undo *undo,
                            struct buf *ret);
+/* Appends the author of note, which may be NULL. */
+void notice_author(const struct note *note, struct buf *ret);
 /* Says so if revision is in the middle of a command's changes of the invocation's path. */
 void notice_middle_of_command(struct invocation *invocation, kv_rev revision);
-/* Appends the command line that undoes revision. path may be NULL. */
-void notice_undo_command(const struct invocation *invocation, kv_rev revision, const char *path,
-                         struct buf *ret);
+/* Appends the command line that undoes revisions in paths, or without paths in the whole mount. It
+ * is valid in the working directory. */
+void notice_undo_command(const struct invocation *invocation, struct revision_run revisions,
+                         const char *const *paths, int path_count, struct buf *ret);
 
 #endif

@@ -83,6 +83,9 @@ static void swap_files_are_those_of_editors(void **state)
     assert_false(command_is_swap_file(&vim, B("/.etc/f.swp")));
     assert_false(command_is_swap_file(&vim, B("/#")));
     assert_false(command_is_swap_file(&rm, B("/etc/.f.swp")));
+    struct note debian = note_of("vim.basic", 7), other = note_of("virsh", 7);
+    assert_true(command_is_editor(&vim) && command_is_editor(&debian));
+    assert_false(command_is_editor(&other));
 }
 
 /* ---- a member ---- */
@@ -272,7 +275,7 @@ static void an_entry_has_the_net_effect(void **state)
     for (int is_old = 0; is_old < 2; is_old++) {
         member.is_old = is_old;
         assert_log("/d", (struct command_query){0},
-                   "mv*1 renamed /d/f -> /d/g;vim*6 modified /d/f;rsync*2 created /d/f;");
+                   "mv*1 renamed /d/f -> /d/g;vim*5 modified /d/f;rsync*2 created /d/f;");
         assert_log("/d/g", (struct command_query){0}, file);
         assert_pages("/d/g", file);
     }

@@ -1,0 +1,27 @@
+/* What undo tells a user who may have meant something else, with the commands to run instead.
+ * Errors are left to the requests of the undo itself. */
+#ifndef CLUSTER_COMMAND_HISTORY_UNDO_ADVICE_H
+#define CLUSTER_COMMAND_HISTORY_UNDO_ADVICE_H
+
+#include "cluster/command/history/invocation.h"
+#include "cluster/command/history/undo.h"
+
+/* paths are those that the commands get; there are none for the whole mount. */
+struct undo_advice {
+    struct invocation *invocation;
+    const struct undo *undo;
+    const char *const *paths;
+    int path_count;
+};
+
+/* Returns true, and says so, if the open path is a symbolic link whose target has changed after it.
+ */
+bool advise_of_link(struct invocation *invocation);
+/* Returns true, and says so, if the command is of another user or host than the caller. */
+bool advise_of_colleague(const struct undo_advice *advice);
+/* Says so if the command's user has run the same program immediately before. */
+void advise_of_series(const struct undo_advice *advice);
+/* Names each file that the plan moves back as a new file. */
+void advise_of_copies(const struct undo_advice *advice);
+
+#endif
