@@ -39,6 +39,8 @@ class Command:
     before: Tree
     after: Tree
     revision: int = 0  # one of those that it made
+    move: tuple[str, str] | None = None  # the old and new name of a folder that it has renamed
+    birth: bytes = b""  # of that folder
 
     def changed(self) -> list[str]:
         return sorted(name for name in {*self.before, *self.after}
@@ -101,6 +103,13 @@ def predict(command: Command, path: str, now: Tree) -> tuple[Tree, set[str]]:
     return tree, overlaps
 
 
+def predict_move(old: str, new: str, now: Tree) -> tuple[Tree, set[str]]:
+    """Return the same for moving new back, with all that is in it now."""
+    tree = {old + name[len(new):] if f"{name}/".startswith(new + "/") else name: state
+            for name, state in now.items()}
+    return tree, {old} & set(now)
+
+
 def write_tree(top: str, now: Tree, wanted: Tree) -> None:
     for name in sorted(now, reverse=True):
         if now[name] != wanted.get(name) and not is_folder(now[name]):
@@ -159,6 +168,11 @@ class CommandDay:
         with open(self.any_top() + "/../.fs/revision") as file:
             return int(file.read())
 
+    def birth_of(self, name: str) -> bytes:
+        """Return what tells a folder from a later one of the same name."""
+        return subprocess.run(["stat", "-c", "%F %w", f"{self.any_top()}/{name}"],
+                              capture_output=True, check=False).stdout
+
     def choose_words(self, tree: Tree) -> list[str]:
         """Return a command for the folder of a project."""
         rng = self.rng
@@ -207,7 +221,12 @@ class CommandDay:
         made = [json.loads(line) for line in log.splitlines()]
         for host, command in commands.items():
             own = [entry["revision"] for entry in made
-                   if entry["host"] == host and entry["revision"] > since]
+                   if entry["host"] == host and entry["revision"] > since and not all(
+                       change["path"].endswith((".swp", ".swx", ".swpx"))
+                       for change in entry["changes"])]
+            if command.words[0] == "mv":
+                old, new = (f"{command.project}/{name}" for name in command.words[1:])
+                command.move, command.birth = (old, new), self.birth_of(new)
             self.counts["commands"] += 1
             self.counts["interleaved"] += any(
                 own and own[-1] < entry["revision"] < own[0] and entry["host"] != host
@@ -230,7 +249,11 @@ class CommandDay:
         """Return what is wrong."""
         arguments, path = self.choose_arguments(command)
         now = read_tree(self.mirror, command.project)
-        wanted, overlaps = predict(command, path, now)
+        move = command.move
+        if move and (self.birth_of(move[1]) != command.birth or not (
+                move[0].count("/") == 1 or is_folder(now.get(os.path.dirname(move[0]))))):
+            move = None
+        wanted, overlaps = predict_move(*move, now) if move else predict(command, path, now)
         before, begin = self.revision(), time.time_ns()
         result = subprocess.run([self.program, "undo", "--json", *arguments], cwd=self.any_top(),
                                 capture_output=True, check=False)
@@ -247,11 +270,12 @@ class CommandDay:
         for name in sorted({*mirrored, *got}):
             if mirrored.get(name) != got.get(name):
                 return f"{what}{name}: wanted {mirrored.get(name)!r:.200}, got {got.get(name)!r:.200}"
-            if (got[name] != now.get(name) and not is_folder(got[name])
+            if (not move and got[name] != now.get(name) and not is_folder(got[name])
                     and os.lstat(f"{top}/{name}").st_mtime_ns < begin):
                 return f"{what}{name} has an old modification time"
         if wanted != now:
-            self.commands.append(Command(["undo"], command.project, now, wanted, before + 1))
+            self.commands.append(Command(["undo"], command.project, now, wanted, before + 1,
+                                         (move[1], move[0]) if move else None, command.birth))
         self.counts["refused" if overlaps else "equal"] += 1
         return ""
 
