@@ -4,6 +4,7 @@
 #   say TEXT       one line of progress
 #   die TEXT       one line on stderr, exit 1
 #   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is
+#   debian_mirror  prints the address of the Debian mirror that apt uses here
 #   generate FOLDER  autoreconf, with its output in FOLDER
 #   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER
 #   compile WHAT TARGET  make in the current folder, with progress; ends the script if that fails
@@ -79,6 +80,15 @@ need() {
         -o Dpkg::Use-Pty=0 install $missing >/dev/null || installed=false
     ! $adds_nginx || disable_nginx
     $installed || die "could not install:$missing"
+}
+
+list_debian_mirrors() {
+    # shellcheck disable=SC2016
+    apt-get indextargets --format '$(REPO_URI)' 'Component: main' 'Label: Debian'
+}
+debian_mirror() {
+    [ -n "$(list_debian_mirrors)" ] || as_root apt-get -qq update >&2
+    list_debian_mirrors | head -n 1 | grep . || die "apt has no source for Debian"
 }
 
 jobs() { nproc 2>/dev/null || echo 2; }

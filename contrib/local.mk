@@ -67,7 +67,7 @@ fuzz:
 	  `ls -d $(srcdir)/tests/fuzz/corpus/$(TARGET) 2>/dev/null`
 
 clean-local:
-	rm -rf asan ubsan tsan lint cover cover-raft mutants mutate fuzz variant-source
+	rm -rf asan ubsan tsan lint cover cover-raft mutants mutate fuzz portable variant-source
 
 dist_doc_DATA = contrib/doc/hosts.png contrib/doc/architecture.md contrib/doc/deploy.md contrib/doc/distribute.md contrib/doc/etcd.md contrib/doc/history.md contrib/doc/import.md \
 	contrib/doc/monitoring.md \

@@ -68,6 +68,7 @@ include tests/differ.mk
 include tests/writers.mk
 include tests/manual.mk
 include tests/systemd.mk
+include tests/portable.mk
 include tests/transport.mk
 include tests/credentials.mk
 include tests/commands.mk
