@@ -40,6 +40,7 @@ include fs/local.mk
 include fs/hook/local.mk
 include tests/local.mk
 include contrib/local.mk
+include contrib/static.mk
 
 # The helper of mount(8), which looks for it in /sbin.
 install-exec-hook:
