@@ -27,10 +27,13 @@ static bool is_needed(const struct ticks *ticks)
 static void count_elections(struct ticks *ticks)
 {
     const struct raft *raft = ticks->common->raft;
-    if (raft_leader(raft) != RAFT_NOBODY && !MUTANT(SLOW_TIMEOUT_STAYS))
+    if (raft_leader(raft) != RAFT_NOBODY && !MUTANT(SLOW_TIMEOUT_STAYS)) {
         ticks->elections = 0;
-    else if (raft_current_term(raft) != ticks->term && raft_is_electing(raft))
-        ticks->elections++;
+        ticks->has_seen_election = false;
+    } else if (raft_current_term(raft) != ticks->term) {
+        ticks->elections += raft_is_electing(raft);
+        ticks->has_seen_election = ticks->term != 0;
+    }
     ticks->term = raft_current_term(raft);
 }
 
@@ -43,7 +46,7 @@ static int64_t extension_ns(const struct ticks *ticks)
         return 0;
     if (raft_role(common->raft) == RAFT_LEADER)
         return common->election_ns / 2 + common->speed.delay_ns;
-    if (ticks->elections && raft_role(common->raft) == RAFT_FOLLOWER &&
+    if (ticks->has_seen_election && raft_role(common->raft) == RAFT_FOLLOWER &&
         !raft_is_electing(common->raft) && !MUTANT(SLOW_TIMEOUT_STAYS))
         return common->speed.delay_ns;
     if (!raft_is_electing(common->raft) && !MUTANT(SLOW_TIMEOUT_STAYS))

@@ -5,7 +5,7 @@
  *
  *     follower             two round trips, in which TCP repeats a lost heartbeat
  *     candidate, voter     the delay of disks and links; twice the sum after each failed election
- *     lost an election     that delay, so that the losers do not all stand again at once
+ *     saw a new term       that delay, so that losers and bystanders do not disturb the winner
  *     leader               that delay and half the setting, since it waits for both directions
  *
  * So only members that are in an election wait long, and a dead leader is noticed as soon as ever.
@@ -31,8 +31,9 @@ struct ticks {
     int64_t next_ns;     /* of the next tick */
     int64_t campaign_ns; /* of a pre-vote; 0: none */
     int64_t ticked_ns;
-    raft_term term;     /* at that tick */
-    unsigned elections; /* that this member has voted in since it knew a leader */
+    raft_term term;         /* at that tick */
+    unsigned elections;     /* that this member has voted in since it knew a leader */
+    bool has_seen_election; /* since then, also without voting */
 };
 
 extern const struct part_ops ticks_part;
