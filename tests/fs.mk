@@ -33,7 +33,7 @@ tests_unit_fs_test_process_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS) -
 # names, nodes, options
 UNIT += tests/unit/fs/test_nodes
 tests_unit_fs_test_nodes_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_fs_test_nodes_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
+tests_unit_fs_test_nodes_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fs/test_mount_options
 tests_unit_fs_test_mount_options_CFLAGS = $(UNIT_CFLAGS)
