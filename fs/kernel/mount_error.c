@@ -40,6 +40,10 @@ static const char *find_reason(char *text)
     for (const char *line; (line = strsep(&text, "\n"));)
         if (!strncmp(line, "fuse", strlen("fuse")))
             reason = line;
+    /* The words of libfuse 3.10 and of 3.17. */
+    if (strstr(reason, "exec fusermount3: No such") ||
+        strstr(reason, "fusermount3 failed: No such"))
+        return MOUNT_ERROR_NO_HELPER;
     return reason;
 }
 

@@ -7,6 +7,9 @@
 
 #include "proto/base/err.h"
 
+#define MOUNT_ERROR_NO_HELPER                                                                      \
+    "fusermount3 is missing; install the package fuse3, or run this as root"
+
 struct mount_error {
     int saved_fd, capture_fd; /* -1: nothing is captured */
 };

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/kernel/mount_error.h"
 #include "fs/kernel/remount.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
@@ -91,6 +92,8 @@ static enum err_code helper_unmount(const char *path, enum attempt attempt, stru
     char *argv[] = {program, how[attempt], end, (char *)(uintptr_t)path, NULL};
     pid_t child;
     int status = 0, error = posix_spawnp(&child, argv[0], NULL, NULL, argv, environ);
+    if (error == ENOENT)
+        return err_set(err, ERR_IO, "cannot unmount \"%s\": " MOUNT_ERROR_NO_HELPER, path);
     if (error)
         return err_set_errno(err, error, "fusermount3 did not start");
     while (waitpid(child, &status, 0) < 0)

@@ -39,7 +39,8 @@ static void *map(void *address, size_t size, int protection, int flags, int fd, 
     if (next)
         return next(address, size, protection, flags, fd, offset);
     /* NOLINTNEXTLINE(performance-no-int-to-ptr) */
-    return (void *)syscall(SYS_mmap, address, size, protection, flags, fd, offset);
+    return (void *)syscall(SYS_mmap, address, size, (long)protection, (long)flags, (long)fd,
+                           offset);
 }
 
 static bool is_table(int fd)

@@ -1,0 +1,196 @@
+#!/bin/bash
+# usage: tests/portable/roots.sh [SYSTEM..]
+#
+# Installs the archive of "make dist-static" in the root folders of other systems, and uses it there. A SYSTEM is a Debian
+# release, "empty" for nothing but a static busybox, or "busybox" for this host's busybox, which needs no download.
+# The member runs the ordinary program. The network is a loopback of the test's own, with a DNS server.
+# shellcheck disable=SC2317,SC2016
+here=$(cd "$(dirname "$0")" && pwd)
+if [ -z "${ROOTS_ARCHIVE-}" ]; then
+    # shellcheck source=tests/lib.sh
+    . "$here/../lib.sh"
+    need_root
+    need_fuse
+    need_command busybox dnsmasq ip openssl dpkg-query
+    unshare --net --pid --fork --mount-proc true || skip "cannot create namespaces"
+    make_work static
+    export BUILDDIR
+    MAKEFLAGS='' make -s -C "$BUILDDIR" static >"$work/link" 2>&1 || {
+        ! grep "^no static program" "$work/link" || skip "cannot link"
+        die "make static: $(cat "$work/link")"
+    }
+    ! grep -i warning "$work/link" || die "the linker warns"
+    archive=$(cd "$BUILDDIR" && "$SRCDIR/contrib/static/pack" 1.0 "$work") || die "cannot pack the archive"
+    [ $# -gt 0 ] || set -- empty bullseye trixie
+    for system in "$@"; do
+        case $system in
+        busybox) ;;
+        empty) "$here/debian" --no-depends trixie "$BUILDDIR/portable/root-empty" busybox-static ;;
+        *) "$here/debian" "$system" "$BUILDDIR/portable/root-$system" coreutils dash diffutils findutils grep gzip libc-bin \
+            libnss-extrausers mount sed tar util-linux ;;
+        esac || die "cannot download $system"
+    done
+    ROOTS_ARCHIVE=$archive unshare --net --pid --kill-child --mount-proc sh -c '"$@"; exit' - "$0" "$@"
+    exit
+fi
+
+# shellcheck source=tests/script/lib.sh
+. "$here/../script/lib.sh"
+root=$work/root holder=''
+inside() { timeout "$WAIT_S" nsenter --mount --target "$holder" env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin HOME=/root "$@"; }
+output_of() { inside "$@" 2>&1; }
+write() { install -D -m 644 /dev/stdin "$root$1"; }
+has_text() { [ "$(inside cat "$1")" = "$2" ]; }
+daemon_pid() { inside cat /var/lib/web/lock; }
+
+add_busybox() { # program
+    install -D "$1" "$root/bin/busybox"
+    ldd "$1" 2>/dev/null | grep -o '/[^ ]*' | xargs -r cp -L --parents -t "$root"
+    chroot "$root" /bin/busybox --install -s /bin
+}
+
+create_root() { # system
+    mkdir -p "$root"/{dev,proc,old,root,run,tmp,mnt/{web,own,fstab,user},var/lib}
+    case $1 in
+    busybox) add_busybox "$(command -v busybox)" ;;
+    empty) add_busybox "$BUILDDIR/portable/root-empty/usr/bin/busybox" ;;
+    *)
+        cp -a "$BUILDDIR/portable/root-$1/." "$root"
+        for folder in bin lib lib64 sbin; do [ -e "$root/$folder" ] || ln -s usr/$folder "$root/$folder"; done
+        ;;
+    esac
+    mkdir -p "$root/etc"
+    cp "$ROOTS_ARCHIVE" "$ROOTS_ARCHIVE.sha256" "$root/root"
+    # These would make glibc and OpenSSL load modules, and ignore the files.
+    printf '%s: compat extrausers sss\n' passwd group | write /etc/nsswitch.conf
+    echo 'hosts: resolve [!UNAVAIL=return] myhostname' >>"$root/etc/nsswitch.conf"
+    printf '%s\n' 'openssl_conf = init' 'config_diagnostics = 1' '[init]' 'providers = providers' '[providers]' 'fips = fips' \
+        '[fips]' 'activate = 1' | write /usr/lib/ssl/openssl.cnf
+    printf '%s\n' root:x:0:0::/root:/bin/sh alice:x:1234:1234::/:/bin/sh | write /etc/passwd
+    printf '%s\n' root:x:0: staff:x:2345: | write /etc/group
+    printf '%s\n' 'nameserver 127.0.0.1' 'search fleet.test' | write /etc/resolv.conf
+    echo '127.0.0.1 listed.test' | write /etc/hosts
+}
+
+# The root is that of a mount namespace, as in a container. With chroot, --check could not make its own.
+enter_root() {
+    unshare --mount sh -ec 'mount --bind "$0" "$0"; cd "$0"; mount -t proc proc proc; mount -t tmpfs -o mode=755 dev dev
+        cp -a /dev/null /dev/zero /dev/urandom /dev/fuse dev; chmod 666 dev/fuse
+        pivot_root . old; /bin/umount -l /old; : >/run/entered; exec /bin/sleep 900' "$root" &
+    holder=$!
+    until_true "the root is entered" test -e "$root/run/entered" || exit 1
+}
+
+check_client_mount() {
+    local pid old
+    echo 'port = 1' | c put --data "$(data a)" /web/app.conf >/dev/null
+    c host invite web --prefix /web/ --data "$(data a)" | write /root/web.inv
+    ends 0 inside concordfs mount --join /root/web.inv --name "$system" --data /var/lib/web -o owner=alice:staff \
+        --check 'grep -q port /mnt/web/app.conf' --on-change 'cat /mnt/web/app.conf >/run/applied' \
+        --probe 'test -s /run/applied' /mnt/web
+    is "the owner by name" "$(output_of stat -c %u:%g /mnt/web/app.conf)" 1234:2345
+    echo 'port = 2' | c put --data "$(data a)" /web/app.conf >/dev/null
+    until_true "the command has run" has_text /run/applied 'port = 2'
+    holds "log" "$(output_of concordfs log -p -n 1 /mnt/web/app.conf)" $'-port = 1\n+port = 2'
+    holds "health" "$(output_of concordfs health /mnt/web)" healthy
+    pid=$(daemon_pid)
+    is "libraries of the daemon" "$(grep -c '\.so' "/proc/$pid/maps")" 0
+
+    say "$system: an upgrade while a file is open"
+    old=$(stat -L -c %i "/proc/$pid/exe")
+    ends 0 inside sh -ec 'cd /usr/local/bin; cp concordfs new; mv new concordfs'
+    is "the open file" "$(output_of sh -ec 'exec </mnt/web/app.conf; concordfs upgrade /mnt/web >/dev/null; cat')" 'port = 2'
+    is "the daemon's program" "$(stat -L -c %i "/proc/$(daemon_pid)/exe")" "$(stat -c %i "$root/usr/local/bin/concordfs")"
+    [ "$old" != "$(stat -c %i "$root/usr/local/bin/concordfs")" ] || wrong "the program was not replaced"
+    echo 'port = 3' | c put --data "$(data a)" /web/app.conf >/dev/null
+    until_true "the command runs after the upgrade" has_text /run/applied 'port = 3'
+    echo broken | c put --data "$(data a)" /web/app.conf >/dev/null
+    fails 1 check wait --data "$(data a)" --timeout "${WAIT_S}s"
+    is "the file after a failed check" "$(output_of cat /mnt/web/app.conf)" 'port = 3'
+    ends 0 inside concordfs umount /mnt/web
+    ends 0 c host revoke --data "$(data a)" "$system"
+}
+
+check_names() {
+    local name
+    for name in a.fleet.test a listed.test; do
+        is "the host $name" "$(output_of concordfs put --endpoints "https://$name:2379" --cacert /root/ca.pem /name x)" OK
+    done
+    fails_with 'unknown.fleet.test.*not known' inside concordfs get --endpoints unknown.fleet.test:2379 /name
+    fails_with 'certificate' inside concordfs get --endpoints https://a.fleet.test:2379 /name
+    write /etc/pki/tls/certs/ca-bundle.crt <"$work/ca.pem"
+    is "the authorities of RHEL" "$(output_of concordfs put --endpoints https://a.fleet.test:2379 /name x)" OK
+
+    c host invite web --prefix /web/ --data "$(data a)" | write /root/web.inv
+    fails_with 'no user "remote"' inside concordfs mount --join /root/web.inv -o owner=remote /mnt/user
+    [ -e "$root/usr/bin/getent" ] || return 0
+    # Like LDAP, extrausers needs a module.
+    echo remote:x:3456:4567::/:/bin/sh | write /var/lib/extrausers/passwd
+    echo "team:x:5678:$(seq -s , -f user%g 2000)" | write /var/lib/extrausers/group
+    fails_with 'no user "+3456"' inside concordfs mount --join /root/web.inv -o owner=+3456 /mnt/user
+    ends 0 inside concordfs mount --join /root/web.inv --name "$system-2" -o owner=remote:team /mnt/user
+    is "the owner from a module" "$(output_of stat -c %u:%g /mnt/user/app.conf)" 3456:5678
+    ends 0 inside concordfs umount /mnt/user
+    ends 0 c host revoke --data "$(data a)" "$system-2"
+    ends 0 inside sh -ec 'cd /mnt/own; : >shared; chown 3456:5678 shared'
+    holds "log with names from a module" "$(output_of concordfs log -p -n 1 /mnt/own/shared)" remote:team
+}
+
+check_member() {
+    ends 0 inside sh -ec 'cd /mnt/own; echo 1 >file; echo 2 >file; chown 1234:2345 file; concordfs pin kept; rm file; concordfs undo'
+    is "the file after undo" "$(output_of cat /mnt/own/file)" 2
+    holds "log with names" "$(output_of concordfs log -p /mnt/own/file)" alice:staff
+    holds "the time zone" "$(output_of env TZ=XST-5:45 concordfs log -n 1 /mnt/own/file)" +0545
+    ends 0 inside concordfs lock --data /mnt/own name -- true
+    ends 0 inside concordfs user add --data /mnt/own bob:secret
+    ends 0 inside concordfs snapshot save --data /mnt/own /root/backup
+    ends 0 inside concordfs snapshot restore --data /var/lib/restored /root/backup
+    ends 0 inside concordfs umount /mnt/own
+
+    say "$system: mount(8)"
+    ends 0 inside mount -t concordfs -o data=/var/lib/restored concordfs:/ /mnt/fstab
+    is "the restored file" "$(output_of cat /mnt/fstab/file)" 2
+    ends 0 inside concordfs verify /mnt/fstab
+    # table_fault.c replaces the end of each mapped table by a copy. These tables are so small that nothing else is left.
+    is "tables" "$(find "$root/var/lib/restored" -name '*.ldb' | grep -c -m 1 .)" 1
+    is "mapped tables" "$(grep -c '\.ldb$' "/proc/$(inside cat /var/lib/restored/lock)/maps")" 0
+
+    say "$system: missing programs are named"
+    fails_with 'cannot run "diff" (package diffutils)' inside env PATH=/usr/local/bin concordfs log -p /mnt/fstab/file
+    chmod 777 "$root/mnt/user" "$root/tmp"
+    as_alice() { timeout "$WAIT_S" nsenter --mount --target "$holder" --setuid 1234 --setgid 1234 /usr/local/bin/concordfs "$@"; }
+    fails_with 'install the package fuse3' as_alice mount --data /tmp/alice /mnt/user
+    ends 0 inside umount /mnt/fstab
+}
+
+ip link set lo up
+dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file= --no-resolv --no-hosts --user=root --bind-interfaces \
+    --listen-address=127.0.0.1 --local=/#/ --host-record=a.fleet.test,127.0.0.1 &
+until_true "the DNS server listens" grep -q ':0035 ' /proc/net/udp
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=a -keyout "$work/key" -out "$work/ca.pem" \
+    -addext subjectAltName=DNS:a.fleet.test,DNS:a,DNS:listed.test 2>/dev/null
+serve a --listen-hosts 127.0.0.1:2382 --advertise-hosts a.fleet.test:2382 --listen-client 127.0.0.1:2379 \
+    --cert "$work/ca.pem" --key "$work/key" || die "the member does not start"
+
+for system in "$@"; do
+    say "$system: installation"
+    create_root "$system"
+    write /root/ca.pem <"$work/ca.pem"
+    enter_root
+    ends 0 inside sh -ec 'cd /root; sha256sum -c ./*.sha256; tar -xzf ./*.tar.gz; concordfs-*/install'
+    for name in glibc fuse3 openssl leveldb snappy common-licenses/LGPL-2.1; do
+        silent "the licence $name" test -s "$root/usr/local/share/doc/concordfs/licences/$name"
+    done
+    is "the commands" "$(output_of concordfs --help)" "$(c --help)"
+    say "$system: a client mount"
+    check_client_mount
+    say "$system: names"
+    ends 0 inside concordfs mount --name own --bcrypt-cost 4 --data /var/lib/own /mnt/own
+    check_names
+    say "$system: a member"
+    check_member
+    until_true "the last daemon ends" flock -n "$root/var/lib/restored/lock" true
+    kill "$holder" && wait "$holder"
+    rm -rf --one-file-system "$root"
+done
+all_stop a
