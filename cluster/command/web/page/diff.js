@@ -4,7 +4,8 @@ import {element, identified, tag} from "./dom.js";
 import {counted, moment, visible} from "./format.js";
 import {authorOf, revisionsOf, summaryOf} from "./history.js";
 import {
-  buttonLink, card, foldedCommands, form, link, pager, remarks, restoreCommands, reveal, state, undoCommand, unknownPath,
+  buttonLink, card, foldedCommands, form, link, pager, remarks, restoreCommands, reveal, state, undoCommand,
+  unknownPath,
 } from "./parts.js";
 import {decode} from "./route.js";
 
@@ -53,7 +54,8 @@ function overview({entry, from, to}, commands) {
     return card(`From revision ${from} to ${to}`, null, restore && tag("div.body", restore));
   const size = `${entry.isCut ? "over " : ""}${counted(entry.count, "change")}`;
   return card(authorOf(entry),
-    [`${moment(entry.time)}, ${size}`, link("diff", {command: String(entry.revision)}, "The whole command, and its undo")],
+    [`${moment(entry.time)}, ${size}`,
+      link("diff", {command: String(entry.revision)}, "The whole command, and its undo")],
     (entry.message || restore) && tag("div.body", entry.message && tag("p.message", entry.message), restore));
 }
 

@@ -3,7 +3,9 @@ import {addressOfRequest, ApiError, request} from "./api.js";
 import {element, tag} from "./dom.js";
 import {bytes, counted, moment, visible} from "./format.js";
 import {authorOf, diffOf} from "./history.js";
-import {badge, buttonLink, card, foldedCommands, form, link, pager, reveal, state, table, unknownPath} from "./parts.js";
+import {
+  badge, buttonLink, card, foldedCommands, form, link, pager, reveal, state, table, unknownPath,
+} from "./parts.js";
 import {decode} from "./route.js";
 
 const VERSIONS_MAX = 10, PINS_MAX = 20, LINES_MAX = 5000;

@@ -58,7 +58,8 @@ function revisionItem(entry, path) {
  */
 export function summaryOf({summary, count}) {
   const end = count === 1 ? summary.indexOf(" ") + 1 : summary.indexOf(" in ") + " in ".length;
-  return [summary.slice(0, end).split(/(\w+ed)\b/).map((part, index) => index % 2 ? tag(`span.verb.${part}`, part) : part),
+  return [summary.slice(0, end).split(/(\w+ed)\b/)
+    .map((part, index) => index % 2 ? tag(`span.verb.${part}`, part) : part),
     tag("span.mono", visible(summary.slice(end)))];
 }
 
