@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -139,9 +140,9 @@ static bool may_be_file(const struct search *search, const char *name)
            (readlinkat(search->folder, name, &first, 1) == 1 && first == '/');
 }
 
-/* Returns true if the descriptor with this fdinfo is certainly on another filesystem. The kernel
- * reuses the ids of mounts, so only the harmless result is remembered. */
-static bool is_elsewhere(const struct search *search, const char *info)
+/* Returns the device of the descriptor with this fdinfo, or 0 if it is unknown, as for pipes. The
+ * kernel reuses the ids of mounts, so only the harmless result is remembered. */
+static dev_t device_in(const struct search *search, const char *info)
 {
     static struct {
         dev_t device;
@@ -151,11 +152,11 @@ static bool is_elsewhere(const struct search *search, const char *info)
     dev_t device = search->query->device;
     const char *field = proc_labeled(info, "\nmnt_id:");
     if (!device || !field)
-        return false;
+        return 0;
     unsigned long id = strtoul(field, NULL, 10);
     for (size_t i = 0; i < MOUNTS_KEPT; i++)
         if (known[i].device == device && known[i].id == id)
-            return false;
+            return device;
     struct mount_table table;
     (void)mount_table_take_file(mount_table_open(search->thread), &table);
     const struct mount_entry *mount = mount_table_find_id(&table, id);
@@ -165,7 +166,43 @@ static bool is_elsewhere(const struct search *search, const char *info)
         known[added % MOUNTS_KEPT].device = device;
         known[added++ % MOUNTS_KEPT].id = id;
     }
-    return found && found != device;
+    return found;
+}
+
+/* execve(2) closes descriptors when the new program has no arguments yet (D1). */
+static bool is_outside_execve(const struct search *search)
+{
+    char text[2];
+    return search->query->holder == HOLDER_WAITING ||
+           (search->query->holder == HOLDER_CLOSING &&
+            proc_read(search->thread, "cmdline", text, sizeof(text)));
+}
+
+/* Before Linux 5.14, fdinfo has no inode number. A descriptor that cannot be resolved then counts
+ * if it is on the same filesystem, which can only delay a save. */
+static bool is_file_without_ino(struct search *search, const char *name, const char *info)
+{
+    const struct descriptors_query *query = search->query;
+    struct statx attr;
+    if (is_outside_execve(search) &&
+        statx(search->folder, name, AT_STATX_DONT_SYNC, STATX_INO, &attr) == 0)
+        return attr.stx_ino == query->ino &&
+               (!query->device || makedev(attr.stx_dev_major, attr.stx_dev_minor) == query->device);
+    dev_t device = device_in(search, info);
+    if (!device)
+        search->found.scan = SCAN_PARTIAL;
+    return device && device == query->device;
+}
+
+static bool is_file(struct search *search, const char *name, const char *info)
+{
+    const char *ino = proc_labeled(info, "\nino:");
+    if (!ino)
+        return is_file_without_ino(search, name, info);
+    if (strtoull(ino, NULL, 10) != search->query->ino)
+        return false;
+    dev_t device = device_in(search, info);
+    return !device || device == search->query->device;
 }
 
 static bool has_enough(const struct search *search)
@@ -182,11 +219,7 @@ static void examine(struct search *search, int number)
     if (is_skipped || has_enough(search) || !may_be_file(search, name) ||
         !read_info(number, text, sizeof(text)))
         return;
-    const char *ino = proc_labeled(text, "\nino:");
-    if (!ino)
-        search->found.scan = SCAN_PARTIAL;
-    else if (strtoull(ino, NULL, 10) == search->query->ino && !is_elsewhere(search, text) &&
-             search->found.count++ == 0)
+    if (is_file(search, name, text) && search->found.count++ == 0)
         search->found.number = number;
 }
 

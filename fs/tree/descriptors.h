@@ -48,7 +48,7 @@ struct descriptors_query {
 
 enum descriptors_scan {
     SCAN_COMPLETE,
-    SCAN_PARTIAL, /* there may be more: too many descriptors, no permission, or Linux before 5.14 */
+    SCAN_PARTIAL, /* there may be more: too many descriptors, or one that cannot be examined */
     SCAN_EXITING, /* the process is closing all its descriptors */
 };
 
