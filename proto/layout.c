@@ -472,6 +472,7 @@ static void file_of_directory(const struct layout *layout, struct bytes director
         changed_time = name->directory_create_time;
     }
     meta->type = META_DIRECTORY;
+    ret->has_own_value = name->has_value;
     ret->is_implicit = name->directory_create_revision == 0;
     ret->directory_create_revision = name->directory_create_revision;
     ret->directory_mod_revision = name->directory_mod_revision;

@@ -4,7 +4,8 @@ tests_unit_fs_test_table_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_test_table_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
 
 OUTLIVE_TESTS = tests/mount/95-outlive.sh tests/mount/96-outlive-client.sh
-RESTART_TESTS = $(OUTLIVE_TESTS) tests/mount/97-keeper.sh tests/mount/98-upgrade.sh
+RESTART_TESTS = $(OUTLIVE_TESTS) tests/mount/97-keeper.sh tests/mount/98-old-kernel.sh \
+	tests/mount/98-upgrade.sh
 dist_check_SCRIPTS += $(RESTART_TESTS)
 TESTS += $(RESTART_TESTS)
 EXTRA_DIST += tests/mount/outlive.py tests/mount/outlive_load.py tests/mount/outlive_readers.py \

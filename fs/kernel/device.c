@@ -17,11 +17,14 @@ enum {
     EXPIRE_ONLY = 1,
     INIT_EXT = 1 << 30,
     ALLOW_MMAP = 1 << 4,
-    HAS_RESEND = 1 << 7
+    HAS_RESEND = 1 << 7,
+    INTERRUPT_BIT = 1, /* in the number of a request */
+    MINOR_PROBE = 31,
+    MINOR_EXPIRE = 38
 };
 
 /* Offsets in requests. */
-enum { UNIQUE_AT = 8, POLL_ID_AT = 48, INIT_FLAGS_AT = 52 };
+enum { UNIQUE_AT = 8, INIT_MINOR_AT = 44, POLL_ID_AT = 48, INIT_FLAGS_AT = 52 };
 
 struct out_header {
     uint32_t size;
@@ -85,6 +88,42 @@ bool device_can_resend(struct bytes init)
     uint32_t flags[2] = {0};
     read_field(init, INIT_FLAGS_AT, flags, sizeof(flags));
     return flags[0] & INIT_EXT && flags[1] & HAS_RESEND;
+}
+
+static uint32_t minor_version(struct bytes init)
+{
+    uint32_t minor = 0;
+    read_field(init, INIT_MINOR_AT, &minor, sizeof(minor));
+    return minor;
+}
+
+bool device_can_probe(struct bytes init)
+{
+    return minor_version(init) >= MINOR_PROBE;
+}
+
+bool device_can_expire(struct bytes init)
+{
+    return minor_version(init) >= MINOR_EXPIRE;
+}
+
+/* Responds to the request's INTERRUPT with "send it again". The kernel says ENOENT if it does not
+ * know the request, and EINVAL if that was not interrupted. */
+bool device_is_waiting(int fd, struct bytes request)
+{
+    struct out_header probe = {sizeof(probe), -EAGAIN, 0};
+    read_field(request, UNIQUE_AT, &probe.unique, sizeof(probe.unique));
+    if (!probe.unique || probe.unique & INTERRUPT_BIT)
+        return false;
+    probe.unique |= INTERRUPT_BIT;
+    return write(fd, &probe, sizeof(probe)) >= 0 || errno == EINVAL;
+}
+
+struct bytes device_request_in(struct bytes buffer)
+{
+    uint32_t size = 0;
+    read_field(buffer, 0, &size, sizeof(size));
+    return bytes_of(buffer.data, size <= buffer.size ? size : 0);
 }
 
 uint64_t device_number_of(struct bytes request, bool *ret_is_resent)

@@ -83,7 +83,8 @@ static void step_changed(struct fs *fs, const struct notify_place *place, size_t
     } else if (place->has_ended) {
         forget_name(fs, node);          /* with the directory above it */
         replay(fs, place, changed, changed->changes);
-    } else if (top && node && (place->key.size > top || node->told.directory_create_revision == 0)) {
+    } else if (top && node &&
+               (place->key.size > top || (node->told.directory_create_revision == 0 && !cache_spares_name(fs, node)))) {
         forget_name(fs, node);          /* it came or went with what is above; or it may have become a
                                            directory, or no longer be one */
     } else if (is_last && (node || !top)) {
@@ -93,6 +94,8 @@ static void step_changed(struct fs *fs, const struct notify_place *place, size_t
     if (is_last && node && node->told.is_linked)
         forget_name(fs, node);          /* a client's put makes this name a file of its own */
     if (is_last && node) {
+        if (changed->changes & KV_CHANGED_VALUE && S_ISDIR(node->told.attr.st_mode))
+            place->node->valued_ms = fs_now_ms();
         place->node->told.is_plain = false;
         place->node->told.may_be_renumbered |= fs->options.read_only && S_ISDIR(node->told.attr.st_mode) &&
                                                changed->changes == (KV_CHANGED_META | KV_CHANGED_DIRECTORY);

@@ -7,6 +7,7 @@
 #include "fs/tree/kernel.h"
 #include "fs/tree/op.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -21,6 +22,7 @@
 #include "fs/kernel/device.h"
 #include "fs/kernel/follow.h"
 #include "fs/kernel/invisible.h"
+#include "fs/kernel/journal.h"
 #include "fs/kernel/mount_error.h"
 #include "fs/kernel/remount.h"
 #include "fs/kernel/separate.h"
@@ -32,6 +34,7 @@
 #define WRITE_SIZE_MAX (1 * MIB)        /* one WRITE for most files */
 #define REQUESTS_PER_TURN 64            /* taken before the loop looks at anything else */
 #define BACKGROUND_REQUESTS 64
+static_assert(WRITE_SIZE_MAX + 4096 <= JOURNAL_REQUEST_SIZE_MAX, "a WRITE and its headers fit");
 
 struct kernel_fuse {
     struct kernel kernel;
@@ -42,6 +45,8 @@ struct kernel_fuse {
     struct kernel_options options;
     struct bytes request;                /* that is being processed */
     struct kernel_connection connection; /* the minor of its device names it in /sys; 0: unknown */
+    struct journal *journal;             /* NULL: the kernel resends, or nobody does */
+    bool is_resending;                   /* from the journal */
     bool mounted;
     bool is_resumed; /* libfuse does not know the mount point */
     bool is_left;    /* to the next daemon */
@@ -63,11 +68,14 @@ static struct kernel_request request_of(fuse_req_t req, enum kernel_kind kind, f
                                      .pid = ctx->pid,
                                      .umask = ctx->umask};
     request.number = device_number_of(request.raw, &request.is_resent);
+    request.is_resent |= door_of(req)->is_resending;
     return request;
 }
 
 static void deliver(fuse_req_t req, const struct kernel_request *request)
 {
+    if (door_of(req)->journal)
+        journal_keep(door_of(req)->journal, req, request->raw);
     if (request->kind != KERNEL_FLUSH)          /* it reads /proc/PID/stat: descriptors.h, D1 */
         follow_request(&door_of(req)->follow, request->pid);
     invisible_check_request(door_of(req)->fs, request);
@@ -510,9 +518,11 @@ static bool fuse_answer(struct kernel *kernel, void *token, enum kernel_kind kin
                         const struct kernel_answer *answer)
 {
     fuse_req_t req = token;
+    const struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
     int result = 0;
-    switch (container_of(kernel, struct kernel_fuse, kernel)->is_left ? KERNEL_ANSWER_NONE
-                                                                      : answer->kind) {
+    if (door->journal)
+        journal_drop(door->journal, token);
+    switch (door->is_left ? KERNEL_ANSWER_NONE : answer->kind) {
     case KERNEL_ANSWER_ERROR: result = fuse_reply_err(req, answer->error); break;
     case KERNEL_ANSWER_NONE: fuse_reply_none(req); break;
     case KERNEL_ANSWER_ENTRY: result = answer_entry(req, &answer->entry); break;
@@ -723,6 +733,15 @@ static void process(void *context)
         fuse_session_process_buf(door->session, &buf);
 }
 
+/* Makes up for what the kernel lacks. journal: that of the previous daemon, or -1. */
+static void adapt(struct kernel_fuse *door, int journal)
+{
+    struct bytes init = buf_bytes(&door->connection.init);
+    door->kernel.drops_names = !device_can_expire(init);
+    if (door->options.is_kept && !device_can_resend(init) && device_can_probe(init))
+        door->journal = journal_open(journal, kernel_fd(&door->kernel));
+}
+
 enum err_code kernel_resume(struct kernel **ret, const struct kernel_options *options,
                             struct fs *fs, int fd, const struct kernel_connection *connection,
                             struct err *err)
@@ -745,6 +764,7 @@ enum err_code kernel_resume(struct kernel **ret, const struct kernel_options *op
     buf_assign(&door->connection.init, buf_bytes(&connection->init));
     door->request = buf_bytes(&door->connection.init);
     device_greet_again(copy, process, door);
+    adapt(door, options->journal);
     *ret = &door->kernel;
     return ERR_OK;
 }
@@ -754,14 +774,34 @@ const struct kernel_connection *kernel_connection(struct kernel *kernel)
     return &container_of(kernel, struct kernel_fuse, kernel)->connection;
 }
 
+int kernel_journal(struct kernel *kernel)
+{
+    const struct journal *journal = container_of(kernel, struct kernel_fuse, kernel)->journal;
+    return journal ? journal_fd(journal) : -1;
+}
+
 bool kernel_can_resend(struct kernel *kernel)
 {
-    return device_can_resend(buf_bytes(&kernel_connection(kernel)->init));
+    const struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
+    return door->journal ? !journal_is_void(door->journal) : device_can_resend(buf_bytes(&door->connection.init));
+}
+
+static void resend_one(void *context, struct bytes request)
+{
+    struct kernel_fuse *door = context;
+    door->request = request;
+    door->is_resending = true;
+    process(door);
+    door->is_resending = false;
 }
 
 int kernel_resend(struct kernel *kernel)
 {
-    return device_resend(kernel_fd(kernel));
+    struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
+    if (!door->journal)
+        return device_resend(kernel_fd(kernel));
+    journal_resend(door->journal, resend_one, door);
+    return 0;
 }
 
 void kernel_repeat(struct kernel *kernel, struct bytes raw)
@@ -781,23 +821,34 @@ void kernel_leave(struct kernel *kernel)
     door->mounted = false;
 }
 
+/* Sets door->request. Returns its size, or a negative errno; 0 when the mount has ended. */
+static ssize_t receive(struct kernel_fuse *door)
+{
+    if (door->journal)
+        return journal_read(door->journal, &door->request);
+    int size = fuse_session_receive_buf(door->session, &door->buf);
+    if (size > 0)
+        door->request = bytes_of(door->buf.mem, (size_t)size);
+    return size;
+}
+
 bool kernel_readable(struct kernel *kernel)
 {
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
     for (int i = 0; i < REQUESTS_PER_TURN && !fuse_session_exited(door->session); i++) {
-        int size = fuse_session_receive_buf(door->session, &door->buf);
-        if (size == -EINTR)
+        ssize_t size = receive(door);
+        if (size == -EINTR || size == -ENOENT)
             continue;
         if (size == -EAGAIN)
             break;
         if (size <= 0)
             return false;
-        door->request = bytes_of(door->buf.mem, (size_t)size);
         if (door->connection.init.size) {
             process(door);
         } else {
             buf_assign(&door->connection.init, door->request);
             device_greet(kernel_fd(kernel), process, door);
+            adapt(door, -1);
         }
     }
     return !fuse_session_exited(door->session);
@@ -848,6 +899,7 @@ void kernel_close(struct kernel *kernel)
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
     kernel_unmount(kernel);
     fuse_session_destroy(door->session);
+    journal_close(door->journal);
     buf_release(&door->connection.init);
     free(door->buf.mem);
     free(door);

@@ -358,7 +358,7 @@ static void push_node_locked(struct notify *notify, struct node *node)
     struct bytes name;
     uint8_t room[NAME_SIZE_MAX];
     push_locked(notify, item_new(ITEM_ATTR, node->id, 0, BYTES_EMPTY));
-    if (cache_may_believe_names(notify->fs) && notify_name_of(node, room, &name))
+    if (cache_may_believe_names(notify->fs) && !cache_spares_name(notify->fs, node) && notify_name_of(node, room, &name))
         push_locked(notify, item_new(ITEM_ENTRY, 0, node->parent->id, name));
     if (!notify->replay || !node->parent)
         return;

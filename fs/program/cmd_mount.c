@@ -20,7 +20,6 @@
 #include "fs/program/mount_note.h"
 #include "fs/program/mountpoint.h"
 #include "fs/program/shown_owner.h"
-#include "fs/restart/table.h"
 
 /* each waits for the patience; the keeper gives up earlier, unless there is progress */
 #define RESTART_TRIES 6
@@ -191,7 +190,7 @@ static int start_first(struct mount_arguments *arguments)
 static int check_handover(const struct handover *handover)
 {
     struct err err;
-    if (handover->version > TABLE_VERSION)
+    if (handover->version > HANDOVER_VERSION)
         fputs("it is too old for the open files of the running one\n", stderr);
     else if (handover->level > LEVEL_KNOWN)
         fprintf(stderr, "it knows feature level %d, and the data has %u\n", LEVEL_KNOWN,

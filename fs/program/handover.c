@@ -16,6 +16,7 @@
 
 #define VARIABLE "CONCORDFS_HANDOVER"
 #define NUMBER_COUNT (5 + HANDOVER_FD_COUNT)
+#define NUMBER_COUNT_MIN (5 + HANDOVER_JOURNAL) /* of version 1 */
 #define VARIABLE_COUNT 4
 
 extern char **environ;
@@ -43,7 +44,9 @@ static bool parse_numbers(const char *text, long ret[NUMBER_COUNT])
     for (size_t i = 0; i < NUMBER_COUNT; i++) {
         char *end;
         ret[i] = strtol(text, &end, 10);
-        if (end == text || ret[i] < -1 || ret[i] > INT_MAX)
+        if (end == text && i >= NUMBER_COUNT_MIN)
+            ret[i] = -1;
+        else if (end == text || ret[i] < -1 || ret[i] > INT_MAX)
             return false;
         text = end;
     }
@@ -127,10 +130,12 @@ static char **environment_for(const struct handover *handover, enum handover_rol
     while (environ[count])
         count++;
     char **all = mem_xalloc((VARIABLE_COUNT + count + 1) * sizeof(*all));
-    static_assert(HANDOVER_FD_COUNT == 5, "each descriptor is passed");
-    all[0] = mem_xformat(VARIABLE "=%d %d %u %d %d %d %d %d %d %d", TABLE_VERSION, (int)role,
+    static_assert(HANDOVER_FD_COUNT == 6, "each descriptor is passed");
+    static_assert(TABLE_VERSION <= HANDOVER_VERSION, "it covers the table");
+    int version = fds[HANDOVER_JOURNAL] >= 0 ? HANDOVER_VERSION : TABLE_VERSION;
+    all[0] = mem_xformat(VARIABLE "=%d %d %u %d %d %d %d %d %d %d %d", version, (int)role,
                          handover->level, handover->is_client, (int)handover->peer, fds[0], fds[1],
-                         fds[2], fds[3], fds[4]);
+                         fds[2], fds[3], fds[4], fds[5]);
     all[1] = mem_xformat(VARIABLE "_MOUNTPOINT=%s", handover->mountpoint);
     all[2] = mem_xformat(VARIABLE "_DATA=%s", handover->data_name);
     all[3] = mem_xformat(VARIABLE "_DIRECTORY=%s", handover->directory);

@@ -8,7 +8,8 @@
  *                      └──────crash──▶ daemon ──upgrade──▶ daemon
  *
  * The keeper and its daemon are linked by a socket, whose end shows that the other one has died.
- * TABLE_VERSION covers the environment and these messages. Main thread only.
+ * HANDOVER_VERSION covers the environment, these messages, the table and the journal. Main thread
+ * only.
  */
 #ifndef FS_PROGRAM_HANDOVER_H
 #define FS_PROGRAM_HANDOVER_H
@@ -18,6 +19,7 @@
 #include "proto/base/anchor.h"
 #include "proto/base/err.h"
 
+#define HANDOVER_VERSION 2     /* without a journal, TABLE_VERSION is enough */
 #define HANDOVER_PATIENCE_S 30 /* for a daemon that neither serves nor makes progress */
 
 /* The numbers are passed on. */
@@ -34,7 +36,8 @@ enum handover_fd {
     HANDOVER_TABLE,
     HANDOVER_CLAIM, /* the lock of datadir_is_kept */
     HANDOVER_LINK,
-    HANDOVER_DATA, /* the folder */
+    HANDOVER_DATA,    /* the folder */
+    HANDOVER_JOURNAL, /* only on kernels that need it: fs/kernel/journal.h */
     HANDOVER_FD_COUNT
 };
 #define HANDOVER_MOUNT_FDS 3 /* the first ones */
@@ -74,6 +77,7 @@ void handover_block_signals(bool blocks);
 /* From the daemon to its keeper. */
 enum handover_message {
     HANDOVER_PROGRESS = 'p',
+    HANDOVER_JOURNALING = 'j', /* with HANDOVER_JOURNAL, before the HANDOVER_MOUNT_FDS */
     HANDOVER_SERVING = 's',   /* with the HANDOVER_MOUNT_FDS, if it can be restarted and is first */
     HANDOVER_UPGRADING = 'u', /* with the new program */
     HANDOVER_ENDING = 'e',    /* deliberately: it must not be restarted */

@@ -270,6 +270,9 @@ static bool receive(struct keeper *keeper)
     while ((message = handover_receive(keeper->handover, fds)) > 0) {
         if (message == HANDOVER_SERVING) {
             on_serving(keeper, fds);
+        } else if (message == HANDOVER_JOURNALING) {
+            handover_close(keeper->handover, HANDOVER_JOURNAL);
+            keeper->handover->fds[HANDOVER_JOURNAL] = fds[0];
         } else if (message == HANDOVER_UPGRADING && fds[0] >= 0) {
             close(keeper->program);
             keeper->program = fds[0];

@@ -1,5 +1,5 @@
-/* The keeper is the parent of a daemon with restart=on. It holds the connection to the kernel and
- * the table, and starts another daemon when one has crashed. It never reads a request.
+/* The keeper is the parent of a daemon with restart=on. It holds the connection to the kernel, the
+ * table and the journal, and starts another daemon when one has crashed. It never reads a request.
  *
  * It ends with the last daemon, and with that one's status or signal. It passes SIGTERM and SIGINT
  * on. It gives up, and the mount then gives errors, when the daemons crash too often, or when one

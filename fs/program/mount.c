@@ -539,6 +539,7 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
         .is_sync = options->is_sync,
         .debug = options->debug,
         .is_kept = mount->handover->fds[HANDOVER_LINK] >= 0,
+        .journal = mount->handover->fds[HANDOVER_JOURNAL],
         .wake_fd = event_loop_post_fd(mount->events)};
     enum err_code code = mount_is_successor(mount)
                              ? mount_restart_resume(mount, &kernel_options, err)

@@ -74,6 +74,17 @@ void mount_restart_yield(struct mount *mount, enum err_code code)
     _exit(CMD_FAILED);
 }
 
+/* Returns true if this daemon has a journal that the previous one, or the keeper, has not. */
+static bool has_new_journal(const struct mount *mount)
+{
+    return kernel_journal(mount->kernel) >= 0 && mount->handover->fds[HANDOVER_JOURNAL] < 0;
+}
+
+static bool has_all_requests(const struct mount *mount)
+{
+    return kernel_can_resend(mount->kernel) && !has_new_journal(mount);
+}
+
 enum err_code mount_restart_resume(struct mount *mount, const struct kernel_options *options,
                                    struct err *err)
 {
@@ -84,6 +95,8 @@ enum err_code mount_restart_resume(struct mount *mount, const struct kernel_opti
     if (!code)
         code = kernel_resume(&mount->kernel, options, mount->fs, handover->fds[HANDOVER_DEVICE],
                              connection, err);
+    if (!code && handover->role == HANDOVER_CRASH && !has_all_requests(mount))
+        code = err_set(err, ERR_IO, "the requests of the previous daemon are lost");
     if (code) /* a new mount will work, whatever the table was */
         return err_wrap(err, ERR_IO, "cannot take over the mount");
     mount->device = minor(connection->device);
@@ -144,11 +157,22 @@ static void on_keeper_ended(struct event_poll *poll)
 
 static void take_left_requests(struct mount *mount)
 {
+    restart_serve(mount->fs, kernel_repeat);
     int error = mount->handover->role == HANDOVER_CRASH ? kernel_resend(mount->kernel) : 0;
     if (error && error != ENODEV && error != ENOENT && error != EPERM) /* these: it is unmounted */
         fs_say(mount->fs, LOG_LEVEL_ERROR, "the kernel does not resend requests: %s",
                strerror(error));
-    restart_serve(mount->fs, kernel_repeat);
+}
+
+/* The keeper of a daemon without a journal may be too old to take one. It runs this program after
+ * the first HANDOVER_SERVING. */
+static void send_journal(const struct mount *mount)
+{
+    int *journal = &mount->handover->fds[HANDOVER_JOURNAL];
+    if (mount_is_successor(mount))
+        handover_send(mount->handover, HANDOVER_SERVING, NULL, 0);
+    *journal = fcntl(kernel_journal(mount->kernel), F_DUPFD_CLOEXEC, 0);
+    handover_send(mount->handover, HANDOVER_JOURNALING, journal, *journal >= 0);
 }
 
 void mount_restart_serve(struct mount *mount)
@@ -157,11 +181,15 @@ void mount_restart_serve(struct mount *mount)
     struct err err;
     size_t count = 0;
     alarm(0);
+    bool sends_mount = can_restart(mount) && (!mount_is_successor(mount) || has_new_journal(mount));
     if (mount_is_successor(mount))
         take_left_requests(mount);
-    else if (can_restart(mount) && mount_restart_prepare(mount, 0, &err) == ERR_OK)
+    if (has_new_journal(mount))
+        send_journal(mount);
+    if (sends_mount &&
+        mount_restart_prepare(mount, restart_facts(mount->fs)->token, &err) == ERR_OK)
         count = HANDOVER_MOUNT_FDS;
-    else if (can_restart(mount))
+    else if (sends_mount)
         fs_say(mount->fs, LOG_LEVEL_WARNING, "%s; " NEEDS_REMOUNT, err.text);
     handover_send(handover, HANDOVER_SERVING, handover->fds, count);
     mount_restart_unprepare(mount);
@@ -197,7 +225,7 @@ static const char *why_no_restart(const struct mount *mount)
     if (!has_keeper(mount))
         return "off, because the keeper has ended; " NEEDS_REMOUNT;
     if (!kernel_can_resend(mount->kernel))
-        return "off, because it needs Linux 6.9; " NEEDS_REMOUNT;
+        return "off, because requests cannot be resent; " NEEDS_REMOUNT;
     if (mount->is_serving && !mount->is_stopping && !restart_is_kept(mount->fs))
         return "off, because the table of open files has failed; " NEEDS_REMOUNT;
     return NULL;

@@ -9,6 +9,7 @@
 /* well above any live timeout, which begins when the kernel has the answer: the process may stand
  * still before */
 #define BELIEF_MAX_MS 60000
+#define NAME_BELIEF_MS 2000              /* above any timeout of live names */
 #define GLANCE_MAX_MS 30                 /* two ticks of the kernel, and one of our clock */
 #define PAST_BELIEF_MS (2 * KV_ALONE_MS) /* above any timeout of past attributes */
 
@@ -26,6 +27,14 @@ static int64_t live_timeout(struct fs *fs)
 bool cache_may_believe_names(const struct fs *fs)
 {
     return fs->names_believed_ms && fs_now_ms() < fs->names_believed_ms + BELIEF_MAX_MS;
+}
+
+/* A directory becomes a file only if it has a value of its own. Its name is then not cached, but
+ * may have been before the value came. */
+bool cache_spares_name(const struct fs *fs, const struct node *node)
+{
+    return fs->kernel->drops_names && S_ISDIR(node->told.attr.st_mode) &&
+           (!node->valued_ms || fs_now_ms() - node->valued_ms > NAME_BELIEF_MS);
 }
 
 /* Returns true if the store has changed since a read at that revision. The kernel has heard of the
@@ -106,6 +115,8 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     /* Only the LOOKUP distinguishes an invisible caller's stat from its fstat. */
     if (fs->has_invisible_callers && !fs->options.read_only && !S_ISDIR(node->told.attr.st_mode))
         return 0;
+    if (fs->kernel->drops_names && node->told.has_own_value)
+        return 0; /* see cache_spares_name */
     /* A pending name goes when its content is refused, and no note would be in time. Nor is the
      * kernel told when a hard link goes that has no node. */
     int64_t timeout =
@@ -163,6 +174,7 @@ void cache_told(struct node *node, const struct fs_file *file)
     keep_acl(&node->told.default_acl, xattr_get(&file->meta, ACL_DEFAULT));
     /* those sort last */
     node->told.is_plain = file->meta.xattr_count == 0 || xattr_is_user(file->meta.xattrs[0].name);
+    node->told.has_own_value = file->has_own_value;
     node->told.is_linked = file->meta.links > 0;
     node->told.create_revision = file->create_revision;
     node->told.mod_revision = file->mod_revision;

@@ -153,6 +153,8 @@ struct kernel_ops {
 
 struct kernel {
     const struct kernel_ops *ops;
+    /* KERNEL_NOTE_ENTRY also detaches the working directories and mounts at and below the name. */
+    bool drops_names;
 };
 
 /* ---- the real one (kernel_fuse.c) ---- */
@@ -167,6 +169,7 @@ struct kernel_options {
     bool debug;
     bool is_kept; /* another process holds the connection, too */
     int wake_fd;  /* then: the only descriptor that separate_thread leaves open */
+    int journal;  /* then: kernel_journal of the previous daemon, borrowed; -1: there is none */
 };
 
 /* What the next daemon needs of a connection, beside its descriptor. */
@@ -184,10 +187,12 @@ enum err_code kernel_resume(struct kernel **ret, const struct kernel_options *op
                             struct fs *fs, int fd, const struct kernel_connection *connection,
                             struct err *err) MUST_USE;
 const struct kernel_connection *kernel_connection(struct kernel *kernel);
-/* Returns true if kernel_resend works (Linux 6.9). */
+/* Returns the descriptor that the next daemon needs for kernel_resend, or -1 if it needs none. */
+int kernel_journal(struct kernel *kernel);
+/* Returns true if kernel_resend works. */
 bool kernel_can_resend(struct kernel *kernel);
-/* Has the kernel send again what earlier daemons have read and not answered. Returns 0 or an errno.
- */
+/* Has the requests come again that earlier daemons have read and not answered, perhaps before it
+ * returns. Call it before kernel_readable. Returns 0 or an errno. */
 int kernel_resend(struct kernel *kernel);
 /* Takes a request that an earlier daemon has passed on without a response. */
 void kernel_repeat(struct kernel *kernel, struct bytes raw);

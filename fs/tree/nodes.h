@@ -97,6 +97,7 @@ struct node {
     kv_rev revision;                /* PAST: which, or that of a pin; else 0 */
     bool current, removed;
     int64_t moved_ms;               /* when another host last renamed its file; 0: never */
+    int64_t valued_ms;              /* a directory: when another host last changed its own value; 0: never */
     bool has_ended;                 /* another host removed its file, and the watches on it were told (invalidate.c) */
     int control;
 
@@ -117,6 +118,7 @@ struct node {
         bool may_be_renumbered;     /* a directory whose record has changed since: a seed may have replaced it in place */
         struct blob *acl, *default_acl;     /* NULL: none */
         bool is_plain;          /* it has no extended attributes but those of users */
+        bool has_own_value;     /* a directory that becomes a file when its last name goes */
         bool is_linked;         /* it has, or had, hard links */
         int64_t changed_ms;     /* when owner, group or mode were last found to be others; 0: never */
         uint64_t request;       /* fs->requests at the last answer that entered it */

@@ -44,16 +44,7 @@ if [ "$(field restart)" = on ]; then
 fi
 stop_mount
 
-say "on a kernel that cannot resend requests"
-MOUNT_ENV="LD_PRELOAD=$BUILDDIR/tests/mount/older.so ASAN_OPTIONS=verify_asan_link_order=0" start_mount -o restart=on
-is "the status" "$(field restart)" "off, because it needs Linux 6.9; a crash needs a remount"
-upgrade_in_use
-crash
-fails_with "not connected\|connection abort" cat "$mnt/file"
-ends_with 137 "after a crash"
-
 say "without a keeper"
-MOUNT_ENV=
 start_mount
 upgrade_in_use
 

@@ -1,17 +1,24 @@
-/* Preloaded into a daemon: the kernel cannot mount beneath another mount, as before Linux 6.5, and
- * cannot resend requests. */
+/* Preloaded into a daemon: like Linux 6.1, the kernel cannot mount beneath another mount, resend
+ * requests, or expire a name without dropping it. The daemon is killed as soon as it has read a
+ * LOOKUP of FATAL_NAME. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <linux/fuse.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define MOVE_MOUNT_BENEATH 0x200
+#define INIT_MINOR_AT 4
 #define INIT_FLAGS2_AT 16
+#define FATAL_NAME "killed-after-this-read"
+#define MINOR_VERSION 37
+#define ENTRY_FLAGS_AT 28
 #define FLAG2_HAS_RESEND 0x80U
 
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
@@ -24,12 +31,28 @@ ssize_t read(int fd, void *data, size_t size)
     if (got < (ssize_t)(sizeof(header) + INIT_FLAGS2_AT + sizeof(flags)))
         return got;
     memcpy(&header, data, sizeof(header));
+    if (header.opcode == FUSE_LOOKUP && header.len == got &&
+        strcmp((char *)data + sizeof(header), FATAL_NAME) == 0)
+        raise(SIGKILL);
     if (header.opcode != FUSE_INIT || header.len != got)
         return got;
     memcpy(&flags, place, sizeof(flags));
     flags &= ~FLAG2_HAS_RESEND;
     memcpy(place, &flags, sizeof(flags));
+    memcpy((char *)data + sizeof(header) + INIT_MINOR_AT, &(uint32_t){MINOR_VERSION},
+           sizeof(uint32_t));
     return got;
+}
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+ssize_t writev(int fd, const struct iovec *parts, int count)
+{
+    struct fuse_out_header header = {0};
+    if (count == 3 && parts[0].iov_len == ENTRY_FLAGS_AT + sizeof(uint32_t))
+        memcpy(&header, parts[0].iov_base, sizeof(header));
+    if (header.error == FUSE_NOTIFY_INVAL_ENTRY && !header.unique)
+        memset((char *)parts[0].iov_base + ENTRY_FLAGS_AT, 0, sizeof(uint32_t));
+    return syscall(SYS_writev, (long)fd, parts, (long)count, 0L, 0L, 0L);
 }
 
 long syscall(long number, ...)

@@ -10,7 +10,7 @@
 trap 'status=$?; flock -n "$data/lock" true || kill_with_keeper "$data" 2>/dev/null; clean_up $status' EXIT
 
 field() { sed -n "s/^$1: //p" "$mnt/.fs/status"; }
-table() { find "/proc/$daemon/fd" -lname '/memfd:*'; }
+table() { find "/proc/$daemon/fd" -lname '/memfd:concordfs-table*'; }
 keeper_has_mount() { [ -n "$(table)" ]; }
 await_keeper() { [ "$(field restart)" != on ] || until_true "the keeper gets the mount" keeper_has_mount; }
 has_no_files() { [ ! -e "/proc/$1/fd/1" ]; }
