@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -74,6 +76,24 @@ void device_greet(int fd, void (*answer)(void *context), void *context)
 void device_greet_again(int fd, void (*answer)(void *context), void *context)
 {
     greet(fd, answer, context, false);
+}
+
+void device_disconnect(int fd)
+{
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return;
+    close(ends[0]);
+    dup3(ends[1], fd, O_CLOEXEC);
+    close(ends[1]);
+}
+
+dev_t device_at(const char *path)
+{
+    struct statx found;
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_TYPE, &found) != 0)
+        return 0;
+    return makedev(found.stx_dev_major, found.stx_dev_minor);
 }
 
 /* Copies a field of a request to ret, which stays as it is if the request is too short. */

@@ -3,6 +3,8 @@
 #ifndef FS_KERNEL_DEVICE_H
 #define FS_KERNEL_DEVICE_H
 
+#include <sys/types.h>
+
 #include "proto/base/bytes.h"
 
 /* Calls answer, which writes the answer to INIT to fd, and adds FUSE_DIRECT_IO_ALLOW_MMAP to it
@@ -21,6 +23,11 @@ bool device_can_expire(struct bytes init);
 bool device_is_waiting(int fd, struct bytes request);
 /* Returns the request at the start of buffer; empty if there is none. */
 struct bytes device_request_in(struct bytes buffer);
+
+/* Ends the connection, and leaves fd polling as an error. libfuse then unmounts nothing. */
+void device_disconnect(int fd);
+/* Returns the device at path, or 0. Sends no request to a mount there: nobody would answer it. */
+dev_t device_at(const char *path);
 
 /* These return 0 or an errno. Any thread. */
 int device_resend(int fd);

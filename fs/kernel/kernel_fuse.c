@@ -669,14 +669,6 @@ static bool mount_session(struct kernel_fuse *door)
     return mount_at(door) == 0;
 }
 
-/* Returns the device at path, or 0. Sends no request to a mount there: nobody would answer it. */
-static dev_t device_of(const char *path)
-{
-    struct statx found;
-    int flags = AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT;
-    return statx(AT_FDCWD, path, flags, STATX_TYPE, &found) == 0 ? makedev(found.stx_dev_major, found.stx_dev_minor) : 0;
-}
-
 static struct kernel_fuse *door_new(const struct kernel_options *options, struct fs *fs,
                                     struct err *err)
 {
@@ -707,7 +699,7 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
         return code;
     }
     door->mounted = true;
-    fs->device = door->connection.device = device_of(options->mountpoint);
+    fs->device = door->connection.device = device_at(options->mountpoint);
     int fd = fuse_session_fd(door->session);
     int flags = fcntl(fd, F_GETFL);
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0) {
@@ -854,17 +846,6 @@ bool kernel_readable(struct kernel *kernel)
     return !fuse_session_exited(door->session);
 }
 
-/* Ends the connection, and leaves a descriptor that polls as an error. libfuse then unmounts nothing. */
-static void disconnect(struct kernel *kernel)
-{
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return;
-    close(ends[0]);
-    dup3(ends[1], kernel_fd(kernel), O_CLOEXEC);
-    close(ends[1]);
-}
-
 void kernel_unmount(struct kernel *kernel)
 {
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
@@ -872,9 +853,9 @@ void kernel_unmount(struct kernel *kernel)
         return;
     door->mounted = false;
     /* libfuse unmounts by path, and another filesystem may be there by now. */
-    dev_t there = device_of(door->options.mountpoint), device = door->connection.device;
+    dev_t there = device_at(door->options.mountpoint), device = door->connection.device;
     if (door->is_resumed || (there != 0 && device != 0 && there != device))
-        disconnect(kernel);
+        device_disconnect(kernel_fd(kernel));
     fuse_session_unmount(door->session);
 }
 
@@ -888,7 +869,7 @@ void kernel_abort(struct kernel *kernel)
      * already, its number may belong to another mount by now. */
     if (door->connection.device != 0 && poll(&(struct pollfd){.fd = kernel_fd(kernel)}, 1, 0) == 0)
         (void)remount_abort(door->options.mountpoint, minor(door->connection.device));
-    disconnect(kernel);
+    device_disconnect(kernel_fd(kernel));
     fuse_session_unmount(door->session);
 }
 
