@@ -1,5 +1,6 @@
 #include "cluster/import/accounts.h"
 
+#include "cluster/import/source_pb.h"
 #include "proto/message_pb.h"
 #include "proto/schema/api.pb-c.h"
 

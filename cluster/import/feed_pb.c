@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/client/patience.h"
+#include "cluster/import/source_pb.h"
 #include "proto/base/mem.h"
 #include "proto/message_pb.h"
 #include "proto/schema/kv.pb-c.h"

@@ -1,6 +1,6 @@
 # import: a new cluster from a running etcd
 libcluster_a_SOURCES += \
-	cluster/import/source.h cluster/import/source_pb.c \
+	cluster/import/source.h cluster/import/source_pb.c cluster/import/source_pb.h \
 	cluster/import/accounts.h cluster/import/accounts_pb.c \
 	cluster/import/feed.h cluster/import/feed_pb.c \
 	cluster/import/pager.c cluster/import/pager.h \

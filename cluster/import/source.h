@@ -39,24 +39,6 @@ enum err_code source_leases(struct source *source, struct arena *arena, struct k
 /* Finds the TTL that a lease was granted with; 0: it has ended. */
 enum err_code source_lease_ttl(struct source *source, int64_t id, int64_t *ret_ttl_s,
                                struct err *err) MUST_USE;
-
-/* ---- for files that use generated messages ---- */
-
-struct ProtobufCMessage;
-struct ProtobufCMessageDescriptor;
-struct Kv__KeyValue;
-struct Kv__ResponseHeader;
-
-/* Sends request (NULL: an empty one), and returns the response, which has the given type. Returns
- * NULL after an error, whose code is in err. */
-void *source_call(struct source *source, const char *path, const struct ProtobufCMessage *request,
-                  const struct ProtobufCMessageDescriptor *type, struct arena *arena,
-                  struct err *err);
-enum err_code source_check_header(struct source *source, const struct Kv__ResponseHeader *header,
-                                  struct err *err) MUST_USE;
-/* Converts from, and borrows from it. CORRUPT: it has no key, or was changed after newest. */
-enum err_code source_item(const struct Kv__KeyValue *from, kv_rev newest, struct kv_item *ret,
-                          struct err *err) MUST_USE;
 /* Returns true if a request that has failed attempt times, last with code, is to be repeated, and
  * prepares that. */
 bool source_retries(struct source *source, enum err_code code, int attempt);

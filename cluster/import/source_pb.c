@@ -1,4 +1,4 @@
-#include "cluster/import/source.h"
+#include "cluster/import/source_pb.h"
 
 #include <poll.h>
 
