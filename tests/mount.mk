@@ -51,13 +51,14 @@ tests_mount_seen_LDADD = $(tests_mount_elsewhere_LDADD)
 tests_mount_threads_LDADD = -lpthread
 
 # Preloaded, too.
-MOUNT_PRELOADED = tests/mount/older.so tests/mount/stall.so
+MOUNT_PRELOADED = tests/mount/older.so tests/mount/stall.so tests/mount/withhold.so
 $(MOUNT_PRELOADED): tests/mount/%.so: tests/mount/%.c
 	@$(MKDIR_P) tests/mount
-	$(AM_V_CCLD)$(CC) -std=c11 -D_GNU_SOURCE -Wall -Wextra -O2 -g -fPIC -shared -o $@ $< -ldl
+	$(AM_V_CCLD)$(CC) -std=c11 -D_GNU_SOURCE -Wall -Wextra -O2 -g -fPIC -shared -o $@ $< -ldl $(PRELOADED_LIBS)
+tests/mount/withhold.so: PRELOADED_LIBS = $(OPENSSL_CFLAGS) $(OPENSSL_LIBS)
 check_DATA += $(MOUNT_PRELOADED)
 CLEANFILES += $(MOUNT_PRELOADED)
-EXTRA_DIST += tests/mount/older.c tests/mount/stall.c
+EXTRA_DIST += tests/mount/older.c tests/mount/stall.c tests/mount/withhold.c
 
 MOUNT_TESTS = \
 	tests/mount/00-ledger.sh \
@@ -93,7 +94,7 @@ MOUNT_TESTS = \
 	tests/mount/53-full-disk.sh \
 	tests/mount/54-conflicts.sh \
 	tests/mount/55-history.sh \
-	tests/mount/56-limits.sh \
+	tests/mount/56-algorithms.sh tests/mount/56-limits.sh \
 	tests/mount/57-clients.sh \
 	tests/mount/58-etcdctl.sh \
 	tests/mount/59-users.sh \

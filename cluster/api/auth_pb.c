@@ -243,6 +243,7 @@ static void compare_run(struct unary *unary)
 {
     struct secret *secret = unary->user;
     secret->fits = password_fits(secret->password, secret->hash);
+    secret->code = secret->fits ? ERR_OK : password_require_bcrypt(&secret->err);
 }
 
 /* A simple token reaches all members in an entry; a signed one needs none. */
@@ -250,6 +251,10 @@ static void compare_done(struct unary *unary)
 {
     struct secret *secret = unary->user;
     struct store_token *login = &secret->login;
+    if (secret->code != ERR_OK) {
+        unary_end(unary, GRPC_UNKNOWN, secret->err.text);
+        return;
+    }
     if (!secret->fits) {
         guard_refuse(unary->call, AUTH_REFUSED_FAILED);
         unary_drop(unary);

@@ -9,6 +9,7 @@
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
+#include "cluster/net/tls_context.h"
 #include "proto/base/units.h"
 #include "proto/publisher.h"
 #include "proto/status_report.h"
@@ -176,10 +177,13 @@ int cmd_host_invite(struct host_admin *admin)
     int status = parse_invitation(admin, &record);
     if (status != CMD_OK)
         return status;
+    enum err_code code = tls_require_own_keys(&admin->err);
+    if (code != ERR_OK)
+        return host_admin_finish(admin, code);
     memcpy(invitation.group, record.group, sizeof record.group);
     key_draw(invitation.secret, sizeof invitation.secret);
     key_hash(bytes_of(invitation.secret, sizeof invitation.secret), record.hash);
-    enum err_code code = await_directory(admin, &search);
+    code = await_directory(admin, &search);
     if (code == ERR_OK)
         code = admin->publishes ? host_publishers_store(admin, &record)
                                 : store_invitation(admin, &record);

@@ -3,6 +3,7 @@
 
 #include "cluster/command/cmd_host.h"
 #include "cluster/command/host_local.h"
+#include "cluster/net/algorithm.h"
 
 /* Stores and releases value, if the record is still as it was read. */
 static enum err_code replace(struct host_admin *admin, const char *key, const struct kv_item *old,
@@ -63,7 +64,9 @@ static enum err_code change_key(struct host_admin *admin, bool finishes)
 int cmd_host_rekey(struct host_admin *admin)
 {
     bool finishes = admin->finishes;
-    enum err_code code = change_key(admin, finishes);
+    enum err_code code = algorithm_require_basics(&admin->err);
+    if (code == ERR_OK)
+        code = change_key(admin, finishes);
     if (code == ERR_OK)
         (void)puts(finishes
                        ? "the members use the new fleet key; hosts and invitations that do not "

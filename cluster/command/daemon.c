@@ -315,10 +315,11 @@ static enum err_code try_tls(const struct net_tls_options *options, const char *
 static enum err_code try_certificates(const struct start *start, struct err *err)
 {
     struct own_key key = {0};
-    key_draw(key.secret.bytes, sizeof(key.secret.bytes));
     const struct tls_member own = own_key_shown(&key, start);
     const struct tls_files files = start_client_files(start);
-    enum err_code code = try_tls(&(struct net_tls_options){.member = &own}, "--peer-cert", err);
+    enum err_code code = own_key_require_algorithms(start, err);
+    if (code == ERR_OK && start->peer_certificate[0])
+        code = try_tls(&(struct net_tls_options){.member = &own}, "--peer-cert", err);
     if (code == ERR_OK && start->certificate[0])
         code = try_tls(&(struct net_tls_options){.server = &files}, "--cert", err);
     return code;
@@ -368,6 +369,8 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
                                                           .names_address = options->listen != NULL}, err);
     if (code == ERR_OK)
         code = try_access(start, err);
+    if (code == ERR_OK)
+        code = own_key_require_algorithms(start, err);
     if (code != ERR_OK && folder.has_identity)
         log_refusal(&folder, err->text);
     daemon->data = datadir_unlock(&folder);

@@ -5,6 +5,7 @@
 
 #include "cluster/client/remote_pb.h"
 #include "cluster/member/backup/archive.h"
+#include "cluster/net/algorithm.h"
 #include "cluster/platform/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -107,9 +108,12 @@ static enum err_code receive(struct download *download)
 
 static enum err_code save(struct download download)
 {
+    enum err_code code = algorithm_require_digest("SHA256", download.err);
+    if (code)
+        return code;
     download.digest = EVP_MD_CTX_new();
     CHECK(download.digest && EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL));
-    enum err_code code = receive(&download);
+    code = receive(&download);
     EVP_MD_CTX_free(download.digest);
     buf_release(&download.tail);
     return code;

@@ -6,6 +6,7 @@
 #include "cluster/client/channel.h"
 #include "cluster/client/patience.h"
 #include "cluster/fleet/publish_protocol.h"
+#include "cluster/net/tls_context.h"
 #include "cluster/rpc/rpc_client.h"
 #include "proto/base/rand.h"
 #include "proto/publisher.h"
@@ -206,6 +207,10 @@ static void close_link(struct client_transport *transport)
 enum err_code publish_link_open(struct client *client, const struct host_invitation *credential,
                                 bool (*is_interrupted)(void), struct err *err)
 {
+    *client = (struct client){.fd = -1};
+    enum err_code code = tls_require_own_keys(err);
+    if (code)
+        return code;
     struct link *link = mem_xzalloc(sizeof *link);
     uint8_t hash[PUBLISHER_HASH_SIZE];
     CHECK(credential->directory.address_count > 0);

@@ -6,6 +6,7 @@
 #include "cluster/platform/textfile.h"
 #include "cluster/mirror/host_identity.h"
 #include "cluster/mirror/member_link.h"
+#include "cluster/net/tls_context.h"
 #include "proto/base/mem.h"
 
 /* An election, or many hosts that boot at once, must not fail a first mount. */
@@ -82,6 +83,8 @@ static enum err_code prepare(struct member_feeder *own, const struct member_feed
         return err_set(err, ERR_INVALID,
                        "the name of a host has up to 64 letters, digits and \".-_\", not \"%s\"",
                        options->name);
+    if (tls_require_own_keys(err) != ERR_OK)
+        return ERR_NOT_CAPABLE;
     enum err_code loaded = load(own, err);
     if (loaded && (!options->invitation.size || (loaded != ERR_NOT_FOUND && loaded != ERR_CORRUPT)))
         return loaded;

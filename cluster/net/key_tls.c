@@ -28,20 +28,19 @@ void key_of_public(EVP_PKEY *public, struct member_key *ret)
 
 static EVP_PKEY *pair_of(const struct key_secret *secret)
 {
-    EVP_PKEY *key =
-        EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, secret->bytes, sizeof secret->bytes);
-    CHECK(key);
-    return key;
+    return EVP_PKEY_new_raw_private_key_ex(NULL, "ED25519", NULL, secret->bytes,
+                                           sizeof secret->bytes);
 }
 
 void key_of_secret(const struct key_secret *secret, struct member_key *ret)
 {
     EVP_PKEY *key = pair_of(secret);
+    CHECK(key);
     key_of_public(key, ret);
     EVP_PKEY_free(key);
 }
 
-void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate)
+bool key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate)
 {
     EVP_PKEY *key = pair_of(secret);
     X509 *certificate = X509_new();
@@ -50,8 +49,7 @@ void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret
     CHECK(ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1) == 1);
     CHECK(ASN1_TIME_set_string(X509_getm_notBefore(certificate), "19700101000000Z") == 1);
     CHECK(ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") == 1);
-    CHECK(X509_set_pubkey(certificate, key) == 1);
-    CHECK(X509_sign(certificate, key, NULL) > 0);
     *ret_key = key;
     *ret_certificate = certificate;
+    return key && X509_set_pubkey(certificate, key) == 1 && X509_sign(certificate, key, NULL) > 0;
 }

@@ -1,5 +1,6 @@
 # net: TCP and TLS streams
 libcluster_a_SOURCES += \
+	cluster/net/algorithm.c cluster/net/algorithm.h \
 	cluster/net/key_tls.c cluster/net/key_tls.h \
 	cluster/net/net.h \
 	cluster/net/net_internal_uv.h \

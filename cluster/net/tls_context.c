@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/net/algorithm.h"
 #include "cluster/net/tls_check.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
@@ -103,15 +104,17 @@ static enum err_code load_key(const struct tls_context *context, SSL_CTX *openss
     return ERR_OK;
 }
 
-static void use_own_key(const struct tls_context *context, SSL_CTX *openssl)
+static enum err_code use_own_key(const struct tls_context *context, SSL_CTX *openssl,
+                                 struct err *err)
 {
     EVP_PKEY *key;
     X509 *certificate;
-    key_certify(&context->secret, &key, &certificate);
-    CHECK(SSL_CTX_use_certificate(openssl, certificate) == 1 &&
-          SSL_CTX_use_PrivateKey(openssl, key) == 1);
+    bool is_used = key_certify(&context->secret, &key, &certificate) &&
+                   SSL_CTX_use_certificate(openssl, certificate) == 1 &&
+                   SSL_CTX_use_PrivateKey(openssl, key) == 1;
     EVP_PKEY_free(key);
     X509_free(certificate);
+    return is_used ? ERR_OK : algorithm_refuse("ED25519", err);
 }
 
 static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, struct err *err)
@@ -128,7 +131,7 @@ static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, s
         SSL_CTX_load_verify_locations(openssl, paths[FILE_AUTHORITY], NULL) != 1)
         return refuse(context, FILE_AUTHORITY, "certificate of an authority", err);
     if (context->is_member && !paths[FILE_CERTIFICATE])
-        use_own_key(context, openssl);
+        return use_own_key(context, openssl, err);
     if (!paths[FILE_AUTHORITY] && !context->is_server && !context->is_member)
         SSL_CTX_set_default_verify_paths(openssl);
     return ERR_OK;
@@ -204,9 +207,12 @@ static void set_up_member(const struct tls_context *context, SSL_CTX *openssl)
 
 static enum err_code make(const struct tls_context *context, SSL_CTX **ret, struct err *err)
 {
+    enum err_code code = algorithm_require_basics(err);
+    if (code != ERR_OK)
+        return code;
     SSL_CTX *openssl = SSL_CTX_new(context->is_server ? TLS_server_method() : TLS_client_method());
     if (!openssl)
-        return err_set(err, ERR_NO_MEMORY, "TLS cannot be set up: %s", reason());
+        return algorithm_refuse("TLS", err);
     SSL_CTX_set_min_proto_version(openssl, TLS1_2_VERSION);
     SSL_CTX_set_mode(openssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE);
     if (context->is_member)
@@ -221,7 +227,7 @@ static enum err_code make(const struct tls_context *context, SSL_CTX **ret, stru
         CHECK(SSL_CTX_set_alpn_protos(openssl, (const unsigned char *)"\x02h2", 3) == 0);
     /* Each certificate in the authority's file is trusted, even if it is not a root. */
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(openssl), X509_V_FLAG_PARTIAL_CHAIN);
-    enum err_code code = load(context, openssl, err);
+    code = load(context, openssl, err);
     if (code == ERR_OK)
         code = check(context, openssl, err);
     if (code == ERR_OK)
@@ -271,6 +277,15 @@ enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_
                                      .say = say,
                                      .say_context = say_context};
     return open_context(ret, &with, &member->files, err);
+}
+
+enum err_code tls_require_own_keys(struct err *err)
+{
+    const struct tls_member member = {.secret = &(struct key_secret){{0}}};
+    struct tls_context *context = NULL;
+    enum err_code code = tls_context_new_member(&context, &member, true, NULL, NULL, err);
+    tls_context_free(context);
+    return code;
 }
 
 void tls_context_free(struct tls_context *context)

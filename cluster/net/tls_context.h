@@ -41,6 +41,9 @@ enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *
 enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member,
                                      bool is_server, void (*say)(void *context, const char *line),
                                      void *say_context, struct err *err) MUST_USE;
+/* NOT_CAPABLE: OpenSSL does not allow the keys of key_tls.h in TLS. After success, a member's
+ * context without files cannot fail. */
+enum err_code tls_require_own_keys(struct err *err) MUST_USE;
 void tls_context_free(struct tls_context *context); /* NULL is fine */
 /* The present one; borrowed until the next call. */
 SSL_CTX *tls_context_get(struct tls_context *context);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/net/algorithm.h"
 #include "cluster/platform/textfile.h"
 
 #define FORMAT "concordfs key\nsecret %64[0-9a-f]\n%7s"
@@ -41,13 +42,28 @@ static enum err_code read_key(struct own_key *ret, const struct datadir *folder,
         folder->path);
 }
 
+enum err_code own_key_require_algorithms(const struct start *start, struct err *err)
+{
+    bool serves_hosts = start->listen_hosts[0];
+    enum err_code code = algorithm_require_basics(err);
+    if (code != ERR_OK || !(serves_hosts || (start->listen[0] && !start->peer_certificate[0])))
+        return code;
+    code = tls_require_own_keys(err);
+    return code == ERR_OK
+               ? ERR_OK
+               : err_wrap(err, code, "%s",
+                          serves_hosts ? "--listen-hosts" : "--listen without --peer-cert");
+}
+
 enum err_code own_key_open(struct own_key *ret, const struct start *start,
                            const struct datadir *folder, struct err *err)
 {
     bool is_first = start->kind != START_AGAIN,
          is_founder = start->kind == START_ALONE || start->kind == START_FORM;
     *ret = (struct own_key){0};
-    enum err_code code = read_key(ret, folder, err);
+    enum err_code code = own_key_require_algorithms(start, err);
+    if (code == ERR_OK)
+        code = read_key(ret, folder, err);
     if (code == ERR_OK && (!is_first || ret->is_founder == is_founder))
         return code; /* else an earlier first start of this folder came to nothing */
     if (code != ERR_OK && code != ERR_NOT_FOUND)

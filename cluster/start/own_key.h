@@ -17,9 +17,11 @@ struct own_key {
     bool is_founder;
 };
 
+/* NOT_CAPABLE: OpenSSL lacks an algorithm that a member with these options needs. */
+enum err_code own_key_require_algorithms(const struct start *start, struct err *err) MUST_USE;
 /* Reads DATA/key; a folder that has none gets one, which is durable when this returns. Errors:
  *   CORRUPT   it is damaged (text says what to do)
- *   IO, NO_SPACE */
+ *   IO, NO_SPACE, NOT_CAPABLE */
 enum err_code own_key_open(struct own_key *ret, const struct start *start,
                            const struct datadir *folder, struct err *err) MUST_USE;
 /* Returns what the member shows to others. It borrows from both. */

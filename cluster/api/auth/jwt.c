@@ -9,6 +9,7 @@
 
 #include "cluster/api/auth/claims.h"
 #include "cluster/api/auth/key_file.h"
+#include "cluster/net/algorithm.h"
 #include "proto/base/base64.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -190,7 +191,11 @@ static enum err_code configure(struct jwt *jwt, const struct options *options, s
     if (jwt->ttl_s <= 0)
         return err_set(err, ERR_INVALID, "ttl=%s is no time: 300s, 5m and 1h are%s", options->ttl,
                        units_time_hint(bytes_of_text(options->ttl)));
-    return keys_read(jwt, options, err);
+    const struct method *method = jwt->method;
+    enum err_code code = method->digest ? algorithm_require_digest(method->digest, err) : ERR_OK;
+    if (!code && method->family != FAMILY_HMAC)
+        code = algorithm_require_key_type(key_type(method->family), err);
+    return code ? code : keys_read(jwt, options, err);
 }
 
 enum err_code jwt_new(struct jwt **ret, struct bytes from, struct err *err)

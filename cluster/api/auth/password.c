@@ -1,10 +1,17 @@
 #include "cluster/api/auth/password.h"
 
 #include <crypt.h>
+#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+
+#define SALT_SIZE 22
+
+static const char alphabet[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 
 /* The hash of password by the method and salt of setting; NULL: there is none. Lives in data. */
 static const char *hash(struct bytes password, const char *setting, struct crypt_data *data)
@@ -26,20 +33,43 @@ static void data_free(struct crypt_data *data)
     free(data);
 }
 
+/* Draws 128 bits of salt, so its last character has only two. musl has no crypt_gensalt(3). */
+static bool setting_draw(unsigned cost, char ret[PASSWORD_HASH_SIZE])
+{
+    uint8_t salt[SALT_SIZE];
+    if (getrandom(salt, sizeof(salt), 0) != sizeof(salt))
+        return false;
+    salt[SALT_SIZE - 1] &= 0x30;
+    for (size_t i = 0; i < SALT_SIZE; i++)
+        salt[i] = (uint8_t)alphabet[salt[i] % 64];
+    (void)snprintf(ret, PASSWORD_HASH_SIZE, "$2b$%02u$%.*s", cost, SALT_SIZE, (const char *)salt);
+    return true;
+}
+
 enum err_code password_hash(struct bytes password, unsigned cost, struct buf *ret, struct err *err)
 {
-    char setting[CRYPT_GENSALT_OUTPUT_SIZE];
+    char setting[PASSWORD_HASH_SIZE];
     if (password.size > PASSWORD_SIZE_MAX)
         return err_set(err, ERR_TOO_BIG, "bcrypt: password length exceeds %d bytes",
                        PASSWORD_SIZE_MAX);
-    if (!crypt_gensalt_rn("$2b$", cost, NULL, 0, setting, sizeof(setting)))
-        return err_set(err, ERR_INVALID, "crypt(3) of this system has no bcrypt");
+    if (password.size && memchr(password.data, 0, password.size))
+        return err_set(err, ERR_INVALID, "the password has a NUL byte");
+    if (!setting_draw(cost, setting))
+        return err_set_errno(err, errno, "getrandom");
     struct crypt_data *data = mem_xzalloc(sizeof(*data));
     const char *text = hash(password, setting, data);
     if (text)
         buf_assign(ret, bytes_of_text(text));
     data_free(data);
-    return text ? ERR_OK : err_set(err, ERR_INVALID, "the password has a NUL byte");
+    return text ? ERR_OK : err_set(err, ERR_INVALID, "crypt(3) of this system has no bcrypt");
+}
+
+enum err_code password_require_bcrypt(struct err *err)
+{
+    struct buf unused = {0};
+    enum err_code code = password_hash(BYTES_EMPTY, PASSWORD_COST_MIN, &unused, err);
+    buf_release(&unused);
+    return code;
 }
 
 static bool fits_exactly(struct bytes password, struct bytes with)
@@ -75,8 +105,6 @@ bool password_fits(struct bytes password, struct bytes with)
 /* "$2b$", the cost in two digits, "$", then salt and digest. */
 bool password_is_hash(struct bytes text)
 {
-    static const char alphabet[] =
-        "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
     char copy[PASSWORD_HASH_SIZE + 1] = {0};
     if (text.size != PASSWORD_HASH_SIZE)
         return false;

@@ -15,6 +15,8 @@
 /* TOO_BIG: the password is longer than that. INVALID: it has a NUL, or crypt(3) has no bcrypt. */
 enum err_code password_hash(struct bytes password, unsigned cost, struct buf *ret,
                             struct err *err) MUST_USE;
+/* INVALID: crypt(3) has no bcrypt, so no password fits. Takes about a millisecond. */
+enum err_code password_require_bcrypt(struct err *err) MUST_USE;
 /* Returns true if hash is that of password. A byte order mark or line end around password is
  * tolerated, and so is a CR at the end of the hashed one, which version 0.2 stored. A refusal costs
  * up to three hashes; their number depends only on password. */

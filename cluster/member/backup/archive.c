@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "cluster/net/algorithm.h"
 #include "mvcc/backend/values.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -336,9 +337,12 @@ static enum err_code read_end(struct reader *reader, uint8_t ret_digest[ARCHIVE_
 enum err_code archive_read(FILE *file, struct backend *backend, struct archive_summary *ret,
                            struct err *err)
 {
+    enum err_code code = algorithm_require_digest("SHA256", err);
+    if (code)
+        return code;
     struct reader reader = {.file = file, .digest = digest_new(), .err = err};
     struct archive_summary summary = {0};
-    enum err_code code = read_head(&reader, &summary.state);
+    code = read_head(&reader, &summary.state);
     values_enable(backend); /* a restored cluster begins at the highest level */
     for (bool more = true; !code && more;)
         code = read_batch(&reader, backend, &more);
@@ -358,7 +362,8 @@ bool archive_peek(FILE *file, struct restore_summary *ret)
 {
     struct stat status;
     if (fstat(fileno(file), &status) != 0 || !S_ISREG(status.st_mode) ||
-        status.st_size % BLOCK_SIZE != ARCHIVE_DIGEST_SIZE)
+        status.st_size % BLOCK_SIZE != ARCHIVE_DIGEST_SIZE ||
+        algorithm_require_digest("SHA256", NULL) != ERR_OK)
         return false;
     struct reader reader = {.file = file, .digest = digest_new()};
     enum err_code code = read_head(&reader, ret);
