@@ -15,9 +15,11 @@ AC_SUBST([ARFLAGS], [cr])
 AC_PROG_SED
 AC_SYS_LARGEFILE
 
-AC_PATH_PROG([PROTOC_C], [protoc-c], [no])
+# From protobuf-c 1.5.1 on, protoc-c is deprecated in favour of protoc with the plugin.
+AC_PATH_PROG([PROTOC_GEN_C], [protoc-gen-c])
+AC_PATH_PROGS([PROTOC_C], [${PROTOC_GEN_C:+protoc} protoc-c], [no])
 AS_IF([test "x$PROTOC_C" = xno],
-      [AC_MSG_ERROR([protoc-c was not found: install protobuf-c-compiler])])
+      [AC_MSG_ERROR([protoc-c was not found: install protobuf-c-compiler and protobuf-compiler])])
 
 PKG_CHECK_MODULES([FUSE], [fuse3 >= 3.10])
 PKG_CHECK_MODULES([UV], [libuv >= 1.40])
@@ -25,8 +27,8 @@ PKG_CHECK_MODULES([NGHTTP2], [libnghttp2 >= 1.43])
 PKG_CHECK_MODULES([OPENSSL], [openssl >= 3.0])
 AC_CHECK_HEADER([crypt.h], [], [AC_MSG_ERROR([crypt.h was not found: install libcrypt-dev])])
 AC_SEARCH_LIBS([dlsym], [dl])
-AC_CHECK_LIB([crypt], [crypt_gensalt_rn], [CRYPT_LIBS=-lcrypt],
-             [AC_MSG_ERROR([libcrypt has no crypt_gensalt_rn: install libxcrypt (libcrypt-dev)])])
+AC_CHECK_LIB([crypt], [crypt_r], [CRYPT_LIBS=-lcrypt],
+             [AC_MSG_ERROR([libcrypt has no crypt_r: install libxcrypt (libcrypt-dev)])])
 PKG_CHECK_MODULES([JANSSON], [jansson >= 2.13])
 PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([HTTP], [libllhttp >= 8],
@@ -94,6 +96,9 @@ AS_IF([test "x$enable_debug" = xyes], [HARDEN_CFLAGS="-fPIE"])
 AC_SUBST([HARDEN_CFLAGS])
 AC_SUBST([HARDEN_LDFLAGS])
 
+# musl takes the stack size of threads from the program; its default is 128 KiB.
+LDFLAGS="-Wl,-z,stack-size=8388608 $LDFLAGS"
+
 # gold links the several hundred test programs in less than half the time.
 TEST_LDFLAGS=
 AS_IF([test -z "$SAN_CFLAGS"],
@@ -113,6 +118,7 @@ AS_ECHO(["
     fuse            `$PKG_CONFIG --modversion fuse3`
     libuv           `$PKG_CONFIG --modversion libuv`
     protobuf-c      `$PKG_CONFIG --modversion libprotobuf-c`
+    HTTP/1 parser   $HTTP_LIBS
     cmocka          $have_cmocka
     sanitizers     ${SAN_CFLAGS:- none}
     verify          $enable_debug

@@ -3,7 +3,8 @@
 #   top            the source folder
 #   say TEXT       one line of progress
 #   die TEXT       one line on stderr, exit 1
-#   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is
+#   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is; of A|B, the first
+#                  that apt knows. On other systems, names the packages
 #   debian_mirror  prints the address of the Debian mirror that apt uses here
 #   generate FOLDER  autoreconf, with its output in FOLDER
 #   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER
@@ -14,7 +15,7 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 
 build_packages="autoconf automake make gcc libc6-dev pkg-config libfuse3-dev fuse3 libuv1-dev
  libnghttp2-dev libssl-dev libjansson-dev libcrypt-dev libleveldb-dev libprotobuf-c-dev protobuf-c-compiler libcmocka-dev
- zlib1g-dev libhttp-parser-dev"
+ protobuf-compiler zlib1g-dev libllhttp-dev|libhttp-parser-dev"
 test_packages="clang rsync git vim-tiny attr strace e2fsprogs python3 procps iproute2 dnsmasq-base
  bind9-dnsutils xz-utils busybox etcd-client acl sqlite3 lmdb-utils btrfs-progs xfsprogs dpkg-dev
  curl openssl patch nginx chromium zsh g++ libsnappy-dev"
@@ -60,18 +61,77 @@ disable_nginx() {
     as_root invoke-rc.d --quiet nginx stop >/dev/null 2>&1 || true
 }
 
-need() {
-    if ! command -v dpkg-query >/dev/null 2>&1; then
-        say "not a Debian system; these packages, or what they are called here, must be there: $*"
-        return 0
-    fi
+# Prints debian, fedora, suse, alpine, arch or other.
+system_family() {
+    for name in $(sed -n 's/^ID\(_LIKE\)\{0,1\}=//p' /etc/os-release /usr/lib/os-release 2>/dev/null | tr -d "\"'"); do
+        case $name in
+        debian | fedora | suse | alpine | arch) echo "$name" && return ;;
+        ubuntu) echo debian && return ;;
+        rhel | centos) echo fedora && return ;;
+        sles | opensuse*) echo suse && return ;;
+        esac
+    done
+    echo other
+}
+
+# Prints what corresponds to $build_packages on another system.
+name_build_packages() { # FAMILY
+    tools="autoconf automake make gcc fuse3"
+    case $1 in
+    fedora)
+        echo "dnf install $tools pkgconf-pkg-config fuse3-devel libuv-devel libnghttp2-devel openssl-devel jansson-devel" \
+            "libxcrypt-devel leveldb-devel protobuf-c-devel protobuf-c-compiler libcmocka-devel zlib-devel llhttp-devel"
+        echo "(on RHEL and its rebuilds, enable CRB and EPEL first)"
+        ;;
+    suse)
+        echo "zypper install $tools pkg-config fuse3-devel libuv-devel libnghttp2-devel libopenssl-3-devel libjansson-devel" \
+            "libxcrypt-devel leveldb-devel libprotobuf-c-devel libcmocka-devel zlib-devel llhttp-devel"
+        ;;
+    alpine)
+        echo "apk add $tools musl-dev linux-headers findmnt pkgconf fuse3-dev libuv-dev nghttp2-dev openssl-dev jansson-dev" \
+            "leveldb-dev protobuf-c-dev protobuf-c-compiler cmocka-dev zlib-dev llhttp-dev"
+        ;;
+    arch) echo "pacman -S --needed $tools pkgconf libuv libnghttp2 openssl jansson libxcrypt leveldb protobuf-c cmocka zlib llhttp" ;;
+    *)
+        echo "a C11 compiler, GNU make, autoconf, automake, pkg-config, and with their headers: libfuse 3.10, libuv, nghttp2," \
+            "OpenSSL 3, libcrypt, jansson, LevelDB, protobuf-c and its compiler, zlib, llhttp or http-parser, cmocka"
+        ;;
+    esac
+}
+
+name_packages() { # FAMILY PACKAGE..
+    family=$1 others=
+    shift
+    for package in "$@"; do
+        # shellcheck disable=SC2086
+        printf '%s\n' $build_packages | grep -qxF "$package" || others="$others $package"
+    done
+    [ "${others# }" = "$*" ] || say "the build needs: $(name_build_packages "$family")"
+    [ -z "$others" ] || say "this needs what Debian calls:$others"
+}
+
+find_missing() { # PACKAGE..
     missing=
     for package in "$@"; do
-        is_installed "$package" || missing="$missing $package"
+        first=${package%|*}
+        ! is_installed "$first" || continue
+        if [ "$first" != "$package" ] && apt-cache show "$first" 2>/dev/null | grep -q '^Filename:'; then
+            package=$first
+        fi
+        is_installed "${package#*|}" || missing="$missing ${package#*|}"
     done
+}
+
+need() {
+    if [ "$(system_family)" != debian ]; then
+        name_packages "$(system_family)" "$@"
+        return 0
+    fi
+    find_missing "$@"
     [ -n "$missing" ] || return 0
-    say "installing$missing"
     as_root apt-get -qq update || say "the package lists could not be updated; trying with the old ones"
+    find_missing "$@"
+    say "installing$missing"
     adds_nginx=false installed=true
     case "$missing " in *" nginx "*) is_installed nginx-common || adds_nginx=true ;; esac
     ! $adds_nginx || forbid_nginx

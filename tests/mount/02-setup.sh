@@ -1,6 +1,6 @@
 #!/bin/sh
 # contrib/run, with the program that is already built, and the reasons of mounts that fail.
-# shellcheck disable=SC2317 # functions are called through ends, silent and refuses
+# shellcheck disable=SC2016,SC2317 # functions are called through ends, silent and refuses
 . "$(dirname "$0")/lib.sh"
 need_command unshare setpriv
 chmod 755 "$work"
@@ -36,6 +36,28 @@ ends 0 odd_run
 [ -f "$work/my data/identity" ] || wrong "the data folder is elsewhere: $(cat "$work/out")"
 ends 0 odd_run
 ends 0 sh -c "$(sed -n 's/^  unmount  //p' "$work/out")"
+
+say "other systems get the names of their packages, and a build"
+run_on() { # OS_RELEASE
+    printf '%s\n' "$1" >"$work/os-release"
+    MAKEFLAGS='' PATH=$work/bin:$PATH unshare -m sh -ec 'for file in /etc/os-release /usr/lib/os-release; do
+        mount --bind "$0/os-release" $file; done
+        "$0/top/contrib/run" "$0/mnt" --data "$0/data"; "$0/top/build/concordfs" umount "$0/mnt"' "$work"
+}
+for system in 'ID="rocky"\nID_LIKE="rhel centos fedora":dnf install' 'ID=sles:zypper install' 'ID=alpine:apk add' \
+    'ID=manjaro\nID_LIKE=arch:pacman -S' 'ID=nixos:LevelDB'; do
+    ends 0 run_on "$(printf %b "${system%:*}")"
+    holds "the output on $system" "$(cat "$work/out")" "${system#*:}"
+done
+
+say "llhttp is installed where apt knows it, also beside http-parser"
+packages_with() { # FIELD: that apt has for libllhttp-dev
+    sh -c '. "$0"; is_installed() { [ "$1" != libllhttp-dev ]; }; PATH=$2:$PATH FIELD=$1; export FIELD
+        find_missing $build_packages; echo $missing' "$work/top/contrib/lib.sh" "$1" "$work/bin"
+}
+printf '#!/bin/sh\necho "$FIELD"\n' >"$work/bin/apt-cache"
+chmod +x "$work/bin/apt-cache"
+is "missing packages" "$(packages_with Filename:),$(packages_with '')" libllhttp-dev,
 
 say "a build that fails shows the error"
 printf 'all:\n\t@echo "a.c:1: error: planted"; false\n' >"$work/top/build/Makefile"
