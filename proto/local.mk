@@ -14,7 +14,7 @@ libbase_a_SOURCES = \
 	proto/base/hash.c proto/base/hash.h \
 	proto/base/hash_table.h \
 	proto/base/histogram.h \
-	proto/base/limits.h \
+	proto/base/libc.h proto/base/limits.h \
 	proto/base/list.h \
 	proto/base/log.c proto/base/log.h \
 	proto/base/mem.c proto/base/mem.h \

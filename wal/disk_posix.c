@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "proto/base/check.h"
+#include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
 #define DIRECT_ALIGN 65536              /* the largest logical block of Linux */
@@ -110,7 +111,7 @@ static enum err_code posix_open(struct disk *disk, const char *name, enum disk_o
     return ERR_OK;
 }
 
-static void posix_close(struct disk *disk, struct disk_file *file)
+static void posix_close_file(struct disk *disk, struct disk_file *file)
 {
     atomic_fetch_sub(&posix_of(disk)->open_files, 1);
     close(file->descriptor);
@@ -283,7 +284,7 @@ static enum err_code posix_remove(struct disk *disk, const char *name, struct er
 
 static const struct disk_calls posix_calls = {
     .open = posix_open,
-    .close = posix_close,
+    .close = posix_close_file,
     .read = posix_read,
     .write = posix_write,
     .sync = posix_sync,

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cluster/client/patience.h"
+#include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
 #define PATIENCE_MIN_MS 1000 /* a busy host needs time to run the child */

@@ -116,9 +116,11 @@ static int run(const struct load_options *load)
 {
     struct load_result result;
     struct err err = {0};
+#ifdef __GLIBC__
     /* Otherwise the page faults for each large response cost as much as the server's work. */
     mallopt(M_MMAP_MAX, 0);
     mallopt(M_TRIM_THRESHOLD, 512 * MIB);
+#endif
     enum err_code code = load_run(load, &result, &err);
     if (code == ERR_OK)
         print_result(&result);

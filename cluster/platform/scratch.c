@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cluster/platform/path.h"
+#include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
 #define NAME_PREFIX ".concordfs-part-"

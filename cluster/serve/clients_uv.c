@@ -60,7 +60,7 @@ static bool settle(void *context, struct settle_wait *wait)
 
 /* ---- opening ---- */
 
-static enum err_code encrypt(struct clients *clients, const struct start *start, struct err *err)
+static enum err_code open_tls(struct clients *clients, const struct start *start, struct err *err)
 {
     const struct tls_files files = start_client_files(start);
     return net_tls_new(&clients->encrypted,
@@ -102,7 +102,7 @@ static enum err_code listen_for_monitors(struct clients *clients, const struct s
 static enum err_code listen_for_clients(struct clients *clients, const struct start *start,
                                         struct err *err)
 {
-    enum err_code code = start->certificate[0] ? encrypt(clients, start, err) : ERR_OK;
+    enum err_code code = start->certificate[0] ? open_tls(clients, start, err) : ERR_OK;
     struct rpc_server_options options = {
         .net = clients->encrypted ? clients->encrypted : clients->main.net,
         .address = start->listen_client[0] ? start->listen_client : NULL,

@@ -1,5 +1,6 @@
 #include "fs/hook/launch.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -143,6 +144,23 @@ static void describe_process(posix_spawnattr_t *ret)
                              POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
 }
 
+static void describe_closing(int first, posix_spawn_file_actions_t *ret)
+{
+#ifdef __GLIBC__
+    CHECK(posix_spawn_file_actions_addclosefrom_np(ret, first) == 0);
+#else
+    /* Only inherited descriptors lack FD_CLOEXEC, so other threads cannot add to the list. */
+    DIR *list = opendir("/proc/self/fd");
+    for (const struct dirent *entry; list && (entry = readdir(list)) != NULL;) {
+        int fd = (int)strtol(entry->d_name, NULL, 10);
+        if (fd >= first && fcntl(fd, F_GETFD) == 0)
+            CHECK(posix_spawn_file_actions_addclose(ret, fd) == 0);
+    }
+    if (list)
+        closedir(list);
+#endif
+}
+
 /* The overlay's descriptor must not be one that the others have replaced by then. */
 static void describe_files(int input, int output, int gate, int overlay,
                            posix_spawn_file_actions_t *ret)
@@ -157,8 +175,7 @@ static void describe_files(int input, int output, int gate, int overlay,
         CHECK(overlay > GATE_FD);
         CHECK(posix_spawn_file_actions_adddup2(ret, overlay, OVERLAY_FD) == 0);
     }
-    CHECK(posix_spawn_file_actions_addclosefrom_np(ret, overlay ? OVERLAY_FD + 1 : OVERLAY_FD) ==
-          0);
+    describe_closing(overlay ? OVERLAY_FD + 1 : OVERLAY_FD, ret);
     CHECK(posix_spawn_file_actions_addchdir_np(ret, "/") == 0);
 }
 

@@ -11,6 +11,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "proto/base/libc.h"
+
 #ifndef SYS_openat2
 #define SYS_openat2 437                 /* on every architecture */
 #endif

@@ -28,6 +28,7 @@
 #include "fs/kernel/separate.h"
 #include "fs/tree/fs.h"
 #include "proto/base/check.h"
+#include "proto/base/libc.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
@@ -508,10 +509,18 @@ static int answer_attr(fuse_req_t req, const struct kernel_entry *entry)
     return fuse_reply_attr(req, &entry->attr, (double)entry->attr_timeout_ns / NS_PER_S);
 }
 
+/* As struct fuse_open_out with its FOPEN flags, because libfuse 3.10 cannot set FOPEN_NOFLUSH. */
 static int answer_open(fuse_req_t req, const struct kernel_open *open)
 {
-    struct fuse_file_info info = file_info(open);
-    return fuse_reply_open(req, &info);
+    enum { DIRECT_IO = 1, KEEP_CACHE = 2, NONSEEKABLE = 4, CACHE_DIR = 8, NOFLUSH = 32 };
+    const struct {
+        uint64_t handle;
+        uint32_t flags, padding;
+    } out = {open->handle,
+             open->direct_io * DIRECT_IO | open->keep_cache * KEEP_CACHE | open->is_stream * NONSEEKABLE |
+                 open->cache_readdir * CACHE_DIR | open->no_flush * NOFLUSH,
+             0};
+    return fuse_reply_buf(req, (const char *)&out, sizeof(out));
 }
 
 static bool fuse_answer(struct kernel *kernel, void *token, enum kernel_kind kind,

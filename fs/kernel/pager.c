@@ -15,6 +15,7 @@
 #include "fs/kernel/beneath.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
+#include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
 #define HANDLE_PAGER UINT64_C(1) /* the id of an open file has a generation in its upper half */

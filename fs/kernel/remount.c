@@ -12,6 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "proto/base/libc.h"
+
 /* What older headers lack, of linux/mount.h. */
 #ifndef OPEN_TREE_CLONE
 #define OPEN_TREE_CLONE 1

@@ -13,6 +13,7 @@
 #include "fs/kernel/watchers.h"
 #include "fs/tree/cache.h"
 #include "proto/base/hash.h"
+#include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
 #define HANDLE_REPLAY 0                 /* no open file has that number */
@@ -211,9 +212,9 @@ static void replay_make(struct replay *replay, const struct beneath *at, const s
 
 /* ---- by node ---- */
 
-struct node_handle {
+union node_handle {
     struct file_handle head;
-    uint8_t room[WATCHER_HANDLE_MAX];
+    uint8_t room[sizeof(struct file_handle) + WATCHER_HANDLE_MAX];
 };
 
 static bool same_handle(const struct watcher *watcher, const struct file_handle *handle)
@@ -227,8 +228,8 @@ static bool same_handle(const struct watcher *watcher, const struct file_handle 
  * allowed. */
 static int open_watched(const struct watcher *watcher, int mount)
 {
-    struct node_handle handle = {.head = {.handle_bytes = watcher->handle_size,
-                                          .handle_type = watcher->handle_type}};
+    union node_handle handle = {.head = {.handle_bytes = watcher->handle_size,
+                                         .handle_type = watcher->handle_type}};
     memcpy(handle.head.f_handle, watcher->handle, watcher->handle_size);
     return open_by_handle_at(mount, &handle.head, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 }
@@ -239,7 +240,7 @@ static void for_other_nodes(struct replay *replay, int root, uint64_t ino, int e
                             const struct replay_change *change,
                             void (*run)(struct replay *, int node, const struct replay_change *))
 {
-    struct node_handle now = {.head.handle_bytes = WATCHER_HANDLE_MAX};
+    union node_handle now = {.head.handle_bytes = WATCHER_HANDLE_MAX};
     const struct watcher *watcher, *before = NULL;
     int mount = -1, mount_id;
     size_t place = 0;

@@ -16,6 +16,7 @@
 #include "fs/program/mountpoint.h"
 #include "fs/tree/fs.h"
 #include "fs/tree/process.h"
+#include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
 #define CRASH_WINDOW_MS 60000

@@ -234,7 +234,7 @@ static const char *why_no_restart(const struct mount *mount)
 static void write_mask(const struct status_writer *to, const char *name, mode_t mask, mode_t bit)
 {
     char text[8];
-    snprintf(text, sizeof(text), "%03o", mask & ACCESSPERMS);
+    snprintf(text, sizeof(text), "%03o", mask & 0777);
     if (mask & bit)
         status_write_text(to, name, text);
 }

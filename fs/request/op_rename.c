@@ -11,11 +11,7 @@
 #include "fs/open/permits.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/tree.h"
-
-#ifndef RENAME_NOREPLACE
-#define RENAME_NOREPLACE 1
-#define RENAME_EXCHANGE 2
-#endif
+#include "proto/base/libc.h"
 
 struct rename {
     struct bytes from, to;

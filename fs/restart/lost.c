@@ -11,6 +11,7 @@
 #include "fs/open/conflict.h"
 #include "fs/open/inode.h"
 #include "fs/special/control.h"
+#include "proto/base/libc.h"
 
 #define LOGGED_FILES_MAX 100
 

@@ -11,6 +11,7 @@
 
 #include "fs/tree/proc_file.h"
 #include "proto/base/check.h"
+#include "proto/base/libc.h"
 #include "proto/base/mount_table.h"
 
 #define NAME_SIZE 40

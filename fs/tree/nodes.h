@@ -21,6 +21,7 @@
 #define FS_NODES_H
 
 #include <sys/stat.h>
+#include <sys/types.h>
 
 #include "fs/tree/ids.h"
 #include "fs/tree/record.h"
