@@ -64,9 +64,9 @@ start_source --listen-client 127.0.0.1:2379
 concordfs snapshot save backup >/dev/null
 "$program" host invite ci --publish --prefix /app/ --data "$mnt" >credential 2>/dev/null
 for algorithm in all ED25519; do
-    mount_lacks $algorithm --join "$invitation"
-    lacks $algorithm host invite web --prefix /app/ --data "$mnt"
-    lacks $algorithm publish --join credential other /app/
+    mount_lacks "$algorithm" --join "$invitation"
+    lacks "$algorithm" host invite web --prefix /app/ --data "$mnt"
+    lacks "$algorithm" publish --join credential other /app/
 done
 lacks all host rekey --data "$mnt"
 lacks all snapshot save second --data "$mnt"
