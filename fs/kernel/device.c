@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "proto/base/check.h"
+#include "proto/base/libc.h"
 
 enum {
     OPCODE_STATX = 52,

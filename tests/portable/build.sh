@@ -39,7 +39,7 @@ build_and_test() {
     { inside make -k -j"$(nproc)" all && inside make -j"$(nproc)" $unit $preloaded; } >make.out 2>&1 ||
         fail_with "$PWD/make.out" "the build failed"
     ! grep -iwE 'warning|deprecated' make.out || exit 1
-    for test in $unit 01-mount.sh 56-algorithms.sh 97-keeper.sh; do
+    for test in $unit 01-mount.sh 56-algorithms.sh 97-keeper.sh 98-old-kernel.sh; do
         log=$PWD/${test##*/}.log
         set -- sh "$SRCDIR/tests/mount/$test"
         [ "$test" != $unit ] || set -- "./$unit"
