@@ -94,7 +94,7 @@ MOUNT_ENV="$(environment_without ED25519) ASAN_OPTIONS=detect_leaks=0"
 certified="--peer-cert $work/a.crt --peer-key $work/a.key --peer-ca $work/a.crt"
 cluster=a=127.0.0.1:2380,b=127.0.0.1:2381
 # shellcheck disable=SC2086
-without ED25519 serve --data "$work/second-data" --name b --cluster $cluster $certified 2>>"$log" &
+without ED25519 serve -f --data "$work/second-data" --name b --cluster $cluster $certified 2>>"$log" &
 second=$!
 # shellcheck disable=SC2086
 start_mount --name a --cluster $cluster $certified

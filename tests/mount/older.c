@@ -13,7 +13,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#ifndef MOVE_MOUNT_BENEATH
 #define MOVE_MOUNT_BENEATH 0x200
+#endif
 #define INIT_MINOR_AT 4
 #define INIT_FLAGS2_AT 16
 #define FATAL_NAME "killed-after-this-read"
