@@ -37,13 +37,12 @@ static void restore(struct mount_error *capture, char *text, size_t size)
 static const char *find_reason(char *text)
 {
     const char *reason = "libfuse gave no reason";
+    /* The words of libfuse 3.10 and of 3.17. */
+    if (strstr(text, "exec fusermount3: No such") || strstr(text, "for fusermount3 failed"))
+        return MOUNT_ERROR_NO_HELPER;
     for (const char *line; (line = strsep(&text, "\n"));)
         if (!strncmp(line, "fuse", strlen("fuse")))
             reason = line;
-    /* The words of libfuse 3.10 and of 3.17. */
-    if (strstr(reason, "exec fusermount3: No such") ||
-        strstr(reason, "fusermount3 failed: No such"))
-        return MOUNT_ERROR_NO_HELPER;
     return reason;
 }
 
