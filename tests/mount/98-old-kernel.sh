@@ -19,7 +19,7 @@ crash() { # DIR
     until_true "the restart" has_restarted "$1" $((count + 1))
 }
 has_journal() { find "/proc/$(field "$1" keeper)/fd" -lname '/memfd:concordfs-journal*' | grep -q .; }
-waits_in_kernel() { grep -q 'request_wait_answer\|fuse' "/proc/$1/wchan"; }
+waits_in_kernel() { grep -qs "request_wait_answer\|fuse" "/proc/$1/wchan" "/proc/$1/stack"; }
 
 start_source -o restart=on,restart_limit=100
 for key in conf/x conf/cache conf/cache/keep valued valued/x later/x; do concordfs put "/app/$key" 1 >/dev/null; done
