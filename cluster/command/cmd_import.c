@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cluster/command/flags.h"
+#include "cluster/command/terminal.h"
 #include "cluster/import/import.h"
 #include "mvcc/home/restore.h"
 
@@ -79,22 +80,28 @@ static void print_writes(const struct import_summary *summary)
         puts("to lose no write, stop the source's clients and import again into a new folder");
 }
 
-static void print_steps(const struct import_summary *summary, const char *data)
+static void print_steps(const struct import_summary *summary, const char *folder)
 {
-    printf(
-        "\nleft to do:\n"
-        "  start the member: concordfs serve --data %s --listen HOST --listen-client HOST:2379\n",
-        data);
+    struct buf word = {0};
+    terminal_shell_word(folder, &word);
+    buf_append_u8(&word, '\0');
+    const char *data = (const char *)word.data;
+    printf("\nleft to do:\n"
+           "  start the member: concordfs serve --data%s --listen HOST:2380 --listen-client "
+           "HOST:2379\n"
+           "    (HOST is this host's address; if etcd uses these ports there, stop it first)\n",
+           data);
     if (summary->accounts.users)
         printf("  set the passwords, which etcd does not give out: "
-               "concordfs user --data %s passwd USER\n",
+               "concordfs user --data%s passwd USER\n",
                data);
-    printf("  add members: concordfs member invite --data %s\n"
+    printf("  add members: concordfs member invite --data%s\n"
            "  point the clients to the new cluster, and stop etcd\n",
            data);
     if (summary->totals.leases)
         puts("each lease gets its full TTL when the member starts; its client must renew it by "
              "then");
+    buf_release(&word);
 }
 
 static int run(void *state, struct command_line *line)
