@@ -2,7 +2,8 @@
 # A container that boots systemd. Its only network is its own loopback. Source tests/script/lib.sh first.
 #
 #   unpack ARCHIVE      creates its root folder, $root
-#   boot, power_off     boot returns when systemd accepts commands, which is before the boot is complete
+#   boot, power_off     boot returns when systemd accepts commands, which is before the boot is complete. Its arguments
+#                       replace the options of systemd-nspawn for the network and for /dev/fuse
 #   inside COMMAND..    runs a command in it
 #   write PATH          writes standard input to a file in it
 : "${work:?}"
@@ -33,10 +34,11 @@ has_booted() {
 
 boot() {
     local group
+    [ $# -gt 0 ] || set -- --private-network --bind=/dev/fuse
     make_control_groups || exit 1
     (
         for group in "${control_groups[@]}"; do echo "$BASHPID" >"$group/cgroup.procs" || exit; done
-        exec systemd-nspawn --private-network --register=no --keep-unit --bind=/dev/fuse --link-journal=no \
+        exec systemd-nspawn "$@" --register=no --keep-unit --link-journal=no \
             --machine="concordfs-$$" --directory="$root" --console=read-only --boot
     ) </dev/null >"$work/console" 2>&1 &
     nspawn_pid=$!
