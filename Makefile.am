@@ -46,5 +46,6 @@ include contrib/static.mk
 install-exec-hook:
 	$(MKDIR_P) '$(DESTDIR)$(sbindir)'
 	ln -sf '$(bindir)/concordfs' '$(DESTDIR)$(sbindir)/mount.concordfs'
+	ln -sf '$(bindir)/concordfs' '$(DESTDIR)$(sbindir)/mount.fuse.concordfs'
 uninstall-hook:
-	rm -f '$(DESTDIR)$(sbindir)/mount.concordfs'
+	rm -f '$(DESTDIR)$(sbindir)/mount.concordfs' '$(DESTDIR)$(sbindir)/mount.fuse.concordfs'

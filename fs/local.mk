@@ -74,6 +74,7 @@ libfs_a_SOURCES += \
 
 # restart: the state that the next daemon goes on with
 libfs_a_SOURCES += \
+	fs/restart/carry.c fs/restart/carry.h \
 	fs/restart/encode.c fs/restart/format.h fs/restart/gap.c fs/restart/load.c fs/restart/load.h \
 	fs/restart/lost.c fs/restart/lost.h fs/restart/pause.c fs/restart/restart.c fs/restart/restart.h \
 	fs/restart/state.h fs/restart/table.c fs/restart/table.h
@@ -100,6 +101,8 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/cmd_snapshot.c fs/program/backup_mount.c fs/program/backup_mount.h \
 	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
 	fs/program/remembered.c fs/program/remembered.h \
+	fs/program/cmd_remount.c fs/program/mount_remount.c fs/program/mount_remount.h \
+	fs/program/oom.c fs/program/oom.h \
 	fs/program/keeper.c fs/program/keeper.h fs/program/mount_restart.c fs/program/mount_restart.h \
 	fs/program/mount_upgrade.c fs/program/mount_upgrade.h
 concordfs_LDADD = \

@@ -88,15 +88,16 @@ enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, 
                    SOCKET_LEASE,
                    SOCKET_MOUNT = 16 };
 
-enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY, SOCKET_MOUNT_UPGRADE };
+enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY, SOCKET_MOUNT_UPGRADE,
+                           SOCKET_MOUNT_REMOUNT /* version 0.3 rejects it as INVALID */ };
 
 /* UPGRADE does not wait. Repeat it with the same token, also on a new connection, until it fails or
  * its text is this: */
 #define SOCKET_UPGRADED "upgraded"
 struct socket_mount {
     enum socket_mount_action action;
-    uint64_t token;       /* UPGRADE: random, not 0 */
-    struct bytes program; /* UPGRADE: an absolute path */
+    uint64_t token;       /* UPGRADE: random, not 0. REMOUNT: 0 only checks */
+    struct bytes program; /* UPGRADE: an absolute path. REMOUNT: the mount options */
 };
 
 enum socket_lease_use {

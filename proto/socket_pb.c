@@ -166,7 +166,7 @@ static enum err_code mount_decode(struct decoder *decoder, struct bytes from,
     while (wire_next(&cursor, &field)) {
         switch (field.number) {
         case 1:
-            ret->action = wire_below(&cursor, &field, SOCKET_MOUNT_UPGRADE);
+            ret->action = wire_below(&cursor, &field, SOCKET_MOUNT_REMOUNT);
             break;
         case 2:
             ret->token = wire_u64(&cursor, &field);

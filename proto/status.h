@@ -11,6 +11,7 @@
 #define STATUS_QUOTA_FULL "quota full: delete files, or raise the setting \"quota\""
 #define STATUS_FMASK "fmask" /* lines of a mount whose mask keeps other users out */
 #define STATUS_DMASK "dmask"
+#define STATUS_KEEPER_LOST "off, because the keeper has ended" /* begins the line "restart" */
 #define STATUS_CLIENT_KEYS "client keys" /* the name of a line that kv_status.is_guarded adds */
 #define STATUS_EXPOSED                                                                             \
     "clients need a certificate, but every local user can read their keys on a mount: "            \

@@ -6,10 +6,10 @@ tests_unit_fs_test_table_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
 OUTLIVE_TESTS = tests/mount/95-outlive.sh tests/mount/96-outlive-client.sh
 RESTART_TESTS = $(OUTLIVE_TESTS) tests/mount/97-keeper.sh tests/mount/98-old-kernel.sh \
 	tests/mount/98-upgrade.sh
-dist_check_SCRIPTS += $(RESTART_TESTS)
-TESTS += $(RESTART_TESTS)
+dist_check_SCRIPTS += $(RESTART_TESTS) tests/mount/68-remount.sh
+TESTS += $(RESTART_TESTS) tests/mount/68-remount.sh
 EXTRA_DIST += tests/mount/outlive.py tests/mount/outlive_load.py tests/mount/outlive_readers.py \
-	tests/mount/outlive_writers.py tests/mount/restarts.sh
+	tests/mount/deleted.py tests/mount/outlive_writers.py tests/mount/restarts.sh
 
 # 200 kills and 50 upgrades each, of a member's mount and of a client mount. It skips what has passed with this program.
 .PHONY: outlive-check

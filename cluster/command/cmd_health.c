@@ -113,6 +113,14 @@ static bool judge(struct bytes status, int age_max_ms, struct buf *ret_facts)
            bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
 }
 
+/* The mount still serves, so this does not change the verdict. */
+static void warn_of_lost_keeper(struct buf *facts, struct bytes status)
+{
+    if (bytes_starts_with(status_find(status, "restart"), BYTES_LITERAL(STATUS_KEEPER_LOST)))
+        buf_append_format(facts, "; warning: the keeper has ended, so a crash needs a remount (run "
+                                 "\"concordfs upgrade\" to start another one)");
+}
+
 /* Tells what delays a read of a member that runs. */
 static void announce_read(struct bytes status)
 {
@@ -141,6 +149,8 @@ static void probe(const struct remote_options *where, int age_max_ms)
         code =
             client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
     bool is_healthy = code == ERR_OK && judge(response.status, age_max_ms, &facts);
+    if (code == ERR_OK)
+        warn_of_lost_keeper(&facts, response.status);
     if (is_healthy && !status_is_of_client(response.status))
         announce_read(response.status);
     if (is_healthy)

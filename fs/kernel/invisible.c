@@ -20,7 +20,7 @@ const char *invisible_warning(const struct fs *fs)
            "; give the daemon the host's PIDs (--pid=host, hostPID: true)";
 }
 
-static void expire_file_names(struct fs *fs)
+void invisible_expire_file_names(struct fs *fs)
 {
     for (uint32_t slot = 0; slot < fs->nodes.ids.slot_count; slot++) {
         const struct node *node = fs->nodes.ids.slots[slot].item;
@@ -39,7 +39,7 @@ void invisible_note(struct fs *fs)
     fs->has_invisible_callers = true;
     fs_say(fs, LOG_LEVEL_WARNING, "callers: %s", invisible_warning(fs));
     if (!fs->options.read_only && cache_may_believe_names(fs))
-        expire_file_names(fs);
+        invisible_expire_file_names(fs);
 }
 
 /* Returns true if the kernel may have made request by itself: it then has no pid, or that of a

@@ -19,6 +19,8 @@
 void invisible_note(struct fs *fs);
 /* Calls invisible_note if a program has made request, and its pid is 0. */
 void invisible_check_request(struct fs *fs, const struct kernel_request *request);
+/* Has the kernel forget the cached names of all live files other than directories. */
+void invisible_expire_file_names(struct fs *fs);
 /* Returns the warning as static text, or NULL if all callers so far were visible. */
 const char *invisible_warning(const struct fs *fs);
 

@@ -192,6 +192,14 @@ enum err_code content_keep(struct handles *handles, struct content *content, con
     return code;
 }
 
+void content_restore(struct content *content, const struct rope *rope)
+{
+    if (content->is_read)
+        return;
+    content->is_read = content->is_kept = true;
+    rope_assign(&content->rope, rope);
+}
+
 /* ---- reading it ---- */
 
 void content_decode(struct handles *handles, const struct kv_item *item, struct rope *ret)

@@ -81,6 +81,19 @@ void handles_stop(struct fs *fs) { mount_lease_check(&fs->handles->uploads.lease
 
 uint32_t handles_saves(const struct fs *fs) { return fs->handles->saves; }
 
+bool handles_have_writers(const struct fs *fs)
+{
+    LIST_FOR_EACH(link, &fs->handles->images)
+        if (container_of(link, struct image, all)->writers)
+            return true;
+    LIST_FOR_EACH(link, &fs->ops) {
+        const struct fs_op *op = container_of(link, struct fs_op, link);
+        if (!op->task.is_replay && op_is_change(op))
+            return true;
+    }
+    return fs->handles->saves > 0;
+}
+
 void handles_commit_all(struct fs *fs)
 {
     LIST_FOR_EACH_SAFE(link, &fs->handles->images) {

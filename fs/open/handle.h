@@ -13,6 +13,8 @@ void handles_stop(struct fs *fs);
 bool handles_are_idle(const struct fs *fs);
 /* How many saves are running. */
 uint32_t handles_saves(const struct fs *fs);
+/* Returns true if a file is open for writing, or a change is in flight. */
+bool handles_have_writers(const struct fs *fs);
 
 /* CREATE with O_EXCL: make.c has made op->task.file at node, with key. Opens it and answers. */
 void handle_created(struct fs_op *op, struct node *node, struct bytes key);

@@ -232,6 +232,8 @@ void content_fill(struct handles *handles, struct content *content, const struct
  * IO. */
 enum err_code content_keep(struct handles *handles, struct content *content,
                            const struct kv_item *item, struct share *share) MUST_USE;
+/* Keeps the version that an earlier daemon has kept, unless it is there. */
+void content_restore(struct content *content, const struct rope *rope);
 /* Returns image->content, which is made if there is none. */
 struct content *content_of(struct image *image);
 /* Prepares the read of content's key at revision, which may be compacted. */

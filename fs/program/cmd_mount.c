@@ -18,6 +18,7 @@
 #include "fs/program/client_mount.h"
 #include "fs/program/member_mount.h"
 #include "fs/program/mount_note.h"
+#include "fs/program/mount_remount.h"
 #include "fs/program/mountpoint.h"
 #include "fs/program/shown_owner.h"
 
@@ -151,6 +152,8 @@ static enum err_code make_plan(const struct mount_arguments *arguments, struct p
 static int start_planned(struct mount_arguments *arguments, const struct plan *plan)
 {
     struct mount_options *options = &arguments->options;
+    arguments->as_given = *options;
+    options->as_given = &arguments->as_given;
     if (options->owner && !plan->is_client)
         return cmd_usage("mount", "-o owner= is for client mounts; on a member, use chown");
     arguments->handover->is_client = plan->is_client;
@@ -199,7 +202,7 @@ static int check_handover(const struct handover *handover)
              daemon_try_running(handover->fds[HANDOVER_DATA], handover->data_name, &err))
         fprintf(stderr, "%s\n", err.text);
     else
-        return CMD_OK;
+        return puts(HANDOVER_ABLE) < 0 ? CMD_FAILED : CMD_OK;
     return CMD_FAILED;
 }
 
@@ -208,6 +211,8 @@ static int start(struct mount_arguments *arguments)
 {
     const struct handover *handover = arguments->handover;
     struct err err;
+    if (arguments->remount)
+        return cmd_remount(arguments);
     enum err_code code = shown_owner_resolve(&arguments->options, &err);
     if (code)
         return code == ERR_INVALID ? cmd_usage("mount", "%s", err.text)

@@ -22,6 +22,9 @@
 #define HANDOVER_VERSION 2     /* without a journal, TABLE_VERSION is enough */
 #define HANDOVER_PATIENCE_S 30 /* for a daemon that neither serves nor makes progress */
 
+/* HANDOVER_CHECK prints this since 0.4, which reads fs/restart/carry.h and mount_remount.h. */
+#define HANDOVER_ABLE "takes over deleted files and remounts"
+
 /* The numbers are passed on. */
 enum handover_role {
     HANDOVER_FIRST,   /* started by a user */

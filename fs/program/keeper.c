@@ -14,6 +14,7 @@
 #include "fs/kernel/remount.h"
 #include "fs/program/mount_note.h"
 #include "fs/program/mountpoint.h"
+#include "fs/program/oom.h"
 #include "fs/tree/fs.h"
 #include "fs/tree/process.h"
 #include "proto/base/libc.h"
@@ -31,6 +32,7 @@ struct keeper {
     bool is_outdated; /* program is not the one that this process runs */
     unsigned device;  /* the minor number of the mount */
     unsigned crash_limit;
+    int oom_value;      /* of its daemons */
     struct buf crashes; /* their times */
     int64_t full_ms;    /* since then no daemon could start for lack of space; 0: one could */
 
@@ -105,6 +107,8 @@ static bool start_daemon(struct keeper *keeper)
     }
     keeper->has_ended = keeper->was_stuck = keeper->lacks_space = false;
     keeper->status = W_EXITCODE(CMD_FAILED, 0);
+    if (child > 0)
+        oom_adjust(child, keeper->oom_value);
     if (child > 0 && keeper->stop_signal)
         kill(child, keeper->stop_signal);
     if (!keeper->deadline_ms)
@@ -351,6 +355,7 @@ static int run(struct keeper *keeper)
     sigaddset(&signals, SIGINT);
     keeper->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
     keeper->status = W_EXITCODE(CMD_FAILED, 0);
+    keeper->oom_value = oom_protect_keeper(keeper->handover->peer);
     int64_t look_ms = fs_now_ms() + LOOK_MS;
     for (bool goes_on = true; goes_on;) {
         struct pollfd events[] = {{.fd = keeper->handover->fds[HANDOVER_LINK], .events = POLLIN},
@@ -389,6 +394,7 @@ bool keeper_fork(struct handover *handover, struct daemon *daemon, unsigned cras
     pid_t child = keeper.program >= 0 ? fork_linked(handover) : -1;
     if (child > 0) {
         daemon_leave_to_child(daemon);
+        release_mount(&keeper, false); /* after an upgrade; the daemon sends it when it serves */
         *ret_status = run(&keeper);
         return true;
     }
@@ -398,7 +404,7 @@ bool keeper_fork(struct handover *handover, struct daemon *daemon, unsigned cras
                         strerror(errno)));
     if (keeper.program >= 0)
         close(keeper.program);
-    handover_block_signals(false);
+    handover_block_signals(handover->role != HANDOVER_FIRST);
     return false;
 }
 

@@ -3,7 +3,8 @@
  *
  * It ends with the last daemon, and with that one's status or signal. It passes SIGTERM and SIGINT
  * on. It gives up, and the mount then gives errors, when the daemons crash too often, or when one
- * does not come to serve. If the keeper dies, the daemon goes on.
+ * does not come to serve. If the keeper dies, the daemon goes on, and its next upgrade makes
+ * another one.
  *
  * A daemon that cannot start because the disk is full is no crash. The keeper tries again until
  * there is space, the mount is unmounted, or a signal ends it. Requests wait meanwhile.
@@ -14,8 +15,8 @@
 #include "cluster/command/daemon.h"
 #include "fs/program/handover.h"
 
-/* Forks the first daemon, before it has any thread. Returns true in the keeper, when it has ended
- * with *ret_status. Returns false in the daemon, which has no link if there can be no keeper.
+/* Forks a daemon that has no keeper, and no thread yet. Returns true in the keeper, when it has
+ * ended with *ret_status. Returns false in the daemon, which has no link if there can be no keeper.
  * crash_limit: so many crashes within a minute end the mount. */
 bool keeper_fork(struct handover *handover, struct daemon *daemon, unsigned crash_limit,
                  int *ret_status);

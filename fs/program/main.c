@@ -32,7 +32,9 @@ int main(int argc, char **argv)
         return overlay_run(argv[1], argv + 2);
     handover_note_arguments(argv);
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
-    if (argc > 0 && strcmp(slash ? slash + 1 : argv[0], "mount.concordfs") == 0)
+    const char *name = slash ? slash + 1 : argc > 0 ? argv[0] : "";
+    /* Without a line in fstab, a remount looks for the helper of the type in the mount table. */
+    if (strcmp(name, "mount.concordfs") == 0 || strcmp(name, "mount.fuse.concordfs") == 0)
         return cmd_execute(&cmd_mount_helper, argc, argv);
     if (argc < 2 || !strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help"))
         return argc < 2 ? (print_help(), CMD_USAGE) : print_help();

@@ -14,6 +14,7 @@
 #include "fs/open/handle.h"
 #include "fs/program/keeper.h"
 #include "fs/program/mount_note.h"
+#include "fs/program/mount_remount.h"
 #include "fs/program/mount_restart.h"
 #include "fs/program/mountpoint.h"
 #include "fs/request/filesystem.h"
@@ -331,6 +332,8 @@ enum err_code mount_act(void *context, const struct socket_mount *request, struc
     struct mount *mount = context;
     if (request->action == SOCKET_MOUNT_UPGRADE)
         return mount_upgrade(mount, request, ret, err);
+    if (request->action == SOCKET_MOUNT_REMOUNT)
+        return mount_remount(mount, request, ret, err);
     enum err_code code = retry(mount, err);
     if (!code)
         buf_append_format(ret, "running the command again; the log of the mount has the result\n");
@@ -360,6 +363,7 @@ static void disconnect(struct mount *mount)
         daemon_announce(mount->daemon, line);
         free(line);
     }
+    mount_remount_forget(mount);
     mount_note_end(mount->daemon->data->route, mount->mountpoint);
 }
 
@@ -527,20 +531,19 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
     const struct mount_options *options = mount->options;
     char *fsname = mem_xformat("%s%s", mount->owner->is_backup ? MOUNT_SOURCE_BACKUP : MOUNT_SOURCE,
                                options->fs.prefix);
-    struct kernel_options kernel_options = {
-        .mountpoint = mount->mountpoint,
-        .fsname = fsname,
-        .allow_other = options->allow_other,
-        /* Replays for watchers must pass the kernel; the filesystem refuses all other changes. */
-        .read_only = options->fs.read_only && !options->fs.inotify,
-        .allow_dev_suid = options->allow_dev_suid,
-        .readdirplus = fs_caches_local_names(mount->fs) || fs_status(mount->fs)->alone,
-        .no_exec = options->no_exec,
-        .is_sync = options->is_sync,
-        .debug = options->debug,
-        .is_kept = mount->handover->fds[HANDOVER_LINK] >= 0,
-        .journal = mount->handover->fds[HANDOVER_JOURNAL],
-        .wake_fd = event_loop_post_fd(mount->events)};
+    struct kernel_options kernel_options = {.mountpoint = mount->mountpoint,
+                                            .fsname = fsname,
+                                            .allow_other = options->allow_other,
+                                            .read_only = mount_options_is_kernel_read_only(options),
+                                            .allow_dev_suid = options->allow_dev_suid,
+                                            .readdirplus = fs_caches_local_names(mount->fs) ||
+                                                           fs_status(mount->fs)->alone,
+                                            .no_exec = options->no_exec,
+                                            .is_sync = options->is_sync,
+                                            .debug = options->debug,
+                                            .is_kept = mount->handover->fds[HANDOVER_LINK] >= 0,
+                                            .journal = mount->handover->fds[HANDOVER_JOURNAL],
+                                            .wake_fd = event_loop_post_fd(mount->events)};
     enum err_code code = mount_is_successor(mount)
                              ? mount_restart_resume(mount, &kernel_options, err)
                              : mount_anew(mount, &kernel_options, err);
@@ -575,6 +578,10 @@ enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
     options->mountpoint = mount->mountpoint;
     options->data_path = mount->daemon->data->route;
     options->validates = getenv("CONCORDFS_TEST_VALIDATE") != NULL;
+    if (mount->handover->role == HANDOVER_FIRST)
+        mount_remount_forget(mount);
+    else
+        mount_remount_recall(mount);
     enum err_code code = fs_open(&mount->fs, options, kv, &mount->loop, NULL, err);
     if (code != ERR_OK)
         return code;
@@ -655,11 +662,13 @@ static int run_process(void *context)
     int status;
     if (mount->handover->role == HANDOVER_KEEPER)
         return keeper_resume(mount->handover, mount->daemon, options->restart_limit);
+    mount->has_new_keeper =
+        options->restart == MOUNT_RESTART_ON && mount->handover->fds[HANDOVER_LINK] < 0;
+    if (mount->has_new_keeper &&
+        keeper_fork(mount->handover, mount->daemon, options->restart_limit, &status))
+        return status;
     if (mount_is_successor(mount))
         mount_restart_begin(mount);
-    else if (options->restart == MOUNT_RESTART_ON &&
-             keeper_fork(mount->handover, mount->daemon, options->restart_limit, &status))
-        return status;
     status = mount->run(mount->run_context);
     if (mount_is_handing_over(mount))
         return run_next(mount);

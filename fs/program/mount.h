@@ -58,6 +58,7 @@ struct mount {
     void *run_context;
     struct mount_upgrade upgrade;
     struct event_poll keeper_poll;
+    bool has_new_keeper; /* which does not hold the mount before this daemon serves */
     bool is_catching_up, is_asked_to_serve; /* mount_serve waits for the first to end */
     const char *remark;
     struct kernel *kernel;
@@ -124,7 +125,7 @@ void mount_settle(void *context, void (*settled)(void *argument), void *argument
 void mount_settle_kernel(void *context, void (*settled)(void *argument), void *argument);
 /* Returns true if the kernel knows them already. */
 bool mount_is_settled(void *context);
-/* Performs SOCKET_MOUNT_RETRY or SOCKET_MOUNT_UPGRADE. */
+/* Performs SOCKET_MOUNT_RETRY, SOCKET_MOUNT_UPGRADE or SOCKET_MOUNT_REMOUNT. */
 enum err_code mount_act(void *context, const struct socket_mount *request, struct buf *ret,
                         struct err *err) MUST_USE;
 /* Writes the lines about restarts. */

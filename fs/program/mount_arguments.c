@@ -162,6 +162,11 @@ static int complete(struct mount_arguments *arguments, const char *directory)
 {
     const struct mount_options *options = &arguments->options;
     const struct start_options *start = &arguments->start;
+    if (mount_options_names(options, "remount"))
+        return cmd_usage("mount", "-o remount is for mount(8): run \"mount -o remount DIR\"");
+    const char *of_table = mount_options_find_of_table(options);
+    if (of_table && !options->is_sloppy)
+        return cmd_usage("mount", "unknown mount option: \"%s\"", of_table);
     take_member_options(options, &arguments->start);
     const char *commands[] = {[HOOK_ON_CHANGE] = options->on_change,
                               [HOOK_PROBE] = options->probe,
@@ -200,7 +205,13 @@ static int take_helper_operands(void *state, const struct command_line *line)
     if (helper->is_verbose)
         fprintf(stderr, "concordfs: %s \"%s\" with %s\n",
                 helper->is_fake ? "would mount" : "mounting", line->words[1], helper->text);
-    return helper->is_fake ? CMD_OK : complete(&helper->arguments, line->words[1]);
+    if (helper->is_fake)
+        return CMD_OK;
+    if (!mount_options_names(&helper->arguments.options, "remount"))
+        return complete(&helper->arguments, line->words[1]);
+    helper->arguments.remount = helper->text;
+    helper->arguments.directory = line->words[1];
+    return CMD_OK;
 }
 
 static int parse(void *state, struct command_line *line, int argc, char **argv)

@@ -22,6 +22,7 @@ struct option {
     const char *words;
 };
 
+#define OF_TABLE 1
 #define AT(member) offsetof(struct mount_options, member)
 
 static const struct option options_table[] = {
@@ -97,7 +98,14 @@ static const struct option options_table[] = {
     {"group", PASSED_OVER, 0, 0, NULL},
     {"comment", PASSED_OVER, 0, 0, NULL},
     {"default_permissions", PASSED_OVER, 0, 0, NULL},
+    {"remount", PASSED_OVER, 0, 0, NULL},
+    /* Without a line in fstab, mount(8) takes the options of a remount from the mount table. */
+    {"user_id", PASSED_OVER, 0, OF_TABLE, NULL},
+    {"group_id", PASSED_OVER, 0, OF_TABLE, NULL},
+    {"max_read", PASSED_OVER, 0, OF_TABLE, NULL},
+    {"seclabel", PASSED_OVER, 0, OF_TABLE, NULL},
 };
+static_assert(ARRAY_COUNT(options_table) <= MOUNT_OPTIONS_MAX, "each option can be noted as given");
 
 void mount_options_init(struct mount_options *options, uid_t uid, gid_t gid, bool is_root)
 {
@@ -208,6 +216,7 @@ static const struct option *option_find(const char *name, size_t size)
 static enum err_code take_option(struct mount_options *options, const struct option *option, const char *value,
                                  struct err *err)
 {
+    options->is_named[option - options_table] = true;
     options->has_prefix |= strcmp(option->name, "prefix") == 0;
     options->has_reads |= strcmp(option->name, "reads") == 0;
     options->has_fmask |= strcmp(option->name, "fmask") == 0;
@@ -292,4 +301,64 @@ enum err_code mount_options_parse(struct mount_options *options, const char *tex
         word = comma ? comma + 1 : NULL;
     }
     return ERR_OK;
+}
+
+/* ---- remounts ---- */
+
+bool mount_options_names(const struct mount_options *options, const char *name)
+{
+    const struct option *option = option_find(name, strlen(name));
+    CHECK(option);
+    return options->is_named[option - options_table];
+}
+
+const char *mount_options_find_of_table(const struct mount_options *options)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(options_table); i++)
+        if (options->is_named[i] && options_table[i].kind == PASSED_OVER && options_table[i].value == OF_TABLE)
+            return options_table[i].name;
+    return NULL;
+}
+
+static bool is_same(const struct option *option, const struct mount_options *left, const struct mount_options *right)
+{
+    const void *a = (const char *)left + option->offset, *b = (const char *)right + option->offset;
+    switch (option->kind) {
+    case TEXT: {
+        const char *x = *(const char *const *)a, *y = *(const char *const *)b;
+        return x && y ? strcmp(x, y) == 0 : x == y;
+    }
+    case FLAG:
+    case SWITCH: return memcmp(a, b, sizeof(bool)) == 0;
+    case NUMBER:
+    case OCTAL:
+    case CHOICE: return memcmp(a, b, sizeof(uint32_t)) == 0;
+    case DURATION:
+    case SIZE: return memcmp(a, b, sizeof(uint64_t)) == 0;
+    case PASSED_OVER: break;
+    }
+    return true;
+}
+
+static bool is_compared(const struct option *option, const struct mount_options *remount)
+{
+    if (option->offset == AT(owner))
+        return remount->owner != NULL;
+    return option->offset != AT(fs.read_only) && option->offset != AT(no_exec) && option->offset != AT(is_sync) &&
+           option->offset != AT(data_path);
+}
+
+const char *mount_options_find_change(const struct mount_options *remount, const struct mount_options *running)
+{
+    static const char *const restrictions[] = {"nosuid", "nodev"};
+    for (size_t i = 0; i < ARRAY_COUNT(options_table); i++) {
+        const struct option *option = &options_table[i];
+        if (remount->is_named[i] && is_compared(option, remount) && !is_same(option, remount, running) &&
+            !is_same(option, remount, running->as_given))
+            return option->name;
+    }
+    for (size_t i = 0; running->allow_dev_suid && i < ARRAY_COUNT(restrictions); i++)
+        if (mount_options_names(remount, restrictions[i]) && !mount_options_names(running, restrictions[i]))
+            return "dev_suid";
+    return NULL;
 }

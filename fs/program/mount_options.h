@@ -5,6 +5,7 @@
 #include "fs/tree/fs.h"
 
 #define MOUNT_RESTART_LIMIT_DEFAULT 3
+#define MOUNT_OPTIONS_MAX 96
 
 enum mount_restart { MOUNT_RESTART_OFF, MOUNT_RESTART_ON, MOUNT_RESTART_UNSAID };
 
@@ -29,6 +30,8 @@ struct mount_options {
     const char *advertise_client, *listen_metrics, *progress, *listen_hosts, *advertise_hosts;
     const char *peer_certificate, *peer_key, *peer_authority;
     bool learner;
+    bool is_named[MOUNT_OPTIONS_MAX];      /* for mount_options_names */
+    const struct mount_options *as_given; /* before the mount has completed them; borrowed */
     char **texts; /* what the strings above point into; owned */
     size_t text_count;
 };
@@ -43,6 +46,19 @@ enum err_code mount_options_set(struct mount_options *options, const char *name,
                                 struct err *err) MUST_USE;
 /* Takes text, which then lives as long as options, and returns it. */
 char *mount_options_keep(struct mount_options *options, char *text);
+/* Returns true if the option with that name was given. */
+bool mount_options_names(const struct mount_options *options, const char *name);
+/* Returns the name of a given option that only the mount table has, or NULL. */
+const char *mount_options_find_of_table(const struct mount_options *options);
+/* Returns the name of an option of a remount that cannot change, and has another value than in both
+ * running and running->as_given; or NULL. data= is not compared. */
+const char *mount_options_find_change(const struct mount_options *remount,
+                                      const struct mount_options *running);
+/* Replays for watchers must pass the kernel; the filesystem refuses all other changes. */
+static inline bool mount_options_is_kernel_read_only(const struct mount_options *options)
+{
+    return options->fs.read_only && !options->fs.inotify;
+}
 /* Appends each option and a space, for completion: "ro", "timeo=", "reads=local". */
 void mount_options_list(struct buf *to);
 void mount_options_release(struct mount_options *options);

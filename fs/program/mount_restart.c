@@ -152,7 +152,8 @@ static void on_keeper_ended(struct event_poll *poll)
         return;
     mount_restart_unprepare(mount);
     mount_say(mount, LOG_LEVEL_WARNING,
-              "the keeper has ended; the mount goes on, but " NEEDS_REMOUNT);
+              "the keeper has ended; the mount goes on, but " NEEDS_REMOUNT
+              " until \"concordfs upgrade\" has started another keeper");
 }
 
 static void take_left_requests(struct mount *mount)
@@ -181,7 +182,7 @@ void mount_restart_serve(struct mount *mount)
     struct err err;
     size_t count = 0;
     alarm(0);
-    bool sends_mount = can_restart(mount) && (!mount_is_successor(mount) || has_new_journal(mount));
+    bool sends_mount = can_restart(mount) && (mount->has_new_keeper || has_new_journal(mount));
     if (mount_is_successor(mount))
         take_left_requests(mount);
     if (has_new_journal(mount))
@@ -223,7 +224,7 @@ static const char *why_no_restart(const struct mount *mount)
     if (mount->options->restart != MOUNT_RESTART_ON)
         return "off";
     if (!has_keeper(mount))
-        return "off, because the keeper has ended; " NEEDS_REMOUNT;
+        return STATUS_KEEPER_LOST "; " NEEDS_REMOUNT;
     if (!kernel_can_resend(mount->kernel))
         return "off, because requests cannot be resent; " NEEDS_REMOUNT;
     if (mount->is_serving && !mount->is_stopping && !restart_is_kept(mount->fs))

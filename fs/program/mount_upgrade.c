@@ -8,12 +8,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/program/mount_remount.h"
 #include "fs/program/mount_restart.h"
 #include "fs/restart/restart.h"
 
 #define STEP_MS 1
-#define ABANDONED_MS 1000         /* without a request of the command */
-#define FREE_BYTES_MIN (32 * MIB) /* for opening the store */
+#define ABANDONED_MS 1000 /* without a request of the command */
 
 static struct mount *mount_of(struct mount_upgrade *upgrade)
 {
@@ -62,6 +62,11 @@ static enum err_code check(struct mount_upgrade *upgrade)
     (void)!pread(upgrade->output, said, sizeof(said) - 1, 0);
     end_check(upgrade);
     upgrade->phase = UPGRADE_PAUSING;
+    bool is_able = strstr(said, HANDOVER_ABLE) != NULL;
+    restart_allow_carry(mount_of(upgrade)->fs, is_able);
+    if (status == 0 && !is_able && mount_is_remounted(mount_of(upgrade)))
+        return err_set(&upgrade->failure, ERR_INVALID,
+                       "the new program is too old to keep the options of the last remount");
     if (status == 0)
         return ERR_OK;
     return err_set(&upgrade->failure, ERR_INVALID, "the new program cannot take over: %.*s",
@@ -148,11 +153,11 @@ static enum err_code begin(struct mount_upgrade *upgrade, const char *path)
             handover_check(mount->handover, upgrade->program, upgrade->output, &upgrade->checker);
     struct statvfs disk;
     if (fstatvfs(mount->daemon->data->fd, &disk) == 0 &&
-        (geteuid() ? disk.f_bavail : disk.f_bfree) * disk.f_frsize < FREE_BYTES_MIN)
+        (geteuid() ? disk.f_bavail : disk.f_bfree) * disk.f_frsize < RESTART_FREE_BYTES_MIN)
         return err_set(
             &upgrade->failure, ERR_NO_SPACE,
             "the new daemon needs %d MiB on the disk of the data folder; free space first",
-            (int)(FREE_BYTES_MIN / MIB));
+            (int)(RESTART_FREE_BYTES_MIN / MIB));
     if (error)
         return err_set(&upgrade->failure, ERR_INVALID, "the daemon cannot run \"%s\": %s", path,
                        strerror(error));

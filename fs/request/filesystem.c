@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "fs/kernel/invalidate.h"
+#include "fs/kernel/invisible.h"
 #include "fs/kernel/notify.h"
 #include "fs/kernel/pager.h"
 #include "fs/open/conflict.h"
@@ -107,6 +108,16 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     fs->observer.may_compact = may_compact;
     fs->observer.metrics = get_metrics;
     return code;
+}
+
+/* A read-only mount lets the kernel cache names that a writable one does not. */
+void fs_set_read_only(struct fs *fs, bool read_only)
+{
+    bool has_cached =
+        fs_caches_local_names(fs) || (fs->options.read_only && fs->has_invisible_callers);
+    fs->options.read_only = read_only;
+    if (has_cached && !read_only)
+        invisible_expire_file_names(fs);
 }
 
 /* The kernel keeps the names and pages of the past, and an open file keeps its node at its

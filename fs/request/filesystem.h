@@ -15,6 +15,8 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err) M
 /* Follows a reset of the observer after which a revision may have other contents than before. Open
  * files keep what is in memory, and give ESTALE for the rest. For read-only mounts. */
 void fs_forget_versions(struct fs *fs);
+/* Changes options.read_only. To set it, no file may be open for writing. */
+void fs_set_read_only(struct fs *fs, bool read_only);
 /* Saves staged changes and cancels waiting requests. No request comes any more: the kernel is
  * unmounted or aborted. fs_is_idle turns true when the last op has ended; then close. */
 void fs_stop(struct fs *fs);

@@ -89,7 +89,13 @@ static void read_next_pages(struct gap *gap)
         struct node *node = nodes->slots[gap->slot++].item;
         if (!node || !inode_may_be_dirty(node) || !node->inode.source || node->has_lost_pages)
             continue;
-        const struct content *content = content_of(node->inode.source);
+        struct image *image = node->inode.source;
+        if (image->staging.begun || content_of(image)->is_kept) { /* it was carried (carry.h) */
+            inode_restore_twin(node, image->staging.begun ? staging_view(&image->staging)
+                                                          : &image->content->rope);
+            continue;
+        }
+        const struct content *content = image->content;
         gap->node = node_ref(node);
         content_prepare_read(content, &gap->task, content->mod_revision);
         task_submit(&gap->task, on_pages_read);

@@ -5,6 +5,7 @@
 #include "fs/lock/table.h"
 #include "fs/open/inode.h"
 #include "fs/request/dir.h"
+#include "fs/restart/carry.h"
 #include "fs/restart/format.h"
 #include "fs/restart/lost.h"
 #include "fs/special/control.h"
@@ -26,6 +27,7 @@ struct loading {
     struct arena arena;
     bool is_damaged;
     struct losses losses;
+    struct carried *carried;
 };
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): item is a name */
@@ -226,6 +228,8 @@ static void load_image(struct loading *loading, struct stored *stored)
     struct bytes key = field_get_bytes(&from);
     get_file(loading, &from, &file);
     struct node *node = node_by_id(&loading->fs->nodes, head.node);
+    if (carry_has(loading->carried, head.number))
+        head.is_unsaved = head.is_gone = false;
     stored->is_unsaved = head.is_unsaved;
     if (node && head.is_unsaved)
         lost_add_data(&loading->losses, node, file.mod_revision != 0);
@@ -238,6 +242,7 @@ static void load_image(struct loading *loading, struct stored *stored)
     struct open_file *open = node->open;
     adopt(stored, &image->record);
     get_image(&from, image);
+    carry_restore(loading->carried, image);
     struct bytes place = field_get_bytes(&from);
     for (uint64_t count = cursor_varint(&from); count > 0 && !from.failed; count--) {
         kv_rev revision = (kv_rev)cursor_varint(&from);
@@ -251,7 +256,8 @@ static void load_image(struct loading *loading, struct stored *stored)
     }
     if (head.is_coherent)
         open->coherent = image;
-    if (!image_is_rewrite(image) && !image->removed &&
+    bool is_outdated = image->content && image->content->is_outdated;
+    if (!image_is_rewrite(image) && !image->removed && !is_outdated &&
         (!open->shared || open->shared->file.mod_revision <= file.mod_revision))
         open->shared = image;
 }
@@ -434,8 +440,11 @@ enum err_code load_table(struct restart *restart, int fd, struct err *err)
         fs_say(restart->fs, LOG_LEVEL_WARNING,
                "a part of the table of open files is damaged; programs that get ESTALE or EIO must "
                "open their files again");
+    if (!code && !restart->is_crash)
+        loading.carried = carry_read(restart->fs);
     if (!code)
         load_all(&loading);
+    carry_free(loading.carried);
     for (enum record_kind kind = 0; kind < RECORD_KIND_COUNT; kind++)
         buf_release(&loading.stored[kind]);
     arena_release(&loading.arena);

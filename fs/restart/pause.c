@@ -9,6 +9,7 @@
 #include "fs/lock/shared.h"
 #include "fs/lock/table.h"
 #include "fs/open/inode.h"
+#include "fs/restart/carry.h"
 #include "fs/restart/lost.h"
 
 #define REST_MS 20 /* between two tries */
@@ -40,13 +41,18 @@ static bool may_save_now(const struct image *image)
             (!image_is_rewrite(image) && is_of_database(image->handles->fs, image->node)));
 }
 
+static bool needs_save(const struct image *image)
+{
+    return lost_is_unsaved(image) && !(image->removed && carry_takes(image));
+}
+
 /* Returns what the next daemon would lack of image, or NULL. */
 static const char *obstacle_of(const struct image *image)
 {
     const struct content *content = image->content;
-    if (lost_is_unsaved(image) || save_is_running(&image->save))
+    if (needs_save(image) || save_is_running(&image->save))
         return "has unsaved data in";
-    if (content && (content->is_kept || content->is_outdated))
+    if (content && (content->is_kept || content->is_outdated) && !carry_takes(image))
         return "has a version open that history no longer has:";
     LIST_FOR_EACH(link, &image->shown_by) {
         const struct node *node = container_of(link, struct handle, of_image)->node;
@@ -101,7 +107,7 @@ static bool is_writing(struct fs *fs, pid_t thread)
 {
     FOR_EACH_IMAGE(link, fs) {
         const struct image *image = image_at(link);
-        const struct handle *user = lost_is_unsaved(image) ? user_of(image) : NULL;
+        const struct handle *user = needs_save(image) ? user_of(image) : NULL;
         if (user && !may_save_now(image) &&
             process_has(fs->handles->processes, user->opener, thread))
             return true;
@@ -117,7 +123,7 @@ static bool begins_writing(const struct fs_op *op)
     bool writes = request->kind == KERNEL_WRITE || request->kind == KERNEL_FALLOCATE || resizes;
     if (request->kind != KERNEL_CREATE && (!writes || request->is_page))
         return false;
-    if (handle && lost_is_unsaved(handle->image) && !may_save_now(handle->image))
+    if (handle && needs_save(handle->image) && !may_save_now(handle->image))
         return false;
     return !is_writing(op->task.fs, request->pid);
 }
@@ -173,6 +179,11 @@ static void enter(struct restart *restart, enum pause_phase phase, int64_t durat
     restart->pause.until_ms = fs_now_ms() + duration_ms;
 }
 
+void restart_allow_carry(struct fs *fs, bool allows)
+{
+    fs->restart->may_carry = allows;
+}
+
 void restart_unpause(struct fs *fs)
 {
     struct restart *restart = fs->restart;
@@ -210,6 +221,9 @@ enum restart_pause restart_pause(struct fs *fs)
 enum err_code restart_hand_over(struct fs *fs, struct err *err)
 {
     struct restart *restart = fs->restart;
+    enum err_code code = carry_write(fs, err);
+    if (code)
+        return code;
     restart_note_told(restart);
     LIST_FOR_EACH(link, &fs->ops) {
         const struct fs_op *op = container_of(link, struct fs_op, link);
@@ -220,8 +234,10 @@ enum err_code restart_hand_over(struct fs *fs, struct err *err)
         (void)table_put(restart->table, 0, buf_bytes(&restart->scratch));
     }
     records_commit(&fs->nodes.records, NULL);
-    if (!restart_is_kept(fs))
+    if (!restart_is_kept(fs)) {
+        carry_remove(fs);
         return err_set(err, ERR_IO, "there is no memory for the table of open files");
+    }
     restart_forget(fs);
     mount_lease_leave(&fs->locks->lease);
     mount_lease_leave(&fs->handles->uploads.lease);

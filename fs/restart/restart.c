@@ -3,6 +3,7 @@
 
 #include "fs/kernel/invisible.h"
 #include "fs/kernel/notify.h"
+#include "fs/restart/carry.h"
 #include "fs/restart/load.h"
 #include "fs/restart/lost.h"
 #include "fs/special/stream.h"
@@ -246,6 +247,7 @@ enum err_code restart_load(struct fs *fs, int fd, bool is_crash, struct err *err
 void restart_attach(struct fs *fs)
 {
     struct restart *restart = fs->restart;
+    carry_remove(fs);
     restart->observer = fs->observer;
     fs->observer.changed = on_changed;
     fs->observer.moved = on_moved;

@@ -10,7 +10,8 @@
  *   T2  A commit is a state between two steps of the loop. It says which renames the nodes have
  *       followed, so none is followed twice, and none is missed while history has it.
  *   T3  A change that a dead daemon has read is never executed.
- *   T4  Unsaved data is never passed on. Whoever has written or read it gets errors (lost.h).
+ *   T4  A crash passes no unsaved data on. Whoever has written or read it gets errors (lost.h). An
+ *       upgrade waits until it is saved, or passes it on if its file is deleted (carry.h).
  *
  * Loop thread only.
  */
@@ -59,6 +60,10 @@ enum restart_pause {
     RESTART_PAUSED,   /* nothing is unsaved or in flight, until the loop goes on */
 };
 
+#define RESTART_FREE_BYTES_MIN (32 * MIB) /* that the next daemon needs to open the store */
+
+/* Says whether the next program takes deleted files over (carry.h). If not, they are in the way. */
+void restart_allow_carry(struct fs *fs, bool allows);
 /* Works towards RESTART_PAUSED; call it about once a millisecond. It saves appends, and holds new
  * writers back, each time for less than RESTART_HOLD_MS. */
 #define RESTART_HOLD_MS 500
@@ -68,8 +73,8 @@ void restart_unpause(struct fs *fs);
 /* Appends what is in the way, with its processes. */
 void restart_describe(struct fs *fs, struct buf *ret);
 /* Follows RESTART_PAUSED and restart_keep. Adds the waiting requests to the table, and closes it.
- * Go on with kernel_leave and fs_abandon, which then releases no locks. Errors: IO; the filesystem
- * can go on then. */
+ * Go on with kernel_leave and fs_abandon, which then releases no locks. Errors: IO, NO_SPACE; the
+ * filesystem can go on then. */
 enum err_code restart_hand_over(struct fs *fs, struct err *err) MUST_USE;
 
 /* Cancels its own work, and includes restart_forget. */

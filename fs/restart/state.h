@@ -26,7 +26,8 @@ struct restart {
     struct record state_record, facts_record;
     struct table *table; /* NULL: it is not kept */
     struct buf scratch;
-    kv_rev heard; /* the last change that this daemon has passed on, or need not */
+    bool may_carry; /* the next program reads the file of carry.h */
+    kv_rev heard;   /* the last change that this daemon has passed on, or need not */
     struct fs_timer told_timer;
 
     /* The filesystem's own, which this module wraps. */

@@ -125,6 +125,13 @@ void piece_on_sent(struct piece *piece, struct pieces *pieces)
     enlist(piece, pieces);
 }
 
+void piece_on_resumed(struct piece *piece)
+{
+    CHECK(piece_is_stored(piece));
+    piece->of->sent_count += piece->state != PIECE_SENT;
+    piece->state = PIECE_SENT;
+}
+
 void piece_on_published(struct piece *piece)
 {
     CHECK(piece_is_stored(piece));

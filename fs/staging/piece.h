@@ -73,6 +73,9 @@ void piece_uncache(struct piece *piece);
 enum err_code piece_keep(struct piece *piece, struct share *share, struct bytes bytes) MUST_USE;
 /* Notes that the store has a QUEUED piece by its id, and frees its bytes. */
 void piece_on_sent(struct piece *piece, struct pieces *pieces);
+/* Notes that an earlier daemon has sent the piece, which piece_get has returned, and not published
+ * it. Can be repeated. */
+void piece_on_resumed(struct piece *piece);
 /* Notes that a saved value names a stored piece. */
 void piece_on_published(struct piece *piece);
 

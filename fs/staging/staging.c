@@ -179,6 +179,16 @@ void staging_begin_empty(struct staging *staging, struct share *share)
     staging->begun = true;
 }
 
+void staging_restore(struct staging *staging, struct share *share, struct rope *view, enum staging_kind kind)
+{
+    CHECK(!staging->begun);
+    staging_begin_empty(staging, share);
+    staging->view = *view;
+    *view = (struct rope){0};
+    staging->live.kind = kind == STAGING_NONE || is_whole(kind) ? kind : STAGING_FIXED;
+    staging->wrote = kind != STAGING_NONE;
+}
+
 enum err_code staging_begin(struct staging *staging, struct share *share, const struct rope *base)
 {
     if (staging->begun)

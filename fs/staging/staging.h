@@ -104,6 +104,8 @@ void staging_release(struct staging *staging);
 enum err_code staging_begin(struct staging *staging, struct share *share, const struct rope *base) MUST_USE;
 /* Lets the view begin empty. */
 void staging_begin_empty(struct staging *staging, struct share *share);
+/* Begins with the view of an earlier daemon, which it takes. The operations of kind are not known, so they are FIXED. */
+void staging_restore(struct staging *staging, struct share *share, struct rope *view, enum staging_kind kind);
 /* TOO_BIG: the file would be larger than size_max. NO_SPACE: the share is used up. Nothing has changed then. IO: the
  * disk has failed; what stood where the data goes is undefined. */
 enum err_code staging_truncate(struct staging *staging, uint64_t size) MUST_USE;

@@ -212,6 +212,25 @@ kill -9 "$daemon"
 ends_with 137 "of the keeper"
 until_true "the daemon notices it" grep "keeper has ended; a crash needs a remount" "$mnt/.fs/status"
 logged "the keeper has ended"
+ends 0 "$program" health "$mnt"
+holds "health" "$(cat "$work/out")" "healthy: quorum: yes, alone; warning: the keeper has ended"
+
+say "an upgrade starts another one"
+exec 3<"$mnt/file"
+ends 0 "$program" upgrade "$mnt"
+is "health" "$("$program" health "$mnt")" "healthy: quorum: yes, alone"
+daemon=$(field keeper)
+await_keeper
+crash
+ends 0 cat <&3
+exec 3<&-
+[ "$(cat "/proc/$(cat "$data/lock")/oom_score_adj")" -gt "$(cat "/proc/$daemon/oom_score_adj")" ] ||
+    wrong "the kernel would not kill the daemon before its keeper"
+
+say "without a keeper, a crash is final"
+kill -9 "$daemon"
+daemon=
+until_true "the daemon notices it" grep "keeper has ended" "$mnt/.fs/status"
 echo 2 >"$mnt/other"
 crash
 fails_with "not connected\|connection abort" cat "$mnt/file"

@@ -42,6 +42,10 @@ if [ "$(field restart)" = on ]; then
     is "restarts and upgrades" "$(field restarts) $(field upgrades)" "1 1"
     runs_next "$(cat "$data/lock")" || wrong "the old program was restarted"
 fi
+
+say "deleted files that are open"
+ends 0 python3 "$SRCDIR/tests/mount/deleted.py" "$next" "$mnt"
+is "what they leave" "$(ls "$mnt" "$mnt/.fs/conflicts" | grep -v : | xargs) $(find "$data" -name open-files)" "file "
 stop_mount
 
 say "without a keeper"

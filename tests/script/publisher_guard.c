@@ -196,7 +196,7 @@ static void test_kinds(void)
     holds("the status has no text", response.status.size == 0);
     REFUSED((struct socket_request){.kind = SOCKET_STOP});
     REFUSED(((struct socket_request){.kind = SOCKET_COMPACT, .compact.revision = 2}));
-    for (int action = SOCKET_MOUNT_ADOPT; action <= SOCKET_MOUNT_UPGRADE; action++)
+    for (int action = SOCKET_MOUNT_ADOPT; action <= SOCKET_MOUNT_REMOUNT; action++)
         REFUSED(((struct socket_request){.kind = SOCKET_MOUNT, .mount.action = action}));
     for (int action = SOCKET_MEMBER_LIST; action < SOCKET_MEMBER_REPORTS; action++)
         REFUSED(((struct socket_request){.kind = SOCKET_MEMBER, .member.action = action}));

@@ -37,6 +37,11 @@ for mount in $mounts; do
     done
 done
 
+say "systemd reloads the line of fstab, and mount(8) finds the helper without one"
+must systemctl reload mnt-fstab.mount
+must mount -o remount,noexec /mnt/cfg
+holds "the flags" "$(output_of findmnt -n -o OPTIONS /mnt/cfg)" noexec
+
 say "the daemons are killed"
 for mount in $mounts; do
     must bash -c "kill -9 $(daemon_of "$mount")"

@@ -1,0 +1,152 @@
+#include "fs/program/mount_remount.h"
+
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "cluster/platform/textfile.h"
+#include "fs/open/handle.h"
+#include "fs/request/filesystem.h"
+
+#define REMOUNT_FILE "remounted"
+
+static unsigned long flags_of(const struct mount_options *options)
+{
+    return MS_NOATIME | (mount_options_is_kernel_read_only(options) ? MS_RDONLY : 0UL) |
+           (options->no_exec ? MS_NOEXEC : 0UL) | (options->is_sync ? MS_SYNCHRONOUS : 0UL) |
+           (options->allow_dev_suid ? 0UL : MS_NOSUID | MS_NODEV);
+}
+
+static bool has_same_flags(const struct mount_options *left, const struct mount_options *right)
+{
+    return left->fs.read_only == right->fs.read_only && left->no_exec == right->no_exec &&
+           left->is_sync == right->is_sync;
+}
+
+/* As for any filesystem, noexec and sync end unless they are named. */
+static void take_flags(const struct mount *mount, const struct mount_options *named,
+                       struct mount_options *to)
+{
+    if (!mount->handover->is_client &&
+        (mount_options_names(named, "ro") || mount_options_names(named, "rw")))
+        to->fs.read_only = named->fs.read_only;
+    to->no_exec = named->no_exec;
+    to->is_sync = named->is_sync;
+}
+
+bool mount_is_remounted(const struct mount *mount)
+{
+    struct mount_options first = *mount->options->as_given;
+    first.fs.read_only |= mount->handover->is_client;
+    return !has_same_flags(&first, mount->options);
+}
+
+/* ---- the file ---- */
+
+static enum err_code store(const struct mount *mount, const struct mount_options *options,
+                           struct err *err)
+{
+    struct disk *disk = NULL;
+    struct buf text = {0};
+    buf_append_format(&text, "%s,%s,%s\n", options->fs.read_only ? "ro" : "rw",
+                      options->no_exec ? "noexec" : "exec", options->is_sync ? "sync" : "async");
+    enum err_code code = disk_posix_new(mount->daemon->data->route, &disk, err);
+    if (!code)
+        code = textfile_write(disk, REMOUNT_FILE, buf_bytes(&text), err);
+    disk_posix_free(disk);
+    buf_release(&text);
+    return code;
+}
+
+static enum err_code load(struct mount *mount, struct disk *disk, struct err *err)
+{
+    struct mount_options stored;
+    struct buf text = {0};
+    mount_options_init(&stored, 0, 0, false);
+    enum err_code code = textfile_read(disk, REMOUNT_FILE, &text, err);
+    char *line = mount_options_keep(&stored, bytes_to_text(buf_bytes(&text)));
+    line[strcspn(line, "\n")] = '\0';
+    if (!code)
+        code = mount_options_parse(&stored, line, err);
+    if (!code)
+        take_flags(mount, &stored, mount->options);
+    mount_options_release(&stored);
+    buf_release(&text);
+    return code;
+}
+
+void mount_remount_recall(struct mount *mount)
+{
+    struct disk *disk = NULL;
+    struct err err = {0};
+    enum err_code code = disk_posix_new(mount->daemon->data->route, &disk, &err);
+    if (!code)
+        code = load(mount, disk, &err);
+    disk_posix_free(disk);
+    if (!code || code == ERR_NOT_FOUND)
+        return;
+    mount->options->fs.read_only = true;
+    err_wrap(&err, code, "the last remount is not known, so the mount is read-only");
+    mount_say(mount, LOG_LEVEL_WARNING, err.text);
+}
+
+void mount_remount_forget(const struct mount *mount)
+{
+    (void)unlinkat(mount->daemon->data->fd, REMOUNT_FILE, 0);
+}
+
+/* ---- the request ---- */
+
+static enum err_code check(const struct mount *mount, const struct mount_options *named,
+                           const struct mount_options *next, struct err *err)
+{
+    const struct mount_options *now = mount->options;
+    const char *fixed = mount_options_find_change(named, now);
+    if (fixed)
+        return err_set(err, ERR_CONFLICT,
+                       "a remount cannot change the option \"%s\"; unmount, and mount again",
+                       fixed);
+    /* mount(8) says rw by itself, unless fstab or the mount table says ro. */
+    if (mount->handover->is_client && now->as_given->fs.read_only && !named->fs.read_only &&
+        mount_options_names(named, "rw") && !mount_options_find_of_table(named))
+        return err_set(err, ERR_CONFLICT, "a client mount is always read-only");
+    if (!mount->is_serving || mount->is_stopping || mount->upgrade.phase != UPGRADE_NONE)
+        return err_set(err, ERR_BUSY, "the daemon is starting, stopping or being upgraded");
+    if (next->fs.read_only && !now->fs.read_only && handles_have_writers(mount->fs))
+        return err_set(err, ERR_BUSY, "the mount is busy: a file is open for writing");
+    return ERR_OK;
+}
+
+static enum err_code apply(struct mount *mount, const struct mount_options *next, struct err *err)
+{
+    if (has_same_flags(next, mount->options))
+        return ERR_OK;
+    enum err_code code = store(mount, next, err);
+    if (code)
+        return code;
+    mount->options->fs.read_only = next->fs.read_only;
+    mount->options->no_exec = next->no_exec;
+    mount->options->is_sync = next->is_sync;
+    fs_set_read_only(mount->fs, next->fs.read_only);
+    fs_say(mount->fs, LOG_LEVEL_NOTICE, "remounted %s%s%s", next->fs.read_only ? "ro" : "rw",
+           next->no_exec ? ",noexec" : "", next->is_sync ? ",sync" : "");
+    return ERR_OK;
+}
+
+enum err_code mount_remount(struct mount *mount, const struct socket_mount *request,
+                            struct buf *ret, struct err *err)
+{
+    struct mount_options named, next = *mount->options;
+    mount_options_init(&named, 0, 0, false);
+    named.is_sloppy = true; /* the command has checked the words */
+    enum err_code code = mount_options_parse(
+        &named, mount_options_keep(&named, bytes_to_text(request->program)), err);
+    take_flags(mount, &named, &next);
+    buf_append_format(ret, "%lu %lu", flags_of(mount->options), flags_of(&next));
+    if (!code)
+        code = check(mount, &named, &next, err);
+    if (!code && request->token)
+        code = apply(mount, &next, err);
+    mount_options_release(&named);
+    return code;
+}

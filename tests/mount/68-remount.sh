@@ -1,0 +1,108 @@
+#!/bin/sh
+# mount -o remount, with the real mount(8): for a line of fstab, without one, and for a client mount.
+# shellcheck disable=SC2016
+[ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/client.sh
+. "$(dirname "$0")/client.sh"
+mkdir "$work/sbin" "$work/bind"
+ln -s "$program" "$work/sbin/mount.concordfs"
+ln -s "$program" "$work/sbin/mount.fuse.concordfs"
+mount -t overlay -o "lowerdir=$work/sbin:/sbin" overlay /sbin || skip "the helper cannot be installed"
+export LIBMOUNT_FSTAB="$work/fstab"
+web=$work/web
+line() { echo "concordfs:/ $1 concordfs $2 0 0" >"$LIBMOUNT_FSTAB"; }
+flags() { findmnt -n -o OPTIONS "$1" | tr , '\n' | grep -x 'ro\|noexec\|sync\|nosuid' | sort | xargs; }
+writes() { ends 0 sh -c 'echo "$1" >"$0"' "$mnt/file" "$1"; }
+is_read_only() { fails_with "Read-only" sh -c 'echo 0 >"$0"' "$mnt/file" && fails_with "Read-only" rm "$mnt/file"; }
+crash() {
+    [ "$(field "$1" restart)" = on ] || return 0
+    restarts=$(field "$1" restarts)
+    kill -9 "$(cat "$(field "$1" data)/lock")"
+    is "the restarts" "$(field "$1" restarts)" $((restarts + 1))
+}
+
+say "unchanged options"
+options=data=$data,timeo=7s,reads=local,listen_hosts=127.0.0.1:2390,_netdev,nofail
+line "$mnt" "$options"
+fails_with "no concordfs is mounted there" "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -o remount
+mount "$mnt"
+note_client "$mnt"
+mount --bind "$mnt" "$work/bind"
+writes 1
+printf '#!/bin/sh\n' >"$mnt/script" && chmod +x "$mnt/script"
+exec 3<"$mnt/file"
+for _ in 1 2 3; do ends 0 mount -o remount "$mnt"; done
+ends 0 mount -o "remount,timeo=7000ms,data=$data/" "$mnt"
+is "the open file, and the flags" "$(cat <&3) $(flags "$mnt")" "1 nosuid"
+
+say "an option that cannot change"
+for option in timeo=9s prefix=/app/ "data=$work" noallow_other inotify=off dev_suid; do
+    fails_with "cannot change the option \"${option%%=*}\"" mount -o "remount,ro,noexec,$option" "$mnt"
+done
+fails_with "unknown mount option" mount -o remount,ro,nonsense "$mnt"
+exec 3>>"$mnt/file"
+fails_with "open for writing" mount -o remount,ro,noexec "$mnt"
+exec 3>&-
+is "the flags" "$(flags "$mnt")" nosuid
+writes 2
+
+say "ro, noexec and sync last through a crash and an upgrade"
+ends 0 mount -o remount,ro,noexec,sync "$mnt"
+is_read_only
+fails_with "Read-only" touch "$work/bind/new"
+fails_with "Permission denied" env "$mnt/script"
+crash "$mnt"
+ends 0 "$program" upgrade "$mnt"
+is_read_only
+is "the flags" "$(flags "$mnt")" "noexec nosuid sync"
+concordfs put /file 3 >/dev/null
+until_true "a change from elsewhere" grep -qx 3 "$mnt/file"
+ends 0 mount -o remount "$mnt"
+writes 4
+ends 0 "$mnt/script"
+is "the flags" "$(flags "$mnt")" nosuid
+
+say "a bind mount has flags of its own"
+ends 0 mount -o remount,bind,ro "$work/bind"
+fails_with "Read-only" touch "$work/bind/new"
+writes 5
+umount "$work/bind"
+
+say "a new mount forgets them; without inotify, the mount table shows ro"
+ends 0 mount -o remount,ro "$mnt"
+"$program" umount "$mnt"
+line "$mnt" "$options,inotify=off"
+mount "$mnt"
+ends 0 "$program" upgrade "$mnt"
+writes 6
+ends 0 mount -o remount,ro "$mnt"
+is "the flags" "$(flags "$mnt")" "nosuid ro"
+
+say "without a line in fstab"
+: >"$LIBMOUNT_FSTAB"
+ends 0 mount -o remount,noexec "$mnt"
+is "the flags" "$(flags "$mnt")" "noexec nosuid ro"
+ends 0 mount -o remount,rw,exec "$mnt"
+is "the flags" "$(flags "$mnt")" nosuid
+writes 7
+
+say "a client mount keeps its owner, and stays read-only"
+mkdir "$app" "$web"
+echo 8080 >"$app/port"
+until_true "an invitation" invite
+line "$web" "join=$invitation,owner=12:34,reads=lease,ro"
+mount "$web"
+note_client "$web"
+ends 0 mount -o remount "$web"
+fails_with 'cannot change the option "owner"' mount -o remount,owner=56 "$web"
+fails_with "always read-only" mount -o remount,rw "$web"
+: >"$LIBMOUNT_FSTAB"
+ends 0 mount -o remount,noexec "$web"
+crash "$web"
+is "the owner and the flags" "$(stat -c %u:%g "$web/port") $(flags "$web")" "12:34 noexec nosuid"
+fails_with "Read-only" touch "$web/new"
+"$program" umount "$web"
+"$program" umount "$mnt"
+finish

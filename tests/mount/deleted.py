@@ -1,0 +1,91 @@
+"""usage: deleted.py PROGRAM MOUNT. Deleted and replaced files stay as they are through upgrades."""
+import mmap
+import os
+import random
+import subprocess
+import sys
+import tempfile
+
+program, mount = sys.argv[1:]
+os.chdir(mount)
+MIB = 1 << 20
+wanted = {}  # descriptor: content
+
+
+def run(command, *words):
+    subprocess.run([program, command, "--data", mount, *words], check=True, stdout=subprocess.DEVNULL)
+
+
+def write(file, offset, size):
+    data = random.randbytes(size)
+    assert os.pwrite(file, data, offset) == size
+    content = wanted[file]
+    content.extend(bytes(max(0, offset - len(content))))
+    content[offset:offset + size] = data
+
+
+def make(name, size, flags=os.O_RDWR):
+    """Saves a file, and opens it again."""
+    data = random.randbytes(size)
+    with open(name, "wb") as file:
+        file.write(data)
+    file = os.open(name, flags)
+    wanted[file] = bytearray(data)
+    return file
+
+
+def create(name):
+    file = os.open(name, os.O_RDWR | os.O_CREAT)
+    wanted[file] = bytearray()
+    return file
+
+
+def compact():
+    with open("other", "w") as file:
+        file.write(str(random.random()))
+    with open(".fs/revision") as file:
+        run("compact", file.read().strip())
+
+
+def compare(when):
+    for file, content in wanted.items():
+        status = os.fstat(file)
+        assert (status.st_size, status.st_nlink) == (len(content), 0), (when, file, status)
+        assert os.pread(file, len(content) + 1, 0) == content, (when, file)
+
+
+never_saved, empty, uploaded = create("never-saved"), create("empty"), create("uploaded")
+write(never_saved, 0, 100)
+write(uploaded, 0, 4 * MIB)
+small, large = make("small", 1000), make("large", 3 * MIB)
+reader, large_reader = make("reader", 1000, os.O_RDONLY), make("large-reader", 2 * MIB, os.O_RDONLY)
+os.rename("reader", "large-reader")
+for name in "never-saved", "empty", "uploaded", "small", "large", "large-reader":
+    os.unlink(name)
+write(small, 500, 1000)
+write(large, MIB, 10)
+write(large, 5 * MIB, 10)
+os.fchmod(small, 0o604)
+temporary = tempfile.TemporaryFile(dir=".")
+mapped = temporary.fileno()
+wanted[mapped] = bytearray()
+write(mapped, 0, 3 * 4096)
+memory = mmap.mmap(mapped, 0)
+
+for step in range(3):
+    memory[step] = wanted[mapped][step] = step
+    run("upgrade")
+    memory.flush()
+    compare(f"after upgrade {step}")
+    assert os.fstat(small).st_mode & 0o777 == 0o604
+    for file in never_saved, uploaded, small, large:
+        write(file, len(wanted[file]) - 10, 20)
+        os.fsync(file)
+    compact()
+    compare(f"after compaction {step}")
+
+memory.close()
+temporary.close()
+for file in wanted.keys() - {mapped}:
+    os.close(file)
+os.unlink("other")
