@@ -45,7 +45,7 @@ fi
 
 say "deleted files that are open"
 ends 0 python3 "$SRCDIR/tests/mount/deleted.py" "$next" "$mnt"
-is "what they leave" "$(ls "$mnt" "$mnt/.fs/conflicts" | grep -v : | xargs) $(find "$data" -name open-files)" "file "
+is "what they leave" "$(ls "$mnt")$(ls "$mnt/.fs/conflicts")$(find "$data" -name open-files)" file
 stop_mount
 
 say "without a keeper"

@@ -9,14 +9,14 @@ import tempfile
 program, mount = sys.argv[1:]
 os.chdir(mount)
 MIB = 1 << 20
-wanted = {}  # descriptor: content
+wanted: dict[int, bytearray] = {}  # descriptor: content
 
 
-def run(command, *words):
+def run(command: str, *words: str) -> None:
     subprocess.run([program, command, "--data", mount, *words], check=True, stdout=subprocess.DEVNULL)
 
 
-def write(file, offset, size):
+def write(file: int, offset: int, size: int) -> None:
     data = random.randbytes(size)
     assert os.pwrite(file, data, offset) == size
     content = wanted[file]
@@ -24,30 +24,30 @@ def write(file, offset, size):
     content[offset:offset + size] = data
 
 
-def make(name, size, flags=os.O_RDWR):
+def make(name: str, size: int, flags: int = os.O_RDWR) -> int:
     """Saves a file, and opens it again."""
     data = random.randbytes(size)
-    with open(name, "wb") as file:
-        file.write(data)
+    with open(name, "wb") as output:
+        output.write(data)
     file = os.open(name, flags)
     wanted[file] = bytearray(data)
     return file
 
 
-def create(name):
+def create(name: str) -> int:
     file = os.open(name, os.O_RDWR | os.O_CREAT)
     wanted[file] = bytearray()
     return file
 
 
-def compact():
+def compact() -> None:
     with open("other", "w") as file:
         file.write(str(random.random()))
     with open(".fs/revision") as file:
         run("compact", file.read().strip())
 
 
-def compare(when):
+def compare(when: str) -> None:
     for file, content in wanted.items():
         status = os.fstat(file)
         assert (status.st_size, status.st_nlink) == (len(content), 0), (when, file, status)

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash disable=SC2016,SC2154
 # The section "Containers" of the guide. The member and the host's client mount have a network of their own.
 power_off
 unshare --net sh -c 'ip link set lo up && exec sleep 600' &
