@@ -47,7 +47,7 @@ static bool set_flags(const char *mountpoint, unsigned long flags)
 static enum err_code remount(struct client *client, const char *mountpoint, const char *options,
                              struct err *err)
 {
-    struct flags_change flags;
+    struct flags_change flags = {0};
     enum err_code code = request(client, options, false, &flags, err);
     if (code)
         return code;
@@ -75,7 +75,7 @@ int cmd_remount(const struct mount_arguments *arguments)
     enum err_code code = mountpoint_is_ours(mountpoint)
                              ? client_find(mountpoint, &data, &err)
                              : err_set(&err, ERR_INVALID, "no concordfs is mounted there");
-    if (!code && named && !is_same_folder(named, data))
+    if (data && named && !is_same_folder(named, data))
         code = err_set(&err, ERR_CONFLICT,
                        "a remount cannot change the option \"data\"; the data is in \"%s\"", data);
     if (!code)
