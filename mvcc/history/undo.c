@@ -407,21 +407,59 @@ static enum err_code decide(const struct undo *undo, const struct states *states
     return ERR_OK;
 }
 
+/* Finds whether a rename has taken away what the revisions created at the path. It then still
+ * exists, under a name that is not theirs to change. */
+static enum err_code was_moved_away(const struct undo *undo, const struct states *states, bool *ret)
+{
+    const struct history_source *source = &undo->scratch;
+    const struct touch *path = &states->path;
+    struct head head;
+    struct note note = {0};
+    *ret = false;
+    if (states->base.state.exists || !states->result.state.exists || states->current.state.exists)
+        return ERR_OK;
+    enum key_part part = path->is_directory         ? PART_DIRECTORY
+                         : states->result.has_value ? PART_VALUE
+                                                    : PART_RECORD;
+    enum err_code code = index_newest(source->view, part_key(part, path->key, source->arena),
+                                      source->newest, &head, source->err);
+    if (code || head.mod.main <= path->revision)
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    struct history_point end = {.revision = head.mod.main};
+    code = history_read_note(source, &end);
+    if (code || !note_decode(end.note, source->arena, &note))
+        return code;
+    for (size_t i = 0; i < note.rename_count && !*ret; i++) {
+        const struct note_rename *rename = &note.renames[i];
+        *ret = !rename->is_link &&
+               (history_scope_contains(&(struct history_scope){HISTORY_TREE, rename->from},
+                                       path->key) ||
+                (rename->is_exchange &&
+                 history_scope_contains(&(struct history_scope){HISTORY_TREE, rename->to},
+                                        path->key)));
+    }
+    return ERR_OK;
+}
+
 static enum err_code plan_path(struct undo *undo, const struct touch *touches, size_t count)
 {
     struct states states = {.path = touches[count - 1]};
     enum history_obstacle obstacle = HISTORY_NO_OBSTACLE;
-    bool is_interrupted;
+    bool is_interrupted, is_moved = false;
     enum err_code code = find_interruption(undo, touches, count, &is_interrupted);
     arena_clear(undo->scratch.arena);
     if (!code)
         code = read_states(undo, touches[0].revision, &states);
+    if (!code)
+        code = was_moved_away(undo, &states, &is_moved);
     struct tree_pair pair = {.key = states.path.key,
                              .is_directory = states.path.is_directory,
                              .before = states.current,
                              .after = states.base};
     if (!code && is_interrupted)
         obstacle = tree_pair_has_lease(&pair) ? HISTORY_HAS_LEASE : HISTORY_CHANGED_BETWEEN;
+    else if (is_moved)
+        obstacle = HISTORY_CHANGED_SINCE;
     else if (!code)
         code = decide(undo, &states, &pair, &obstacle);
     bool revives = pair.after.state.exists && (pair.aspects & (WHOLE | HISTORY_CONTENT));

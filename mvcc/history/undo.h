@@ -6,7 +6,8 @@
  *     current
  *
  * What differs between base and result goes back to the base, unless it differs between result and
- * current too. A file has two such parts, its content and its attributes.
+ * current too. A file has two such parts, its content and its attributes. What they created and
+ * others have renamed is an overlap too.
  *
  * Renames are reversed instead (plan.moves), all or none. This requires that:
  *   - no other of the revisions has changed anything at, below or above their names;

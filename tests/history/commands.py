@@ -81,7 +81,7 @@ def merge(before: State | None, after: State | None, now: State | None) -> tuple
                  else before.attributes), overlaps
 
 
-def predict(command: Command, path: str, now: Tree) -> tuple[Tree, set[str]]:
+def predict(command: Command, path: str, now: Tree, moved: set[str]) -> tuple[Tree, set[str]]:
     """Return the tree after the undo of the command below path, and the names that overlap."""
     tree, overlaps = dict(now), set()
     changed = command.changed()
@@ -91,7 +91,7 @@ def predict(command: Command, path: str, now: Tree) -> tuple[Tree, set[str]]:
                   and name not in now and name not in command.after]
     for name in names:
         state, is_overlap = merge(command.before.get(name), command.after.get(name), now.get(name))
-        if is_overlap:
+        if is_overlap or (name in moved and name not in command.before):
             overlaps.add(name)
         tree.pop(name, None)
         tree |= {name: state} if state else {}
@@ -140,6 +140,7 @@ class CommandDay:
         self.sources = mounts.path("sources")
         self.tops = {host: mounts.path(host) + "/commands" for host in HOSTS}
         self.commands: list[Command] = []
+        self.moved: set[str] = set()  # names that a rename has left free
         self.failures: list[str] = []
         self.counts = dict.fromkeys(["commands", "interleaved", "equal", "refused"], 0)
         for project in PROJECTS:
@@ -203,6 +204,12 @@ class CommandDay:
         return subprocess.Popen(words, cwd=folder, stdin=subprocess.DEVNULL,
                                 env={**os.environ, "GIT_INDEX_FILE": index})
 
+    def add(self, command: Command) -> None:
+        self.commands.append(command)
+        self.moved -= set(command.after)
+        if command.move:
+            self.moved |= set(command.before) - set(command.after)
+
     def run_round(self) -> None:
         commands = {}
         for host, project in zip(HOSTS, self.rng.sample(PROJECTS, len(HOSTS))):
@@ -233,7 +240,7 @@ class CommandDay:
                 for entry in made)
             if own and not (may_have_paused and command.words[0] in ("vi", "git")):
                 command.revision = self.rng.choice(own)
-            self.commands.append(command)
+            self.add(command)
 
     def choose_arguments(self, command: Command) -> tuple[list[str], str]:
         """Return the arguments of undo, and the path that they select."""
@@ -253,7 +260,7 @@ class CommandDay:
         if move and (self.birth_of(move[1]) != command.birth or not (
                 move[0].count("/") == 1 or is_folder(now.get(os.path.dirname(move[0]))))):
             move = None
-        wanted, overlaps = predict_move(*move, now) if move else predict(command, path, now)
+        wanted, overlaps = predict_move(*move, now) if move else predict(command, path, now, self.moved)
         before, begin = self.revision(), time.time_ns()
         result = subprocess.run([self.program, "undo", "--json", *arguments], cwd=self.any_top(),
                                 capture_output=True, check=False)
@@ -274,8 +281,8 @@ class CommandDay:
                     and os.lstat(f"{top}/{name}").st_mtime_ns < begin):
                 return f"{what}{name} has an old modification time"
         if wanted != now:
-            self.commands.append(Command(["undo"], command.project, now, wanted, before + 1,
-                                         (move[1], move[0]) if move else None, command.birth))
+            self.add(Command(["undo"], command.project, now, wanted, before + 1,
+                             (move[1], move[0]) if move else None, command.birth))
         self.counts["refused" if overlaps else "equal"] += 1
         return ""
 

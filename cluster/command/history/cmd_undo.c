@@ -266,7 +266,7 @@ static void print_result(struct undo_command *command)
         print_text(command, buf_bytes(&again));
     buf_release(&again);
     fflush(stdout);
-    if (undo->changes.count && !undo->overlap_count && undo->wanted_count <= 1 &&
+    if (!undo->overlap_count && undo->wanted_count <= 1 &&
         (!undo->wanted_count || undo->wanted->first == undo->wanted->last))
         advise_of_series(&command->advice);
 }
