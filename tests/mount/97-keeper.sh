@@ -100,12 +100,13 @@ echo head >"$mnt/log"
 ln "$mnt/linked" "$mnt/link"
 python3 -c 'import os, signal, sys
 os.chdir(sys.argv[1])
-for name, flag in ("fresh", os.O_TRUNC), ("next/b", os.O_TRUNC), ("linked", os.O_TRUNC), ("log", os.O_APPEND):
-    os.write(os.open(name, os.O_WRONLY | os.O_CREAT | flag), b"body")
+for name in "fresh", "next/b", "linked":
+    os.write(os.open(name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC), b"body")
 os.write(os.open("live/temporary", os.O_RDWR), b"in place")
 scratch = os.open("scratch", os.O_RDWR | os.O_CREAT)
 os.write(scratch, b"never meant to be saved")
 os.unlink("scratch")
+os.write(os.open("log", os.O_WRONLY | os.O_APPEND), b"body")  # last, because an append is soon saved
 os.kill(int(sys.argv[2]), signal.SIGKILL)' "$mnt" "$(cat "$data/lock")"
 echo footer >>"$mnt/fresh"
 echo footer >>"$mnt/log"
