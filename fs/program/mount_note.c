@@ -151,12 +151,12 @@ static bool is_mounted(const struct note *note)
     return mountpoint_device(note->mountpoint, &device) && device == note->device;
 }
 
-static enum err_code wait_for_end(const struct note *note, const char *state, struct err *err)
+static enum err_code wait_for_end(const struct note *note, const char *state, const char *advice, struct err *err)
 {
     for (int waited = 0; process_start(note->process) == note->start; waited += LOOK_MS) {
         if (waited >= MOUNT_NOTE_WAIT_MS)
-            return err_set(err, ERR_BUSY, "process %d %s \"%s\", and has not ended after %d s", note->process, state,
-                           note->mountpoint, MOUNT_NOTE_WAIT_MS / 1000);
+            return err_set(err, ERR_BUSY, "process %d %s \"%s\", and has not ended after %d s%s", note->process, state,
+                           note->mountpoint, MOUNT_NOTE_WAIT_MS / 1000, advice);
         nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * NS_PER_MS}, NULL);
     }
     return ERR_OK;
@@ -168,12 +168,13 @@ enum err_code mount_note_let_go(const char *data, struct err *err)
     if (!read_note(data, &note) || process_start(note.process) != note.start)
         return ERR_OK;
     bool was_killed = note.device && process_is_stuck(note.process, note.start);
+    const char *advice = ". A bind mount or a container may still use it: unmount that, or run \"concordfs stop\"";
     if (!was_killed)
-        return is_mounted(&note) ? ERR_OK : wait_for_end(&note, "no longer serves", err);
+        return is_mounted(&note) ? ERR_OK : wait_for_end(&note, "no longer serves", advice, err);
     if (!remount_abort(note.mountpoint, note.device))
         return err_set(err, ERR_DENIED,
                        "process %d was killed while it served \"%s\", and the kernel still holds it: end it "
                        "with \"umount -f %s\", as root or as who mounted it",
                        note.process, note.mountpoint, note.mountpoint);
-    return wait_for_end(&note, "was killed while it served", err);
+    return wait_for_end(&note, "was killed while it served", "", err);
 }

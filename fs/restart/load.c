@@ -235,7 +235,7 @@ static void load_image(struct loading *loading, struct stored *stored)
         lost_add_data(&loading->losses, node, file.mod_revision != 0);
     if (node && head.is_gone)
         node_remove(&loading->fs->nodes, node);
-    if (!node || head.is_gone)
+    if (!node || head.is_gone || (head.is_unsaved && lost_is_scratch(node)))
         return;
     handles->opened = head.number - 1;
     struct image *image = stored->object = image_new(handles, node, &file, key, 0);

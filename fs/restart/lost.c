@@ -31,6 +31,11 @@ bool lost_is_empty_lock_file(const struct image *image)
            !image->attempt.is_open;
 }
 
+bool lost_is_scratch(const struct node *node)
+{
+    return node->removed && !node->has_ended && !node_has_links(node);
+}
+
 bool lost_has_plain_pages(const struct node *node)
 {
     return !node->inode.is_mixed && !inode_is_outdated(node);
@@ -56,10 +61,9 @@ static bool contains(const struct buf *nodes, const struct node *node)
     return false;
 }
 
-/* A file that a program here has removed would not have been saved anyway. */
 static void add_conflict(struct fs *fs, const struct node *node)
 {
-    if (node->removed && !node->has_ended && !node_has_links(node))
+    if (lost_is_scratch(node))
         return;
     struct buf key = {0};
     node_key(fs, node, &key);

@@ -11,6 +11,8 @@
  *                               and would publish an incomplete temporary file. If the file was
  *                               never saved, this applies to its name. A conflict without content
  *                               names the file (fs/open/conflict.h).
+ *   a deleted file with such    All its handles give EIO, since it would never have been saved.
+ *   data
  *   a database with shared      If one of its files has lost data, all its handles and locks are
  *   memory                      lost: the memory would refer to that data.
  *
@@ -27,6 +29,8 @@
 bool lost_is_unsaved(const struct image *image);
 /* Returns true if that is only the truncation of an empty file, as in "exec 9>file; flock 9". */
 bool lost_is_empty_lock_file(const struct image *image);
+/* Returns true if a program here has removed the file, whose data is therefore never saved. */
+bool lost_is_scratch(const struct node *node);
 /* Returns true if the pages of node were filled from the present content of one image. */
 bool lost_has_plain_pages(const struct node *node);
 

@@ -48,7 +48,14 @@ writer=$!
 until_true "the writes" test -e "$work/written"
 rm "$mnt/removed"
 mv "$mnt/renamed" "$mnt/new-name"
+: >"$mnt/journal"
+exec 8<"$mnt/journal" 9>>"$mnt/journal"
+rm "$mnt/journal"
+echo scratch >&9
+exec 9>&-
 crash
+fails_with "Input/output error" sh -c 'cat <&8'
+exec 8<&-
 is "files that are open for reading" "$(cat <&3) $(cat <&5)" "read removed"
 echo more >&6
 fails_with "Input/output error" sh -c 'env echo rest >&4'
