@@ -453,7 +453,8 @@ void mount_request_stop(void *context)
 
 static void on_signal(void *context, int number)
 {
-    mount_say(context, LOG_LEVEL_INFO, number == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
+    mount_say(context, LOG_LEVEL_INFO,
+              number == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
     mount_stop(context, true);
 }
 

@@ -49,7 +49,8 @@ until_true "the writes" test -e "$work/written"
 rm "$mnt/removed"
 mv "$mnt/renamed" "$mnt/new-name"
 : >"$mnt/journal"
-exec 8<"$mnt/journal" 9>>"$mnt/journal"
+exec 8<"$mnt/journal"
+exec 9>>"$mnt/journal"
 rm "$mnt/journal"
 echo scratch >&9
 exec 9>&-
