@@ -16,6 +16,16 @@ static bool is_system_key(struct bytes key)
     return bytes_starts_with(key, BYTES_LITERAL(KV_SYSTEM_PREFIX));
 }
 
+struct history_scope history_parent_of(struct bytes key)
+{
+    return history_scope_of_directory(kv_lookup_of(key).directory);
+}
+
+bool history_is_within(struct bytes key, struct bytes folder)
+{
+    return history_scope_contains(&(struct history_scope){HISTORY_TREE, folder}, key);
+}
+
 bool history_scope_contains(const struct history_scope *scope, struct bytes key)
 {
     if (scope->kind == HISTORY_EVERYTHING)

@@ -291,6 +291,10 @@ struct history_result {
 /* Returns the scope of a folder whose names begin with directory, which is empty or ends in '/'.
  * It borrows from directory. */
 struct history_scope history_scope_of_directory(struct bytes directory);
+/* Returns the scope of the folder that has key. It borrows from key. */
+struct history_scope history_parent_of(struct bytes key);
+/* Returns true if key is folder, or below it. */
+bool history_is_within(struct bytes key, struct bytes folder);
 bool history_scope_contains(const struct history_scope *scope, struct bytes key);
 bool history_scope_equal(const struct history_scope *left, const struct history_scope *right);
 /* Returns true if key has the name of an editor's swap or lock file. This is a rule of apply. */

@@ -152,19 +152,14 @@ static enum err_code read_previous(struct reading *reading, struct bytes key, st
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-static bool is_within(struct bytes key, struct bytes folder)
-{
-    return history_scope_contains(&(struct history_scope){HISTORY_TREE, folder}, key);
-}
-
 /* Returns the key that key had before the renames of the cursor's revision. */
 static struct bytes former_key(struct reading *reading, struct bytes key)
 {
     for (size_t i = 0; i < reading->rename_count; i++) {
         const struct note_rename *rename = &reading->renames[i];
-        if (is_within(key, rename->to))
+        if (history_is_within(key, rename->to))
             return name_joined(&reading->scratch, rename->from, bytes_skip(key, rename->to.size));
-        if (rename->is_exchange && is_within(key, rename->from))
+        if (rename->is_exchange && history_is_within(key, rename->from))
             return name_joined(&reading->scratch, rename->to, bytes_skip(key, rename->from.size));
     }
     return key;

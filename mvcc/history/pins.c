@@ -61,7 +61,7 @@ enum err_code pins_find_nearest(const struct history_source *source,
     ret->pins = ARENA_NEW(source->arena, struct history_pin);
     while ((code = pins_find(source, &folder, name, ret->pins)) == ERR_NOT_FOUND &&
            folder.kind != HISTORY_EVERYTHING)
-        folder = history_scope_of_directory(kv_lookup_of(folder.key).directory);
+        folder = history_parent_of(folder.key);
     ret->count = code == ERR_OK;
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }

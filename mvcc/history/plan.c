@@ -210,8 +210,7 @@ static enum err_code gather_parents(struct gatherer *gatherer,
 {
     const struct history_source *source = gatherer->source;
     struct history_scope folder = comparison->scope;
-    while ((folder = history_scope_of_directory(kv_lookup_of(folder.key).directory)).kind !=
-           HISTORY_EVERYTHING) {
+    while ((folder = history_parent_of(folder.key)).kind != HISTORY_EVERYTHING) {
         struct kv_name now, then;
         struct tree_pair pair;
         enum err_code code = tree_name_at(source, folder.key, comparison->before, &now);
@@ -539,8 +538,7 @@ enum err_code plan_restore(const struct history_source *source, const struct his
 /* Missing folders above a published one need no record, but they must not hide a file. */
 static enum err_code check_parents(const struct history_source *source, struct history_scope folder)
 {
-    while ((folder = history_scope_of_directory(kv_lookup_of(folder.key).directory)).kind !=
-           HISTORY_EVERYTHING) {
+    while ((folder = history_parent_of(folder.key)).kind != HISTORY_EVERYTHING) {
         struct kv_name name;
         enum err_code code = tree_name_at(source, folder.key, source->newest, &name);
         if (code || name.is_directory)

@@ -42,7 +42,7 @@ static enum err_code try_key(struct search *search, struct bytes key)
 
 static enum err_code try_move(struct search *search, struct bytes from, struct bytes to)
 {
-    if (!history_scope_contains(&(struct history_scope){HISTORY_TREE, from}, search->key))
+    if (!history_is_within(search->key, from))
         return ERR_OK;
     return try_key(search,
                    name_joined(search->source->arena, to, bytes_skip(search->key, from.size)));

@@ -41,11 +41,6 @@ struct undo {
     struct plan *plan;
 };
 
-static struct history_scope parent_of(struct bytes key)
-{
-    return history_scope_of_directory(kv_lookup_of(key).directory);
-}
-
 /* ---- what the revisions have touched ---- */
 
 static bool is_selected(const struct undo *undo, const struct touch *touch)
@@ -55,7 +50,7 @@ static bool is_selected(const struct undo *undo, const struct touch *touch)
     if (touch->is_directory && plan_paths_contain(&undo->paths, touch->key, true))
         return true;
     for (struct history_scope tree = {HISTORY_TREE, touch->key};
-         undo->paths.count && tree.kind == HISTORY_TREE; tree = parent_of(tree.key))
+         undo->paths.count && tree.kind == HISTORY_TREE; tree = history_parent_of(tree.key))
         if (plan_paths_contain(&undo->paths, tree.key, false))
             return true;
     return false;
@@ -165,7 +160,7 @@ struct ends {
 static void add_end(struct ends *ends, struct bytes key)
 {
     buf_append(&ends->names, bytes_of(&key, sizeof key));
-    for (key = parent_of(key).key; key.size; key = parent_of(key).key)
+    for (key = history_parent_of(key).key; key.size; key = history_parent_of(key).key)
         buf_append(&ends->folders, bytes_of(&key, sizeof key));
 }
 
@@ -183,7 +178,7 @@ static bool has_key(const struct buf *keys, struct bytes key)
 static bool is_moved(const struct ends *ends, struct bytes key)
 {
     while (key.size && !has_key(&ends->names, key))
-        key = parent_of(key).key;
+        key = history_parent_of(key).key;
     return key.size > 0;
 }
 
@@ -431,12 +426,9 @@ static enum err_code was_moved_away(const struct undo *undo, const struct states
         return code;
     for (size_t i = 0; i < note.rename_count && !*ret; i++) {
         const struct note_rename *rename = &note.renames[i];
-        *ret = !rename->is_link &&
-               (history_scope_contains(&(struct history_scope){HISTORY_TREE, rename->from},
-                                       path->key) ||
-                (rename->is_exchange &&
-                 history_scope_contains(&(struct history_scope){HISTORY_TREE, rename->to},
-                                        path->key)));
+        *ret =
+            !rename->is_link && (history_is_within(path->key, rename->from) ||
+                                 (rename->is_exchange && history_is_within(path->key, rename->to)));
     }
     return ERR_OK;
 }
@@ -560,7 +552,7 @@ static bool check_remainder(struct tree_visitor *visitor, const struct tree_pair
 
 static enum err_code check_emptied(struct undo *undo, struct bytes key)
 {
-    struct history_scope parent = parent_of(key);
+    struct history_scope parent = history_parent_of(key);
     struct emptiness_check check = {{check_remainder}, undo, key, 0};
     struct tree_comparison listing = {.scope = {HISTORY_TREE, key}, .after = undo->source->newest};
     if (parent.kind == HISTORY_TREE && deletes(undo, parent.key, true))
@@ -597,8 +589,8 @@ static enum err_code check_kind(struct undo *undo, struct bytes key, bool is_dir
 static enum err_code check_parents(struct undo *undo, const struct plan_step *step)
 {
     enum err_code code = ERR_OK;
-    for (struct history_scope folder = parent_of(step->pair.key); folder.key.size && !code;
-         folder = parent_of(folder.key)) {
+    for (struct history_scope folder = history_parent_of(step->pair.key); folder.key.size && !code;
+         folder = history_parent_of(folder.key)) {
         struct touch path = {.key = folder.key, .is_directory = true};
         struct tree_side now, then;
         const struct plan_step *own = plan_find_step(undo->plan, folder.key, true);

@@ -25,11 +25,6 @@ struct moves {
     bool is_possible;
 };
 
-static struct history_scope parent_of(struct bytes key)
-{
-    return history_scope_of_directory(kv_lookup_of(key).directory);
-}
-
 /* Finds the folder at key, or else the file. A key that is both cannot be moved back. */
 static enum err_code read_name(struct moves *moves, struct bytes key, kv_rev revision,
                                struct tree_side *ret, bool *ret_is_directory)
@@ -123,7 +118,7 @@ static struct move *find(const struct moves *moves, struct bytes key, bool is_pl
 
 static bool is_below_move(const struct moves *moves, struct bytes key)
 {
-    for (key = parent_of(key).key; key.size; key = parent_of(key).key)
+    for (key = history_parent_of(key).key; key.size; key = history_parent_of(key).key)
         if (find(moves, key, false) || find(moves, key, true))
             return true;
     return false;
@@ -147,8 +142,8 @@ static bool refuse_lease(struct tree_visitor *visitor, const struct tree_pair *p
 static enum err_code check_parents(struct moves *moves, const struct move *move)
 {
     enum err_code code = ERR_OK;
-    for (struct bytes key = parent_of(move->origin).key; key.size && !code;
-         key = parent_of(key).key) {
+    for (struct bytes key = history_parent_of(move->origin).key; key.size && !code;
+         key = history_parent_of(key).key) {
         struct tree_side now, then = {0};
         bool is_directory;
         code = read_name(moves, key, moves->source->newest, &now, &is_directory);

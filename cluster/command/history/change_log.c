@@ -121,11 +121,6 @@ kv_rev change_log_renamed(const struct change_log *log)
 
 /* ---- names ---- */
 
-static bool is_within(struct bytes key, struct bytes folder)
-{
-    return history_scope_contains(&(struct history_scope){HISTORY_TREE, folder}, key);
-}
-
 static struct bytes last_component(struct bytes key)
 {
     const uint8_t *slash = key.size ? memrchr(key.data, '/', key.size) : NULL;
@@ -174,7 +169,7 @@ static size_t remove_changes(struct change_log *log, struct bytes key)
     log->changes.count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct file_change *change = &log->changes.items[i];
-        if (change->from.size || !is_within(change->difference.key, key))
+        if (change->from.size || !history_is_within(change->difference.key, key))
             log->changes.items[log->changes.count++] = *change;
     }
     return count - log->changes.count;
@@ -312,11 +307,11 @@ static struct note_rename narrow(struct change_log *log, struct note_rename rena
     struct bytes key = log->scope.key;
     if (log->scope.kind == HISTORY_EVERYTHING)
         return rename;
-    if (rename.is_exchange && is_within(key, rename.from))
+    if (rename.is_exchange && history_is_within(key, rename.from))
         rename = (struct note_rename){.from = rename.to, .to = rename.from, .is_exchange = true};
-    struct bytes rest = is_within(key, rename.to)     ? bytes_skip(key, rename.to.size)
-                        : is_within(key, rename.from) ? bytes_skip(key, rename.from.size)
-                                                      : BYTES_EMPTY;
+    struct bytes rest = history_is_within(key, rename.to)     ? bytes_skip(key, rename.to.size)
+                        : history_is_within(key, rename.from) ? bytes_skip(key, rename.from.size)
+                                                              : BYTES_EMPTY;
     rename.from = join(&log->changes.arena, rename.from, rest);
     rename.to = join(&log->changes.arena, rename.to, rest);
     return rename;
@@ -545,7 +540,7 @@ static enum err_code follow_folder(struct change_log *log, struct bytes folder, 
     if (stored.mod_revision != created || !note_decode(stored.value, &log->changes.arena, &note))
         return code;
     for (size_t i = 0; i < note.rename_count && log->is_complete; i++) {
-        if (!is_within(folder, note.renames[i].to))
+        if (!history_is_within(folder, note.renames[i].to))
             continue;
         buf_assign(&log->earlier_key, narrow(log, note.renames[i]).from);
         follow_rename(log, created);
@@ -559,8 +554,7 @@ static enum err_code follow_folders(struct change_log *log, struct err *err)
     enum err_code code = ERR_OK;
     struct bytes folder = log->scope.key;
     log->is_complete = true;
-    while (code == ERR_OK && log->is_complete &&
-           (folder = history_scope_of_directory(kv_lookup_of(folder).directory).key).size)
+    while (code == ERR_OK && log->is_complete && (folder = history_parent_of(folder).key).size)
         code = follow_folder(log, folder, err);
     return code;
 }

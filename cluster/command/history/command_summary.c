@@ -5,9 +5,8 @@
 /* Shortens *common until it is key, or a folder above it. */
 static void widen(struct bytes *common, struct bytes key)
 {
-    while (common->size &&
-           !history_scope_contains(&(struct history_scope){HISTORY_TREE, *common}, key))
-        *common = history_scope_of_directory(kv_lookup_of(*common).directory).key;
+    while (common->size && !history_is_within(key, *common))
+        *common = history_parent_of(*common).key;
 }
 
 struct bytes command_common_key(const struct file_change *changes, size_t count,

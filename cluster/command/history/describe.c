@@ -174,6 +174,10 @@ void describe_change(const struct location *location, const struct file_change *
 
 void describe_author(const struct note *note, struct buf *ret)
 {
+    if (!note) {
+        buf_append(ret, BYTES_LITERAL("unknown"));
+        return;
+    }
     const struct author *author = &note->author;
     if (note->publisher.size)
         buf_append(ret, note->publisher);
@@ -201,10 +205,7 @@ bool describe_author_matches(const struct note *note, const char *words)
     struct buf text = {0};
     char *copy = bytes_to_text(bytes_of_text(words)), *rest = copy;
     bool is_match = true;
-    if (note)
-        describe_author(note, &text);
-    else
-        buf_append(&text, BYTES_LITERAL("unknown"));
+    describe_author(note, &text);
     buf_append_u8(&text, '\0');
     for (const char *word; is_match && (word = strsep(&rest, " ")) != NULL;)
         is_match = strcasestr((const char *)text.data, word) != NULL;

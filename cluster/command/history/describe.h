@@ -24,10 +24,9 @@ void describe_path(const struct location *location, struct bytes key, bool is_di
 /* Appends the paths of change and what else there is to know: "old/ -> new/", "f (mtime)". */
 void describe_change(const struct location *location, const struct file_change *change,
                      struct buf *ret);
-/* Appends "root@b (login alice)  vim". */
+/* Appends "root@b (login alice)  vim", or "unknown" if note is NULL. */
 void describe_author(const struct note *note, struct buf *ret);
-/* Returns true if each of the words, which spaces separate, is a part of that text, in any case.
- * note is NULL for an unknown author, whose text is "unknown". */
+/* Returns true if each of the words, which spaces separate, is a part of that text, in any case. */
 bool describe_author_matches(const struct note *note, const char *words);
 /* Appends "root:www", or "default". */
 void describe_owner(const struct meta *meta, struct buf *ret);

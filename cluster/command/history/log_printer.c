@@ -39,10 +39,7 @@ static void print_heading(const struct log_printer *printer, const struct comman
     struct buf text = {0}, action = {0};
     print_revisions(printer, command);
     buf_append_format(&text, "  %s  ", local_time_format(entry->time, time));
-    if (entry->has_note)
-        describe_author(note, &text);
-    else
-        buf_append(&text, BYTES_LITERAL("unknown"));
+    describe_author(entry->has_note ? note : NULL, &text);
     describe_action(note, &action);
     if (action.size)
         buf_append(&text, BYTES_LITERAL("  "));

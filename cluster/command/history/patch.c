@@ -255,8 +255,7 @@ static bool is_obstructed(struct patch_writer *writer, const struct file_change 
            !bytes_starts_with(key, retyped->items[retyped->count - 1].difference.key))
         retyped->count--;
     for (size_t i = 0; i < retyped->count && changes[index].kind == CHANGE_CREATED; i++)
-        if (history_scope_contains(
-                &(struct history_scope){HISTORY_TREE, retyped->items[i].difference.key}, key))
+        if (history_is_within(key, retyped->items[i].difference.key))
             return true;
     return false;
 }

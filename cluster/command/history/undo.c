@@ -49,7 +49,7 @@ static bool is_selected(const struct undo *undo, size_t count, struct bytes key)
     if (history_scope_contains(&undo->scope, key))
         return true;
     for (struct history_scope tree = {HISTORY_TREE, key}; count && tree.kind == HISTORY_TREE;
-         tree = history_scope_of_directory(kv_lookup_of(tree.key).directory))
+         tree = history_parent_of(tree.key))
         if (bsearch(&(struct history_edit){.key = tree.key}, undo->paths.data, count,
                     sizeof(struct history_edit), by_path))
             return true;
@@ -62,9 +62,8 @@ static bool crosses(const struct undo *undo, size_t count, const struct effect_m
     bool has_source = is_selected(undo, count, move->from);
     if (has_source || is_selected(undo, count, move->to))
         return has_source != is_selected(undo, count, move->to);
-    return history_scope_contains(&(struct history_scope){HISTORY_TREE, move->from},
-                                  undo->scope.key) ||
-           history_scope_contains(&(struct history_scope){HISTORY_TREE, move->to}, undo->scope.key);
+    return history_is_within(undo->scope.key, move->from) ||
+           history_is_within(undo->scope.key, move->to);
 }
 
 /* Returns the first change whose key is not before key, or NULL. */

@@ -115,7 +115,7 @@ bool advise_of_colleague(const struct undo_advice *advice)
                           .author = author_of_process(getpid(), geteuid())};
     bool is_colleague = !undo->has_note || !command_has_same_user(&caller, &undo->note);
     if (is_colleague) {
-        notice_author(undo->has_note ? &undo->note : NULL, &author);
+        describe_author(undo->has_note ? &undo->note : NULL, &author);
         terminal_print_line(stderr,
                             "concordfs undo: the last command, revision %" PRId64
                             " (%.*s), is of another user or host; nothing was changed",

@@ -21,14 +21,6 @@ void notice_obstacles(const struct invocation *invocation, const struct change_l
                             invocation->command, leased - LEASES_NAMED_MAX);
 }
 
-void notice_author(const struct note *note, struct buf *ret)
-{
-    if (note)
-        describe_author(note, ret);
-    else
-        buf_append(ret, BYTES_LITERAL("unknown"));
-}
-
 /* Appends the revision and author of the change that overlaps, if that is known. */
 static void append_cause(const struct undo *undo, const struct history_difference *found,
                          bool is_json, struct buf *ret)
@@ -45,7 +37,7 @@ static void append_cause(const struct undo *undo, const struct history_differenc
             describe_author_json(&note, ret);
     } else if (cause.revision) {
         buf_append_format(ret, ": revision %" PRId64 " (", cause.revision);
-        notice_author(has_note ? &note : NULL, ret);
+        describe_author(has_note ? &note : NULL, ret);
         buf_append_u8(ret, ')');
     }
     arena_release(&arena);

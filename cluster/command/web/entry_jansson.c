@@ -27,10 +27,7 @@ json_t *web_entry(const struct log_entry *entry, size_t named_count)
     json_t *changes = json_array();
     for (size_t i = 0; i < entry->change_count && i < named_count; i++)
         json_array_append_new(changes, web_change(&entry->changes[i]));
-    if (entry->has_note)
-        describe_author(&entry->note, &author);
-    else
-        buf_append(&author, BYTES_LITERAL("unknown"));
+    describe_author(entry->has_note ? &entry->note : NULL, &author);
     describe_action(&entry->note, &action);
     return json_pack("{sI so so so so so sI sb}", "revision", (json_int_t)entry->revision, "time",
                      web_time(entry->time), "author", web_take_line(&author), "action",
