@@ -246,7 +246,8 @@ static enum err_code find_unnamed(const struct mount_table *mounts, char **ret_f
 enum err_code client_find_unbounded(const char *place, char **ret_folder, struct err *err)
 {
     struct mount_table mounts;
-    mount_table_read(&mounts);
+    if (!mount_table_read(&mounts) && !place)
+        return err_set(err, ERR_IO, "cannot look for mounts, because /proc is not mounted");
     enum err_code code = place ? find_named(&mounts, place, ret_folder, err)
                                : find_unnamed(&mounts, ret_folder, err);
     mount_table_release(&mounts);

@@ -190,6 +190,18 @@ static char *default_folder(const struct mntent *line, const char *mountpoint)
     return mem_xstrdup(DATADIR_OF_ROOT);
 }
 
+static char *flags_of(const struct mntent *line)
+{
+    static const char *const names[] = {"ro", "noexec", "sync"};
+    struct buf list = {0};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        if (hasmntopt(line, names[i]))
+            buf_append_format(&list, "%s%s", list.size ? "," : "", names[i]);
+    char *flags = list.size ? bytes_to_text(buf_bytes(&list)) : NULL;
+    buf_release(&list);
+    return flags;
+}
+
 static void read_fstab(struct configured *configured, const char *path)
 {
     FILE *table = setmntent(path, "re");
@@ -206,6 +218,7 @@ static void read_fstab(struct configured *configured, const char *path)
         member->data = default_folder(&line, member->mountpoint);
         line.mnt_opts[strcspn(line.mnt_opts, "\r")] = 0;
         take_mount_options(member, line.mnt_opts);
+        member->flags = flags_of(&line);
     }
     endmntent(table);
 }
@@ -237,6 +250,7 @@ void configured_release(struct configured *configured)
         free(configured->members[i].source);
         free(configured->members[i].data);
         free(configured->members[i].mountpoint);
+        free(configured->members[i].flags);
     }
     free(configured->members);
     *configured = (struct configured){0};

@@ -18,6 +18,7 @@ struct configured_member {
     char *source;     /* path of the file that configures the member */
     char *data;       /* data folder */
     char *mountpoint; /* NULL: none */
+    char *flags;      /* those of ro, noexec and sync that its line of fstab has; NULL: none */
     bool has_peers;   /* its options have --cluster or --join */
 };
 

@@ -4,9 +4,15 @@
 #include <unistd.h>
 
 #include "cluster/command/daemon.h"
+#include "cluster/platform/configured.h"
 #include "fs/program/cmd_mount.h"
 #include "proto/base/check.h"
 #include "proto/host_report.h"
+
+/* When the kernel refuses a remount, busybox's mount runs the helper without the word "remount". */
+#define BUSYBOX_REMOUNT                                                                            \
+    "; if this was a remount, close the files that are open for writing, and use "                 \
+    "\"mount.concordfs concordfs:/ DIR -o remount,OPTION\""
 
 static const char help[] =
     "usage: concordfs mount [-f] [-o OPTION,...] [--data DATA] [OPTION..] DIR\n\n"
@@ -166,7 +172,8 @@ static int complete(struct mount_arguments *arguments, const char *directory)
         return cmd_usage("mount", "-o remount is for mount(8): run \"mount -o remount DIR\"");
     const char *of_table = mount_options_find_of_table(options);
     if (of_table && !options->is_sloppy)
-        return cmd_usage("mount", "unknown mount option: \"%s\"", of_table);
+        return cmd_usage("mount", "unknown mount option: \"%s\"%s", of_table,
+                         arguments->is_helper ? BUSYBOX_REMOUNT : "");
     take_member_options(options, &arguments->start);
     const char *commands[] = {[HOOK_ON_CHANGE] = options->on_change,
                               [HOOK_PROBE] = options->probe,
@@ -194,6 +201,24 @@ static int take_directory(void *state, const struct command_line *line)
                             : cmd_usage("mount", "one DIR is needed");
 }
 
+/* util-linux's mount always passes ro or rw. busybox's passes none of the general flags. */
+static enum err_code take_omitted_flags(struct mount_options *options, const char *directory,
+                                        struct err *err)
+{
+    if (mount_options_names(options, "ro") || mount_options_names(options, "rw"))
+        return ERR_OK;
+    struct configured configured;
+    enum err_code code = ERR_OK;
+    configured_read(&configured);
+    for (size_t i = 0; i < configured.count && !code; i++) {
+        const struct configured_member *member = &configured.members[i];
+        if (member->flags && strcmp(member->mountpoint, directory) == 0)
+            code = mount_options_parse(options, member->flags, err);
+    }
+    configured_release(&configured);
+    return code;
+}
+
 static int take_helper_operands(void *state, const struct command_line *line)
 {
     struct helper *helper = state;
@@ -207,11 +232,14 @@ static int take_helper_operands(void *state, const struct command_line *line)
                 helper->is_fake ? "would mount" : "mounting", line->words[1], helper->text);
     if (helper->is_fake)
         return CMD_OK;
-    if (!mount_options_names(&helper->arguments.options, "remount"))
-        return complete(&helper->arguments, line->words[1]);
-    helper->arguments.remount = helper->text;
-    helper->arguments.directory = line->words[1];
-    return CMD_OK;
+    if (mount_options_names(&helper->arguments.options, "remount")) {
+        helper->arguments.remount = helper->text;
+        helper->arguments.directory = line->words[1];
+        return CMD_OK;
+    }
+    if (take_omitted_flags(&helper->arguments.options, line->words[1], &err) != ERR_OK)
+        return cmd_usage("mount", "%s", err.text);
+    return complete(&helper->arguments, line->words[1]);
 }
 
 static int parse(void *state, struct command_line *line, int argc, char **argv)

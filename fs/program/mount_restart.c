@@ -247,6 +247,8 @@ void mount_write_status_for(const struct mount *mount, uid_t uid, const struct s
     const char *why = why_no_restart(mount);
     write_mask(to, STATUS_FMASK, mount->options->fs.fmask, S_IROTH);
     write_mask(to, STATUS_DMASK, mount->options->fs.dmask, S_IXOTH);
+    if (mount->options->fs.read_only && !mount->handover->is_client)
+        status_write_flag(to, "writable", false, "no (mounted with -o ro)");
     status_write_flag(to, "restart", !why, why ? why : "on");
     if (has_keeper(mount))
         status_write_number(to, "keeper", (uint64_t)mount->handover->peer);

@@ -78,6 +78,8 @@ void lost_add_data(struct losses *losses, struct node *node, bool was_saved)
         buf_append(&losses->data, bytes_of(&node, sizeof(void *)));
         add_conflict(losses->fs, node);
     }
+    if (lost_is_scratch(node))
+        lost_add_pages(losses, node); /* so that it cannot be opened through /proc */
     if (node->removed)
         return;
     node->lost_revision = was_saved ? LOST_ALWAYS : LOST_VANISHED;

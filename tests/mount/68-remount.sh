@@ -57,6 +57,7 @@ crash "$mnt"
 ends 0 "$program" upgrade "$mnt"
 is_read_only
 is "the flags" "$(flags "$mnt")" "noexec nosuid sync"
+holds "the status" "$(field "$mnt" writable)" "no"
 concordfs put /file 3 >/dev/null
 until_true "a change from elsewhere" grep -qx 3 "$mnt/file"
 ends 0 mount -o remount "$mnt"
@@ -105,4 +106,15 @@ is "the owner and the flags" "$(stat -c %u:%g "$web/port") $(flags "$web")" "12:
 fails_with "Read-only" touch "$web/new"
 "$program" umount "$web"
 "$program" umount "$mnt"
+
+say "busybox's mount does not pass ro and noexec to the helper"
+line "$mnt" "data=$data,ro,noexec"
+mkdir "$work/etc"
+cp "$LIBMOUNT_FSTAB" "$work/etc/fstab"
+mount -t overlay -o "lowerdir=$work/etc:/etc" overlay /etc
+ends 0 "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -o "data=$data"
+is_read_only
+is "the flags" "$(flags "$mnt")" "noexec nosuid"
+"$program" umount "$mnt"
+umount /etc
 finish

@@ -56,6 +56,7 @@ echo scratch >&9
 exec 9>&-
 crash
 fails_with "Input/output error" sh -c 'cat <&8'
+fails_with "Stale file handle" cat "/proc/$$/fd/8"
 exec 8<&-
 is "files that are open for reading" "$(cat <&3) $(cat <&5)" "read removed"
 echo more >&6
