@@ -3,6 +3,11 @@ UNIT += tests/unit/fs/test_table
 tests_unit_fs_test_table_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_test_table_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
 
+FUZZ += tests/fuzz/fuzz_carry
+tests_fuzz_fuzz_carry_SOURCES = tests/fuzz/fuzz_carry.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_carry_LDADD = libfs.a libproto.a libbase.a -lpthread
+tests_fuzz_fuzz_carry_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
 OUTLIVE_TESTS = tests/mount/95-outlive.sh tests/mount/96-outlive-client.sh
 RESTART_TESTS = $(OUTLIVE_TESTS) tests/mount/97-keeper.sh tests/mount/98-old-kernel.sh \
 	tests/mount/98-upgrade.sh

@@ -227,6 +227,18 @@ static struct piece *local_piece(struct share *share, struct bytes bytes)
     return local_piece(NULL, bytes);
 }
 
+static bool is_valid(const struct stored_extent *stored, const struct rope *rope)
+{
+    if (!stored->size || stored->size > INT64_MAX - rope->size)
+        return false;
+    uint64_t available = stored->kind == EXTENT_LOCAL || stored->kind == EXTENT_KEPT
+                             ? stored->byte_count
+                             : PIECE_SIZE_MAX;
+    return stored->kind == EXTENT_ZEROS ||
+           (stored->kind <= EXTENT_KEPT && available <= PIECE_SIZE_MAX &&
+            stored->size <= available && stored->offset <= available - stored->size);
+}
+
 /* Returns a piece with a reference, or NULL for zeros. */
 static struct piece *piece_of(struct fs *fs, struct share *share,
                               const struct stored_extent *stored, struct bytes bytes)
@@ -238,7 +250,8 @@ static struct piece *piece_of(struct fs *fs, struct share *share,
     struct piece *piece = piece_get(&fs->handles->uploads.pieces, stored->id);
     if (stored->kind == EXTENT_SENT)
         piece_on_resumed(piece);
-    if (stored->kind == EXTENT_KEPT && !piece->is_kept && piece_keep(piece, share, bytes) != ERR_OK)
+    if (stored->kind == EXTENT_KEPT && piece->state == PIECE_PUBLISHED && !piece->is_kept &&
+        piece_keep(piece, share, bytes) != ERR_OK)
         CHECK(piece_keep(piece, NULL, bytes) == ERR_OK);
     return piece;
 }
@@ -250,6 +263,7 @@ static void read_rope(struct fs *fs, struct cursor *from, pid_t process, struct 
         struct stored_extent stored;
         FIELDS_GET(from, EXTENT_FIELDS, &stored);
         struct bytes bytes = cursor_take(from, stored.byte_count);
+        from->failed |= !is_valid(&stored, ret);
         if (from->failed)
             break;
         struct piece *piece = piece_of(fs, share, &stored, bytes);
@@ -285,7 +299,7 @@ static int by_number(const void *left, const void *right)
     return (a->number > b->number) - (a->number < b->number);
 }
 
-static struct carried *read_all(struct fs *fs, struct bytes file)
+struct carried *carry_decode(struct fs *fs, struct bytes file)
 {
     struct uploads *uploads = &fs->handles->uploads;
     if (file.size < sizeof(uint32_t))
@@ -320,7 +334,7 @@ struct carried *carry_read(struct fs *fs)
     close(fd);
     struct carried *carried = NULL;
     if (memory != MAP_FAILED) {
-        carried = read_all(fs, bytes_of(memory, size));
+        carried = carry_decode(fs, bytes_of(memory, size));
         munmap(memory, size);
     }
     if (!carried)

@@ -28,6 +28,8 @@ void carry_remove(const struct fs *fs);
 
 /* Reads the file. Returns NULL if there is none, or after a warning. */
 struct carried *carry_read(struct fs *fs);
+/* The same for the content of the file, without a warning. */
+struct carried *carry_decode(struct fs *fs, struct bytes file);
 /* In these, carried may be NULL. */
 bool carry_has(const struct carried *carried, uint64_t image_number);
 /* Gives a restored image what was carried for it. */
