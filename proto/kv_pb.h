@@ -1,5 +1,5 @@
-/* Schema <-> structs: what a log entry holds, and what travels over a member's local socket. The only
- * file of proto that knows protobuf-c is kv_pb.c.
+/* Schema <-> structs: what a log entry holds, and what travels over a member's local socket. Implemented
+ * in kv_pb.c and socket_pb.c.
  *
  * A log entry's payload: ENTRY_STAMP_SIZE bytes of stamp (little endian, ns since 1970; filled in by
  * the leader's node before the entry is stepped), then an EntryRequest (schema/kv.proto). An empty
