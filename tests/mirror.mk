@@ -42,3 +42,7 @@ tests_fuzz_fuzz_rollout_LDFLAGS = $(FUZZ_LINK_FLAGS)
 UNIT += tests/unit/fleet/test_steps
 tests_unit_fleet_test_steps_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_steps_LDADD = $(CLUSTER_LDADD)
+
+UNIT += tests/unit/mvcc/test_mirror_copy
+tests_unit_mvcc_test_mirror_copy_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_mirror_copy_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS) -lpthread

@@ -28,6 +28,7 @@ enum label_field {
     FIELD_CONFIRMED,
     FIELD_NEXT_SUB,
     FIELD_SEEDED,
+    FIELD_AHEAD,
 };
 
 struct copy {
@@ -36,6 +37,7 @@ struct copy {
     struct buf prefix;
     int64_t next_sub;
     bool keeps_piece_ids, keeps_history;
+    bool has_pieces_ahead;   /* of a revision that has not ended */
     struct feed_point point; /* of the unfinished seed or revision; zeros: none */
     struct buf pending;      /* its items, encoded, with this store's ids of pieces */
     kv_rev reached;          /* not 0: it is a jump, whose next change has at least this revision */
@@ -70,6 +72,7 @@ static void label_put(struct copy *copy, const struct copy_label *label)
     wire_put_u64(&row, FIELD_CONFIRMED, (uint64_t)label->confirmed);
     wire_put_u64(&row, FIELD_NEXT_SUB, (uint64_t)copy->next_sub);
     wire_put_some_u64(&row, FIELD_SEEDED, (uint64_t)label->seeded);
+    wire_put_some_u64(&row, FIELD_AHEAD, copy->has_pieces_ahead);
     batch_put(copy->store->batch, BYTES_LITERAL(LABEL_ROW), buf_bytes(&row));
     buf_release(&source);
     buf_release(&row);
@@ -95,6 +98,7 @@ static enum err_code label_load(struct copy *copy, struct err *err)
                                    .seeded = (kv_rev)wire_find_u64(row, FIELD_SEEDED),
                                    .confirmed = (kv_time)wire_find_u64(row, FIELD_CONFIRMED)});
     copy->next_sub = (int64_t)wire_find_u64(row, FIELD_NEXT_SUB);
+    copy->has_pieces_ahead = wire_find_u64(row, FIELD_AHEAD);
     batch_clear(copy->store->batch);
     return ERR_OK;
 }
@@ -191,10 +195,22 @@ static enum err_code write_piece(struct copy *copy, uint64_t id, struct bytes va
     if (code == ERR_NOT_FOUND) {
         code = index_put_compacted(store->batch, key, &head, value, err);
         index_head_set(store->batch, key, &head);
+        copy->has_pieces_ahead = true;
         quota_charge(store->quota, (int64_t)version_bytes(key, &head));
         quota_count_live(store->quota, (int64_t)live_bytes(key, &head));
     }
     arena_release(&arena);
+    return commit(copy, &copy->label, code, err);
+}
+
+static enum err_code forget_pieces_ahead(struct copy *copy, struct err *err)
+{
+    if (!copy->has_pieces_ahead)
+        return ERR_OK;
+    struct txn txn = txn_of(copy, copy->label.point);
+    store_begin(copy->store);
+    enum err_code code = txn_finish(&txn, pieces_forget_unowned(&txn, err), err);
+    copy->has_pieces_ahead = false;
     return commit(copy, &copy->label, code, err);
 }
 
@@ -347,6 +363,7 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
     buf_release(&copy->pending);
     label.point = copy->point;
     label.is_complete |= is_last;
+    copy->has_pieces_ahead &= !is_last;
     if (is_last)
         copy_abandon(copy);
     return commit(copy, &label, code, err);
@@ -438,7 +455,7 @@ static enum err_code take(struct copy *copy, const struct feed_item *item, struc
     case FEED_BEGIN:
         copy->point = item->point;
         copy->reached = item->is_jump ? copy->label.point.revision + 1 : 0;
-        return ERR_OK;
+        return forget_pieces_ahead(copy, err);
     case FEED_FOLDER:
         feed_item_encode(item, copy_is_in_jump(copy) ? &copy->folders : &copy->pending);
         return ERR_OK;

@@ -3,8 +3,7 @@
  *
  * Invariants
  *   C1  Each revision is one batch. Only pieces are written ahead of it, which no reader can reach.
- *       A revision that is abandoned comes again with the same pieces, so none is left over; those
- *       of a jump, or of a revision that the source has lost, stay until the next seed.
+ *       Those of an abandoned revision are removed when the next one begins, also after a restart.
  *   C2  A seed is written in many batches. The copy is complete with the last one.
  *   C3  Memory is bounded by the keys and small values of one revision.
  *   C4  A jump is one batch too. That compacts the copy, so no reader can reach a state in between.

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "mvcc/index/large.h"
+#include "mvcc/index/pinned.h"
+#include "mvcc/index/quota.h"
 
 /* ---- the pieces of a list ---- */
 
@@ -197,10 +199,11 @@ static enum err_code own(struct txn *txn, uint64_t id, struct err *err)
     return txn_put_moved(txn, key, &head, key, &published, err);
 }
 
-static enum err_code disown(struct txn *txn, uint64_t id, struct err *err)
+/* Takes count owners from a piece, and lists it as an orphan if none is left. */
+static enum err_code disown(struct txn *txn, uint64_t id, int count, struct err *err)
 {
     uint64_t owners = 0;
-    enum err_code code = owners_add(txn, id, -1, &owners, err);
+    enum err_code code = owners_add(txn, id, -count, &owners, err);
     if (code || owners)
         return code;
     struct orphan *orphan = ARENA_NEW(&txn->arena, struct orphan);
@@ -226,7 +229,7 @@ enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const 
             code = own(txn, gained.items[i].id, err);
     for (size_t i = 0; i < lost.count && !code; i++)
         if (!lost.items[i].other_end)
-            code = disown(txn, lost.items[i].id, err);
+            code = disown(txn, lost.items[i].id, 1, err);
     arena_release(&arena);
     return code;
 }
@@ -273,4 +276,39 @@ enum err_code pieces_settle(struct txn *txn, struct err *err)
             return code;
     }
     return ERR_OK;
+}
+
+static enum err_code find_unowned(struct txn *txn, struct err *err)
+{
+    struct index_cursor cursor;
+    enum err_code code;
+    index_cursor_init(&cursor, &txn->view, BYTES_LITERAL(KV_PIECE_PREFIX),
+                      BYTES_LITERAL(KV_PIECE_PREFIX "~"), KV_PIN_BASE - 1);
+    while (!(code = index_cursor_next(&cursor, err)) && cursor.found) {
+        code = disown(txn, piece_id_of_key(index_cursor_key(&cursor)), 0, err);
+        if (code)
+            break;
+    }
+    index_cursor_release(&cursor);
+    return code;
+}
+
+enum err_code pieces_forget_unowned(struct txn *txn, struct err *err)
+{
+    CHECK(!txn->orphans);
+    enum err_code code = find_unowned(txn, err);
+    for (; !code && txn->orphans; txn->orphans = txn->orphans->next) {
+        struct bytes key = piece_key(txn->orphans->id, &txn->arena);
+        struct head head;
+        uint64_t bytes;
+        code = piece_head(txn, key, &head, err);
+        if (!code)
+            code = index_forget(txn->batch, key, &head, &bytes, err);
+        if (code)
+            break;
+        index_head_set(txn->batch, key, NULL);
+        quota_charge(txn->quota, -(int64_t)bytes);
+        txn->live_change -= (int64_t)live_bytes(key, &head);
+    }
+    return code;
 }

@@ -42,6 +42,9 @@ enum err_code pieces_revive(struct txn *txn, const struct head *old, struct err 
 /* Deletes the pieces that have no owner at the end of the txn. A rename takes them from one key
  * before it gives them to another. */
 enum err_code pieces_settle(struct txn *txn, struct err *err) MUST_USE;
+/* Removes the live pieces that have no owner, as if they had never been put. Only for a store whose
+ * pieces are written ahead of their lists, outside any revision (mvcc/mirror/copy.h). */
+enum err_code pieces_forget_unowned(struct txn *txn, struct err *err) MUST_USE;
 
 /* Returns true if key, whose live version is head, must not be deleted (P2). */
 static inline bool pieces_is_published(struct bytes key, const struct head *head)
