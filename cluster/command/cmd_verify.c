@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "cluster/client/client.h"
-#include "cluster/command/flags.h"
+#include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
 #include "proto/base/limits.h"
@@ -31,14 +31,14 @@ static const char help[] =
     "checked, 2 usage.\n";
 
 struct choices {
-    struct flags flags;
+    struct remote_options local; /* only data is set */
     bool is_quiet;
 };
 
 static const struct option_row options[] = {
     {"quiet", 'q', NULL, "do not print the progress", OPTION_FLAG(struct choices, is_quiet),
      .since = 4},
-    FLAGS(struct choices, flags),
+    {.group = option_data_rows, .offset = offsetof(struct choices, local.data)},
     {0},
 };
 
@@ -117,17 +117,15 @@ static int run(void *state, struct command_line *line)
     struct client client = {0};
     struct socket_response response;
     struct err err = {0};
-    int status = flags_complete(&choices->flags, line);
-    if (status != CMD_OK)
-        return status;
-    enum err_code code = client_open_at(&client, &choices->flags.remote, &err);
+    (void)line;
+    enum err_code code = client_open_at(&client, &choices->local, &err);
     if (!code)
         code = wait_for_members(&client, choices->is_quiet, &response, &err);
     if (code == ERR_INVALID && strstr(err.text, UNKNOWN_ACTION_TEXT))
         err_set(&err, code, "the running member is too old to verify its store: upgrade it");
     if (code)
         (void)cmd_fail_reading("verify", code, &err);
-    status = code ? CMD_FAILED : print_results(response.status);
+    int status = code ? CMD_FAILED : print_results(response.status);
     client_close(&client);
     return status;
 }
