@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "cluster/client/client.h"
+#include "cluster/client/remote.h"
 #include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
