@@ -53,6 +53,7 @@ trap clean_up EXIT
 # --- hosts ---
 
 # The hub has the bridge between the hosts and their common PID namespace: all their processes end with it.
+# It drops its private copies of the machine's concordfs mounts, because commands look for the only mount of a host.
 in_hub() {
     local ns=/proc/$hub_pid/ns
     nsenter --net="$ns/net" --mount="$ns/mnt" --pid="$ns/pid_for_children" "$@"
@@ -60,7 +61,8 @@ in_hub() {
 on() { in_hub "$work/bin/ssh" "$@"; }
 make_hub() {
     # shellcheck disable=SC2016
-    unshare --net --mount --pid --kill-child --mount-proc bash -ec '
+    unshare --net --mount --propagation private --pid --kill-child --mount-proc bash -ec '
+        findmnt -nl -t fuse.concordfs -o TARGET | tac | xargs -rd "\n" umount -cil || :
         ip link add name bridge up type bridge
         touch "$1"
         sleep 900 & wait' - "$work/hub" &
