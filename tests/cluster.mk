@@ -218,7 +218,8 @@ tests_unit_cluster_test_commands_LDADD = $(CLUSTER_LDADD)
 
 # The commands of README.md and of the guides in contrib/doc
 GUIDE_TESTS = tests/script/tour tests/script/tour-fleet tests/script/guide-readme tests/script/guide-deploy \
-	tests/script/guide-recovery tests/script/guide-security tests/script/guide-etcd tests/script/guide-monitoring
+	tests/script/guide-recovery tests/script/guide-security tests/script/guide-etcd tests/script/guide-monitoring \
+	tests/script/guide-import
 dist_check_SCRIPTS += $(GUIDE_TESTS)
 TESTS += $(GUIDE_TESTS)
 EXTRA_DIST += tests/script/guide.sh

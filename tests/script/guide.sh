@@ -150,8 +150,8 @@ run_page() {
     local guide_line guide_host='' guide_command='' guide_output=''
     awk -v section="${2-}" 'BEGIN { inside = section == "" }
         /^## / && section != "" { inside = $0 == "## " section }
-        /^```/ { fence = inside && $0 == "```console"; next }
-        fence' "$SRCDIR/$1" >"$work/lines"
+        /^ *```/ { fence = inside && $1 == "```console"; indent = index($0, "`"); next }
+        fence { print substr($0, indent) }' "$SRCDIR/$1" >"$work/lines"
     while IFS= read -r guide_line <&3; do
         if [[ $guide_command == *\\ ]]; then
             guide_command+=$'\n'$guide_line
