@@ -14,7 +14,7 @@ libfs_a_SOURCES += \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
 	fs/tree/mount_lease.c fs/tree/mount_lease.h \
 	fs/tree/descriptors.c fs/tree/descriptors.h fs/tree/proc_file.c fs/tree/proc_file.h \
-	fs/tree/proc_mount.c fs/tree/proc_mount.h
+	fs/tree/proc_mount.c fs/tree/proc_mount.h fs/tree/barrier.c fs/tree/barrier.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
 libfs_a_SOURCES += \

@@ -2,6 +2,8 @@
 SLOW_TOOLS = tests/slow/router tests/slow/slow_disk
 check_PROGRAMS += $(SLOW_TOOLS)
 tests_slow_slow_disk_LDADD = -lpthread
+dist_check_SCRIPTS += tests/slow/distance
+TESTS += tests/slow/distance
 EXTRA_DIST += tests/slow/README.md tests/slow/lib.sh tests/slow/run
 
 .PHONY: slow-programs slow-check

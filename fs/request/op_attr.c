@@ -31,6 +31,8 @@ static void getattr_start(struct fs_op *op, enum err_code code);
 static void getattr_on_parent(struct fs_op *op, enum err_code code);
 static void getattr_on_stat(struct fs_op *op, enum err_code code);
 static void getattr_root(struct fs_op *op);
+static void getattr_current(struct fs_op *op);
+static void getattr_on_local(struct fs_op *op, enum err_code code);
 
 static void answer_virtual(struct fs_op *op)
 {
@@ -109,7 +111,29 @@ static void getattr_start(struct fs_op *op, enum err_code code)
         answer_gone(op);
     else if (op->node->step == STEP_PARTIAL)
         op_answer_attr(op, op->node, &op->node->told.attr);
-    else if (op->node->kind == NODE_LIVE && op->node->parent)
+    else if (op->node->kind == NODE_LIVE && S_ISDIR(op->node->told.attr.st_mode) &&
+             barriers_has_recent(&op->task.fs->barriers, op->request.pid, op->received_ns))
+        handle_look(op, op->node, false, getattr_on_local);
+    else
+        getattr_current(op);
+}
+
+/* barrier.h, B3 */
+static void getattr_on_local(struct fs_op *op, enum err_code code)
+{
+    struct caller caller = caller_of(op);
+    const struct fs_file *file = &op->task.file;
+    if (code != ERR_OK || !access_permits(&caller, &file->attr, xattr_get(&file->meta, ACL_ACCESS), R_OK | X_OK)) {
+        getattr_current(op);
+        return;
+    }
+    op->node->is_unconfirmed = true;
+    getattr_on_stat(op, ERR_OK);
+}
+
+static void getattr_current(struct fs_op *op)
+{
+    if (op->node->kind == NODE_LIVE && op->node->parent)
         handle_look(op, op->node, true, getattr_on_stat);
     else if (op->node->parent)
         op_look(op, op->node, true, getattr_on_stat);

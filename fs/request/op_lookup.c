@@ -6,8 +6,10 @@
 #include "fs/tree/op.h"
 
 #include <errno.h>
+#include <unistd.h>
 
 #include "fs/open/handles.h"
+#include "fs/open/permits.h"
 #include "fs/special/control.h"
 #include "fs/special/partial.h"
 #include "fs/special/snapshot.h"
@@ -15,6 +17,7 @@
 #include "fs/tree/cache.h"
 
 static void lookup_start(struct fs_op *op, enum err_code code);
+static void lookup_on_directory(struct fs_op *op, enum err_code code);
 static void lookup_on_found(struct fs_op *op, enum err_code code);
 
 void op_lookup(struct fs_op *op)
@@ -57,7 +60,25 @@ static void lookup_start(struct fs_op *op, enum err_code code)
                                   op->node->revision);
     if (node && handle_await_commits(op, node, lookup_start))
         return;
-    op_look_below(op, op->node, op->how, op->raw, lookup_on_found);
+    if (op->node->is_unconfirmed)
+        handle_look(op, op->node, true, lookup_on_directory);
+    else
+        op_look_below(op, op->node, op->how, op->raw, lookup_on_found);
+}
+
+/* Repeats the kernel's check of the directory behind the barrier (barrier.h, B2). If another directory has taken
+ * its place, the name is looked up there, as it is without this step. */
+static void lookup_on_directory(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_NOT_FOUND && handle_has_moved(op, op->node)) {
+        handle_look(op, op->node, true, lookup_on_directory);
+    } else if (code != ERR_OK && code != ERR_NOT_FOUND) {
+        op_answer_code(op, code, true);
+    } else if (code == ERR_NOT_FOUND || permits_access(op, op->node, &op->task.file, X_OK)) {
+        op->node->is_unconfirmed = code == ERR_OK && cache_differs(op->node, &op->task.file);
+        op->task.has_barrier = true;
+        op_look_below(op, op->node, op->how, op->raw, lookup_on_found);
+    }
 }
 
 static void lookup_absent(struct fs_op *op)

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 
+#include "fs/tree/barrier.h"
 #include "fs/tree/kernel.h"
 #include "proto/layout.h"
 #include "fs/tree/nodes.h"
@@ -167,6 +168,7 @@ struct fs {
     uint64_t epoch;               /* cache.c: grows with each change of the store */
     struct lookup_cache *lookups; /* NULL: empty, as for the next */
     struct dir_cache *listings;
+    struct barriers barriers;
     struct {
         struct list believed; /* cache.c: nodes whose attributes the kernel may believe */
         struct {              /* snapshot_pin.c: the last lookup behind a read barrier */

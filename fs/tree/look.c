@@ -167,7 +167,9 @@ void task_look_below(struct fs_task *task, struct node *parent, enum node_step h
     task->look.step = step;
     task->look.own_value = how == STEP_OWN_VALUE;
     look_split(task, task_key_below(task, parent, how, name));
-    look_submit(task, look_is_serializable(task, parent, true), look_below_on_found);
+    bool serializable = look_is_serializable(task, parent, !task->has_barrier);
+    task->has_barrier = false;
+    look_submit(task, serializable, look_below_on_found);
 }
 
 void task_look_key(struct fs_task *task, struct bytes key, bool own_value, task_step step)

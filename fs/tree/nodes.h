@@ -100,6 +100,7 @@ struct node {
     int64_t moved_ms;               /* when another host last renamed its file; 0: never */
     int64_t valued_ms;              /* a directory: when another host last changed its own value; 0: never */
     bool has_ended;                 /* another host removed its file, and the watches on it were told (invalidate.c) */
+    bool is_unconfirmed;            /* a directory: the kernel got its attributes without a barrier (barrier.h) */
     int control;
 
     /* life */

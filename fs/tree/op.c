@@ -147,6 +147,7 @@ void fs_receive(struct fs *fs, const struct kernel_request *request)
     fs->requests++;
     op->received_ns = fs_now_ns();
     op->request = *request;
+    op->task.thread = request->pid;
     op->request.name = copy_name(op->name_space[0], request->name);
     op->request.new_name = copy_name(op->name_space[1], request->new_name);
     if (may_wait_long(request->kind))

@@ -15,7 +15,7 @@ void task_clear(struct fs_task *task)
 {
     CHECK(task->kv.owner == NULL);
     task->step = NULL;
-    task->interrupted = task->is_replay = task->may_reuse = false;
+    task->interrupted = task->is_replay = task->may_reuse = task->has_barrier = false;
     task->tries = 0;
     task->author.has_uid = false;
     task->kv.revision = task->wait_ms = 0;
@@ -50,9 +50,16 @@ static int64_t wait_of(const struct fs_task *task)
     return kv_is_serializable(&task->kv) ? task->fs->options.timeo_ms : fs_wait_ms(task->fs);
 }
 
+static bool is_strict_lookup(const struct kv_request *request)
+{
+    return request->kind == KV_LOOKUP && !request->lookup.serializable;
+}
+
 static void on_kv_done(struct kv_request *request, enum err_code code)
 {
     struct fs_task *task = container_of(request, struct fs_task, kv);
+    if (is_strict_lookup(request) && (code == ERR_OK || code == ERR_NOT_FOUND))
+        barriers_note(&task->fs->barriers, task->thread, task->submitted_ns, fs_now_ns());
     task->step(task, code);
 }
 
@@ -62,6 +69,8 @@ void task_submit(struct fs_task *task, task_step step)
     task->kv.done = on_kv_done;
     task->kv.timeout_ms = wait_of(task);
     task->kv.allows_read_lease = task->fs->options.reads == FS_READS_LEASE;
+    if (is_strict_lookup(&task->kv))
+        task->submitted_ns = fs_now_ns();
     kv_submit(task->fs->kv, &task->kv);
     if (task->interrupted)
         kv_cancel(task->fs->kv, &task->kv);

@@ -36,6 +36,9 @@ struct fs_task {
     /* its next lookup in the live tree may use lookup_cache.h. One that is repeated must not: it
      * waits for a change */
     bool may_reuse;
+    bool has_barrier;     /* it has just passed one, so its next task_look_below needs none */
+    pid_t thread;         /* that waits for it; 0: none, or an invisible one */
+    int64_t submitted_ns; /* of a lookup behind a barrier */
     uint32_t tries;
     struct author author;         /* of its changes; without has_uid, they have none */
     int64_t wait_ms;              /* how long its requests wait for a quorum; 0: fs_wait_ms */

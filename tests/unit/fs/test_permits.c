@@ -354,12 +354,76 @@ static void test_what_an_open_needs(void **state)
     assert_int_equal(permits_mask(O_RDONLY | O_TRUNC), R_OK | W_OK);
 }
 
+/* ---- the directory that a walk begins at, on a distant member (fs/tree/barrier.h) ---- */
+
+static void test_recent_barriers(void **state)
+{
+    (void)state;
+    struct barriers barriers = {0};
+    const int64_t end = NS_PER_S;
+    barriers_note(&barriers, P1, end - BARRIER_MOMENT_NS + 1, end);
+    assert_false(barriers_has_recent(&barriers, P1, end));
+    barriers_note(&barriers, 0, 0, end);
+    assert_false(barriers_has_recent(&barriers, 0, end));
+    barriers_note(&barriers, P1, 0, end);
+    assert_true(barriers_has_recent(&barriers, P1, end + BARRIER_MOMENT_NS));
+    assert_false(barriers_has_recent(&barriers, P1, end + BARRIER_MOMENT_NS + 1));
+    assert_false(barriers_has_recent(&barriers, P1 + BARRIER_THREADS, end));
+}
+
+/* Sends GUEST's GETATTR right after a slow barrier. Returns true if it waits for another one. */
+static bool getattr_waits(struct sim_mount *mount, uint64_t node)
+{
+    struct kernel_request request = {
+        .kind = KERNEL_GETATTR, .node = node, .pid = P1, .uid = GUEST, .gid = GUEST};
+    barriers_note(&mount->fs->barriers, P1, 0, fs_now_ns() + 3600 * NS_PER_S);
+    mount->direct.hold_reads = true;
+    struct sim_call *call = sim_mount_send(mount, &request);
+    sim_mount_settle(mount);
+    bool waits = !call->answered;
+    mount->direct.hold_reads = false;
+    assert_int_equal(sim_mount_wait(mount, call), 0);
+    return waits;
+}
+
+static void test_walk_after_a_slow_barrier(void **state)
+{
+    struct sim_mount *mount = *state;
+    mount->direct.status.alone = false;
+    other_folder(mount, "/d", USER, 0755);
+    other_makes(mount, "/d/f", "1", USER, 0644);
+    uint64_t folder = found(mount, NODE_ROOT, "d");
+    assert_true(getattr_waits(mount, found(mount, folder, "f")));
+    assert_true(getattr_waits(mount, NODE_ROOT)); /* its first one */
+    assert_false(getattr_waits(mount, NODE_ROOT));
+    assert_false(getattr_waits(mount, folder));
+
+    struct kernel_request lookup = {
+        .kind = KERNEL_LOOKUP, .node = folder, .name = BYTES_LITERAL("new"), .pid = P1};
+    mount->direct.hold_reads = true;
+    struct sim_call *call = sim_mount_send(mount, &lookup);
+    sim_mount_settle(mount);
+    assert_false(call->answered);
+    other_makes(mount, "/d/new", "2", USER, 0644);
+    mount->direct.hold_reads = false;
+    assert_int_equal(sim_mount_wait(mount, call), 0);
+
+    assert_false(getattr_waits(mount, folder));
+    other_folder(mount, "/d", USER, 0700); /* it arrives with the barrier of the LOOKUP */
+    assert_int_equal(name_as(mount, GUEST, KERNEL_LOOKUP, folder, "f"), -ESTALE);
+    assert_int_equal(name_as(mount, GUEST, KERNEL_LOOKUP, folder, "f"), -EACCES);
+    assert_int_equal(name_as(mount, USER, KERNEL_LOOKUP, folder, "f"), 0);
+    assert_true(getattr_waits(mount, folder));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rules),
         cmocka_unit_test(test_rules_of_changes),
         cmocka_unit_test(test_what_an_open_needs),
+        cmocka_unit_test(test_recent_barriers),
+        WITH_MOUNT(test_walk_after_a_slow_barrier),
         WITH_MOUNT(test_open_of_a_file_that_was_closed),
         WITH_MOUNT(test_create_finds_a_file_of_another),
         WITH_MOUNT(test_folder_that_was_closed),
