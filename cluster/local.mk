@@ -131,6 +131,7 @@ libcluster_a_SOURCES += \
 	cluster/member/kv/deletion.c \
 	cluster/member/kv/large_values.c cluster/member/kv/large_values.h \
 	cluster/member/kv/leases.c cluster/member/kv/leases.h \
+	cluster/member/kv/read_advice.c cluster/member/kv/read_advice.h \
 	cluster/member/kv/read_grants.c cluster/member/kv/read_grants.h \
 	cluster/member/kv/read_lease.c cluster/member/kv/read_lease.h \
 	cluster/member/kv/reads.c cluster/member/kv/reads.h \

@@ -391,6 +391,7 @@ struct kv_request {
     bool privileged;                            /* may write inside the system range */
     bool is_guest;                              /* asked for beside the observer's owner (the local
                                                    socket): its changes are told as somebody else's */
+    bool is_of_strict_mount;                    /* reads=lease would save the round trip of this read */
     bool allows_read_lease;                     /* a read may rely on the member's read lease, and so on clocks */
     const struct auth_client *client;           /* who asks over the network: what is written, and LEASE_LIST, is done
                                                    if it may (mvcc/store/permit.c); what is read, who answers it
@@ -470,7 +471,8 @@ struct kv_member_status {
 
 /* What an operator must know, beside the log. Of each kind the last one is shown. */
 enum kv_notice { KV_NOTICE_OLDER, KV_NOTICE_WAITING, KV_NOTICE_REFUSED, KV_NOTICE_TRANSFER,
-                 KV_NOTICE_SLOW_DISK, KV_NOTICE_SLOW_LINK, KV_NOTICE_BACKUP, KV_NOTICE_COUNT };
+                 KV_NOTICE_SLOW_DISK, KV_NOTICE_SLOW_LINK, KV_NOTICE_BACKUP, KV_NOTICE_SLOW_READS,
+                 KV_NOTICE_COUNT };
 
 enum kv_read_lease_state {
     KV_READ_LEASE_OFF,                          /* the member was started without reads=lease */

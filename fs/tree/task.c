@@ -68,6 +68,7 @@ void task_submit(struct fs_task *task, task_step step)
     task->step = step;
     task->kv.done = on_kv_done;
     task->kv.timeout_ms = wait_of(task);
+    task->kv.is_of_strict_mount = task->fs->options.reads == FS_READS_STRICT;
     task->kv.allows_read_lease = task->fs->options.reads == FS_READS_LEASE;
     if (is_strict_lookup(&task->kv))
         task->submitted_ns = fs_now_ns();

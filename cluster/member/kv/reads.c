@@ -296,11 +296,21 @@ static void ask(struct reads *reads)
     }
 }
 
+static bool has_read_of_strict_mount(struct list *list)
+{
+    LIST_FOR_EACH(link, list)
+        if (request_of(link)->is_of_strict_mount)
+            return true;
+    return false;
+}
+
 void reads_state(struct reads *reads, const struct raft_read_state *state)
 {
     if (!reads->context || !read_context_matches(reads->context, state->context))
         return;
     reads->round_ns = common_now(reads->common) - reads->asked_ns;
+    if (has_read_of_strict_mount(&reads->asking))
+        read_advice_on_round(&reads->advice, reads->common, reads->round_ns);
     read_lease_on_response(&reads->lease, reads->common, state);
     blob_unref(reads->context);
     reads->context = NULL;

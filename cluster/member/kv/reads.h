@@ -24,6 +24,7 @@
 #define CLUSTER_READS_H
 
 #include "cluster/member/kv/leases.h"
+#include "cluster/member/kv/read_advice.h"
 #include "cluster/member/kv/read_grants.h"
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
@@ -50,6 +51,7 @@ struct reads {
     int64_t asked_ns;
     int64_t round_ns; /* the last round under this leader took so long, or longer */
     struct read_lease lease;
+    struct read_advice advice;
     int64_t slow_until_ns; /* long reads go to a worker until then */
     size_t jobs;           /* reads on a worker */
     struct list lengthy; /* wait until no other long read runs, and for applied >= lengthy_index */

@@ -86,7 +86,7 @@ function ofField(status, name, text) {
     return {isUrgent: false, text: sentence(`${name}: ${text}`), advice: "Saves take longer."};
   // These name their remedy themselves.
   if (["older disk", "waiting", "refused", "transfer", "backup", "scrub", "damaged history"].includes(name) ||
-      name.startsWith("peer "))
+      name === "slow reads" || name.startsWith("peer "))
     return {isUrgent: false, text: sentence(`${name}: ${text}`)};
   return name === "advice" || name === "warning" ? {isUrgent: false, text: sentence(text)} : null;
 }
