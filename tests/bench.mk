@@ -43,7 +43,7 @@ EXTRA_DIST += tests/bench/bench_cluster.sh
 bench-cluster: concordfs tests/bench/bench_cluster tests/bench/bench_visibility
 	BUILDDIR='$(abs_top_builddir)' $(SHELL) $(srcdir)/tests/bench/bench_cluster.sh $(WORKLOADS)
 
-# Files on a follower with reads=lease and reads=strict; BASELINE=PROGRAM adds another build, and the goals.
+# Files on a follower with reads=lease and reads=strict; BASELINE=PROGRAM compares each with another build.
 EXTRA_DIST += tests/bench/bench_leases.sh tests/bench/bench_leases.py
 .PHONY: bench-leases
 bench-leases: concordfs

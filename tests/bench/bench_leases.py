@@ -1,7 +1,8 @@
 """The measurements of bench_leases.sh: bench_leases.py FOLDER [WORKLOAD..]
 
-Each workload runs in short rounds that alternate between the clusters. A ratio is the median of the
-rounds' ratios to the last cluster. Exit status 1: a goal was missed against a baseline.
+Each workload runs in short rounds that alternate between two clusters, which take turns to begin. A
+line has their median times, and the median and the quartiles of the rounds' ratios.
+Exit status 1: a goal was missed against a baseline.
 """
 
 import os
@@ -13,8 +14,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 FILES = 300
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "7"))
-REPEATS = 200
+ROUNDS = max(int(os.environ.get("BENCH_ROUNDS", "41")), 2)
+ROUNDS_OF_TAR = min(ROUNDS, 7)
+REPEATS = 50
 IDENTITY = ["-c", "user.name=bench", "-c", "user.email=bench@localhost"]
 
 
@@ -72,6 +74,11 @@ def list_long(mount: Path) -> int:
     return 1
 
 
+def list_long_here(mount: Path) -> int:
+    subprocess.run(["ls", "-l"], check=True, stdout=subprocess.DEVNULL, cwd=mount / "list")
+    return 1
+
+
 def cat(mount: Path) -> int:
     path = str(mount / "serves")
     for _ in range(REPEATS):
@@ -104,50 +111,69 @@ def untar(mount: Path) -> int:
     return FILES
 
 
-WORKLOADS: dict[str, tuple[Callable[[Path], int], int]] = {
-    "ls-l": (list_long, 6),
-    "cat": (cat, 6),
-    "git-status": (git_status, 6),
-    "echo": (echo, 2),
-    "tar-x": (untar, 2),
+WORKLOADS: dict[str, Callable[[Path], int]] = {
+    "ls-l": list_long,
+    "ls-l-here": list_long_here,
+    "cat": cat,
+    "git-status": git_status,
+    "echo": echo,
+    "tar-x": untar,
+}
+# How many times as fast as the baseline, by the mode of this program and that of the baseline.
+Goals = dict[tuple[str, str], dict[str, int]]
+GOALS: Goals = {
+    ("lease", "baseline-lease"): {"ls-l": 2},
+    ("strict", "baseline-strict"): {"ls-l": 2},
+}
+GOALS_BEFORE_LEASES: Goals = {
+    ("lease", "baseline-strict"): {"ls-l": 6, "cat": 6, "git-status": 6, "echo": 2, "tar-x": 2},
+    ("strict", "baseline-strict"): {},
 }
 
 
 def measure(cluster: Path, workload: Callable[[Path], int]) -> float:
     """Returns the microseconds of one operation."""
     mount = follower(cluster)
-    if cluster.name == "lease":
+    if cluster.name.endswith("lease"):
         await_lease(mount)
     began = time.perf_counter()
     count = workload(mount)
     return (time.perf_counter() - began) / count * 1e6
 
 
-def compare(clusters: list[Path], name: str) -> bool:
-    """Prints the line of a workload. Returns whether leases meet its goal."""
-    workload, goal = WORKLOADS[name]
-    rounds = [[measure(cluster, workload) for cluster in clusters] for _ in range(ROUNDS)]
-    columns = range(len(clusters))
-    times = [statistics.median(one[i] for one in rounds) for i in columns]
-    ratios = [statistics.median(one[-1] / one[i] for one in rounds) for i in columns]
-    cells = "".join(f"{times[i]:11.0f} us {ratios[i]:5.1f} x" for i in columns)
-    is_met = ratios[0] >= goal
-    verdict = f"   goal {goal} x: {'met' if is_met else 'MISSED'}" if len(clusters) > 2 else ""
-    print(f"{name:11}{cells}{verdict}", flush=True)
-    return is_met or not verdict
+def choose_goals(base: Path) -> Goals:
+    if (base / "baseline-lease").exists():
+        return GOALS
+    return GOALS_BEFORE_LEASES if (base / "baseline-strict").exists() else {("lease", "strict"): {}}
+
+
+def compare(ours: Path, theirs: Path, name: str, goal: int | None) -> bool:
+    """Prints the line of a workload on two clusters. Returns false if it misses its goal."""
+    times: dict[Path, list[float]] = {ours: [], theirs: []}
+    for number in range(ROUNDS_OF_TAR if name == "tar-x" else ROUNDS):
+        for cluster in (ours, theirs) if number % 2 else (theirs, ours):
+            times[cluster].append(measure(cluster, WORKLOADS[name]))
+    ratios = [their / our for our, their in zip(times[ours], times[theirs])]
+    low, ratio, high = statistics.quantiles(ratios)
+    is_met = goal is None or ratio >= goal
+    cells = "".join(f"{cluster.name:>16} {statistics.median(one):7.0f} us"
+                    for cluster, one in times.items())
+    verdict = f"   goal {goal} x: {'met' if is_met else 'MISSED'}" if goal else ""
+    print(f"{name:10}{cells} {ratio:6.2f} x ({low:.2f} to {high:.2f}){verdict}", flush=True)
+    return is_met
 
 
 def main() -> int:
     base, names = Path(sys.argv[1]), sys.argv[2:] or list(WORKLOADS)
     if not set(names) <= set(WORKLOADS):
         sys.exit(f"the workloads are: {' '.join(WORKLOADS)}")
-    clusters = [base / name for name in ("lease", "strict", "baseline") if (base / name).exists()]
+    pairs = choose_goals(base)
     make_sources(base)
-    for cluster in clusters:
-        populate(cluster)
-    print(" " * 11 + "".join(f"{cluster.name:>22}" for cluster in clusters), flush=True)
-    results = [compare(clusters, name) for name in names]
-    print(*(line for line in (follower(clusters[0]) / ".fs/status").read_text().splitlines()
+    for cluster in {cluster for pair in pairs for cluster in pair}:
+        populate(base / cluster)
+    results = [compare(base / ours, base / theirs, name, goals.get(name))
+               for name in names for (ours, theirs), goals in pairs.items()]
+    print(*(line for line in (follower(base / "lease") / ".fs/status").read_text().splitlines()
             if line.startswith(("lease_", "read_rounds"))), sep=", ")
     return 0 if all(results) else 1
 

@@ -1,9 +1,9 @@
 #!/bin/sh
 # usage: bench_leases.sh [WORKLOAD..]      (make bench-leases BASELINE=PROGRAM)
 #
-# Times file operations on a follower of three, in three clusters: with reads=lease, with
-# reads=strict, and of the program BASELINE with its defaults. Without BASELINE, the second one is
-# the baseline. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp). See bench_leases.py.
+# Times file operations on a follower of three, with reads=lease and with reads=strict. The program
+# BASELINE runs beside each with the same option; before version 0.3 it has only reads=strict.
+# BENCH_DIR chooses the disk (default: $TMPDIR or /tmp). See bench_leases.py.
 # AGED=yes ages the stores first (aged.sh).
 set -e
 # shellcheck source=tests/lib.sh
@@ -46,6 +46,10 @@ form() { # NAME PROGRAM OPTIONS
 
 form lease "$program" reads=lease
 form strict "$program" reads=strict
-[ -z "${BASELINE:-}" ] || form baseline "$BASELINE" reads=strict
+if [ -n "${BASELINE:-}" ]; then
+    form baseline-strict "$BASELINE" reads=strict
+    ! "$BASELINE" mount --help | grep -q 'reads=[a-z|]*lease' ||
+        form baseline-lease "$BASELINE" reads=lease
+fi
 echo "$(nproc) cores, load $(cut -d' ' -f1-3 /proc/loadavg), $(stat -f -c %T "$base")"
 python3 "$(dirname "$0")/bench_leases.py" "$base" "$@"
