@@ -400,6 +400,7 @@ static bool answer(void *part)
             reads->round_ns += READ_ROUND_PATIENCE_NS;
         list_splice_back(&reads->asking, &reads->waiting);
         ask(reads);
+        served |= reads->context != NULL; /* so that it is sent in this turn */
     }
     return served;
 }
