@@ -653,6 +653,7 @@ struct kv_ops {
     void (*watch_pause)(struct kv *kv, struct kv_watch *watch);
     void (*watch_resume)(struct kv *kv, struct kv_watch *watch);
     void (*watch_progress)(struct kv *kv, struct kv_watch *watch);
+    bool (*is_current)(struct kv *kv, kv_rev revision, bool allows_read_lease);     /* may be NULL */
 };
 
 struct kv {
@@ -680,6 +681,12 @@ static inline void kv_status_get(struct kv *kv, struct kv_status *ret_status)
 }
 /* Measures the member's free space now, for the next status. Returns true if the disk is nearly full. */
 static inline bool kv_measure_disk(struct kv *kv) { return kv->ops->measure_disk && kv->ops->measure_disk(kv); }
+/* Returns true if a linearizable read that is submitted now would need no round trip, and would see revision. The caller
+ * may then reuse what it has read at that revision. */
+static inline bool kv_is_current(struct kv *kv, kv_rev revision, bool allows_read_lease)
+{
+    return kv->ops->is_current && kv->ops->is_current(kv, revision, allows_read_lease);
+}
 /* One observer at most; NULL ends it. */
 static inline void kv_observe(struct kv *kv, struct kv_observer *observer)
 {

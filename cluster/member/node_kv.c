@@ -198,6 +198,11 @@ static bool measure_disk(struct kv *kv)
     return space_measure_now(&node_of(kv)->space);
 }
 
+static bool is_current(struct kv *kv, kv_rev revision, bool allows_read_lease)
+{
+    return reads_may_reuse(&node_of(kv)->reads, revision, allows_read_lease);
+}
+
 static void observe(struct kv *kv, struct kv_observer *observer)
 {
     node_of(kv)->applier.observer = observer;
@@ -250,4 +255,5 @@ const struct kv_ops node_kv_ops = {
     .watch_pause = watch_pause,
     .watch_resume = watch_resume,
     .watch_progress = watch_progress,
+    .is_current = is_current,
 };

@@ -17,7 +17,6 @@ struct result {
 };
 
 struct lookup_cache {
-    kv_rev current; /* the store's revision at the last lookup behind a read barrier */
     struct result *slots[SLOTS];
 };
 
@@ -69,8 +68,6 @@ void lookup_cache_add(struct fs *fs, const struct kv_request *request)
                      &request->listing.names[i]);
         return;
     }
-    if (!request->lookup.serializable)
-        cache->current = request->revision;
     add_name(cache, request->lookup.revision, request->revision, request->lookup.directory,
              &request->name);
 }
@@ -79,8 +76,9 @@ void lookup_cache_add(struct fs *fs, const struct kv_request *request)
 static bool is_valid(struct fs *fs, const struct kv_lookup *lookup, const struct result *result)
 {
     struct kv_status status;
-    if (!lookup->serializable && (fs->lookups->current != result->newest || !fs_status(fs)->alone))
-        return false;
+    if (!lookup->serializable)
+        return !lookup->revision &&
+               kv_is_current(fs->kv, result->newest, fs->options.reads == FS_READS_LEASE);
     kv_status_get(fs->kv, &status);
     if (lookup->revision && !kv_is_pin(lookup->revision))
         return lookup->revision >= status.compact_revision;

@@ -7,8 +7,8 @@
  * Invariants
  *   - A result for an old revision is used only until that revision is compacted.
  *   - A result for the live tree or a pin is used only while the store is at the same revision.
- *   - A result replaces a read barrier only on a member that is alone, and that has passed one at
- *     this revision.
+ *   - A result replaces a read barrier only if that would need no round trip: on a member that is
+ *     alone, or under a read lease.
  *   - The size is fixed: a new result replaces the one in its slot.
  *
  * Loop thread only.

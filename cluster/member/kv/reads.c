@@ -451,13 +451,25 @@ static void fail(void *part)
 }
 
 /* Returns true if a linearizable read that has just arrived needs no round. */
-static bool may_serve_now(struct reads *reads, const struct kv_request *request)
+static bool may_serve_now(struct reads *reads, bool allows_read_lease)
 {
     if (reads->proposer->awaits_level)
         return false;
     if (is_current(reads))
         return list_is_empty(&reads->confirmed);
-    return request->allows_read_lease && read_lease_admit(&reads->lease, reads->common);
+    return allows_read_lease && read_lease_admit(&reads->lease, reads->common);
+}
+
+bool reads_may_reuse(struct reads *reads, kv_rev revision, bool allows_read_lease)
+{
+    struct common *common = reads->common;
+    if (common_is_ending(common) || common_store_is_held(common) ||
+        store_revision(common->store) != revision || !may_serve_now(reads, allows_read_lease))
+        return false;
+    if (reads->lease.is_wanted && !reads->context)
+        common_wake(common);
+    /* The apply thread may have gone on. It publishes the revision before the applied index. */
+    return store_revision(common->store) == revision;
 }
 
 void reads_submit(struct reads *reads, struct kv_request *request)
@@ -466,7 +478,8 @@ void reads_submit(struct reads *reads, struct kv_request *request)
     struct list *list = &reads->waiting;
     if (kv_is_serializable(request) && is_held) {
         list = &reads->confirmed;
-    } else if (kv_is_serializable(request) || (!is_held && may_serve_now(reads, request))) {
+    } else if (kv_is_serializable(request) ||
+               (!is_held && may_serve_now(reads, request->allows_read_lease))) {
         serve(reads, request);
         return;
     }

@@ -67,6 +67,8 @@ extern const struct part_ops reads_part;
 void reads_init(struct reads *reads);
 /* Takes a request that is no proposal: serves it or lets it wait. */
 void reads_submit(struct reads *reads, struct kv_request *request);
+/* Implements kv_is_current. Like a read, it renews the lease. */
+bool reads_may_reuse(struct reads *reads, kv_rev revision, bool allows_read_lease);
 /* Ends a waiting read with CANCELED; one that a worker is serving ends by itself, soon. Returns
  * false if the request is no read. */
 bool reads_cancel(struct reads *reads, struct kv_request *request);

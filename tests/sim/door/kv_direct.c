@@ -352,6 +352,13 @@ static void direct_watch_progress(struct kv *kv, struct kv_watch *watch)
     watch_hub_progress(direct_of(kv)->hub, watch);
 }
 
+static bool direct_is_current(struct kv *kv, kv_rev revision, bool allows_read_lease)
+{
+    struct kv_direct *direct = direct_of(kv);
+    bool has_lease = allows_read_lease && direct->status.reads.lease == KV_READ_LEASE_HELD;
+    return (direct->status.alone || has_lease) && store_revision(direct->store) == revision;
+}
+
 static const struct kv_ops direct_ops = {
     .submit = direct_submit,
     .cancel = direct_cancel,
@@ -363,6 +370,7 @@ static const struct kv_ops direct_ops = {
     .watch_pause = direct_watch_pause,
     .watch_resume = direct_watch_resume,
     .watch_progress = direct_watch_progress,
+    .is_current = direct_is_current,
 };
 
 /* ---- life ---- */

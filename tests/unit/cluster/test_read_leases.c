@@ -202,6 +202,79 @@ static void other_reads_do_not_use_the_lease(void **state)
     assert_int_equal(reads_of(holder).grants, 1);
 }
 
+static bool may_reuse(struct sim_host *host, kv_rev revision)
+{
+    return kv_is_current(node_kv(host->node), revision, true);
+}
+
+static void results_are_reused_only_under_a_lease_and_at_their_revision(void **state)
+{
+    (void)state;
+    struct sim_host *holder = new_holder();
+    kv_rev revision = store_revision(node_store(holder->node));
+    for (int i = 0; i < 200; i++) { /* longer than a lease */
+        run_for(10 * NS_PER_MS);
+        assert_true(may_reuse(holder, revision));
+    }
+    assert_false(kv_is_current(node_kv(holder->node), revision, false));
+    assert_false(may_reuse(follower(2), revision));
+    write_on(await_leader());
+    assert_false(may_reuse(holder, revision));
+    read_on(holder);
+    assert_true(may_reuse(holder, revision + 1));
+    run_for(2 * READ_LEASE_NS);
+    assert_false(may_reuse(holder, revision + 1));
+}
+
+static void set_distance(int64_t round_trip_ns)
+{
+    for (uint64_t from = 1; from <= HOSTS; from++)
+        for (uint64_t to = 1; to <= HOSTS; to++)
+            if (from != to)
+                sim_net_slow_link(net, from, to, (struct sim_net_rate){0}, round_trip_ns / 2);
+    run_for(15 * NS_PER_S);
+}
+
+/* Returns true if the status names reads=lease after that many reads. */
+static bool advises_after(struct sim_host *host, int reads, bool is_of_strict_mount)
+{
+    static struct kv_status status;
+    for (int i = 0; i < reads; i++)
+        call(host,
+             (struct kv_request){.kind = KV_CURRENT, .is_of_strict_mount = is_of_strict_mount});
+    kv_status_get(node_kv(host->node), &status);
+    return status.notices[KV_NOTICE_SLOW_READS] != NULL;
+}
+
+static void distant_strict_mounts_are_advised(void **state)
+{
+    (void)state;
+    assert_false(advises_after(follower(1), 100, true));
+    set_distance(80 * NS_PER_MS);
+    assert_false(advises_after(follower(1), 100, false));
+    assert_false(advises_after(follower(1), READ_ADVICE_ROUNDS - 1, true));
+    assert_true(advises_after(follower(1), 1, true));
+    assert_true(advises_after(await_leader(), READ_ADVICE_ROUNDS, true));
+    set_distance(0);
+    assert_false(advises_after(follower(1), 1, true));
+}
+
+static void slow_disks_and_elections_cause_no_advice(void **state)
+{
+    (void)state;
+    struct sim_host *reader = follower(1), *leader = await_leader();
+    assert_false(advises_after(reader, READ_ADVICE_ROUNDS - 1, true));
+    crash(leader);
+    assert_false(advises_after(reader, 1, true));
+    start(leader);
+    for (size_t i = 0; i < HOSTS; i++)
+        hosts[i].costs.sync_min = hosts[i].costs.sync_max = 100 * NS_PER_MS;
+    for (int i = 0; i < 100; i++) {
+        write_on(await_leader());
+        assert_false(advises_after(reader, 1, true));
+    }
+}
+
 static void a_dead_holder_delays_writes_until_its_grant_ends(void **state)
 {
     (void)state;
@@ -342,6 +415,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CLUSTER_TEST(steady_reads_send_only_renewals),
         CLUSTER_TEST(other_reads_do_not_use_the_lease),
+        CLUSTER_TEST(results_are_reused_only_under_a_lease_and_at_their_revision),
+        CLUSTER_TEST(distant_strict_mounts_are_advised),
+        CLUSTER_TEST(slow_disks_and_elections_cause_no_advice),
         CLUSTER_TEST(a_dead_holder_delays_writes_until_its_grant_ends),
         CLUSTER_TEST(an_idle_reader_delays_no_write),
         CLUSTER_TEST(a_slow_holder_is_excluded_for_longer_each_time),

@@ -341,9 +341,34 @@ static void test_a_truncation_is_not_dropped_silently(void **state)
     }
 }
 
+/* Returns the number of kv requests for three LOOKUPs of one name, as ls -l sends them. */
+static uint64_t requests_of_listing(struct sim_mount *mount)
+{
+    uint64_t before = mount->direct.requests, node;
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(sim_lookup(mount, NODE_ROOT, "f", &node), 0);
+    return mount->direct.requests - before;
+}
+
+static void test_only_a_lease_replaces_the_barrier(void **state)
+{
+    struct sim_mount *mount = *state;
+    mount->direct.status.alone = false;
+    mount->direct.status.reads.lease = KV_READ_LEASE_HELD;
+    kv_direct_other_put(&mount->direct, "/f", "1");
+    assert_int_equal(requests_of_listing(mount), 3);
+    mount->fs->options.reads = FS_READS_LEASE;
+    assert_int_equal(requests_of_listing(mount), 0);
+    kv_direct_other_put(&mount->direct, "/f", "2");
+    assert_int_equal(requests_of_listing(mount), 1);
+    mount->direct.status.reads.lease = KV_READ_LEASE_NOT_HELD;
+    assert_int_equal(requests_of_listing(mount), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        WITH_MOUNT(test_only_a_lease_replaces_the_barrier),
         WITH_MOUNT(test_an_election_is_a_pause),
         WITH_MOUNT(test_whoever_waits_can_be_stopped),
         WITH_MOUNT(test_a_lost_quorum_is_told),
