@@ -26,6 +26,7 @@
 #ifndef PROTO_ROLLOUT_H
 #define PROTO_ROLLOUT_H
 
+#include "proto/author.h"
 #include "proto/fleet_range.h"
 #include "proto/history.h"
 
@@ -38,6 +39,11 @@
 #define ROLLOUT_GUARD_PREFIX ROLLOUT_PREFIX "guard/"
 
 #define ROLLOUT_AUTHOR "rollout" /* the program in the notes of the leader's changes */
+
+static inline bool rollout_is_author(const struct author *author)
+{
+    return !author->has_uid && strcmp(author->program, ROLLOUT_AUTHOR) == 0;
+}
 
 #define ROLLOUT_FOLDERS_MAX 256
 #define ROLLOUT_STEPS_MAX 16

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "fs/kernel/beneath.h"
@@ -33,6 +34,7 @@ struct replay {
     enum replay_verb verb;
     struct replay_change expected;      /* its bytes are the notifier's, and live while verb says more
                                            than NOTHING */
+    _Atomic enum { EVENTS_PASS, EVENTS_BLOCKED, EVENTS_REPORTED } events;   /* by a read-only kernel mount */
     /* the thread's own */
     struct watchers *watchers;
     dev_t device;                       /* the mount's; 0: unknown, so nobody watches */
@@ -349,6 +351,21 @@ static void replay_here(struct replay *replay, int root, const struct beneath *a
 }
 
 /* Nothing is expected while the way is walked: its LOOKUPs are answered as everyone's. */
+static void note_blocked(struct replay *replay, int root)
+{
+    struct statvfs mount;
+    if (replay->events == EVENTS_PASS && fstatvfs(root, &mount) == 0 && mount.f_flag & ST_RDONLY)
+        replay->events = EVENTS_BLOCKED;
+}
+
+static void report_blocked(struct replay *replay)
+{
+    replay->events = EVENTS_REPORTED;
+    fs_say(replay->fs, LOG_LEVEL_WARNING,
+           "the mount was made read-only without its daemon, so inotify does not report changes from "
+           "elsewhere; run \"mount.concordfs concordfs:/ %s -o remount,ro\"", replay->mountpoint);
+}
+
 void replay_run(struct replay *replay, const struct replay_change *change)
 {
     struct beneath at = BENEATH_NONE;
@@ -362,6 +379,8 @@ void replay_run(struct replay *replay, const struct replay_change *change)
             replay_name(replay, &at, change);
         else
             replay_here(replay, root, &at, change);
+        if (errno == EROFS)
+            note_blocked(replay, root);
     }
     if (change->has_ended)
         end_file(replay, root, change->ino, change->node, change);
@@ -511,6 +530,8 @@ static bool take(struct fs_op *op, enum replay_verb verb, const struct replay_ch
 
 bool replay_take(struct replay *replay, struct fs_op *op)
 {
+    if (replay->events == EVENTS_BLOCKED)
+        report_blocked(replay);
     const struct kernel_request *request = &op->request;
     if ((request->kind == KERNEL_RELEASE || request->kind == KERNEL_FLUSH) &&
         request->handle == HANDLE_REPLAY && op->node->kind == NODE_LIVE &&

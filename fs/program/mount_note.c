@@ -72,7 +72,7 @@ static bool read_note(const char *data, struct note *ret)
     free(path);
     text[size > 0 ? size : 0] = '\0';
     if (sscanf(text, "%d %" SCNu64 " %u %n", &ret->process, &ret->start, &ret->device, &place) != 3 ||
-        text[place] != '/')
+        text[place] != '/' || !ret->start)     /* without /proc, the process had no known start */
         return false;
     snprintf(ret->mountpoint, sizeof(ret->mountpoint), "%s", text + place);
     return true;

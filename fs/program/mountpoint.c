@@ -150,7 +150,8 @@ enum err_code mountpoint_unmount(const char *path, bool lazy, struct err *err)
     char *real = resolve_dead(path);
     enum err_code code = ERR_OK;
     if (!real || !mountpoint_is_ours(real))
-        code = err_set(err, ERR_INVALID, "nothing of concordfs is mounted on \"%s\"", path);
+        code = err_set(err, ERR_INVALID, "nothing of concordfs is mounted on \"%s\"%s", path,
+                       access("/proc/self", F_OK) == 0 ? "" : ", or this is unknown because /proc is not mounted");
     else
         code = lazy ? unmount_one(real, ATTEMPT_LAZY, err) : unmount_when_idle(real, err);
     if (code == ERR_OK)

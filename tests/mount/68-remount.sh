@@ -71,6 +71,28 @@ fails_with "Read-only" touch "$work/bind/new"
 writes 5
 umount "$work/bind"
 
+say "a remount that bypasses the daemon is reported when it stops events"
+python3 -c 'import ctypes, sys, time
+libc = ctypes.CDLL(None)
+libc.inotify_add_watch(libc.inotify_init(), sys.argv[1].encode(), 0x100)
+time.sleep(300)' "$mnt" &
+watcher=$!
+mount -i -o remount,ro "$mnt"
+is_reported() { concordfs put "/event$((events += 1))" 1 >/dev/null && grep -q "inotify does not report" "$data/log"; }
+events=0
+until_true "the warning" is_reported
+kill "$watcher"
+wait "$watcher" 2>/dev/null || :
+mount -i -o remount,rw,nosuid,nodev "$mnt"
+
+say "without a line in fstab, the rw of the mount table does not end ro"
+ends 0 mount -o remount,ro "$mnt"
+: >"$LIBMOUNT_FSTAB"
+fails_with "took rw from the mount table" mount -o remount,noexec "$mnt"
+is_read_only
+ends 0 mount -t concordfs -o remount,rw concordfs:/ "$mnt"
+writes 5
+
 say "a new mount forgets them; without inotify, the mount table shows ro"
 ends 0 mount -o remount,ro "$mnt"
 "$program" umount "$mnt"

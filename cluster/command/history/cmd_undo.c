@@ -21,7 +21,7 @@ static const char help[] =
     "Reverts the last command that changed PATH, or the one that made REVISION, in one new\n"
     "revision. It keeps what others have changed since. If that overlaps with the command, it\n"
     "changes nothing and names the files. A second undo reverts the first. On a terminal, the\n"
-    "command of another user or host needs its REVISION.\n"
+    "command of another user or host needs its REVISION; the rollback of a rollout always does.\n"
     "\n"
     "A range, as \"12..42\" or \"12 to 42\", stands for the commands of one user on one host.\n"
     "Only changes at and below PATH are reverted, and moves into or out of it. PATH is the\n"
@@ -295,8 +295,9 @@ static int run(struct undo_command *command)
     enum err_code code = undo_prepare(undo, &err);
     bool has_work = !code && !undo->overlap_count && undo->changes.count;
     bool is_interactive = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
-    if (!code && is_interactive && !undo->wanted_count && !command->is_dry_run &&
-        advise_of_colleague(&command->advice))
+    if (!code && !undo->wanted_count && !command->is_dry_run &&
+        (advise_of_rollback(&command->advice) ||
+         (is_interactive && advise_of_colleague(&command->advice))))
         return CMD_FAILED;
     if (has_work)
         advise_of_copies(&command->advice);

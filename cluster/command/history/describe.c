@@ -183,7 +183,7 @@ void describe_author(const struct note *note, struct buf *ret)
         buf_append(ret, note->publisher);
     else if (note->api_user.size)
         buf_append(ret, note->api_user);
-    else if (!author->has_uid && strcmp(author->program, ROLLOUT_AUTHOR) == 0)
+    else if (rollout_is_author(author))
         buf_append(ret, BYTES_LITERAL("leader"));
     else
         buf_append(ret,

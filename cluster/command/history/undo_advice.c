@@ -11,6 +11,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/status_report.h"
+#include "proto/rollout.h"
 
 #define NEAR_COMMANDS_MAX 20
 #define SERIES_PAUSE_NS (5 * (kv_time)NS_PER_S)
@@ -104,6 +105,20 @@ static void print_own_command(const struct undo_advice *advice, const struct not
         break;
     }
     command_log_free(log);
+}
+
+bool advise_of_rollback(const struct undo_advice *advice)
+{
+    const struct undo *undo = advice->undo;
+    if (!undo->has_note || !rollout_is_author(&undo->note.author))
+        return false;
+    terminal_print_line(stderr,
+                        "concordfs undo: the cluster has already rolled the last change back, in "
+                        "revision %" PRId64 "; nothing was changed",
+                        undo->last);
+    print_command(advice, "to bring that change back",
+                  (struct revision_run){undo->last, undo->last});
+    return true;
 }
 
 bool advise_of_colleague(const struct undo_advice *advice)

@@ -17,6 +17,9 @@ struct undo_advice {
 /* Returns true, and says so, if the open path is a symbolic link whose target has changed after it.
  */
 bool advise_of_link(struct invocation *invocation);
+/* Returns true, and says so, if the command is the rollback of a rollout, which has usually undone
+ * already what the caller means. */
+bool advise_of_rollback(const struct undo_advice *advice);
 /* Returns true, and says so, if the command is of another user or host than the caller. */
 bool advise_of_colleague(const struct undo_advice *advice);
 /* Says so if the command's user has run the same program immediately before. */
