@@ -78,6 +78,7 @@ libc.inotify_add_watch(libc.inotify_init(), sys.argv[1].encode(), 0x100)
 time.sleep(300)' "$mnt" &
 watcher=$!
 mount -i -o remount,ro "$mnt"
+# shellcheck disable=SC2317
 is_reported() { concordfs put "/event$((events += 1))" 1 >/dev/null && grep -q "inotify does not report" "$data/log"; }
 events=0
 until_true "the warning" is_reported
