@@ -54,6 +54,11 @@ struct event_poll {
     void *handle; /* the loop's; NULL: stopped */
 };
 void event_poll_start(struct event_loop *loop, struct event_poll *poll);
+/* Called by a poll's readable when it has answered a caller and found nothing more to read. Lets
+ * that caller run, and returns true if the descriptor is to be read again at once, which saves an
+ * iteration of the loop. Returns false if the loop has other work, does not spin, or has not polled
+ * for 200 µs. */
+bool event_loop_linger(struct event_loop *loop);
 void event_poll_stop(struct event_poll *poll); /* can be repeated */
 
 /* Embedded in its owner, who stops it before it is freed. */

@@ -24,6 +24,7 @@
 #define SPIN_SOON_NS (100 * NS_PER_MS)
 #define SPIN_MISSES_MAX 12
 #define SPIN_RETRY 64
+#define SPIN_STAY_NS 200000 /* with one descriptor, before the loop polls all of them again */
 
 #define SIGNALS_MAX 4
 
@@ -42,6 +43,7 @@ struct signal_handle {
 struct spin {
     bool possible;           /* there is a second core */
     int64_t until_ns;        /* 0: not spinning */
+    int64_t hit_ns;          /* when the loop last heard of something while it could spin */
     int64_t paused_until_ns; /* none begins before: somebody else computes on this core */
     int64_t pause_ns;        /* the last one */
     unsigned misses;         /* in a row: nothing came before the spin ended */
@@ -106,8 +108,10 @@ static void spin_hit(struct event_loop *loop)
     else if (spin->misses >= SPIN_MISSES_MAX && ++spin->skipped % SPIN_RETRY != 0)
         return;
     int64_t now = clock_monotonic_ns(clock_system());
-    if (now >= spin->paused_until_ns)
-        spin->until_ns = now + SPIN_NS;
+    if (now < spin->paused_until_ns)
+        return;
+    spin->hit_ns = now;
+    spin->until_ns = now + SPIN_NS;
 }
 
 static void spin_pause(struct spin *spin, int64_t now)
@@ -119,26 +123,45 @@ static void spin_pause(struct spin *spin, int64_t now)
     spin->paused_until_ns = now + spin->pause_ns;
 }
 
-/* Whether to look again instead of sleeping. In between the core is offered to whoever else is
- * ready: the caller that was just answered, most likely, which comes back at once. */
+static bool spin_miss(struct spin *spin)
+{
+    spin->misses++;
+    spin->until_ns = 0;
+    return false;
+}
+
+/* Offers the core to whoever else is ready: the caller that was just answered, most likely, which
+ * comes back at once. Returns false, and ends the spin, if that took long. */
+static bool spin_yield(struct spin *spin, int64_t now)
+{
+    sched_yield();
+    int64_t end = clock_monotonic_ns(clock_system());
+    if (end - now < SPIN_NS)
+        return true;
+    spin->misses += SPIN_MISSES_MAX;
+    if (end - now > SPIN_SLICE_NS)
+        spin_pause(spin, end);
+    return spin_miss(spin);
+}
+
+/* Whether to look again instead of sleeping. */
 static bool spin_on(struct event_loop *loop)
 {
     struct spin *spin = &loop->spin;
     if (!spin->until_ns)
         return false;
     int64_t now = clock_monotonic_ns(clock_system());
-    if (now < spin->until_ns) {
-        sched_yield();
-        int64_t end = clock_monotonic_ns(clock_system());
-        if (end - now < SPIN_NS)
-            return true;
-        spin->misses += SPIN_MISSES_MAX;
-        if (end - now > SPIN_SLICE_NS)
-            spin_pause(spin, end);
-    }
-    spin->misses++;
-    spin->until_ns = 0;
-    return false;
+    return now < spin->until_ns ? spin_yield(spin, now) : spin_miss(spin);
+}
+
+bool event_loop_linger(struct event_loop *loop)
+{
+    struct spin *spin = &loop->spin;
+    if (!spin->until_ns || loop->turn_wanted || loop->flush_wanted)
+        return false;
+    int64_t now = clock_monotonic_ns(clock_system());
+    spin->until_ns = now + SPIN_NS;
+    return now - spin->hit_ns < SPIN_STAY_NS && spin_yield(spin, now);
 }
 
 static void worker_wake(void *context)

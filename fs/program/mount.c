@@ -501,8 +501,14 @@ void mount_close(struct mount *mount)
 static void on_readable(struct event_poll *poll)
 {
     struct mount *mount = container_of(poll, struct mount, poll);
-    if (!kernel_readable(mount->kernel))
-        mount_stop(mount, !is_mounted(mount)); /* unmounted from outside, or only aborted */
+    uint64_t before;
+    do {
+        before = mount->fs->requests;
+        if (!kernel_readable(mount->kernel)) {
+            mount_stop(mount, !is_mounted(mount)); /* unmounted from outside, or only aborted */
+            return;
+        }
+    } while (mount->fs->requests != before && poll->handle && event_loop_linger(mount->events));
 }
 
 void mount_read_requests(struct mount *mount, bool reads)
