@@ -17,11 +17,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "fs/tree/fs.h"
 #include "fs/tree/proc_file.h"
 #include "proto/author.h"
 #include "proto/base/mount_table.h"
 
 #define KNOWN_THREADS 64        /* each has one place, by its number */
+#define GROUP_TRUST_MS 10       /* a thread never changes its group, and its number is not reused so soon */
 
 #define KNOWN_AUTHORS 8         /* each costs two descriptors */
 #define AUTHOR_READS_MIN 3      /* then its files stay open: most programs save once */
@@ -39,10 +41,13 @@ struct known_author {
     bool is_resolved;           /* author.role has been checked against the executable */
 };
 
+struct known_thread {
+    pid_t thread, group;
+    int64_t until_ms;           /* then group is checked again */
+};
+
 static struct {
-    struct {
-        pid_t thread, group;
-    } threads[KNOWN_THREADS];
+    struct known_thread threads[KNOWN_THREADS];
     struct known_author authors[KNOWN_AUTHORS];
 } known;
 
@@ -52,22 +57,28 @@ static bool system_is_member(struct process_door *door, pid_t group, pid_t threa
     return syscall(SYS_tgkill, group, thread, 0) == 0 || errno != ESRCH;
 }
 
-static pid_t system_group_of(struct process_door *door, pid_t thread)
+/* former: the group that a thread with this number had, or 0. */
+static pid_t find_group(struct process_door *door, pid_t thread, pid_t former)
 {
     if (system_is_member(door, thread, thread))     /* the first thread has the group's number */
         return thread;
-    size_t place = (size_t)thread % KNOWN_THREADS;
-    if (known.threads[place].thread == thread &&
-        system_is_member(door, known.threads[place].group, thread))
-        return known.threads[place].group;
+    if (former && system_is_member(door, former, thread))
+        return former;
     char text[2048];
     if (!proc_read(thread, "status", text, sizeof(text)))
         return 0;
     const char *line = strstr(text, "\nTgid:");
-    pid_t group = line ? (pid_t)strtol(line + 6, NULL, 10) : 0;
-    known.threads[place].thread = group > 0 ? thread : 0;
-    known.threads[place].group = group;
-    return group;
+    return line ? (pid_t)strtol(line + 6, NULL, 10) : 0;
+}
+
+static pid_t system_group_of(struct process_door *door, pid_t thread)
+{
+    struct known_thread *place = &known.threads[(size_t)thread % KNOWN_THREADS];
+    pid_t former = place->thread == thread ? place->group : 0;
+    int64_t now = fs_now_ms();
+    if (!former || now >= place->until_ms)
+        *place = (struct known_thread){thread, find_group(door, thread, former), now + GROUP_TRUST_MS};
+    return place->group;
 }
 
 enum life { LIFE_GONE, LIFE_RUNS, LIFE_STUCK };
