@@ -88,14 +88,15 @@ static int open_folder(pid_t thread, struct stat *ret)
 
 static bool read_info(int number, char *ret, size_t size)
 {
-    char name[NAME_SIZE];
-    snprintf(name, sizeof(name), "fdinfo/%d", number);
-    if (number >= DESCRIPTORS_SCAN_MAX)
-        return proc_read(kept.thread, name, ret, size);
-    int *place = &kept.infos[number];
-    if (!*place)
+    int once = 0;
+    int *place = number < DESCRIPTORS_SCAN_MAX ? &kept.infos[number] : &once;
+    if (!*place) {
+        char name[NAME_SIZE];
+        snprintf(name, sizeof(name), "fdinfo/%d", number);
         *place = proc_open(kept.thread, name) + 1;
+    }
     ssize_t got = *place ? pread(*place - 1, ret, size - 1, 0) : 0;
+    close_kept(&once);
     ret[got > 0 ? got : 0] = '\0';
     return got > 0;
 }
