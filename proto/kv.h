@@ -654,6 +654,7 @@ struct kv_ops {
     void (*watch_resume)(struct kv *kv, struct kv_watch *watch);
     void (*watch_progress)(struct kv *kv, struct kv_watch *watch);
     bool (*is_current)(struct kv *kv, kv_rev revision, bool allows_read_lease);     /* may be NULL */
+    bool (*read_at_once)(struct kv *kv, struct kv_request *request);                /* may be NULL */
 };
 
 struct kv {
@@ -666,6 +667,15 @@ struct kv {
 static inline void kv_submit(struct kv *kv, struct kv_request *request)
 {
     kv->ops->submit(kv, request);
+}
+/* Submits a KV_LOOKUP or a KV_RANGE. Returns true if it has ended already, with the code in request->err; done is then
+ * not called. That happens only when no earlier answer is still to be delivered. */
+static inline bool kv_read_at_once(struct kv *kv, struct kv_request *request)
+{
+    if (kv->ops->read_at_once)
+        return kv->ops->read_at_once(kv, request);
+    kv_submit(kv, request);
+    return false;
 }
 /* Asks a request in flight to end soon, with CANCELED unless its answer is there already. Its done
  * still runs exactly once, later. A request that is not in flight is left alone. */

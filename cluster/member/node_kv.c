@@ -18,6 +18,11 @@ static void submit(struct kv *kv, struct kv_request *request)
     requests_submit(&node->requests, kv, request);
 }
 
+static bool read_at_once(struct kv *kv, struct kv_request *request)
+{
+    return requests_read_at_once(&node_of(kv)->requests, kv, request);
+}
+
 static void cancel(struct kv *kv, struct kv_request *request)
 {
     CHECK(request->owner == kv);
@@ -245,6 +250,7 @@ static void watch_progress(struct kv *kv, struct kv_watch *watch)
 
 const struct kv_ops node_kv_ops = {
     .submit = submit,
+    .read_at_once = read_at_once,
     .cancel = cancel,
     .capabilities = capabilities,
     .status = status,

@@ -170,7 +170,7 @@ static void chunk_on_listed(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, false);
     } else {
         if (dir->node->revision && op->keep.dir.epoch == op->task.fs->epoch)
-            lookup_cache_add(op->task.fs, &op->task.kv);
+            lookup_cache_add(op->task.fs, &op->task.kv, ERR_OK);
         struct kv_request *request = &op->task.kv;
         struct dir_listing listing = {.result = request->listing, .revision = request->revision, .epoch = op->keep.dir.epoch};
         listing.shown = ARENA_NEW_ARRAY(&request->arena, struct dir_shown, listing.result.count + 1);

@@ -29,8 +29,8 @@ static bool has_no_name(const struct fs_task *task, const struct node *node)
 
 static void look_on_reusable(struct fs_task *task, enum err_code code)
 {
-    if (code == ERR_OK && task->look.epoch == task->fs->epoch)
-        lookup_cache_add(task->fs, &task->kv);
+    if (task->look.epoch == task->fs->epoch)
+        lookup_cache_add(task->fs, &task->kv, code);
     task->look.found(task, code);
 }
 
@@ -47,12 +47,15 @@ static void look_submit(struct fs_task *task, bool serializable, task_step found
     task->may_reuse = false;
     task->look.found = found;
     task->look.epoch = task->fs->epoch;
+    enum err_code code;
     if (!may_reuse)
         task_submit(task, found);
-    else if (lookup_cache_get(task->fs, request))
-        found(task, ERR_OK);
-    else
+    else if (lookup_cache_get(task->fs, request, &code))
+        found(task, code);
+    else if (request->lookup.revision) /* a walk through the past could nest without limit */
         task_submit(task, look_on_reusable);
+    else
+        task_read(task, look_on_reusable);
 }
 
 /* ---- by node ---- */

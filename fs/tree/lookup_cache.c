@@ -13,6 +13,7 @@ struct result {
     kv_rev newest;          /* of the store when it was read */
     struct bytes directory; /* in bytes, as are those of name */
     struct kv_name name;
+    enum err_code code; /* OK or NOT_FOUND */
     uint8_t bytes[];
 };
 
@@ -36,7 +37,7 @@ static struct bytes copy_to(uint8_t **place, struct bytes from)
 }
 
 static void add_name(struct lookup_cache *cache, kv_rev revision, kv_rev newest,
-                     struct bytes directory, const struct kv_name *name)
+                     struct bytes directory, const struct kv_name *name, enum err_code code)
 {
     size_t size = directory.size + name->name.size + name->meta.size + name->directory_record.size;
     if (size > RESULT_BYTES_MAX)
@@ -45,6 +46,7 @@ static void add_name(struct lookup_cache *cache, kv_rev revision, kv_rev newest,
     uint8_t *place = result->bytes;
     result->revision = revision;
     result->newest = newest;
+    result->code = code;
     result->directory = copy_to(&place, directory);
     result->name = *name;
     result->name.name = copy_to(&place, name->name);
@@ -55,9 +57,11 @@ static void add_name(struct lookup_cache *cache, kv_rev revision, kv_rev newest,
     *slot = result;
 }
 
-void lookup_cache_add(struct fs *fs, const struct kv_request *request)
+void lookup_cache_add(struct fs *fs, const struct kv_request *request, enum err_code code)
 {
-    if (!(fs->capabilities & KV_CAN_OBSERVE))
+    bool is_missing =
+        code == ERR_NOT_FOUND && request->kind == KV_LOOKUP && !request->lookup.revision;
+    if (!(fs->capabilities & KV_CAN_OBSERVE) || (code != ERR_OK && !is_missing))
         return;
     if (!fs->lookups)
         fs->lookups = mem_xzalloc(sizeof(*fs->lookups));
@@ -65,11 +69,11 @@ void lookup_cache_add(struct fs *fs, const struct kv_request *request)
     if (request->kind == KV_LIST) {
         for (size_t i = 0; i < request->listing.count; i++)
             add_name(cache, request->list.revision, request->revision, request->list.directory,
-                     &request->listing.names[i]);
+                     &request->listing.names[i], ERR_OK);
         return;
     }
     add_name(cache, request->lookup.revision, request->revision, request->lookup.directory,
-             &request->name);
+             is_missing ? &(struct kv_name){.name = request->lookup.name} : &request->name, code);
 }
 
 /* Returns true if the store would give the same result now. */
@@ -85,7 +89,7 @@ static bool is_valid(struct fs *fs, const struct kv_lookup *lookup, const struct
     return result->newest == status.revision;
 }
 
-bool lookup_cache_get(struct fs *fs, struct kv_request *request)
+bool lookup_cache_get(struct fs *fs, struct kv_request *request, enum err_code *ret_code)
 {
     const struct kv_lookup *lookup = &request->lookup;
     if (!fs->lookups)
@@ -101,6 +105,7 @@ bool lookup_cache_get(struct fs *fs, struct kv_request *request)
     request->name.meta = arena_copy(&request->arena, result->name.meta);
     request->name.directory_record = arena_copy(&request->arena, result->name.directory_record);
     request->revision = result->newest;
+    *ret_code = result->code;
     return true;
 }
 

@@ -18,11 +18,12 @@
 
 #include "fs/tree/fs.h"
 
-/* Notes what request, a successful KV_LOOKUP or a KV_LIST with a revision, has found. fs->epoch
- * must not have changed since it was submitted: the store may have been replaced. */
-void lookup_cache_add(struct fs *fs, const struct kv_request *request);
+/* Notes what request, a KV_LOOKUP or a KV_LIST with a revision, has found; it has ended with
+ * code. Of the failures, only a name that is missing in the live tree is kept. fs->epoch must not
+ * have changed since it was submitted: the store may have been replaced. */
+void lookup_cache_add(struct fs *fs, const struct kv_request *request, enum err_code code);
 /* Fills in the result of request, a KV_LOOKUP. Returns false if it is not known. */
-bool lookup_cache_get(struct fs *fs, struct kv_request *request);
+bool lookup_cache_get(struct fs *fs, struct kv_request *request, enum err_code *ret_code);
 /* Frees all results. Needed when a revision may get other content. */
 void lookup_cache_clear(struct fs *fs);
 

@@ -219,6 +219,13 @@ void op_submit(struct fs_op *op, op_step step)
     op_wait(op);
 }
 
+void op_submit_read(struct fs_op *op, op_step step)
+{
+    op->step = step;
+    op_wait(op);
+    task_read(&op->task, op_on_task);
+}
+
 void op_look_at(struct fs_op *op, struct node *node, struct bytes key, bool current, op_step step)
 {
     op->step = step;

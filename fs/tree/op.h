@@ -119,6 +119,8 @@ struct fs_op {
 
 /* Submits the task's request (task_prepare); step runs later, with its code. */
 void op_submit(struct fs_op *op, op_step step);
+/* The same for a KV_LOOKUP or KV_RANGE, but step may run, and the op end, before this returns. */
+void op_submit_read(struct fs_op *op, op_step step);
 /* Parks the op outside the kv (link op->parked where it is found again). cancel is called on an
  * interrupt, maybe at once: it must op_unpark and answer, so the op is not touched after op_park.
  * op_unpark before any step goes on. */

@@ -63,7 +63,7 @@ static void on_kv_done(struct kv_request *request, enum err_code code)
     task->step(task, code);
 }
 
-void task_submit(struct fs_task *task, task_step step)
+static void fill_request(struct fs_task *task, task_step step)
 {
     task->step = step;
     task->kv.done = on_kv_done;
@@ -72,8 +72,22 @@ void task_submit(struct fs_task *task, task_step step)
     task->kv.allows_read_lease = task->fs->options.reads == FS_READS_LEASE;
     if (is_strict_lookup(&task->kv))
         task->submitted_ns = fs_now_ns();
+}
+
+void task_submit(struct fs_task *task, task_step step)
+{
+    fill_request(task, step);
     kv_submit(task->fs->kv, &task->kv);
     if (task->interrupted)
+        kv_cancel(task->fs->kv, &task->kv);
+}
+
+void task_read(struct fs_task *task, task_step step)
+{
+    fill_request(task, step);
+    if (kv_read_at_once(task->fs->kv, &task->kv))
+        on_kv_done(&task->kv, task->kv.err.code);
+    else if (task->interrupted)
         kv_cancel(task->fs->kv, &task->kv);
 }
 

@@ -75,6 +75,8 @@ void task_release(struct fs_task *task);
 struct kv_request *task_prepare(struct fs_task *task, enum kv_kind kind);
 /* Submits task->kv; step runs later, with its code. */
 void task_submit(struct fs_task *task, task_step step);
+/* The same for a KV_LOOKUP or KV_RANGE, but step may run before this returns. */
+void task_read(struct fs_task *task, task_step step);
 /* Ends the request in flight, and each later one, with CANCELED. */
 void task_interrupt(struct fs_task *task);
 

@@ -226,7 +226,7 @@ void requests_note_deadline(struct requests *requests, const struct kv_request *
         requests->next_expire_ns = request->deadline_ns;
 }
 
-void requests_submit(struct requests *requests, struct kv *kv, struct kv_request *request)
+static void take(struct requests *requests, struct kv *kv, struct kv_request *request)
 {
     struct common *common = requests->common;
     CHECK(!request->owner);
@@ -249,8 +249,35 @@ void requests_submit(struct requests *requests, struct kv *kv, struct kv_request
     } else {
         reads_submit(requests->reads, request);
     }
+}
+
+static void await_turn(struct requests *requests, const struct kv_request *request)
+{
     requests_note_deadline(requests, request);
-    common_wake(common);
+    common_wake(requests->common);
+}
+
+void requests_submit(struct requests *requests, struct kv *kv, struct kv_request *request)
+{
+    take(requests, kv, request);
+    await_turn(requests, request);
+}
+
+/* A read must not show a write before the writer's callback has run. */
+bool requests_read_at_once(struct requests *requests, struct kv *kv, struct kv_request *request)
+{
+    struct list *answered = &requests->proposer->answered;
+    CHECK(request->kind == KV_LOOKUP || request->kind == KV_RANGE);
+    take(requests, kv, request);
+    if (!requests->common->is_alone || requests->is_delivering || requests->proposer->open_count ||
+        answered->next != &request->link ||
+        (request->err.code != ERR_OK && request->err.code != ERR_NOT_FOUND)) {
+        await_turn(requests, request);
+        return false;
+    }
+    list_remove(&request->link);
+    request->owner = NULL;
+    return true;
 }
 
 void requests_cancel(struct requests *requests, struct kv_request *request)
@@ -415,6 +442,7 @@ bool requests_deliver(struct requests *requests)
     list_splice_back(&answered, &requests->proposer->answered);
     any |= !list_is_empty(&answered);
     struct list *link;
+    requests->is_delivering = true;
     while ((link = list_pop_front(&answered))) {
         struct kv_request *request = container_of(link, struct kv_request, link);
         if (continue_final_time(requests, request) ||
@@ -423,6 +451,7 @@ bool requests_deliver(struct requests *requests)
         request->owner = NULL;
         request->done(request, request->err.code);
     }
+    requests->is_delivering = false;
     return any;
 }
 

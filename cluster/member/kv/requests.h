@@ -39,6 +39,7 @@ struct requests {
     raft_index replay_end;   /* of the log at the start */
     size_t deletions;        /* txns whose keys are being counted */
     bool is_over;            /* nothing is proposed any more */
+    bool is_delivering;      /* callbacks are running */
     bool may_propose;        /* in this round: applying keeps up, and the store is there */
     int64_t next_expire_ns;  /* no deadline is earlier */
     int64_t repeat_ns;       /* of the next look for proposals that were lost */
@@ -52,6 +53,9 @@ extern const struct part_ops requests_part;
 void requests_init(struct requests *requests);
 /* Takes a request of kv (proto/kv.h, submit). */
 void requests_submit(struct requests *requests, struct kv *kv, struct kv_request *request);
+/* Implements kv_read_at_once, which saves a turn. Only a member that is alone ends a read there:
+ * the others need the turn to renew their read lease. */
+bool requests_read_at_once(struct requests *requests, struct kv *kv, struct kv_request *request);
 /* Ends a request soon, with CANCELED unless it has another end (proto/kv.h, cancel). */
 void requests_cancel(struct requests *requests, struct kv_request *request);
 /* Proposes again, at once, all that is open: after a change of leader or of the store. */

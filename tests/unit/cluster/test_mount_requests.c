@@ -178,6 +178,36 @@ static void a_compaction_waits_for_the_observer(void **state)
     kv_observe(node_kv(fixture->node), NULL);
 }
 
+static bool look_up(struct fixture *fixture, struct call *call, const char *name)
+{
+    *call = (struct call){
+        .request = {.kind = KV_LOOKUP,
+                    .done = on_done,
+                    .lookup = {.directory = BYTES_LITERAL("/"), .name = bytes_of_text(name)}}};
+    return kv_read_at_once(node_kv(fixture->node), &call->request);
+}
+
+static void a_read_ends_at_once_unless_it_would_overtake(void **state)
+{
+    struct fixture *fixture = *state;
+    struct call found, missing, late, earlier = {.request = {.kind = KV_CURRENT, .done = on_done}};
+    put_now(fixture, "/a", "1");
+    assert_true(look_up(fixture, &found, "a"));
+    assert_ok(found.request.err.code);
+    assert_true(look_up(fixture, &missing, "b"));
+    assert_err(missing.request.err.code, NOT_FOUND);
+
+    kv_submit(node_kv(fixture->node), &earlier.request);
+    assert_false(look_up(fixture, &late, "a"));
+    settle(fixture);
+    assert_true(earlier.ended && late.ended);
+    assert_false(found.ended || missing.ended);
+    kv_request_release(&found.request);
+    kv_request_release(&missing.request);
+    kv_request_release(&earlier.request);
+    kv_request_release(&late.request);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +216,7 @@ int main(void)
         MEMBER(a_txn_returns_large_values_that_it_names),
         MEMBER(a_value_above_the_limit_is_an_error),
         MEMBER(a_compaction_waits_for_the_observer),
+        MEMBER(a_read_ends_at_once_unless_it_would_overtake),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -733,6 +733,28 @@ static void test_timeouts(void **state)
     sim_release(mount, &file);
 }
 
+/* Returns how many requests to the kv a LOOKUP of "f" causes; it must end with expected. */
+static uint64_t lookup_cost(struct sim_mount *mount, int expected)
+{
+    uint64_t before = mount->direct.requests, node;
+    assert_int_equal(sim_lookup(mount, NODE_ROOT, "f", &node), expected);
+    return mount->direct.requests - before;
+}
+
+static void test_a_missing_name_is_read_once(void **state)
+{
+    struct sim_mount *mount = *state;
+    mount->direct.status.alone = true;
+    assert_int_equal(lookup_cost(mount, -ENOENT), 1);
+    assert_int_equal(lookup_cost(mount, -ENOENT), 0);
+    kv_direct_other_put(&mount->direct, "/f", "1");
+    assert_int_equal(lookup_cost(mount, 0), 1);
+    kv_direct_other_delete(&mount->direct, "/f");
+    assert_int_equal(lookup_cost(mount, -ENOENT), 1);
+    mount->direct.status.alone = false;         /* another member may know more */
+    assert_int_equal(lookup_cost(mount, -ENOENT), 1);
+}
+
 static void test_a_lookup_that_was_not_taken(void **state)
 {
     struct sim_mount *mount = *state;
@@ -757,7 +779,7 @@ int main(void)
         TEST(the_past),
         TEST(names_of_the_past), TEST(control_files),
         TEST(errors_of_the_cluster), TEST(stale_nodes), TEST(timeouts),
-        TEST(a_lookup_that_was_not_taken),
+        TEST(a_missing_name_is_read_once), TEST(a_lookup_that_was_not_taken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
