@@ -5,7 +5,9 @@
 # daemon, and runs bench_fs over them. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp);
 # BENCH_QUICK=1 is a run of seconds. BASELINE=PROGRAM measures another build in the same run.
 # AGED=yes ages the stores first (aged.sh); without BASELINE, a fresh store is then the baseline.
+# WORKLOADS=small stands for the five small operations: a first and a repeated cat, stat of a missing name, echo and tar.
 set -e
+[ "$*" != small ] || set -- cat-first cat-hot stat-missing echo tar-x-100
 # shellcheck source=tests/lib.sh
 . "$(dirname "$0")/../lib.sh"
 . "$(dirname "$0")/device.sh"
@@ -56,6 +58,8 @@ awk -v files=5000 -v base="$base/source/tree" 'BEGIN {
         close(file)
     } }'
 tar -cf "$base/source/tree.tar" -C "$base/source" tree
+tar -cf "$base/source/part.tar" -C "$base/source/tree" 0
+export BENCH_TAR_PART="$base/source/part.tar"
 mkdir "$base/source/repository"
 ( cd "$base/source/repository" && cp -r ../tree/0 ../tree/1 ../tree/2 . && git init -q . &&
     git add . && git -c user.name=bench -c user.email=bench@localhost commit -qm bench )

@@ -30,7 +30,9 @@
 #define HOT_FILES 64
 #define WRITERS 16
 #define FLOORS 2                /* the first workloads */
+#define FIRST_FILES 2000        /* for each unit of BENCH_SCALE */
 #define TAR_FILES 5000
+#define TAR_PART_FILES 100
 #define TREE_FILES 20000
 #define LARGE_SIZE (1 << 20)
 #define HUGE_SIZE (200 << 20)
@@ -151,6 +153,21 @@ static void do_overwrite_fsync(struct place *place, long number)
     save(place, path, O_TRUNC, true);
 }
 
+/* Makes the calls of a shell for `echo > f`. */
+static void do_echo(struct place *place, long number)
+{
+    char path[PATH_SIZE];
+    path_of(path, place, "hot", number % HOT_FILES);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0644), output = fcntl(STDOUT_FILENO, F_DUPFD, 10);
+    if (fd < 0 || output < 0 || dup2(fd, STDOUT_FILENO) < 0 || close(fd) != 0 ||
+        write(STDOUT_FILENO, content, sizeof(content)) != (ssize_t)sizeof(content))
+        bench_die("write %s", path);
+    if (place->is_disk)
+        sync_file(place, STDOUT_FILENO, path);
+    if (dup2(output, STDOUT_FILENO) < 0 || close(output) != 0)
+        bench_die("close %s", path);
+}
+
 static void do_replace(struct place *place, long number)
 {
     char path[PATH_SIZE], temporary[PATH_SIZE];
@@ -177,6 +194,26 @@ static void do_cat_cold(struct place *place, long number)
 {
     char path[PATH_SIZE];
     path_of(path, place, "create", number);
+    read_whole(path);
+}
+
+/* Waits until the kernel has forgotten the names, so that all places look each one up. */
+static void prepare_first(struct place *place)
+{
+    char path[PATH_SIZE];
+    make_folder(place, "first");
+    for (long i = 0; i < FIRST_FILES * bench_setting("BENCH_SCALE", 1); i++) {
+        path_of(path, place, "first", i);
+        save(place, path, O_CREAT, false);
+    }
+    if (place->is_ours)
+        sleep(2);
+}
+
+static void do_cat_first(struct place *place, long number)
+{
+    char path[PATH_SIZE];
+    path_of(path, place, "first", number);
     read_whole(path);
 }
 
@@ -392,6 +429,14 @@ static void do_tar(struct place *place, long number)
     sync_whole(place, "tar");
 }
 
+static void prepare_parts(struct place *place) { make_folder(place, "parts"); }
+
+static void do_tar_part(struct place *place, long number)
+{
+    run("tar -xf \"$BENCH_TAR_PART\" -C '%s/parts' --transform 's/^0/%ld/'", place->root, number);
+    sync_whole(place, "parts");
+}
+
 static void do_git(struct place *place, long number)
 {
     (void)number;
@@ -519,16 +564,19 @@ static const struct workload workloads[] = {
     {"create", 40, 50, prepare_create, NULL, do_create, NULL, 0, false},
     {"overwrite", 40, 50, prepare_hot, NULL, do_overwrite, NULL, 0, false},
     {"overwrite-fsync", 40, 50, prepare_hot, NULL, do_overwrite_fsync, NULL, 0, false},
+    {"echo", 200, 10, prepare_hot, NULL, do_echo, NULL, 0, false},
     {"replace", 40, 50, prepare_hot, NULL, do_replace, NULL, 0, false},
     {"cat-cold", 10, 50, NULL, drop_caches, do_cat_cold, NULL, 0, false},
-    {"cat-hot", 20, 200, prepare_hot, NULL, do_cat_hot, NULL, 0, false},
+    {"cat-first", FIRST_FILES / 25, 25, prepare_first, NULL, do_cat_first, NULL, 0, true},
+    {"cat-hot", 200, 50, prepare_hot, NULL, do_cat_hot, NULL, 0, false},
     {"stat-hot", 20, 200, prepare_hot, NULL, do_stat_hot, NULL, 0, false},
-    {"stat-missing", 20, 200, prepare_hot, NULL, do_stat_missing, NULL, 0, false},
+    {"stat-missing", 200, 100, prepare_hot, NULL, do_stat_missing, NULL, 0, false},
     {"readdir-300", 20, 20, prepare_300, NULL, do_readdir_300, NULL, 0, false},
     {"readdir-1000", 10, 5, prepare_1000, NULL, do_readdir_1000, NULL, 0, false},
     {"ls-l-1000", 10, 5, prepare_1000, NULL, do_ls_1000, NULL, 0, false},
     {"unlink", 40, 50, NULL, NULL, do_unlink, NULL, 0, false},
     {"writers-16", 10, 320, prepare_hot, NULL, NULL, write_in_parallel, 0, false},
+    {"tar-x-100", 50, 1, prepare_parts, NULL, do_tar_part, NULL, TAR_PART_FILES, false},
     {"tar-x-5000", 3, 1, NULL, clear_programs, do_tar, NULL, TAR_FILES, true},
     {"git-clone", 3, 1, NULL, clear_programs, do_git, NULL, 0, false},
     {"find-20000", 5, 1, prepare_tree, NULL, do_find, NULL, TREE_FILES, true},
@@ -632,9 +680,11 @@ static void run_workload(const struct workload *workload, struct place *places)
         if (i != EMPTY && takes_part(workload, places, i))
             workload->prepare(&places[i]);
     for (long block = 0; block < blocks; block++)
-        for (int i = 0; i < PLACES; i++)
+        for (int turn = 0; turn < PLACES; turn++) {
+            int i = block % 2 ? PLACES - 1 - turn : turn;       /* no place always follows the same one */
             if (takes_part(workload, places, i))
                 run_block(workload, &places[i], block, size, &samples[i]);
+        }
     if (!strncmp(workload->name, "floor", 5))
         print_floor(workload, samples);
     else
