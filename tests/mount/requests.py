@@ -57,9 +57,9 @@ def run(command: str) -> None:
     subprocess.run(["sh", "-ec", command], check=True, stdout=subprocess.DEVNULL)
 
 
-def read_counter(mount: str) -> int:
+def read_counter(mount: str, name: str = "requests") -> int:
     with open(f"{mount}/.fs/status", encoding="utf-8") as status:
-        found = re.search(r"^requests: (\d+)", status.read(), re.MULTILINE)
+        found = re.search(rf"^{name}: (\d+)", status.read(), re.MULTILINE)
     assert found
     return int(found[1])
 
@@ -83,9 +83,13 @@ def prepare() -> None:
         "git config core.preloadIndex false; git add .; git config --unset core.worktree")
 
 
+def set_environment(work: str) -> None:
+    os.environ.update(WORK=work, NAMES=" ".join(str(i + 1) for i in range(FILES)))
+
+
 def main() -> int:
     work, place, folder, mount = sys.argv[1:]
-    os.environ.update(WORK=work, NAMES=" ".join(str(i + 1) for i in range(FILES)))
+    set_environment(work)
     os.chdir(folder)
     if place == "prepare":
         prepare()
