@@ -13,6 +13,7 @@ libbase_a_SOURCES = \
 	proto/base/err.c proto/base/err.h \
 	proto/base/hash.c proto/base/hash.h \
 	proto/base/hash_table.h \
+	proto/base/heap.c proto/base/heap.h \
 	proto/base/histogram.h \
 	proto/base/libc.h proto/base/limits.h \
 	proto/base/list.h \

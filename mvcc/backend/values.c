@@ -526,6 +526,13 @@ void values_tend(struct backend *backend)
     collector_resume(values);
 }
 
+void values_settle(struct backend *backend)
+{
+    struct values *values = values_of(backend);
+    if (values && has_backlog(values, VALUES_CHECKPOINT_MIN))
+        (void)!values_make_durable(values, NULL);
+}
+
 static void hasten(struct backend *backend)
 {
     (void)try_checkpoint(self_of(backend));

@@ -78,6 +78,9 @@ uint64_t values_disk_size(struct backend *backend);
  * Call it regularly while rows are written or the disk is low. A failure is an error of the next
  * write. */
 void values_tend(struct backend *backend);
+/* Makes a checkpoint after VALUES_CHECKPOINT_MIN bytes of values, however large the tables are.
+ * For times of few writes. May block. A failure is an error of the next write. */
+void values_settle(struct backend *backend);
 
 /* ---- the collector (values_collect.c) ----
  *

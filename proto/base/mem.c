@@ -5,13 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#ifdef __GLIBC__
-#if __GLIBC_PREREQ(2, 33)
-#include <malloc.h>
-#define HAS_MALLINFO2 1
-#endif
-#endif
-
 #include "proto/base/check.h"
 #include "proto/base/log.h"
 
@@ -63,16 +56,6 @@ char *mem_xformat(const char *format, ...)
     if (size < 0)
         out_of_memory(0);
     return text;
-}
-
-void mem_trim(size_t free_max)
-{
-#ifdef HAS_MALLINFO2
-    if (mallinfo2().fordblks > free_max)
-        malloc_trim(0);
-#else
-    (void)free_max;
-#endif
 }
 
 static bool may_allocate(struct mem *mem)

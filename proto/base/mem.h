@@ -21,10 +21,6 @@ void *mem_xrealloc(void *old, size_t size) __attribute__((returns_nonnull));
 char *mem_xstrdup(const char *text) __attribute__((malloc, returns_nonnull));
 char *mem_xformat(const char *format, ...) __attribute__((format(printf, 1, 2), returns_nonnull));
 
-/* Gives the heap's free memory back to the system if there is more than free_max of it, where the C library can do that.
- * Takes up to a millisecond for each 2 MiB then, in which other threads may wait for memory. */
-void mem_trim(size_t free_max);
-
 struct mem {
     uint64_t calls;         /* allocations asked for, failed ones included */
     uint64_t live;          /* blocks not yet freed */

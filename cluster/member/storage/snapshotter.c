@@ -13,7 +13,9 @@
 #define SNAPSHOTTER_IDLE_PERIOD_NS (5 * NS_PER_S) /* other programs can fill the disk */
 /* of entries: a large file brings hundreds of MiB in a second */
 #define SNAPSHOTTER_PERIOD_BYTES (2 * MIB)
-#define HEAP_FREE_MAX (64 * MIB) /* the write buffers of LevelDB come and go in it */
+#define CALM_AFTER_NS (3 * NS_PER_S) /* without a look that the growth of the log has caused */
+#define BUSY_SLACK_MAX (64 * MIB)    /* the write buffers of LevelDB come and go in it */
+#define CALM_SLACK_MAX (4 * MIB)
 
 static void find_space(struct snapshotter *snapshotter)
 {
@@ -170,12 +172,16 @@ static void run(struct worker_job *job)
     struct common *common = snapshotter->common;
     raft_index before = snapshotter->found.durable;
     values_tend(store_backend(common->store));
+    if (snapshotter->gives_back)
+        values_settle(store_backend(common->store));
     if (store_backend(common->store))
         snapshotter->found.durable = MUTANT(MARK_BEFORE_DURABLE)
                                          ? store_applied(common->store)
                                          : store_durable_index(common->store);
-    if (snapshotter->found.durable != before) /* LevelDB has freed what it wrote to its tables */
-        mem_trim(HEAP_FREE_MAX);
+    if (snapshotter->gives_back)
+        heap_trim(&snapshotter->heap, CALM_SLACK_MAX);
+    else if (snapshotter->found.durable != before) /* LevelDB has freed its write buffer */
+        heap_trim(&snapshotter->heap, BUSY_SLACK_MAX);
     find_space(snapshotter);
 }
 
@@ -233,7 +239,12 @@ static bool end(void *part)
     bool has_grown = common->raftlog.bytes - snapshotter->checked_bytes >= SNAPSHOTTER_PERIOD_BYTES;
     if (now < next_look_ns(snapshotter, has_grown))
         return false;
+    if (has_grown)
+        snapshotter->give_back_due_ns = now + CALM_AFTER_NS;
     if (may_use_store(snapshotter)) {
+        snapshotter->gives_back = now >= snapshotter->give_back_due_ns;
+        if (snapshotter->gives_back)
+            snapshotter->give_back_due_ns = now + SNAPSHOTTER_IDLE_PERIOD_NS;
         snapshotter->checked_bytes = common->raftlog.bytes;
         snapshotter->checked_applied = store_applied(common->store);
         snapshotter->idle_due_ns = now + SNAPSHOTTER_IDLE_PERIOD_NS;

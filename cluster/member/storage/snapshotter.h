@@ -11,6 +11,10 @@
  * up to 48 MiB of value files (values_tend). A mark costs one record in a flush that is already due
  * or soon will be. The same job measures disk space for space.h and reopen.h.
  *
+ * A member is calm when its log has grown by less than 2 MiB a second for three seconds. The job
+ * then gives memory back, every five seconds: it makes an early checkpoint (values_settle), which
+ * frees the entries below it, and trims the heap. During a burst both would cost throughput.
+ *
  * The snapshotter also tracks the index from which each configuration is in effect, as far back as
  * a mark may refer.
  */
@@ -21,6 +25,7 @@
 #include "cluster/member/part/part.h"
 #include "cluster/write/apply.h"
 #include "cluster/write/logwriter.h"
+#include "proto/base/heap.h"
 
 struct reopen;
 struct space;
@@ -36,6 +41,9 @@ struct snapshotter {
 
     struct worker_job job;
     bool in_flight;
+    bool gives_back;          /* the job gives memory back */
+    int64_t give_back_due_ns; /* the earliest time of the next job that does */
+    struct heap heap;         /* the job's */
     struct { /* what the job found; its own while it is in flight */
         raft_index durable;
         uint64_t disk_total, disk_free, free_inodes;

@@ -431,15 +431,15 @@ static void descriptors_and_small_files_are_bounded(void **state)
     test_folder_remove(folder);
 }
 
-static uint64_t count_bytes_until_checkpoint(struct backend *backend, bool is_tended)
+static uint64_t count_bytes_until_checkpoint(struct backend *backend, void (*tend)(struct backend *))
 {
     uint64_t log, bytes = 0;
     assert_ok(backend->ops->log_current(backend, &log, NULL));
     for (; backend->ops->log_exists(backend, log) && bytes <= 2 * VALUES_CHECKPOINT_MAX;
          bytes += (size_t)MIB) {
         put(backend, 0, (size_t)MIB);
-        if (is_tended)
-            values_tend(backend);
+        if (tend)
+            tend(backend);
     }
     return bytes;
 }
@@ -449,11 +449,12 @@ static void checkpoints_come_after_a_bounded_number_of_bytes(void **state)
     struct backend *backend = ((struct rig *)*state)->backend;
     struct backend_op row = {BYTES_LITERAL("k"), value_of(0, VALUES_CHECKPOINT_MIN / 2), false};
     values_enable(backend);
-    assert_int_equal(count_bytes_until_checkpoint(backend, true), VALUES_CHECKPOINT_MIN);
-    assert_int_equal(count_bytes_until_checkpoint(backend, false), 2 * VALUES_CHECKPOINT_MAX);
+    assert_int_equal(count_bytes_until_checkpoint(backend, values_tend), VALUES_CHECKPOINT_MIN);
+    assert_int_equal(count_bytes_until_checkpoint(backend, NULL), 2 * VALUES_CHECKPOINT_MAX);
     assert_ok(backend->ops->write(backend, &row, 1, NULL));
     flush(backend);
-    assert_int_equal(count_bytes_until_checkpoint(backend, true), VALUES_CHECKPOINT_MAX);
+    assert_int_equal(count_bytes_until_checkpoint(backend, values_tend), VALUES_CHECKPOINT_MAX);
+    assert_int_equal(count_bytes_until_checkpoint(backend, values_settle), VALUES_CHECKPOINT_MIN);
     free((void *)(uintptr_t)row.value.data);
 }
 

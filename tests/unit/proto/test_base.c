@@ -9,6 +9,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
+#include "proto/base/heap.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
@@ -308,16 +309,39 @@ static void free_memory_goes_back(void **state)
     for (size_t i = 0; i < BLOCKS; i++)
         free(blocks[i]);
     long before = resident_mib();
-    mem_trim(SIZE_MAX);
+    struct heap heap = {0};
+    assert_false(heap_trim(&heap, 400 * MIB));
     long kept = resident_mib();
-    mem_trim(0);
+    heap_trim(&heap, 4 * MIB);
     long after = resident_mib();
+    bool trims_again = heap_trim(&heap, 4 * MIB);
     free(last);
 #if !defined __SANITIZE_ADDRESS__ && !defined __SANITIZE_THREAD__ && defined __GLIBC__
     assert_true(before >= 190 && kept >= 190);
     assert_true(after < 50);
+    assert_false(trims_again);
 #endif
-    (void)before, (void)kept, (void)after;
+    (void)before, (void)kept, (void)after, (void)trims_again;
+}
+
+static void a_fragmented_heap_is_measured_less_often(void **state)
+{
+    (void)state;
+    enum { BLOCKS = 5 * HEAP_FREE_BLOCKS_PER_CALL };
+    static void *blocks[BLOCKS];
+    struct heap heap = {0};
+    for (size_t i = 0; i < BLOCKS; i++)
+        blocks[i] = mem_xalloc(200);
+    for (size_t i = 0; i < BLOCKS; i += 2)
+        free(blocks[i]);
+    assert_false(heap_trim(&heap, SIZE_MAX));
+#if !defined __SANITIZE_ADDRESS__ && !defined __SANITIZE_THREAD__ && defined __GLIBC__
+    assert_int_equal(heap.calls_to_skip, 2);
+    assert_false(heap_trim(&heap, 0));
+    assert_int_equal(heap.calls_to_skip, 1);
+#endif
+    for (size_t i = 1; i < BLOCKS; i += 2)
+        free(blocks[i]);
 }
 
 static void use_arena(size_t size)
@@ -362,6 +386,7 @@ int main(void)
         cmocka_unit_test(hash_is_stable),
         cmocka_unit_test(mem_counts_fails_and_frees),
         cmocka_unit_test(free_memory_goes_back),
+        cmocka_unit_test(a_fragmented_heap_is_measured_less_often),
         cmocka_unit_test(list_keeps_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
