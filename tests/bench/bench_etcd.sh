@@ -125,6 +125,22 @@ million() {
     done
 }
 
+# The goal is for all default workloads, and against etcd.
+report_memory() {
+    local side
+    for side in ours etcd; do
+        echo "$side $(figure_of $side status VmRSS) $(figure_of $side status RssAnon)"
+    done | awk -v has_goal="$has_goal" '
+        { kib[$1] = $2; printf "%s: resident %d MiB, of which %d are no mapped files\n", $1, $2 / 1024, $3 / 1024 }
+        END {
+            ratio = kib["ours"] / kib["etcd"]
+            printf "memory: %.3f times\n", ratio
+            if (has_goal)
+                printf "  goal: memory at most 0.25 times: %s (%.3f)\n",
+                    ratio <= 0.25 ? "met" : sprintf("missed by a factor of %.2f", ratio / 0.25), ratio
+        }'
+}
+
 pods=(--random --prefix /registry/pods/ --namespaces 1000 --keys 100000 --val-size 2000)
 deployments=(--random --prefix /registry/deployments/ --namespaces 5 --keys 5000 --val-size 4000)
 leases=(--random --prefix /registry/leases/ --namespaces 50 --keys 10000)
@@ -189,11 +205,13 @@ if [ -n "${BASELINE:-}" ]; then
 fi
 start_both
 age_store "$program" "$(data a)" || exit 1 # only our side
+has_goal=
+[ $# -gt 0 ] || [ -n "${BASELINE:-}" ] || has_goal=yes
 [ $# -gt 0 ] || set -- put-1 put-1-follower put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000 \
     put-4k put-100k list-5000 page-500 count pages-500
 echo "ours, then $("${BASELINE:-$ETCD}" --version | head -n 1); $(nproc) cores; best of $rounds rounds"
 for workload; do run "$workload"; done
+report_memory
 for side in ours etcd; do
-    echo "$side: resident $(($(figure_of $side status VmRSS) / 1024)) MiB," \
-        "written $(awk '{ sum += $1 } END { printf "%d", sum / 1048576 }' "$work/$side.written") MiB"
+    echo "$side: written $(awk '{ sum += $1 } END { printf "%d", sum / 1048576 }' "$work/$side.written") MiB"
 done
