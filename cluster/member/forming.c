@@ -67,7 +67,7 @@ static void form(struct forming *forming)
 static void begin(void *part)
 {
     struct forming *forming = part;
-    int64_t now = common_now(forming->common);
+    int64_t now = forming->common->phase_ns;
     if (!forming_is_on(forming))
         return;
     if (all_met(forming)) {

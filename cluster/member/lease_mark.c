@@ -31,7 +31,7 @@ static void on_response(struct node_ask *request, enum err_code code)
 static void begin(void *part)
 {
     struct lease_mark *mark = part;
-    if (!needs_request(mark) || common_now(mark->common) < mark->retry_ns)
+    if (!needs_request(mark) || mark->common->phase_ns < mark->retry_ns)
         return;
     mark->request = (struct node_ask){.kind = is_wanted(mark) ? NODE_ASK_ADD_LEASE_READER
                                                               : NODE_ASK_REMOVE_LEASE_READER,

@@ -124,7 +124,7 @@ static bool end(void *part)
     const struct common *common = mismatches->common;
     if (!common_has_peers(common))
         return false;
-    int64_t now = common_now(common);
+    int64_t now = common->phase_ns;
     if (now < mismatches->next_ns)
         return false;
     mismatches->next_ns = now + PERIOD_NS;

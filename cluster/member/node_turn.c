@@ -90,8 +90,9 @@ static bool run(const struct part_calls *calls)
     return done;
 }
 
-static void begin(struct node *node)
+static void begin(struct node *node, int64_t now)
 {
+    node->common.phase_ns = now;
     for (size_t i = 0; i < PART_COUNT; i++)
         if (parts[i].ops->begin)
             parts[i].ops->begin(part_at(node, i));
@@ -112,6 +113,7 @@ bool node_deliver(struct node *node)
 
 static bool end(struct node *node, int64_t now)
 {
+    node->common.phase_ns = common_now(&node->common);
     return run(&node->end) || !list_is_empty(&node->proposer.answered) ||
            raft_has_ready(node->common.raft) || leases_next_ns(&node->leases) <= now;
 }
@@ -127,7 +129,7 @@ bool node_turn(struct node *node)
     const enum err_code *fault = &node->common.fault_code;
     int64_t now = common_now(&node->common);
     if (*fault == ERR_OK)
-        begin(node);
+        begin(node, now);
     if (is_over(node))
         transport_end(&node->transport);
     if (node->common.is_removed)

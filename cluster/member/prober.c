@@ -163,7 +163,7 @@ static bool end(void *part)
     struct common *common = prober->common;
     if (!common_has_peers(common) || common->is_alone)
         return false;
-    int64_t now = common_now(common);
+    int64_t now = common->phase_ns;
     if (now < prober->next_ns)
         return false;
     prober->next_ns = now + PERIOD_NS;

@@ -349,7 +349,7 @@ static void show_notices(struct slowness *slowness, const struct slowness_report
 static void begin(void *part)
 {
     struct slowness *slowness = part;
-    int64_t now = common_now(slowness->common);
+    int64_t now = slowness->common->phase_ns;
     if (now < slowness->next_ns)
         return;
     slowness->next_ns = now + PERIOD_NS;

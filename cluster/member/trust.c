@@ -257,7 +257,7 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
 static bool end(void *part)
 {
     struct trust *trust = part;
-    int64_t now = common_now(trust->common);
+    int64_t now = trust->common->phase_ns;
     if (!trust->is_settled && now >= trust->again_ns && may_write(trust))
         write_down(trust, now);
     if (is_lost(trust) && now >= trust->asked_ns + ASK_NS)

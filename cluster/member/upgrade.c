@@ -90,15 +90,15 @@ static void begin(void *part)
                      store_revision(common->store) == 1 &&
                      (common->membership.level > LEVEL_FIRST || told_by_all(common) > LEVEL_FIRST);
     if (is_rising && !upgrade->await_end_ns)
-        upgrade->await_end_ns = common_now(common) + AWAIT_MAX_NS;
-    upgrade->proposer->awaits_level = is_rising && common_now(common) < upgrade->await_end_ns;
+        upgrade->await_end_ns = common->phase_ns + AWAIT_MAX_NS;
+    upgrade->proposer->awaits_level = is_rising && common->phase_ns < upgrade->await_end_ns;
 }
 
 static bool end(void *part)
 {
     struct upgrade *upgrade = part;
     struct common *common = upgrade->common;
-    if (common_now(common) >= upgrade->again_ns && is_to_raise(common))
+    if (common->phase_ns >= upgrade->again_ns && is_to_raise(common))
         raise_level(upgrade);
     if (is_to_keep(upgrade))
         keep_level(upgrade);

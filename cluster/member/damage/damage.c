@@ -403,9 +403,9 @@ static bool end(void *part)
     announce(damage);
     if (next_wake_ns(damage) == INT64_MAX)
         return false;
-    if (common_now(common) >= next_save_ns(damage))
+    if (common->phase_ns >= next_save_ns(damage))
         save(damage);
-    if (common_now(common) >= next_survey_ns(damage))
+    if (common->phase_ns >= next_survey_ns(damage))
         survey(damage);
     return false;
 }

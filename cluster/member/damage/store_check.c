@@ -160,7 +160,7 @@ static bool end(void *part)
     struct store_check *checker = part;
     if (!may_step(checker))
         return false;
-    int64_t now = common_now(checker->common);
+    int64_t now = checker->common->phase_ns;
     request_if_due(checker, now);
     if (checker->requested > checker->begun)
         begin(checker);

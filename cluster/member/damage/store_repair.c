@@ -175,7 +175,7 @@ static bool end(void *part)
         set_active(repair, common->repair.is_needed);
     if (!repair->is_active || common->stopping)
         return false;
-    int64_t now = common_now(common);
+    int64_t now = common->phase_ns;
     bool was_stuck = common->repair.is_stuck;
     note_progress(repair, now);
     if (now < repair->next_ns)

@@ -251,7 +251,7 @@ static bool end(void *part)
     struct value_repair *repair = part;
     serve_next(repair);
     int64_t due_ns = next_wake_ns(repair);
-    if (due_ns == INT64_MAX || common_now(repair->common) < due_ns)
+    if (due_ns == INT64_MAX || repair->common->phase_ns < due_ns)
         return false;
     note_failure(repair); /* of a request without a response */
     if (repair->discoveries != repair->damage->discoveries)

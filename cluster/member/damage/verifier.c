@@ -230,10 +230,10 @@ static bool end(void *part)
 {
     struct verifier *verifier = part;
     int64_t due_ns = next_wake_ns(verifier);
-    if (due_ns == INT64_MAX || common_now(verifier->common) < due_ns)
+    if (due_ns == INT64_MAX || verifier->common->phase_ns < due_ns)
         return false;
     verifier->has_told_damage = verifier->common->repair.is_needed;
-    verifier->tell_ns = common_now(verifier->common) + TELL_NS;
+    verifier->tell_ns = verifier->common->phase_ns + TELL_NS;
     send_report(verifier, RAFT_NOBODY,
                 &(struct verify_report){.has_damage = verifier->has_told_damage});
     return false;

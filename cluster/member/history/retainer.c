@@ -160,7 +160,7 @@ static bool end(void *part)
     if (common->stopping && retainer->proposer->crowded_count)
         proposer_refuse_waiting(retainer->proposer, ERR_CLOSING);
     if (!common->stopping && !common_store_is_held(common) && !retainer->in_flight)
-        retain(retainer, common_now(common));
+        retain(retainer, common->phase_ns);
     return false;
 }
 

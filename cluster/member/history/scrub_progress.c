@@ -99,7 +99,7 @@ static bool end(void *part)
     if (!store_scrub_index(progress->common->store))
         return false;
     struct scrub_report report = own_report(progress);
-    int64_t now = common_now(progress->common);
+    int64_t now = progress->common->phase_ns;
     bool is_news = report.index != progress->sent.index || report.phase != progress->sent.phase;
     if (!is_news && (!progress->repeat_ns || now < progress->repeat_ns))
         return false;

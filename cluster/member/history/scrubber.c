@@ -258,7 +258,7 @@ static bool end(void *part)
         return false;
     if (applier_is_stalled(scrubber->applier)) /* a merge may have failed unnoticed */
         restart(scrubber);
-    else if (!common_store_is_held(common) && common_now(common) >= scrubber->retry_ns)
+    else if (!common_store_is_held(common) && common->phase_ns >= scrubber->retry_ns)
         advance(scrubber);
     return false;
 }

@@ -43,6 +43,7 @@ struct common {
     char *client_url;          /* where clients of etcd reach it; NULL: nowhere */
     int64_t timeo_ns;          /* of requests without a timeout of their own */
     int64_t election_ns;       /* the shortest election timeout; written by ticks.c */
+    int64_t phase_ns;          /* when the phase begin or end began; it saves clock reads there */
     struct speed {             /* written by slowness.c, which has the rules */
         int64_t progress_ns;   /* S1: when slow work advanced last */
         int64_t round_trip_ns; /* to the leader, or to the fastest majority if that is longer */

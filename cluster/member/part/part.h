@@ -21,7 +21,8 @@
  * Invariants
  *   - A part writes only its own fields. It modifies another part through that part's functions.
  *   - A failed member does not run begin, work, answer or end. fail, deliver and is_idle still run.
- *   - These functions return immediately when the part has nothing to do.
+ *   - These functions return immediately when the part has nothing to do. To see whether periodic
+ *     work is due, begin and end use common->phase_ns and do not read the clock.
  *
  * Loop thread only.
  */

@@ -94,7 +94,7 @@ static bool end(void *part)
     struct comparer *comparer = part;
     struct divergence *divergence = &comparer->divergence;
     struct store_position position;
-    int64_t now = common_now(comparer->common);
+    int64_t now = comparer->common->phase_ns;
     if (comparer->wanted && comparer->wanted <= divergence->last) {
         if (may_tell(comparer) && divergence_find(divergence, comparer->wanted, &position))
             tell(comparer, position, false);

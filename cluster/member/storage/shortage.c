@@ -149,11 +149,11 @@ static bool end(void *part)
     if (shortage->common->stopping)
         return false;
     if (!shortage->began_ns)
-        shortage->began_ns = common_now(shortage->common);
+        shortage->began_ns = shortage->common->phase_ns;
     shortage->own = describe_own(shortage);
     if (!before.state && !shortage->own.state && !shortage->peer_count)
         return false;
-    int64_t now = common_now(shortage->common);
+    int64_t now = shortage->common->phase_ns;
     for (size_t i = shortage->peer_count; i-- > 0;)
         if (now >= shortage->peers[i].heard_ns + SPACE_MEMORY_NS)
             forget(shortage, i);

@@ -232,7 +232,7 @@ static bool end(void *part)
 {
     struct snapshotter *snapshotter = part;
     struct common *common = snapshotter->common;
-    int64_t now = common_now(common);
+    int64_t now = common->phase_ns;
     snapshotter_release_log(snapshotter);
     if (common->raftlog.bytes < snapshotter->checked_bytes)
         snapshotter->checked_bytes = common->raftlog.bytes;

@@ -272,7 +272,7 @@ static bool end(void *part)
 {
     struct space *space = part;
     struct common *common = space->common;
-    int64_t now = common_now(common);
+    int64_t now = common->phase_ns;
     if (common->stopping)
         return false;
     for (size_t i = space->low_count; i-- > 0;)

@@ -82,7 +82,7 @@ static bool end(void *part)
     struct common *common = quota->common;
     if (common->stopping || quota->proposer->level < LEVEL_FILES)
         return false;
-    int64_t now = common_now(common);
+    int64_t now = common->phase_ns;
     if (now >= quota->tell_ns)
         tell(quota);
     if (now >= quota->decide_ns && raft_role(common->raft) == RAFT_LEADER &&
