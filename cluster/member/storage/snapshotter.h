@@ -44,7 +44,7 @@ struct snapshotter {
     bool gives_back;          /* the job gives memory back */
     int64_t give_back_due_ns; /* the earliest time of the next job that does */
     struct heap heap;         /* the job's */
-    struct { /* what the job found; its own while it is in flight */
+    struct {                  /* what the job found; its own while it is in flight */
         raft_index durable;
         uint64_t disk_total, disk_free, free_inodes;
     } found;

@@ -431,7 +431,8 @@ static void descriptors_and_small_files_are_bounded(void **state)
     test_folder_remove(folder);
 }
 
-static uint64_t count_bytes_until_checkpoint(struct backend *backend, void (*tend)(struct backend *))
+static uint64_t count_bytes_until_checkpoint(struct backend *backend,
+                                             void (*tend)(struct backend *))
 {
     uint64_t log, bytes = 0;
     assert_ok(backend->ops->log_current(backend, &log, NULL));
