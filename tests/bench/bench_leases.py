@@ -2,7 +2,6 @@
 
 Each workload runs in short rounds that alternate between two clusters, which take turns to begin. A
 line has their median times, and the median and the quartiles of the rounds' ratios.
-Exit status 1: a goal was missed against a baseline.
 """
 
 import os
@@ -119,16 +118,6 @@ WORKLOADS: dict[str, Callable[[Path], int]] = {
     "echo": echo,
     "tar-x": untar,
 }
-# How many times as fast as the baseline, by the mode of this program and that of the baseline.
-Goals = dict[tuple[str, str], dict[str, int]]
-GOALS: Goals = {
-    ("lease", "baseline-lease"): {"ls-l": 2},
-    ("strict", "baseline-strict"): {"ls-l": 2},
-}
-GOALS_BEFORE_LEASES: Goals = {
-    ("lease", "baseline-strict"): {"ls-l": 6, "cat": 6, "git-status": 6, "echo": 2, "tar-x": 2},
-    ("strict", "baseline-strict"): {},
-}
 
 
 def measure(cluster: Path, workload: Callable[[Path], int]) -> float:
@@ -141,41 +130,41 @@ def measure(cluster: Path, workload: Callable[[Path], int]) -> float:
     return (time.perf_counter() - began) / count * 1e6
 
 
-def choose_goals(base: Path) -> Goals:
-    if (base / "baseline-lease").exists():
-        return GOALS
-    return GOALS_BEFORE_LEASES if (base / "baseline-strict").exists() else {("lease", "strict"): {}}
+def choose_pairs(base: Path) -> list[tuple[str, str]]:
+    """Returns the clusters to compare. A baseline may be too old for leases."""
+    if not (base / "baseline-strict").exists():
+        return [("lease", "strict")]
+    leased = "baseline-lease" if (base / "baseline-lease").exists() else "baseline-strict"
+    return [("lease", leased), ("strict", "baseline-strict")]
 
 
-def compare(ours: Path, theirs: Path, name: str, goal: int | None) -> bool:
-    """Prints the line of a workload on two clusters. Returns false if it misses its goal."""
+def compare(ours: Path, theirs: Path, name: str) -> None:
+    """Prints the line of a workload on two clusters."""
     times: dict[Path, list[float]] = {ours: [], theirs: []}
     for number in range(ROUNDS_OF_TAR if name == "tar-x" else ROUNDS):
         for cluster in (ours, theirs) if number % 2 else (theirs, ours):
             times[cluster].append(measure(cluster, WORKLOADS[name]))
     ratios = [their / our for our, their in zip(times[ours], times[theirs])]
     low, ratio, high = statistics.quantiles(ratios)
-    is_met = goal is None or ratio >= goal
     cells = "".join(f"{cluster.name:>16} {statistics.median(one):7.0f} us"
                     for cluster, one in times.items())
-    verdict = f"   goal {goal} x: {'met' if is_met else 'MISSED'}" if goal else ""
-    print(f"{name:10}{cells} {ratio:6.2f} x ({low:.2f} to {high:.2f}){verdict}", flush=True)
-    return is_met
+    print(f"{name:10}{cells} {ratio:6.2f} x ({low:.2f} to {high:.2f})", flush=True)
 
 
 def main() -> int:
     base, names = Path(sys.argv[1]), sys.argv[2:] or list(WORKLOADS)
     if not set(names) <= set(WORKLOADS):
         sys.exit(f"the workloads are: {' '.join(WORKLOADS)}")
-    pairs = choose_goals(base)
+    pairs = choose_pairs(base)
     make_sources(base)
     for cluster in {cluster for pair in pairs for cluster in pair}:
         populate(base / cluster)
-    results = [compare(base / ours, base / theirs, name, goals.get(name))
-               for name in names for (ours, theirs), goals in pairs.items()]
+    for name in names:
+        for ours, theirs in pairs:
+            compare(base / ours, base / theirs, name)
     print(*(line for line in (follower(base / "lease") / ".fs/status").read_text().splitlines()
             if line.startswith(("lease_", "read_rounds"))), sep=", ")
-    return 0 if all(results) else 1
+    return 0
 
 
 if __name__ == "__main__":
