@@ -87,7 +87,7 @@ MOUNT_TESTS = \
 	tests/mount/46-snapshot-permissions.sh \
 	tests/mount/47-permissions-elsewhere.sh \
 	tests/mount/48-follow.sh \
-	tests/mount/49-modes-elsewhere.sh \
+	tests/mount/49-modes-elsewhere.sh tests/mount/49-moved-elsewhere.sh \
 	tests/mount/50-commands.sh \
 	tests/mount/51-inotify.sh \
 	tests/mount/52-watch.sh \

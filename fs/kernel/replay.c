@@ -79,6 +79,9 @@ bool replay_is_watched(const struct replay *replay, const struct replay_change *
 {
     if (replay->fs->has_invisible_callers) /* their watches are not in /proc */
         return true;
+    if (change->is_move && ((change->is_directory && change->node) ||
+                            (change->is_exchange && change->to_is_directory && change->to_node)))
+        return true;                        /* it may be a working directory, whose ".." only the kernel resolves */
     return has_watcher(replay, change->directory_ino) || has_watcher(replay, change->ino) ||
            has_watcher(replay, change->to_directory_ino) || has_watcher(replay, change->to_ino);
 }
