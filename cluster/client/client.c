@@ -91,11 +91,10 @@ int client_connect(const char *path, int timeout_ms)
 
 static enum err_code refuse(const char *folder, int errnum, struct err *err)
 {
+    if (errnum == ENOENT && access("/proc/self/fd", F_OK) < 0)
+        return err_set(err, ERR_IO, "cannot connect to \"%s\", because /proc is not mounted", folder);
     switch (errnum) {
     case ENOENT:
-        if (access("/proc/self/fd", F_OK) < 0)
-            return err_set(err, ERR_IO, "cannot connect to \"%s\", because /proc is not mounted", folder);
-        /* fall through */
     case ECONNREFUSED:
         return err_set(err, ERR_NO_LEADER, "no member runs on \"%s\"", folder);
     case EAGAIN:
