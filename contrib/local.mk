@@ -29,11 +29,11 @@ lint-flags:
 
 # Each builds in a folder of its own beside this build.
 check-asan:
-	@$(SHELL) $(srcdir)/contrib/variant asan --enable-asan --enable-debug CC='$(CC)' -- check
+	+@$(SHELL) $(srcdir)/contrib/variant asan --enable-asan --enable-debug CC='$(CC)' -- check
 check-ubsan:
-	@$(SHELL) $(srcdir)/contrib/variant ubsan --enable-ubsan --enable-debug CC='$(CC)' -- check
+	+@$(SHELL) $(srcdir)/contrib/variant ubsan --enable-ubsan --enable-debug CC='$(CC)' -- check
 check-tsan:
-	@$(SHELL) $(srcdir)/contrib/variant tsan --enable-tsan CC='$(CC)' -- check
+	+@$(SHELL) $(srcdir)/contrib/variant tsan --enable-tsan CC='$(CC)' -- check
 # Without optimisation, which merges branches; of this run alone, not of an earlier one too.
 COVER_CFLAGS = -g -O0
 cover:
