@@ -70,6 +70,7 @@ void reports_disconnect(struct reports *reports, struct reporter *reporter)
     (void)reports;
     the.connected -= reporter->entry != NULL;
     reporter->entry = NULL;
+    buf_release(&reporter->prefix);
 }
 
 /* ---- the member ---- */
