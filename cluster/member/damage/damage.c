@@ -178,7 +178,8 @@ void damage_end_values(struct damage *damage, const struct backend_op *rows, siz
         if (value)
             value->size = 0;
     }
-    damage->repaired_values += damage_record_prune(&damage->record);
+    (void)damage_record_prune(&damage->record);
+    damage->repaired_values += count; /* a survey may have found them intact first */
     damage->surveying.is_due = true;
     on_changed(damage, true);
 }
