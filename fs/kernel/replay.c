@@ -5,8 +5,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "fs/kernel/beneath.h"
@@ -124,41 +124,52 @@ static struct self_path self_path(int fd)
     return path;
 }
 
+/* The functions that replay return 0, or the errno of the call that should have caused the event. */
+static int error_of(int result)
+{
+    return result < 0 ? errno : 0;
+}
+
 /* With both of its times it would be a change of attributes alone. */
-static void set_time(int node, const struct stat *attr)
+static int set_time(int node, const struct stat *attr)
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, attr->st_mtim};
-    (void)!utimensat(AT_FDCWD, self_path(node).text, times, 0);
+    return error_of(utimensat(AT_FDCWD, self_path(node).text, times, 0));
 }
 
-static void write_nothing(int node, const struct stat *attr)
+static int set_mode(int node, mode_t mode)
 {
-    if (attr->st_mode & 0111) {
-        set_time(node, attr);
-        return;
-    }
-    int fd = open(self_path(node).text, O_WRONLY | O_CLOEXEC);
-    if (fd >= 0)
-        (void)!ftruncate(fd, attr->st_size);
-    end_open(fd);
+    return error_of(chmod(self_path(node).text, mode & 07777));
 }
 
-static void touch_time(int node, const struct stat *attr)
+static int write_nothing(int node, const struct stat *attr)
+{
+    if (attr->st_mode & 0111)
+        return set_time(node, attr);
+    int fd = open(self_path(node).text, O_WRONLY | O_CLOEXEC);
+    int error = fd < 0 ? errno : error_of(ftruncate(fd, attr->st_size));
+    end_open(fd);
+    return error;
+}
+
+static int touch_time(int node, const struct stat *attr)
 {
     int fd = attr->st_mode & 0111 ? -1 : open(self_path(node).text, O_WRONLY | O_CLOEXEC);
-    (void)!chmod(self_path(node).text, attr->st_mode & 07777);
+    int error = set_mode(node, attr->st_mode);
     end_open(fd);
+    return error;
 }
 
 /* Anything but files and directories is left alone: what a link leads to is not meant. */
-static void replay_touch(int node, const struct stat *attr, unsigned changes)
+static int replay_touch(int node, const struct stat *attr, unsigned changes)
 {
     if (S_ISREG(attr->st_mode) && (changes & KV_CHANGED_VALUE))
-        write_nothing(node, attr);
-    else if (S_ISREG(attr->st_mode) && (changes & KV_CHANGED_TIME))
-        touch_time(node, attr);
-    else if (S_ISREG(attr->st_mode) || (S_ISDIR(attr->st_mode) && (changes & KV_CHANGED_META)))
-        (void)!chmod(self_path(node).text, attr->st_mode & 07777);
+        return write_nothing(node, attr);
+    if (S_ISREG(attr->st_mode) && (changes & KV_CHANGED_TIME))
+        return touch_time(node, attr);
+    if (S_ISREG(attr->st_mode) || (S_ISDIR(attr->st_mode) && (changes & KV_CHANGED_META)))
+        return set_mode(node, attr->st_mode);
+    return 0;
 }
 
 /* What has that name, and its attributes; the caller closes it. 0 or an errno. */
@@ -175,43 +186,43 @@ static int find(const struct beneath *at, int *ret_node, struct stat *ret_attr)
 }
 
 /* A file that must not be opened for writing. Its name is there once it has been made. */
-static void replay_make_program(struct replay *replay, const struct beneath *at,
-                                const struct stat *attr, const struct replay_change *change)
+static int replay_make_program(struct replay *replay, const struct beneath *at,
+                               const struct stat *attr, const struct replay_change *change)
 {
-    int node;
-    if (mknodat(at->directory, at->name, attr->st_mode, 0) != 0 || attr->st_size == 0)
-        return;
+    int node, error = error_of(mknodat(at->directory, at->name, attr->st_mode, 0));
+    if (error || attr->st_size == 0)
+        return error;
     expect(replay, REPLAY_TOUCH, change);
-    if (beneath_find(at, &node) != 0)
-        return;
-    set_time(node, attr);
+    if ((error = beneath_find(at, &node)) != 0)
+        return error;
+    error = set_time(node, attr);
     close(node);
+    return error;
 }
 
-static void replay_make_file(struct replay *replay, const struct beneath *at, const struct stat *attr,
-                             const struct replay_change *change)
+static int replay_make_file(struct replay *replay, const struct beneath *at, const struct stat *attr,
+                            const struct replay_change *change)
 {
-    if (attr->st_mode & 0111) {
-        replay_make_program(replay, at, attr, change);
-        return;
-    }
+    if (attr->st_mode & 0111)
+        return replay_make_program(replay, at, attr, change);
     int flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC;
-    int fd = openat(at->directory, at->name, flags, attr->st_mode & 07777);
-    if (fd >= 0 && attr->st_size)
-        (void)!ftruncate(fd, attr->st_size);
+    int fd = openat(at->directory, at->name, flags, attr->st_mode & 07777), error = error_of(fd);
+    if (!error && attr->st_size)
+        error = error_of(ftruncate(fd, attr->st_size));
     end_open(fd);
+    return error;
 }
 
-static void replay_make(struct replay *replay, const struct beneath *at, const struct stat *attr,
-                        const struct replay_change *change)
+static int replay_make(struct replay *replay, const struct beneath *at, const struct stat *attr,
+                       const struct replay_change *change)
 {
     switch (attr->st_mode & S_IFMT) {
-    case S_IFDIR: (void)!mkdirat(at->directory, at->name, attr->st_mode & 07777); break;
-    case S_IFREG: replay_make_file(replay, at, attr, change); break;
-    case S_IFLNK: (void)!symlinkat(".", at->directory, at->name); break;
+    case S_IFDIR: return error_of(mkdirat(at->directory, at->name, attr->st_mode & 07777));
+    case S_IFREG: return replay_make_file(replay, at, attr, change);
+    case S_IFLNK: return error_of(symlinkat(".", at->directory, at->name));
     case S_IFIFO:
-    case S_IFSOCK: (void)!mknodat(at->directory, at->name, attr->st_mode, 0); break;
-    default: break;                     /* a device needs a right that the replay may not have */
+    case S_IFSOCK: return error_of(mknodat(at->directory, at->name, attr->st_mode, 0));
+    default: return 0;                  /* a device needs a right that the replay may not have */
     }
 }
 
@@ -272,7 +283,7 @@ static void touch_node(struct replay *replay, int node, const struct replay_chan
     struct stat attr;
     (void)replay;
     if (fstat(node, &attr) == 0)
-        replay_touch(node, &attr, change->changes);
+        (void)replay_touch(node, &attr, change->changes);
 }
 
 /* The kernel learns that the file has no name any more, and tells that when nobody has it open: with the end of this
@@ -284,7 +295,7 @@ static void end_node(struct replay *replay, int node, const struct replay_change
     if (statx(node, "", flags, STATX_NLINK | STATX_MODE, &about) != 0 || about.stx_nlink == 0)
         return;
     expect(replay, REPLAY_END, change);
-    (void)!chmod(self_path(node).text, about.stx_mode & 07777);
+    (void)set_mode(node, about.stx_mode);
 }
 
 /* Ends the file ino for its watchers. An invisible one can only be assumed to watch the node id. */
@@ -305,55 +316,56 @@ static void end_file(struct replay *replay, int root, uint64_t ino, uint64_t id,
 
 /* ---- one change ---- */
 
-static void replay_move(struct replay *replay, int root, const struct beneath *from,
-                        const struct replay_change *change)
+static int replay_move(struct replay *replay, int root, const struct beneath *from,
+                       const struct replay_change *change)
 {
     struct beneath to = BENEATH_NONE;
-    if (beneath_open(root, (const char *)change->to_path.data, &to) != 0)
-        return;
+    int error = beneath_open(root, (const char *)change->to_path.data, &to);
+    if (error)
+        return error;
     expect(replay, REPLAY_MOVE, change);
-    (void)!renameat2(from->directory, from->name, to.directory, to.name,
-                     change->is_exchange ? RENAME_EXCHANGE : 0);
+    error = error_of(renameat2(from->directory, from->name, to.directory, to.name,
+                               change->is_exchange ? RENAME_EXCHANGE : 0));
     beneath_close(&to);
+    return error;
 }
 
-static void replay_remove(struct replay *replay, const struct beneath *at, const struct replay_change *change)
+static int replay_remove(struct replay *replay, const struct beneath *at, const struct replay_change *change)
 {
     expect(replay, REPLAY_REMOVE, change);
-    (void)!unlinkat(at->directory, at->name, change->is_directory ? AT_REMOVEDIR : 0);
+    return error_of(unlinkat(at->directory, at->name, change->is_directory ? AT_REMOVEDIR : 0));
 }
 
 /* What stood there may have ended and something else have come. */
-static void replay_name(struct replay *replay, const struct beneath *at,
-                        const struct replay_change *change)
+static int replay_name(struct replay *replay, const struct beneath *at,
+                       const struct replay_change *change)
 {
     struct stat attr;
     int node = -1, error = find(at, &node, &attr);
     end_open(node);
-    bool is_replaced = !error && (S_ISDIR(attr.st_mode) != change->is_directory ||
-                                  (change->has_ended && attr.st_ino != change->ino));
-    if (error == ENOENT || is_replaced)
-        replay_remove(replay, at, change);
-    if (!error) {
-        expect(replay, REPLAY_MAKE, change);
-        replay_make(replay, at, &attr, change);
-    }
+    if (error)
+        return error == ENOENT ? replay_remove(replay, at, change) : error;
+    if (S_ISDIR(attr.st_mode) != change->is_directory || (change->has_ended && attr.st_ino != change->ino))
+        (void)replay_remove(replay, at, change);
+    expect(replay, REPLAY_MAKE, change);
+    return replay_make(replay, at, &attr, change);
 }
 
-static void replay_here(struct replay *replay, int root, const struct beneath *at,
-                        const struct replay_change *change)
+static int replay_here(struct replay *replay, int root, const struct beneath *at,
+                       const struct replay_change *change)
 {
     struct stat attr;
-    int node;
-    if (find(at, &node, &attr) != 0)
-        return;
+    int node, error = find(at, &node, &attr);
+    if (error)
+        return error;
     expect(replay, REPLAY_TOUCH, change);
-    replay_touch(node, &attr, change->changes);
+    error = replay_touch(node, &attr, change->changes);
     for_other_nodes(replay, root, change->ino, node, change, touch_node);
     close(node);
+    return error;
 }
 
-/* Nothing is expected while the way is walked: its LOOKUPs are answered as everyone's. */
+/* A replay has failed with EROFS. If the kernel's mount is read-only, all will: the loop reports that once. */
 static void note_blocked(struct replay *replay, int root)
 {
     struct statvfs mount;
@@ -361,14 +373,7 @@ static void note_blocked(struct replay *replay, int root)
         replay->events = EVENTS_BLOCKED;
 }
 
-static void report_blocked(struct replay *replay)
-{
-    replay->events = EVENTS_REPORTED;
-    fs_say(replay->fs, LOG_LEVEL_WARNING,
-           "the mount was made read-only without its daemon, so inotify does not report changes from "
-           "elsewhere; run \"mount.concordfs concordfs:/ %s -o remount,ro\"", replay->mountpoint);
-}
-
+/* Nothing is expected while the way is walked: its LOOKUPs are answered as everyone's. */
 void replay_run(struct replay *replay, const struct replay_change *change)
 {
     struct beneath at = BENEATH_NONE;
@@ -376,13 +381,14 @@ void replay_run(struct replay *replay, const struct replay_change *change)
     if (beneath_root(replay->mountpoint, replay->device, &root) != 0)
         return;
     if (beneath_open(root, (const char *)change->path.data, &at) == 0) {
+        int error;
         if (change->is_move)
-            replay_move(replay, root, &at, change);
+            error = replay_move(replay, root, &at, change);
         else if (change->changes & KV_CHANGED_NAME)
-            replay_name(replay, &at, change);
+            error = replay_name(replay, &at, change);
         else
-            replay_here(replay, root, &at, change);
-        if (errno == EROFS)
+            error = replay_here(replay, root, &at, change);
+        if (error == EROFS)
             note_blocked(replay, root);
     }
     if (change->has_ended)
@@ -529,6 +535,14 @@ static bool take(struct fs_op *op, enum replay_verb verb, const struct replay_ch
     case KERNEL_SETATTR: take_attr(op, verb); return true;
     default: return false;
     }
+}
+
+static void report_blocked(struct replay *replay)
+{
+    replay->events = EVENTS_REPORTED;
+    fs_say(replay->fs, LOG_LEVEL_WARNING,
+           "the mount was made read-only without its daemon, so inotify does not report changes from "
+           "elsewhere; run \"mount.concordfs concordfs:/ %s -o remount,ro\"", replay->mountpoint);
 }
 
 bool replay_take(struct replay *replay, struct fs_op *op)

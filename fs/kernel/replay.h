@@ -16,7 +16,8 @@
  * nothing.
  *
  * Never: for what nobody watches (watchers.h says who does, and what looking costs), unless there are
- * invisible callers (invisible.h) or a directory has moved; for what this mount changed itself, which the kernel has told already.
+ * invisible callers (invisible.h) or a directory has moved; for what this mount changed itself, which the kernel
+ * has told already.
  * Never an error: a replay that fails is an event that nobody hears. Where the one who mounted is not root,
  * he must be allowed to do what is replayed.
  *
@@ -60,8 +61,8 @@ struct replay_change {
 
 /* Before anything else of this section, once. */
 void replay_begin(struct replay *replay);
-/* Whether somebody watches it, as far as is known; always true with invisible callers, and for the move of a directory that
- * the kernel knows. */
+/* Whether somebody watches it, as far as is known; always true with invisible callers, and for the move of a
+ * directory that the kernel knows. */
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change);
 /* Looks anew who watches; when that is due by fs_now_ms. */
 void replay_look(struct replay *replay);
