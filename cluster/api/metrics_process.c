@@ -1,28 +1,21 @@
 #include "cluster/api/metrics_process.h"
 
 #include <dirent.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "cluster/rpc/metrics_text.h"
+#include "proto/base/proc_self.h"
 
 static void write_memory(struct buf *ret)
 {
-    char line[128], *rest;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (!file)
+    struct proc_self_memory memory;
+    if (!proc_self_read_memory(&memory))
         return;
-    if (fgets(line, sizeof line, file)) {
-        double page_size = (double)sysconf(_SC_PAGESIZE);
-        metrics_text_gauge(ret, "process_virtual_memory_bytes", "Virtual memory.",
-                           (double)strtoull(line, &rest, 10) * page_size);
-        metrics_text_gauge(ret, "process_resident_memory_bytes", "Resident memory.",
-                           (double)strtoull(rest, NULL, 10) * page_size);
-    }
-    (void)fclose(file);
+    metrics_text_gauge(ret, "process_virtual_memory_bytes", "Virtual memory.",
+                       (double)memory.mapped);
+    metrics_text_gauge(ret, "process_resident_memory_bytes", "Resident memory.",
+                       (double)memory.resident);
 }
 
 static double seconds_of(struct timeval time)

@@ -17,6 +17,7 @@
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc_self.h"
 #include "proto/status_report.h"
 
 #define RECONNECT_MS 5
@@ -91,8 +92,8 @@ int client_connect(const char *path, int timeout_ms)
 
 static enum err_code refuse(const char *folder, int errnum, struct err *err)
 {
-    if (errnum == ENOENT && access("/proc/self/fd", F_OK) < 0)
-        return err_set(err, ERR_IO, "cannot connect to \"%s\", because /proc is not mounted", folder);
+    if (errnum == ENOENT && !proc_self_exists())
+        return err_set(err, ERR_IO, "cannot connect to \"%s\", because " PROC_SELF_MISSING, folder);
     switch (errnum) {
     case ENOENT:
     case ECONNREFUSED:

@@ -13,6 +13,7 @@
 #include "cluster/command/cmd.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc_self.h"
 
 #define WRITE_BEHIND_BYTES (96 * KIB)
 #define SYMLINKS_MAX 40 /* as in the kernel */
@@ -63,7 +64,7 @@ static char *path_in_scratch(const struct backup_file *file)
 static enum err_code open_new(struct backup_file *file, struct err *err)
 {
     scratch_sweep(file->folder);
-    if (access("/proc/self/fd", F_OK) == 0) {
+    if (proc_self_exists()) {
         if (open_as(file, file->folder, O_TMPFILE | O_RDWR)) {
             file->source = mem_xformat("/proc/self/fd/%d", file->fd);
             return ERR_OK;

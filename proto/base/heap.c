@@ -1,9 +1,6 @@
 #include "proto/base/heap.h"
 
-#include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #ifdef __GLIBC__
 #if __GLIBC_PREREQ(2, 33)
@@ -14,26 +11,15 @@
 #ifdef HAS_MALLINFO2
 #include <malloc.h>
 
-/* Returns the resident anonymous bytes of the process, or SIZE_MAX if they are unknown. */
-static size_t read_resident(void)
-{
-    char line[128], *at = line;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (!file)
-        return SIZE_MAX;
-    bool has_line = fgets(line, sizeof line, file) != NULL;
-    (void)fclose(file);
-    if (!has_line)
-        return SIZE_MAX;
-    (void)strtoul(at, &at, 10);
-    size_t pages = strtoul(at, &at, 10), file_pages = strtoul(at, &at, 10);
-    return (pages - file_pages) * (size_t)sysconf(_SC_PAGESIZE);
-}
+#include "proto/base/proc_self.h"
 
 static size_t measure_slack(const struct mallinfo2 *info)
 {
-    size_t resident = read_resident(), used = info->uordblks + info->hblkhd;
-    size_t slack = resident > used ? resident - used : 0;
+    struct proc_self_memory memory;
+    if (!proc_self_read_memory(&memory))
+        return info->fordblks;
+    size_t used = info->uordblks + info->hblkhd;
+    size_t slack = memory.anonymous > used ? memory.anonymous - used : 0;
     return slack < info->fordblks ? slack : info->fordblks;
 }
 
