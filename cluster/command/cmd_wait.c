@@ -11,19 +11,17 @@ static const char help[] =
     "usage: concordfs wait [OPTION..] [REVISION]\n"
     "\n"
     "Waits until the hosts whose prefix REVISION has changed have it on their disks, and their\n"
-    "checks, reloads and probes have passed. Without REVISION, every host must have the last "
-    "change\n"
-    "of its prefix; with a time or a pin, the last change up to then. Run it on a member's host,\n"
-    "or with --join. In a folder with a policy, it waits until the rollout of the change has been\n"
-    "confirmed or has failed (see \"concordfs rollout\").\n"
+    "checks, reloads and probes have passed. Without REVISION, every host must have the last\n"
+    "change of its prefix; with a time or a pin, the last change up to then. Run it on a member's\n"
+    "host, or with --join. In a folder with a policy, it waits until the rollout of the change\n"
+    "has been confirmed or has failed (see \"concordfs rollout\").\n"
     "\n" REVISION_ARGUMENT_HELP "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  cp app.conf /cfg/app/ && concordfs wait --group web\n"
     "  concordfs wait --timeout 30s --ignore-absent 812\n"
     "\n"
-    "Exit status: 0 applied on all hosts, or confirmed; 1 a host or the rollout has failed, a "
-    "host\n"
-    "is late or absent, or no host is concerned; 2 usage.\n";
+    "Exit status: 0 applied on all hosts, or confirmed; 1 a host or the rollout has failed, a\n"
+    "host is late or absent, or no host is concerned; 2 usage.\n";
 
 struct wait_command {
     struct flags flags;

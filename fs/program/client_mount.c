@@ -602,10 +602,10 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
     struct handover *handover = arguments->handover;
     if (options->check && !options->check_uses_candidate && handover->role == HANDOVER_FIRST &&
         !candidate_may_detach())
-        return cmd_usage("mount", "without the right to mount, --check would test the old files: "
-                                  "run as root (in a chroot, "
-                                  "first bind its root onto itself), or have the command read "
-                                  "$CONCORDFS_CANDIDATE and add --check-uses-candidate");
+        return cmd_usage("mount",
+                         "without the right to mount, --check would test the old files: run as "
+                         "root (in a chroot, first bind its root onto itself), or have the command "
+                         "read $CONCORDFS_CANDIDATE and add --check-uses-candidate");
     struct client_mount self = {
         .mount = {.owner = &owner,
                   .options = options,

@@ -12,7 +12,7 @@
 /* When the kernel refuses a remount, busybox's mount runs the helper without the word "remount". */
 #define BUSYBOX_REMOUNT                                                                            \
     "; if this was a remount, close the files that are open for writing, and use "                 \
-    "\"mount.concordfs concordfs:/ DIR -o remount,OPTION\""
+    "\"mount.concordfs concordfs:/ DIR -o remount,FLAG,...\" with all flags that are to stay"
 
 static const char help[] =
     "usage: concordfs mount [-f] [-o OPTION,...] [--data DATA] [OPTION..] DIR\n\n"
