@@ -469,11 +469,14 @@ void image_on_written(struct image *image, uint64_t offset, uint64_t size)
 /* ---- timers ---- */
 
 /* Other hosts see the first line after a pause soon, and no more than one save a second after
- * that. */
-static int64_t append_delay_ms(const struct image *image)
+ * that. The timer may have been set for something later, such as the pause of a new file. */
+static void schedule_append(struct image *image)
 {
-    int64_t since = fs_now_ms() - image->saved_ms;
-    return image->saved_ms == 0 || since >= APPEND_MS ? APPEND_FIRST_MS : APPEND_MS - since;
+    int64_t now = fs_now_ms(), since = now - image->saved_ms;
+    int64_t delay_ms =
+        image->saved_ms == 0 || since >= APPEND_MS ? APPEND_FIRST_MS : APPEND_MS - since;
+    if (list_is_empty(&image->timer.link) || now + delay_ms < image->timer.at_ms)
+        fs_timer_set(image->handles->fs, &image->timer, delay_ms);
 }
 
 void image_note_author(struct image *image, struct caller caller, enum image_act act,
@@ -510,13 +513,13 @@ void image_on_staged(struct image *image)
         return;
     if (image->appends && image->appended >= APPEND_BYTES_MAX && !save_is_running(&image->save))
         image_save(image, NULL, NULL);
-    else if (image->appends && list_is_empty(&image->timer.link))
-        fs_timer_set(fs, &image->timer, append_delay_ms(image));
-    else if (!image->appends && image_is_new(image))
+    else if (image->appends)
+        schedule_append(image);
+    else if (image_is_new(image))
         fs_timer_set(fs, &image->timer, NEW_PAUSE_MS);
-    else if (!image->appends && image_is_rewrite(image))
+    else if (image_is_rewrite(image))
         watch_rewrite(image);
-    else if (!image->appends)
+    else
         fs_timer_cancel(&image->timer);
 }
 

@@ -378,6 +378,18 @@ static void test_appends_do_not_put_off_the_save(void **state)
     assert_value(mount, "/log", "0\na\nb\n");
 }
 
+static void test_first_append_to_a_new_file_does_not_wait_for_a_pause(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    assert_int_equal(sim_open_path(mount, "log", O_WRONLY | O_CREAT | O_APPEND, P1, &file), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "a\n"), 0);
+    const struct fs_timer *timer = &handle_by_id(mount->fs->handles, file.handle)->image->timer;
+    assert_false(list_is_empty(&timer->link));
+    assert_true(timer->at_ms <= fs_now_ms() + APPEND_FIRST_MS);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 static void test_appends_of_all_hosts_stay(void **state)
 {
     struct sim_mount *mount = *state;
@@ -816,6 +828,7 @@ int main(void)
         WITH_MOUNT(test_truncate_without_a_handle),
         WITH_MOUNT(test_too_big),
         WITH_MOUNT(test_appends_do_not_put_off_the_save),
+        WITH_MOUNT(test_first_append_to_a_new_file_does_not_wait_for_a_pause),
         WITH_MOUNT(test_appends_of_all_hosts_stay),
         WITH_MOUNT(test_append_goes_on),
         WITH_MOUNT(test_append_with_a_lost_answer),
