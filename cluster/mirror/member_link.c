@@ -29,6 +29,9 @@ struct member_link {
     struct fleet_directory directory; /* the cluster's addresses, then those */
     size_t current_count;             /* of the first kind */
     size_t next_address;
+    struct buf fed_addresses; /* those of the first kind when the last feed came */
+    bool has_fed;             /* since the directory was set */
+    unsigned waits;           /* streams in a row that have waited for an adoption */
     struct member_key invited_keys[FLEET_KEYS_MAX]; /* has_new_invitation; otherwise zeros */
     struct err reason;                              /* the last that a server has given; OK: none */
     char reason_address[MEMBER_ADDRESS_SIZE];
@@ -53,7 +56,15 @@ static void set_directory(struct member_link *link, const struct fleet_directory
 {
     link->directory = *directory;
     link->current_count = directory->address_count;
+    link->has_fed = false;
     (void)fleet_directory_add(&link->directory, buf_bytes(&link->invited));
+}
+
+static void list_addresses(const struct fleet_directory *directory, size_t count, struct buf *ret)
+{
+    buf_clear(ret);
+    for (size_t i = 0; i < count; i++)
+        buf_append_format(ret, "%s%s", i ? "," : "", directory->addresses[i]);
 }
 
 static void prefer_invitation(struct member_link *link, const struct fleet_directory *invited)
@@ -140,12 +151,31 @@ static void take_retry(struct member_link *link, uint64_t retry)
         link->events->retry(link->context);
 }
 
+/* The member is not of the cluster that the copy came from. That one may still run at another
+ * address, which this member does not list. */
+static void take_waiting(struct member_link *link, struct bytes text)
+{
+    struct err why;
+    (void)fleet_directory_add(&link->directory, buf_bytes(&link->fed_addresses));
+    if (link->directory.address_count > 1)
+        grpc_link_replace(link->grpc, &after_unusable_feed, link->waits++);
+    link->events->lost(link->context, error_of(ERR_CONFLICT, text, &why), false);
+}
+
+static void take_feed(struct member_link *link, struct bytes feed)
+{
+    if (!link->has_fed)
+        list_addresses(&link->directory, link->current_count, &link->fed_addresses);
+    link->has_fed = true;
+    link->waits = 0;
+    link->events->feed(link->context, feed);
+}
+
 /* Each event may end the connection. */
 static void on_message(void *context, struct bytes message)
 {
     struct member_link *link = context;
     struct host_response response;
-    struct err why;
     if (!host_response_decode(message, &response)) {
         grpc_link_fail(link->grpc, &(struct err){ERR_INVALID, "malformed response"}, NULL);
         return;
@@ -160,11 +190,11 @@ static void on_message(void *context, struct bytes message)
     if (response.group[0] || response.directory.size)
         take_welcome(link, &response);
     if (grpc_link_is_connected(link->grpc) && response.waiting.size)
-        link->events->lost(link->context, error_of(ERR_CONFLICT, response.waiting, &why), false);
+        take_waiting(link, response.waiting);
     if (grpc_link_is_connected(link->grpc) && response.retry)
         take_retry(link, response.retry);
     if (grpc_link_is_connected(link->grpc) && response.feed.size && !link->is_suspended)
-        link->events->feed(link->context, response.feed);
+        take_feed(link, response.feed);
 }
 
 static void on_stream_ended(void *context, enum grpc_status status, struct bytes text)
@@ -261,6 +291,7 @@ static void release(void *context)
 {
     struct member_link *link = context;
     buf_release(&link->invited);
+    buf_release(&link->fed_addresses);
     buf_release(&link->encoded_report);
     free(link);
 }
@@ -283,9 +314,9 @@ struct member_link *member_link_new(const struct member_link_options *options)
     (void)snprintf(hello->mountpoint, sizeof hello->mountpoint, "%s",
                    options->mountpoint ? options->mountpoint : "");
     CHECK(invited->address_count > 0);
-    for (size_t i = 0; i < invited->address_count; i++)
-        buf_append_format(&link->invited, "%s%s", i ? "," : "", invited->addresses[i]);
+    list_addresses(invited, invited->address_count, &link->invited);
     set_directory(link, options->learned ? options->learned : invited);
+    list_addresses(&link->directory, link->current_count, &link->fed_addresses);
     if (options->has_new_invitation)
         prefer_invitation(link, invited);
     pick_first_address(link, "");

@@ -2,6 +2,8 @@
  * key, tries all addresses, notices a silent member, and reconnects with jitter and back-off. It
  * needs neither a mirror nor a disk, so that one process can have many.
  *
+ * While it waits for an adoption, it moves on to the next address after growing pauses.
+ *
  * Callbacks never run inside a call of this header, and may call anything of it. Loop thread only.
  */
 #ifndef CLUSTER_MIRROR_MEMBER_LINK_H
