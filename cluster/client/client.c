@@ -92,8 +92,8 @@ int client_connect(const char *path, int timeout_ms)
 
 static enum err_code refuse(const char *folder, int errnum, struct err *err)
 {
-    if (errnum == ENOENT && !proc_self_exists())
-        return err_set(err, ERR_IO, "cannot connect to \"%s\", because " PROC_SELF_MISSING, folder);
+    if (errnum == ENOENT && !proc_self_exists())    /* the member may well run */
+        return err_set(err, ERR_IO, "cannot connect to \"%s\"", folder);
     switch (errnum) {
     case ENOENT:
     case ECONNREFUSED:

@@ -15,7 +15,6 @@
 #include "cluster/platform/path.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
-#include "proto/base/proc_self.h"
 #include "proto/status.h"
 
 #define STATUS_TEXT_MAX 65536
@@ -248,7 +247,7 @@ enum err_code client_find_unbounded(const char *place, char **ret_folder, struct
 {
     struct mount_table mounts;
     if (!mount_table_read(&mounts) && !place)
-        return err_set(err, ERR_IO, "cannot look for mounts, because " PROC_SELF_MISSING);
+        return err_set(err, ERR_IO, "cannot look for mounts");
     enum err_code code = place ? find_named(&mounts, place, ret_folder, err)
                                : find_unnamed(&mounts, ret_folder, err);
     mount_table_release(&mounts);

@@ -11,14 +11,20 @@
 #include "cluster/command/terminal.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc_self.h"
 #include "proto/base/suggestion.h"
 #include "proto/kv.h"
 
+void cmd_print_failure(const char *command, const char *text, const char *note)
+{
+    fflush(stdout);
+    terminal_print_line(stderr, "concordfs %s: %s%s%s", command, text, note,
+                        proc_self_exists() ? "" : "; /proc is not mounted, which most commands need");
+}
+
 static int fail(const char *command, enum err_code code, const struct err *err, const char *note)
 {
-    const char *text = err && err->text[0] ? err->text : err_text(code);
-    fflush(stdout);
-    terminal_print_line(stderr, "concordfs %s: %s%s", command, text, note);
+    cmd_print_failure(command, err && err->text[0] ? err->text : err_text(code), note);
     return code == ERR_NOT_FOUND ? CMD_NOT_FOUND : CMD_FAILED;
 }
 

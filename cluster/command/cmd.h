@@ -106,6 +106,8 @@ extern const struct command cmd_serve, cmd_stop, cmd_member, cmd_host, cmd_wait,
 int cmd_fail(const char *command, enum err_code code, const struct err *err);
 /* The same for a command that changes nothing, so nothing can have happened. */
 int cmd_fail_reading(const char *command, enum err_code code, const struct err *err);
+/* Prints the line of these two, with note after text. If /proc is missing, which is then the likely cause, it says so. */
+void cmd_print_failure(const char *command, const char *text, const char *note);
 /* Prints "concordfs COMMAND: TEXT" and where help is; returns CMD_USAGE. */
 int cmd_usage(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* KEY and END, or KEY and one option that stands for an END, as a range; get and del have them.

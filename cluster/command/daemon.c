@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -160,7 +161,7 @@ static int listen_to_child(const struct daemon *daemon, FILE *pipe)
     if (status < 0)
         fprintf(stderr, "concordfs %s: the daemon ended before it served\n", daemon->command);
     else if (status != CMD_OK)
-        terminal_print_line(stderr, "concordfs %s: %s", daemon->command, line);
+        cmd_print_failure(daemon->command, line, "");
     else if (line[0])
         terminal_print_line(stderr, "concordfs %s: warning: %s", daemon->command, line);
     return status < 0 ? CMD_FAILED : status;
@@ -303,6 +304,15 @@ static void log_refusal(const struct datadir *folder, const char *text)
     free(path);
 }
 
+/* It is no error, because a unit may keep its --join, and an interrupted join is continued with the same command. */
+static void warn_of_unused_join(const struct daemon *daemon, const struct datadir *folder)
+{
+    terminal_print_line(stderr,
+                        "concordfs %s: --join is ignored, because \"%s\" is already member \"%s\" of cluster %016" PRIx64
+                        "; to join another cluster, or a restored one, stop this member and run \"concordfs rejoin\"",
+                        daemon->command, folder->path, folder->identity.name, folder->identity.cluster_id);
+}
+
 static enum err_code try_tls(const struct net_tls_options *options, const char *option,
                              struct err *err)
 {
@@ -373,6 +383,8 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
         code = own_key_require_algorithms(start, err);
     if (code != ERR_OK && folder.has_identity)
         log_refusal(&folder, err->text);
+    if (code == ERR_OK && folder.has_identity && options->join)
+        warn_of_unused_join(daemon, &folder);
     daemon->data = datadir_unlock(&folder);
     free(start);
     return code;

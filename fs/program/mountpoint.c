@@ -15,7 +15,6 @@
 #include "fs/kernel/remount.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
-#include "proto/base/proc_self.h"
 
 extern char **environ;
 
@@ -151,8 +150,7 @@ enum err_code mountpoint_unmount(const char *path, bool lazy, struct err *err)
     char *real = resolve_dead(path);
     enum err_code code = ERR_OK;
     if (!real || !mountpoint_is_ours(real))
-        code = err_set(err, ERR_INVALID, "nothing of concordfs is mounted on \"%s\"%s", path,
-                       proc_self_exists() ? "" : ", or this is unknown because " PROC_SELF_MISSING);
+        code = err_set(err, ERR_INVALID, "nothing of concordfs is mounted on \"%s\"", path);
     else
         code = lazy ? unmount_one(real, ATTEMPT_LAZY, err) : unmount_when_idle(real, err);
     if (code == ERR_OK)

@@ -5,9 +5,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The reason to give in a message when proc_self_exists returns false. */
-#define PROC_SELF_MISSING "/proc is not mounted"
-
 /* Returns true if paths below /proc/self can be used. */
 bool proc_self_exists(void);
 

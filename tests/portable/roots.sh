@@ -155,6 +155,13 @@ check_member() {
     is "tables" "$(find "$root/var/lib/restored" -name '*.ldb' | grep -c -m 1 .)" 1
     is "mapped tables" "$(grep -c '\.ldb$' "/proc/$(inside cat /var/lib/restored/lock)/maps")" 0
 
+    say "$system: a missing /proc is named"
+    without_proc() { inside unshare -m sh -c 'mount -t tmpfs none /proc && concordfs "$@"' - "$@"; }
+    for arguments in 'status /mnt/fstab' 'log /mnt/fstab/file' 'serve --data /var/lib/own'; do
+        # shellcheck disable=SC2086  # several words
+        fails_with '/proc is not mounted' without_proc $arguments
+    done
+
     say "$system: missing programs are named"
     fails_with 'cannot run "diff" (package diffutils)' inside env PATH=/usr/local/bin concordfs log -p /mnt/fstab/file
     chmod 777 "$root/mnt/user" "$root/tmp"
