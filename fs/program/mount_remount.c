@@ -113,9 +113,9 @@ static enum err_code check(const struct mount *mount, const struct mount_options
     if (!mount->handover->is_client && now->fs.read_only && !next->fs.read_only &&
         !mount_options_is_kernel_read_only(now) && mount_options_find_of_table(named))
         return err_set(err, ERR_CONFLICT,
-                       "the mount is read-only, but mount(8) took rw from the mount table; name "
-                       "the source and all flags: mount -t concordfs -o remount,rw|ro,FLAG.. "
-                       "concordfs:/ DIR");
+                       "the mount stays read-only: without a line in fstab, mount(8) passes rw "
+                       "even if it was not given; name the source and all flags: mount -t "
+                       "concordfs -o remount,rw|ro[,FLAG..] concordfs:/ DIR");
     if (!mount->is_serving || mount->is_stopping || mount->upgrade.phase != UPGRADE_NONE)
         return err_set(err, ERR_BUSY, "the daemon is starting, stopping or being upgraded");
     if (next->fs.read_only && !now->fs.read_only && handles_have_writers(mount->fs))

@@ -89,7 +89,7 @@ mount -i -o remount,rw,nosuid,nodev "$mnt"
 say "without a line in fstab, the rw of the mount table does not end ro"
 ends 0 mount -o remount,ro "$mnt"
 : >"$LIBMOUNT_FSTAB"
-fails_with "took rw from the mount table" mount -o remount,noexec "$mnt"
+fails_with "the mount stays read-only" mount -o remount,noexec "$mnt"
 is_read_only
 ends 0 mount -t concordfs -o remount,rw concordfs:/ "$mnt"
 writes 5
