@@ -23,14 +23,23 @@ static bool is_needed(const struct ticks *ticks)
            !forming_is_on(ticks->forming);
 }
 
-/* Counts the terms that begin while no leader is known. */
+/* Ends the back-off once there is a leader. Each turn checks, because one may lead for less than a
+ * tick. */
+static void note_leader(struct ticks *ticks)
+{
+    const struct raft *raft = ticks->common->raft;
+    if (raft_leader(raft) == RAFT_NOBODY || MUTANT(SLOW_TIMEOUT_STAYS))
+        return;
+    ticks->elections = 0;
+    ticks->has_seen_election = false;
+    ticks->term = raft_current_term(raft);
+}
+
+/* Counts the terms that have begun since then. */
 static void count_elections(struct ticks *ticks)
 {
     const struct raft *raft = ticks->common->raft;
-    if (raft_leader(raft) != RAFT_NOBODY && !MUTANT(SLOW_TIMEOUT_STAYS)) {
-        ticks->elections = 0;
-        ticks->has_seen_election = false;
-    } else if (raft_current_term(raft) != ticks->term) {
+    if (raft_current_term(raft) != ticks->term) {
         ticks->elections += raft_is_electing(raft);
         ticks->has_seen_election = ticks->term != 0;
     }
@@ -117,7 +126,7 @@ static void campaign(struct ticks *ticks, int64_t now)
     if (!ticks->campaign_ns || now < ticks->campaign_ns)
         return;
     ticks->campaign_ns = 0;
-    if (raft_leader(common->raft) == RAFT_NOBODY)
+    if (raft_leader(common->raft) == RAFT_NOBODY && !raft_is_electing(common->raft))
         common_failed(common, raft_campaign(common->raft));
 }
 
@@ -130,6 +139,7 @@ static void begin(void *part)
         ticks->campaign_ns = 0;
         return;
     }
+    note_leader(ticks);
     tick(ticks, now);
     campaign(ticks, now);
     transport_forget_leader(ticks->transport, now);

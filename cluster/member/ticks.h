@@ -31,7 +31,7 @@ struct ticks {
     int64_t next_ns;     /* of the next tick */
     int64_t campaign_ns; /* of a pre-vote; 0: none */
     int64_t ticked_ns;
-    raft_term term;         /* at that tick */
+    raft_term term;         /* at that tick, or of the last leader */
     unsigned elections;     /* that this member has voted in since it knew a leader */
     bool has_seen_election; /* since then, also without voting */
 };
@@ -40,7 +40,7 @@ extern const struct part_ops ticks_part;
 
 /* Begins to tick now. */
 void ticks_start(struct ticks *ticks);
-/* Lets the member campaign at at_ns, unless there is a leader then. */
+/* Lets the member campaign at at_ns, unless it then has a leader, or has voted for one. */
 void ticks_campaign(struct ticks *ticks, int64_t at_ns);
 
 #endif

@@ -11,6 +11,10 @@ simulate=$BUILDDIR/tests/sim/simulate
 "$simulate" --seeds 1 --from 939331827 --no-shrink || exit 1
 # A learner has moved, and the leader is a member that it has never heard of.
 "$simulate" --seeds 1 --from 173672944 --no-shrink || exit 1
+# After four failed elections, a leader hands over before the next tick, and the request for votes is lost.
+"$simulate" --seeds 1 --from 961276300 --no-shrink || exit 1
+# Members with slow disks have voted before their early campaign is due.
+"$simulate" --seeds 1 --from 961277085 --no-shrink || exit 1
 folder=$(mktemp -d "$BUILDDIR/tests/sim/leveldb-XXXXXX") || exit 1
 trap 'rm -rf "$folder"' EXIT
 "$simulate" --seeds 8 --from 1 --leveldb "$folder" --no-shrink &&
