@@ -51,12 +51,19 @@ struct feed_point {
     kv_time time; /* 0: unknown */
 };
 
+/* The times of the last "host adopt"; 0: never. */
+struct feed_adoptions {
+    kv_time own;   /* in this cluster: hosts that have stored an earlier time accept its state */
+    kv_time known; /* the same, or else in the cluster that this one was restored from */
+};
+
 struct feed_source {
     uint64_t cluster_id, origin_id; /* as in kv_status */
     struct bytes prefix;
     bool is_guarded;
-    /* When an operator last told the hosts to accept this cluster's state; 0: never. A copy goes
-     * back, or to another cluster, only if this is later than the time that it has stored. */
+    /* feed_adoptions.known. A copy goes back, or to another cluster, only if this is later than the
+     * time that it has stored. So an adoption before a backup never takes a host of the restored
+     * cluster back to the old one. */
     kv_time adopted;
     unsigned level; /* the cluster's (level.h); 0: it is etcd, or the member has version 0.3 */
     /* The target revision of the running rollout to which this host is admitted, or 0. The member

@@ -57,7 +57,7 @@ struct feeds {
     struct kv *kv;
     void (*wake)(void *context);
     void *context;
-    kv_time adopted;
+    struct feed_adoptions adoptions;
     struct list groups;
     struct list due, late; /* cohorts that have work, and those that wait for a late read */
     size_t late_reads;
@@ -411,7 +411,7 @@ static void append_source(const struct feed_cohort *cohort, struct buf *ret)
                                  .origin_id = status.origin_id,
                                  .prefix = buf_bytes(&group->prefix),
                                  .is_guarded = status.is_guarded,
-                                 .adopted = group->feeds->adopted,
+                                 .adopted = group->feeds->adoptions.known,
                                  .level = status.level,
                                  .scrubbed = status.scrub_revision,
                                  .rollout = cohort->admitted};
@@ -526,11 +526,14 @@ static void finish_check(struct feed_cohort *cohort)
         is_foreign = position->cluster_id && !is_own;
     if (code && code != ERR_CONFLICT && code != ERR_COMPACTED) {
         cohort_end(cohort, &why);
-    } else if (is_foreign && feeds->adopted <= position->adopted &&
+    } else if (is_foreign && feeds->adoptions.own <= position->adopted &&
                !MUTANT(MIRROR_TAKES_ANY_CLUSTER)) {
         err_set(&why, ERR_CONFLICT,
-                "the cluster was restored, recovered or rolled back; the host keeps its copy until "
-                "\"concordfs host adopt\" is run on a member");
+                "%s; the host keeps its copy until \"concordfs host adopt\" is run on a member",
+                position->adopted > feeds->adoptions.known
+                    ? "the host has adopted a later state than this member's: stop the member if "
+                      "its cluster was replaced"
+                    : "the cluster was restored, recovered or rolled back");
         cohort_end(cohort, &why);
     } else if (is_foreign || !is_own || code == ERR_COMPACTED || position->wants_seed ||
                position->point.revision < 1) {
@@ -811,9 +814,9 @@ void feeds_free(struct feeds *feeds)
     free(feeds);
 }
 
-void feeds_set_adopted(struct feeds *feeds, kv_time adopted)
+void feeds_set_adoptions(struct feeds *feeds, struct feed_adoptions adoptions)
 {
-    feeds->adopted = adopted;
+    feeds->adoptions = adoptions;
 }
 
 void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, struct bytes prefix,

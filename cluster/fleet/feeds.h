@@ -54,8 +54,7 @@ void feeds_stop(struct feeds *feeds);
 bool feeds_is_idle(const struct feeds *feeds);
 void feeds_free(struct feeds *feeds); /* when idle; accepts NULL */
 
-/* Sets feed_source.adopted, for this cluster. */
-void feeds_set_adopted(struct feeds *feeds, kv_time adopted);
+void feeds_set_adoptions(struct feeds *feeds, struct feed_adoptions adoptions);
 
 /* prefix must be valid, and is copied. position may be anything that a host has sent. */
 void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, struct bytes prefix,

@@ -514,10 +514,10 @@ static void on_loaded(void *context, const struct registry_state *state)
     struct host_service *service = context;
     struct host_response news = {.directory = buf_bytes(&state->directory)};
     bool has_news = !bytes_equal(news.directory, buf_bytes(&service->directory));
-    bool is_adopted = state->adopted != service->adopted;
+    bool is_adopted = state->adoptions.own != service->adopted;
     buf_assign(&service->directory, news.directory);
-    service->adopted = state->adopted;
-    feeds_set_adopted(service->feeds, state->adopted);
+    service->adopted = state->adoptions.own;
+    feeds_set_adoptions(service->feeds, state->adoptions);
     service->options.set_key(service->options.context, state->has_key ? &state->key : NULL);
     LIST_FOR_EACH_SAFE(link, &service->sessions) {
         struct session *session = container_of(link, struct session, link);

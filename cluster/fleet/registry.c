@@ -21,7 +21,7 @@ struct registry {
 
     /* A load is two reads. The second has the key and the members, and is kept for maintain. */
     struct kv_request adoption, members;
-    kv_time adopted;
+    struct feed_adoptions adoptions;
     bool has_members;
 
     struct kv_request write;
@@ -127,7 +127,7 @@ static void take_records(struct registry *registry, const struct kv_range_result
         }
     }
     state->has_key = directory.key_count > 0;
-    state->adopted = registry->adopted;
+    state->adoptions = registry->adoptions;
     buf_clear(&state->directory);
     if (state->has_key)
         fleet_directory_format(&directory, &state->directory);
@@ -172,9 +172,10 @@ static void on_adoption_read(struct kv_request *request, enum err_code code)
     if (try_abandon(registry, code))
         return;
     kv_status_get(registry->options.kv, &status);
-    bool is_own = result->count && fleet_adoption_decode(result->items->value, &adoption) &&
-                  adoption.cluster_id == status.cluster_id;
-    registry->adopted = is_own ? adoption.time : 0;
+    if (!result->count || !fleet_adoption_decode(result->items->value, &adoption))
+        adoption = (struct fleet_adoption){0};
+    registry->adoptions.known = adoption.time;
+    registry->adoptions.own = adoption.cluster_id == status.cluster_id ? adoption.time : 0;
     get(registry, &registry->members,
         (struct kv_range){.key = BYTES_LITERAL(FLEET_KEY_KEY),
                           .range_end = BYTES_LITERAL(MEMBERS_END)},

@@ -8,6 +8,7 @@
 #define CLUSTER_FLEET_REGISTRY_H
 
 #include "cluster/fleet/records.h"
+#include "proto/feed.h"
 
 struct registry;
 
@@ -15,7 +16,7 @@ struct registry_state {
     bool has_key;
     struct key_secret key;
     struct buf directory; /* fleet_directory_format; empty without a key */
-    kv_time adopted;      /* of this cluster; 0: never */
+    struct feed_adoptions adoptions;
 };
 
 struct registry_options {

@@ -223,7 +223,7 @@ void source_run_member(struct source *source, struct source_member *member, size
     member->direct.status.is_guarded = source->is_guarded;
     member->direct.status.scrub_revision = store_scrub_get(member->direct.store).requested.floor;
     member->direct.status.level = source->has_generations ? LEVEL_GENERATIONS : LEVEL_MOUNTS;
-    feeds_set_adopted(member->feeds, source->adopted);
+    feeds_set_adoptions(member->feeds, source->adoptions);
     kv_direct_turn(&member->direct);
     feeds_turn(member->feeds, now_ms);
 }
@@ -266,7 +266,8 @@ void source_go_back(struct source *source, bool is_new_cluster)
     source->history++;
     source->cluster_id += is_new_cluster;
     source->was_rolled_back = !is_new_cluster;
-    source->adopted = 0;
+    source->adoptions =
+        (struct feed_adoptions){.known = is_new_cluster ? source->adoptions.known : 0};
     start(source);
     if (is_new_cluster)
         source_append_payload(source, NULL, NULL);
@@ -275,7 +276,7 @@ void source_go_back(struct source *source, bool is_new_cluster)
 void source_adopt(struct source *source)
 {
     source->clock += TICK_NS;
-    source->adopted = source->clock;
+    source->adoptions = (struct feed_adoptions){source->clock, source->clock};
 }
 
 void source_init(struct source *source, struct rand *rand, bool has_rollouts)

@@ -44,7 +44,8 @@ struct source {
     struct source_member members[SOURCE_MEMBERS];
     uint64_t cluster_id, next_piece;
     unsigned history; /* counts the restores, recoveries and rollbacks */
-    kv_time clock, adopted;
+    kv_time clock;
+    struct feed_adoptions adoptions;
     bool has_rollouts;
     void (*appended)(struct source *source); /* may be NULL */
     bool is_guarded, has_generations, was_rolled_back;

@@ -23,6 +23,7 @@ struct peer {
     char group[FLEET_NAME_SIZE], text[ERR_TEXT_SIZE];
     int status;
     uint64_t retry;
+    kv_time adopted; /* of the last source in its feed */
     bool is_waiting, is_stalled;
 };
 
@@ -254,6 +255,10 @@ static void on_message(struct rpc_ask *ask, struct bytes message)
         memcpy(peer->group, response.group, sizeof peer->group);
     peer->retry = response.retry ? response.retry : peer->retry;
     peer->is_waiting |= response.waiting.size > 0;
+    struct cursor items = cursor_of(response.feed);
+    for (struct feed_item item; feed_item_next(&items, &item);)
+        if (item.kind == FEED_SOURCE)
+            peer->adopted = item.source.adopted;
 }
 
 static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
@@ -628,6 +633,24 @@ static void a_host_of_another_cluster_reports_and_waits(void **state)
     assert_true(has(join(1, request), "inside"));
 }
 
+static void an_adoption_before_the_backup_is_passed_on(void **state)
+{
+    struct host_request request = hello(1);
+    struct kv_status status;
+    (void)state;
+    (void)invite(1, "web", 9, 2);
+    kv_status_get(&the.direct.kv, &status);
+    adopt(status.cluster_id + 1);
+    kv_time known = join(1, request)->adopted;
+    assert_true(known > 0);
+
+    request.hello.position = (struct feed_position){
+        .cluster_id = status.cluster_id + 1, .point.revision = 2, .adopted = known};
+    assert_true(has(join(1, request), "was restored"));
+    request.hello.position.adopted++;
+    assert_true(has(join(1, request), "has adopted a later state"));
+}
+
 static void absent_hosts_expire(void **state)
 {
     (void)state;
@@ -734,6 +757,7 @@ int main(void)
         TEST(a_flooding_or_stalled_host_delays_nobody),
         TEST(a_host_of_another_cluster_reports_and_waits),
         TEST(only_a_displaced_host_that_returns_is_a_clone),
+        TEST(an_adoption_before_the_backup_is_passed_on),
         TEST(absent_hosts_expire),
         TEST(expired_credentials_go_with_their_receipts),
         cmocka_unit_test(a_damaged_invitation_is_refused),
