@@ -150,4 +150,4 @@ COMMAND(serve, CMD_GROUP_MEMBERS, "[-f] [OPTION..]", "run a member without a mou
         start,
         CMD_DEFAULTS(struct serve, .daemon.command = "serve",
                      .options = {
-                         .socket = true, .log = say, .progress = progress, .announce = announce}));
+                         .serves_clients = true, .log = say, .progress = progress, .announce = announce}));

@@ -123,7 +123,7 @@ static enum err_code check_taken(const struct membership *membership, const stru
         if (record->name[0] && strcmp(other->name, record->name) == 0)
             return err_set(err, ERR_EXISTS,
                            "the name \"%s\" is that of member %016" PRIx64 ": remove that one "
-                           "first, or choose another name", record->name, other->id);
+                           "first, as \"member invite --replace\" does, or choose another name", record->name, other->id);
         if (record->address[0] && other != swapped && strcmp(other->address, record->address) == 0)
             return err_set(err, ERR_EXISTS,
                            "the address \"%s\" is that of member \"%s\" (%016" PRIx64 "): remove "

@@ -24,7 +24,7 @@ struct member_options {
     struct start_options start; /* who it is among others, and where it listens */
     int64_t timeo_ms;           /* 0: TIMEO_DEFAULT_MS */
     bool read_leases;           /* see node_options */
-    bool socket;                /* serve DATA/sock */
+    bool serves_clients;        /* on DATA/sock, and on the ports for hosts, etcd clients and metrics */
     const char *reported_prefix; /* of its mount, if that has --on-change; otherwise NULL */
     uint64_t segment_size;      /* of a new log; 0: SEGMENT_SIZE_DEFAULT */
     struct trace *trace;        /* may be NULL; must take lines of the loop thread */

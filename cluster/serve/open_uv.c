@@ -345,7 +345,8 @@ enum err_code open_member(struct member *member, const struct member_options *op
         loop_say(member, LOG_LEVEL_NOTICE, line);
     if (options->start.join && start->kind == START_AGAIN && node_membership(member->node)->count == 1)
         loop_say(member, LOG_LEVEL_WARNING, "--join has no effect: this data folder is a cluster of its own");
-    if (options->socket || start->listen_client[0] || start->listen_metrics[0] || start->listen_hosts[0])
-        code = open_clients(member, err);
-    return code == ERR_OK && options->socket ? open_socket(member, err) : code;
+    if (!options->serves_clients)
+        return code;
+    code = open_clients(member, err);
+    return code == ERR_OK ? open_socket(member, err) : code;
 }

@@ -104,7 +104,7 @@ static enum err_code serve(struct member_mount *self, struct err *err)
         .start = *self->start,
         .timeo_ms = mount->options->fs.timeo_ms,
         .read_leases = mount->options->fs.reads == FS_READS_LEASE,
-        .socket = true,
+        .serves_clients = true,
         .reported_prefix = mount->options->on_change ? mount->options->fs.prefix : NULL,
         .log = mount_say,
         .progress = progress,

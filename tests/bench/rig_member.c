@@ -252,7 +252,7 @@ static enum err_code run(struct process *process, struct err *err)
                                     .start = options->start,
                                     .log = say,
                                     .log_context = process};
-    member.socket = true;               /* for "concordfs member" */
+    member.serves_clients = true;               /* for "concordfs member" */
     enum err_code code = member_open(&process->member, &member, err);
     if (code != ERR_OK)
         return code;
