@@ -10,6 +10,7 @@
 /* A process at another address may be a clone. Its original connects to the same peers within this
  * time. */
 #define MOVED_WAIT_NS (PEER_BACKOFF_MAX_MS * NS_PER_MS * 2)
+#define HEARD_PATIENCE_FACTOR 3
 #define SAY_NS (3 * NS_PER_S)
 
 struct tally {
@@ -29,12 +30,16 @@ void gate_connected(struct witness *witness)
 }
 
 /* Returns true if a peer should have answered over the old connection. The question and the answer
- * may be in the queue of a slow link. */
+ * may be in the queue of a slow link. A peer that is heard gets more time, because it would take
+ * the end of its leader's connection for the leader's death. */
 static bool is_overdue(const struct witness *witness, const struct peer_status *peer, int64_t now)
 {
     const struct peer_link *link = &peer->link;
-    int64_t limit_ns = now - witness->common->election_ns - 2 * link->round_trip_ns;
-    return witness->round.began_ns < limit_ns && link->sending_ns < limit_ns &&
+    int64_t patience_ns = witness->common->election_ns + 2 * link->round_trip_ns;
+    int64_t limit_ns = now - patience_ns;
+    if (peer->last_contact_ns >= limit_ns)
+        patience_ns *= HEARD_PATIENCE_FACTOR;
+    return now - witness->round.began_ns > patience_ns && link->sending_ns < limit_ns &&
            link->receiving_ns[PEER_RAFT] < limit_ns;
 }
 
