@@ -29,17 +29,18 @@ static void on_soft_state(struct flow *flow, const struct raft_soft_state *state
 {
     struct common *common = flow->common;
     raft_term term = raft_current_term(common->raft);
-    bool moved = state->leader != common->leader || term != flow->term;
     TRACE(common->trace, "soft-state leader=%" PRIu64 " role=%d term=%" PRIu64, state->leader,
           (int)state->role, term);
     common->leader = state->leader;
-    flow->term = term;
     if (state->leader != RAFT_NOBODY)
         common->leader_lost_ns = 0;
     else if (common->leader_lost_ns == 0) /* a failed election changes the role once more */
         common->leader_lost_ns = common_now(common);
-    if (moved && state->leader != RAFT_NOBODY)
-        requests_repeat(flow->requests);
+    /* A leader that was only silent for a while still gets what is on its way. */
+    if (state->leader == RAFT_NOBODY || term == flow->led_term)
+        return;
+    flow->led_term = term;
+    requests_repeat(flow->requests);
 }
 
 static void on_message(struct flow *flow, const struct raft_message *message)

@@ -42,8 +42,8 @@ struct flow {
     /* The entry at index changed the membership. */
     void (*configured)(struct flow *flow, raft_index index);
 
-    raft_term term;   /* as last told by the core */
-    bool hold_commit; /* for tests: nothing is flushed */
+    raft_term led_term; /* the last one whose leader was known */
+    bool hold_commit;   /* for tests: nothing is flushed */
 };
 
 extern const struct part_ops flow_part;

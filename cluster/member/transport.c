@@ -215,7 +215,7 @@ static void on_unreachable(void *context, raft_id id, bool snapshot)
     common_failed(common, raft_report_unreachable(common->raft, id));
     if (snapshot)
         transfer_lost(transport->transfer, id);
-    if (id == raft_leader(common->raft))
+    if (id == raft_leader(common->raft) || raft_leader(common->raft) == RAFT_NOBODY)
         requests_note_loss(transport->requests);
     common_wake(common);
 }

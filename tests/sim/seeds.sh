@@ -17,6 +17,8 @@ simulate=$BUILDDIR/tests/sim/simulate
 "$simulate" --seeds 1 --from 961277085 --no-shrink || exit 1
 # A follower restarts, and the other one's confirmation of the leader's disk waits in a slow link.
 "$simulate" --seeds 1 --from 98059905 --no-shrink || exit 1
+# A follower with a large proposal on a slow link misses some heartbeats.
+"$simulate" --seeds 1 --from 807041825 --no-shrink || exit 1
 folder=$(mktemp -d "$BUILDDIR/tests/sim/leveldb-XXXXXX") || exit 1
 trap 'rm -rf "$folder"' EXIT
 "$simulate" --seeds 8 --from 1 --leveldb "$folder" --no-shrink &&
