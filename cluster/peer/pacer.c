@@ -73,7 +73,9 @@ bool pacer_begin_probe(struct pacer *pacer, int64_t now_ns)
 bool pacer_count(struct pacer *pacer, uint64_t size, int64_t now_ns)
 {
     pacer->sent += size;
-    return pacer->sent - pacer->marked >= pacer_limit(pacer, now_ns) / MARKS_IN_FLIGHT;
+    bool is_draining = pacer->is_paused && !pacer->probe; /* P4 */
+    return !is_draining &&
+           pacer->sent - pacer->marked >= pacer_limit(pacer, now_ns) / MARKS_IN_FLIGHT;
 }
 
 uint64_t pacer_mark(struct pacer *pacer)

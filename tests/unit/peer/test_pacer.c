@@ -52,6 +52,17 @@ static void write_bulk(struct link *link)
         mark(link);
 }
 
+static void take_acknowledgement(struct link *link)
+{
+    assert_true(link->acknowledged < link->marked);
+    size_t place = link->acknowledged % MARKS_MAX;
+    if (link->marks[place].acknowledged_ns > link->now_ns)
+        return;
+    link->acknowledged++;
+    assert_true(pacer_acknowledge(&link->pacer, link->marks[place].position, link->now_ns));
+    write_bulk(link);
+}
+
 /* Writes only after an acknowledgement, as P2 allows. Returns the percentage of the rate used. */
 static uint64_t saturate(struct link *link, int64_t seconds)
 {
@@ -60,13 +71,7 @@ static uint64_t saturate(struct link *link, int64_t seconds)
     write_bulk(link);
     for (int64_t end_ns = link->now_ns + seconds * NS_PER_S; link->now_ns < end_ns;) {
         link->now_ns += STEP_NS;
-        assert_true(link->acknowledged < link->marked);
-        size_t place = link->acknowledged % MARKS_MAX;
-        if (link->marks[place].acknowledged_ns > link->now_ns)
-            continue;
-        link->acknowledged++;
-        assert_true(pacer_acknowledge(&link->pacer, link->marks[place].position, link->now_ns));
-        write_bulk(link);
+        take_acknowledgement(link);
     }
     return (link->pacer.acknowledged - before) * 100 / (link->rate * (uint64_t)seconds);
 }
@@ -121,6 +126,28 @@ static void yielding_empties_the_queue_and_keeps_the_rate(void **state)
     }
 }
 
+/* The link becomes long, which makes the connection pause for probes. */
+static void heartbeats_do_not_prolong_a_pause(void **state)
+{
+    (void)state;
+    struct link link = {.rate = 2500000, .round_trip_ns = NS_PER_MS, .now_ns = NS_PER_S};
+    int64_t pause_ns = 0, longest_ns = 0;
+    saturate(&link, 1);
+    link.round_trip_ns = 300 * NS_PER_MS;
+    link.pacer.is_yielding = true;
+    for (; link.now_ns < 12 * NS_PER_S; link.now_ns += STEP_NS) {
+        bool sends_heartbeat = link.now_ns % (HEARTBEAT_DEFAULT_MS * NS_PER_MS) == 0;
+        if (sends_heartbeat && pacer_count(&link.pacer, 120, link.now_ns))
+            mark(&link);
+        bool was_probing = link.pacer.probe;
+        take_acknowledgement(&link);
+        bool has_probed = was_probing && !link.pacer.probe;
+        pause_ns = link.pacer.is_paused && !has_probed ? pause_ns + STEP_NS : 0;
+        longest_ns = pause_ns > longest_ns ? pause_ns : longest_ns;
+    }
+    assert_in_range(longest_ns, link.round_trip_ns, 2 * link.round_trip_ns + 10 * STEP_NS);
+}
+
 static void only_a_position_in_flight_is_acknowledged(void **state)
 {
     (void)state;
@@ -151,6 +178,7 @@ int main(void)
         cmocka_unit_test(a_link_is_filled_and_its_queue_is_short),
         cmocka_unit_test(the_limit_follows_a_link_that_becomes_slow),
         cmocka_unit_test(yielding_empties_the_queue_and_keeps_the_rate),
+        cmocka_unit_test(heartbeats_do_not_prolong_a_pause),
         cmocka_unit_test(only_a_position_in_flight_is_acknowledged),
         cmocka_unit_test(delivered_bytes_halve_in_each_half_life),
     };
