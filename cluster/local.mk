@@ -129,6 +129,7 @@ libcluster_a_SOURCES += \
 # member/kv: serving kv requests
 libcluster_a_SOURCES += \
 	cluster/member/kv/deletion.c \
+	cluster/member/kv/retries.c cluster/member/kv/retries.h \
 	cluster/member/kv/large_values.c cluster/member/kv/large_values.h \
 	cluster/member/kv/leases.c cluster/member/kv/leases.h \
 	cluster/member/kv/read_advice.c cluster/member/kv/read_advice.h \

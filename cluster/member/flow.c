@@ -5,7 +5,7 @@
 #include "cluster/member/kv/leases.h"
 #include "cluster/member/transport.h"
 #include "cluster/member/kv/reads.h"
-#include "cluster/member/kv/requests.h"
+#include "cluster/member/kv/retries.h"
 #include "cluster/member/ticks.h"
 #include "cluster/member/storage/snapshotter.h"
 #include "cluster/member/storage/transfer.h"
@@ -40,7 +40,7 @@ static void on_soft_state(struct flow *flow, const struct raft_soft_state *state
     if (state->leader == RAFT_NOBODY || term == flow->led_term)
         return;
     flow->led_term = term;
-    requests_repeat(flow->requests);
+    retries_repeat_all(flow->retries);
 }
 
 static void on_message(struct flow *flow, const struct raft_message *message)

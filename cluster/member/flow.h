@@ -20,7 +20,7 @@ struct leases;
 struct transport;
 struct read_grants;
 struct reads;
-struct requests;
+struct retries;
 struct snapshotter;
 struct ticks;
 struct transfer;
@@ -32,7 +32,7 @@ struct flow {
     struct logwriter *writer;
     struct applier *applier;
     struct transport *transport;
-    struct requests *requests;
+    struct retries *retries;
     struct reads *reads;
     struct read_grants *read_grants;
     struct leases *leases;

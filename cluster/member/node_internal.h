@@ -21,6 +21,7 @@
 #include "cluster/member/kv/reads.h"
 #include "cluster/member/removal.h"
 #include "cluster/member/kv/requests.h"
+#include "cluster/member/kv/retries.h"
 #include "cluster/member/slowness.h"
 #include "cluster/member/ticks.h"
 #include "cluster/member/trust.h"
@@ -59,6 +60,7 @@ struct node {
     struct part_calls work, answer, deliver, end;       /* from the table, by node_list_parts */
     struct slowness slowness;       /* the parts, in the order of the table in node_turn.c */
     struct ticks ticks;
+    struct retries retries;
     struct requests requests;
     struct transport transport;
     struct forming forming;

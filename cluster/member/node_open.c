@@ -134,7 +134,7 @@ static void on_installed(struct transfer *transfer, bool fetched)
                    store_applied(common->store));
     else
         logwriter_installed(&node->writer);
-    requests_repeat(&node->requests);
+    retries_repeat_all(&node->retries);
 }
 
 /* ---- wiring ---- */
@@ -174,6 +174,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
         (struct slowness){.common = common, .writer = &node->writer, .applier = &node->applier};
     node->ticks =
         (struct ticks){.common = common, .forming = &node->forming, .transport = &node->transport};
+    node->retries = (struct retries){.common = common, .proposer = &node->proposer};
     node->requests = (struct requests){.common = common,
                                        .proposer = &node->proposer,
                                        .applier = &node->applier,
@@ -189,7 +190,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                          .forming = &node->forming,
                                          .read_grants = &node->read_grants,
                                          .removal = &node->removal,
-                                         .requests = &node->requests,
+                                         .retries = &node->retries,
                                          .ticks = &node->ticks,
                                          .trust = &node->trust,
                                          .witness = &node->witness,
@@ -219,7 +220,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                .writer = &node->writer,
                                .applier = &node->applier,
                                .transport = &node->transport,
-                               .requests = &node->requests,
+                               .retries = &node->retries,
                                .reads = &node->reads,
                                .leases = &node->leases,
                                .read_grants = &node->read_grants,

@@ -16,6 +16,7 @@ static const struct {
 } parts[] = {
     PART(slowness),          /* of disks and links */
     PART(ticks),             /* time of the core */
+    PART(retries),           /* of lost proposals */
     PART(requests),          /* of kv: deadlines, repeats, proposals */
     PART(transport),         /* peers */
     PART(forming),           /* of the cluster */

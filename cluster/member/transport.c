@@ -6,7 +6,7 @@
 #include "cluster/member/ask.h"
 #include "cluster/member/forming.h"
 #include "cluster/member/kv/read_grants.h"
-#include "cluster/member/kv/requests.h"
+#include "cluster/member/kv/retries.h"
 #include "cluster/member/removal.h"
 #include "cluster/member/ticks.h"
 #include "cluster/member/trust.h"
@@ -216,7 +216,7 @@ static void on_unreachable(void *context, raft_id id, bool snapshot)
     if (snapshot)
         transfer_lost(transport->transfer, id);
     if (id == raft_leader(common->raft) || raft_leader(common->raft) == RAFT_NOBODY)
-        requests_note_loss(transport->requests);
+        retries_note_loss(transport->retries);
     common_wake(common);
 }
 

@@ -23,7 +23,7 @@ struct forming;
 struct read_grants;
 struct recovery_notifier;
 struct removal;
-struct requests;
+struct retries;
 struct ticks;
 struct transfer;
 struct trust;
@@ -39,7 +39,7 @@ struct transport {
     struct forming *forming;
     struct read_grants *read_grants;
     struct removal *removal;
-    struct requests *requests;
+    struct retries *retries;
     struct ticks *ticks;
     struct trust *trust;
     struct witness *witness;

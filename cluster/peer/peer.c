@@ -379,6 +379,7 @@ void peers_status(const struct peers *peers, size_t place, struct peer_status *r
         .client_url = peer->client_url,
         .queued_messages = peer->messages.count,
         .queued_bytes = peer->messages.bytes,
+        .has_unsent_messages = peer->messages.count || (connected && outgoing->parted.size),
         .dropped = peer->dropped,
         .link = peer->link,
         .traffic = &peer->traffic,

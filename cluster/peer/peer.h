@@ -270,6 +270,7 @@ struct peer_status {
     uint64_t level;             /* the highest one that it knows, by its last good hello */
     const char *client_url;     /* where clients of etcd reach it, by that hello; "": nowhere. Borrowed */
     size_t queued_messages, queued_bytes;
+    bool has_unsent_messages;   /* queued, or written in part: a small frame would pass them */
     uint64_t dropped;           /* messages, since peers_new */
     struct peer_link link;
     const struct peer_traffic *traffic;     /* borrowed */

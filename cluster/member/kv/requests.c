@@ -4,10 +4,6 @@
 #include "proto/level.h"
 #include "proto/when.h"
 
-#define PROPOSAL_REPEAT_NS (50 * NS_PER_MS) /* between two looks for such */
-#define PROPOSAL_BACKLOG_NS (10 * NS_PER_S) /* more patience while the leader's entries queue */
-#define PROPOSAL_RATE_MIN (4 * KIB)         /* a second, of large ones to the leader and back */
-#define PROPOSAL_GAP_NS (2 * NS_PER_S)      /* from the last sign of sending to that of its entry */
 /* after the level has risen: by then every lease of a mount was renewed, or has expired */
 #define OWNERLESS_LEASE_NS (3600 * NS_PER_S)
 
@@ -338,53 +334,6 @@ static bool continue_final_time(struct requests *requests, struct kv_request *re
 
 /* ---- turns ---- */
 
-static void repeat_before(struct requests *requests, int64_t now, int64_t before_ns)
-{
-    struct common *common = requests->common;
-    if (requests->proposer->open_count)
-        common_failed(common, proposer_repeat(requests->proposer, common->raft, now, before_ns,
-                                              clock_wall_ns(common->clock)));
-}
-
-void requests_repeat(struct requests *requests)
-{
-    repeat_before(requests, common_now(requests->common), 0);
-}
-
-void requests_note_loss(struct requests *requests)
-{
-    requests->lost_ns = common_now(requests->common);
-}
-
-/* Returns the time before which a proposal must have been sent to count as lost. */
-static int64_t lost_before_ns(const struct requests *requests, int64_t now)
-{
-    const struct common *common = requests->common;
-    struct peer_status leader;
-    if (MUTANT(SLOW_PROPOSAL_REPEATED) || !common->peers ||
-        !peers_find(common->peers, raft_leader(common->raft), &leader))
-        return now - PROPOSAL_PATIENCE_NS;
-    int64_t before_ns = now - PROPOSAL_PATIENCE_NS - common->speed.delay_ns;
-    int64_t sending_ns = leader.link.sending_ns, receiving_ns = leader.link.receiving_ns[PEER_RAFT];
-    int64_t slow_ns = sending_ns > receiving_ns ? sending_ns : receiving_ns;
-    uint64_t bulk_bytes = requests->proposer->bulk_open_bytes;
-    if (sending_ns && sending_ns > before_ns)
-        before_ns = INT64_MIN;
-    else if (slow_ns && slow_ns > before_ns - (bulk_bytes ? PROPOSAL_GAP_NS : 0))
-        before_ns -= PROPOSAL_BACKLOG_NS + (int64_t)(bulk_bytes / PROPOSAL_RATE_MIN) * NS_PER_S;
-    bool has_lost = requests->lost_ns && leader.connected && requests->lost_ns > before_ns;
-    return has_lost ? requests->lost_ns : before_ns;
-}
-
-static void repeat_lost(struct requests *requests, int64_t now)
-{
-    if (now < requests->repeat_ns)
-        return;
-    requests->repeat_ns = now + PROPOSAL_REPEAT_NS;
-    if (raft_leader(requests->common->raft) != RAFT_NOBODY)
-        repeat_before(requests, now, lost_before_ns(requests, now));
-}
-
 static void expire(struct requests *requests, int64_t now)
 {
     bool has_leader = requests->common->leader != RAFT_NOBODY;
@@ -401,7 +350,6 @@ static void begin(void *part)
     int64_t now = common_now(requests->common);
     if (requests->proposer->level == LEVEL_FILES)
         requests->ownerless_until_ns = now + OWNERLESS_LEASE_NS;
-    repeat_lost(requests, now);
     if (now >= requests->next_expire_ns)
         expire(requests, now);
 }
@@ -458,9 +406,7 @@ bool requests_deliver(struct requests *requests)
 static int64_t next_wake_ns(const void *part)
 {
     const struct requests *requests = part;
-    int64_t next = requests->next_expire_ns;
-    return requests->proposer->open_count && requests->repeat_ns < next ? requests->repeat_ns
-                                                                        : next;
+    return requests->next_expire_ns;
 }
 
 /* ---- the end ---- */

@@ -1,13 +1,7 @@
-/* The life cycle of requests to this member's kv: admission, proposal, retry, timeout and response.
+/* The life cycle of requests to this member's kv: admission, proposal, timeout and response.
  *
  * Writes go to the proposer, and reads to reads.h. All results are queued on the proposer's list.
  * requests_deliver runs the callbacks, so none runs inside its own submit.
- *
- * A proposal that does not appear in the log within PROPOSAL_PATIENCE_NS is proposed again: the
- * message or the leader was lost, or the Raft core was at capacity. Duplicates are harmless
- * (propose.h), but they would flood a slow link. So the time grows with the cluster's delay, and
- * nothing is repeated while this member's own proposals wait for the link. Large ones get
- * the time to come back in the leader's entries, too.
  *
  * A transaction that deletes ranges is proposed only after their keys are counted. With more than
  * DELETE_KEYS_MAX keys it would stall all other writes, so it is rejected. Entries from members
@@ -24,9 +18,6 @@
 #include "cluster/write/apply.h"
 #include "cluster/write/propose.h"
 
-/* a proposal unseen for so long is proposed again */
-#define PROPOSAL_PATIENCE_NS (500 * NS_PER_MS)
-
 struct requests {
     struct common *common;
     struct proposer *proposer;
@@ -42,8 +33,6 @@ struct requests {
     bool is_delivering;      /* callbacks are running */
     bool may_propose;        /* in this round: applying keeps up, and the store is there */
     int64_t next_expire_ns;  /* no deadline is earlier */
-    int64_t repeat_ns;       /* of the next look for proposals that were lost */
-    int64_t lost_ns;         /* when messages to the leader were lost last; 0: never */
     /* until then, mounts may have leases from before LEVEL_MOUNTS, which have no owner */
     int64_t ownerless_until_ns;
 };
@@ -58,10 +47,6 @@ void requests_submit(struct requests *requests, struct kv *kv, struct kv_request
 bool requests_read_at_once(struct requests *requests, struct kv *kv, struct kv_request *request);
 /* Ends a request soon, with CANCELED unless it has another end (proto/kv.h, cancel). */
 void requests_cancel(struct requests *requests, struct kv_request *request);
-/* Proposes again, at once, all that is open: after a change of leader or of the store. */
-void requests_repeat(struct requests *requests);
-/* Notes that messages to the leader were lost. Open proposals are repeated when it is connected. */
-void requests_note_loss(struct requests *requests);
 /* Calls the callbacks of answered requests. Returns true if there were any. */
 bool requests_deliver(struct requests *requests);
 /* Looks at the request's deadline in time. */
