@@ -39,6 +39,12 @@ tests_fuzz_fuzz_rollout_SOURCES = tests/fuzz/fuzz_rollout.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_rollout_LDADD = libproto.a libbase.a $(PROTOBUF_C_LIBS) -lpthread
 tests_fuzz_fuzz_rollout_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
+UNIT += tests/unit/fleet/test_gate
+tests_unit_fleet_test_gate_SOURCES = tests/unit/fleet/test_gate.c tests/sim/mirror/checked.c tests/sim/mirror/host.c \
+	tests/sim/mirror/source.c tests/sim/door/kv_direct.c tests/sim/door/sim_worker.c
+tests_unit_fleet_test_gate_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_gate_LDADD = $(concordfs_LDADD) $(CMOCKA_LIBS)
+
 UNIT += tests/unit/fleet/test_steps
 tests_unit_fleet_test_steps_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_steps_LDADD = $(CLUSTER_LDADD)

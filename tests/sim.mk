@@ -73,11 +73,28 @@ tests_unit_cluster_test_forming_SOURCES = tests/unit/cluster/test_forming.c test
 tests_unit_cluster_test_forming_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_forming_LDADD = libsimnet.a libsimdisk.a $(CLUSTER_LDADD)
 
+# Directed tests: whole members in constructed situations.
+check_LIBRARIES += libsimcluster.a
+libsimcluster_a_SOURCES = tests/unit/cluster/cluster_fixture.c tests/unit/cluster/cluster_fixture.h \
+	tests/sim/door/sim_home.c tests/sim/door/sim_folder.c tests/sim/world/sim_host.c tests/sim/world/sim_join.c
+libsimcluster_a_CFLAGS = $(UNIT_CFLAGS)
+DIRECTED_LDADD = libsimcluster.a $(tests_unit_cluster_test_forming_LDADD)
+
+UNIT += tests/unit/cluster/test_catching_up
+tests_unit_cluster_test_catching_up_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_catching_up_LDADD = $(DIRECTED_LDADD)
+
+UNIT += tests/unit/cluster/test_elections
+tests_unit_cluster_test_elections_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_elections_LDADD = $(DIRECTED_LDADD)
+
+UNIT += tests/unit/cluster/test_proposals
+tests_unit_cluster_test_proposals_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_proposals_LDADD = $(DIRECTED_LDADD)
+
 UNIT += tests/unit/cluster/test_read_leases
-tests_unit_cluster_test_read_leases_SOURCES = tests/unit/cluster/test_read_leases.c tests/sim/door/sim_home.c \
-	tests/sim/door/sim_folder.c tests/sim/world/sim_host.c tests/sim/world/sim_join.c
 tests_unit_cluster_test_read_leases_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_cluster_test_read_leases_LDADD = $(tests_unit_cluster_test_forming_LDADD)
+tests_unit_cluster_test_read_leases_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_sim_folder
 tests_unit_cluster_test_sim_folder_SOURCES = tests/unit/cluster/test_sim_folder.c tests/sim/door/sim_folder.c \

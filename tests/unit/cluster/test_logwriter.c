@@ -174,6 +174,26 @@ static void an_append_of_many_segments_is_retried(void **state)
     assert_false(fixture->writer.no_space);
 }
 
+/* The first entry is dropped with the failure, so the second one would leave a gap. */
+static void nothing_is_appended_after_a_failure(void **state)
+{
+    struct fixture *fixture = *state;
+    queue_state(fixture, 4, LEADER, 0);
+    fill_the_disk(fixture);
+    queue_entry(fixture, 1, 4);
+    queue_entry(fixture, 2, 4);
+    settle(fixture);
+    assert_int_equal(fixture->writer.stalled_count, 2);
+    sim_disk_limit(fixture->disk, 0);
+    sim_disk_fail(fixture->disk, sim_disk_calls(fixture->disk) + 1, ERR_IO, true);
+    sim_clock_advance(&fixture->clock, 10 * NS_PER_S);
+    logwriter_turn(&fixture->writer, 0);
+    sim_worker_run_all(&fixture->worker);
+    assert_err(fixture->writer.code, IO);
+    assert_int_equal(fixture->writer.stalled_count, 0);
+    assert_int_equal(fixture->told, 0);
+}
+
 static void a_commit_index_is_let_go(void **state)
 {
     struct fixture *fixture = *state;
@@ -310,6 +330,7 @@ int main(void)
         WRITER(on_a_slow_disk_entries_wait_for_the_next_segment),
         WRITER(no_segment_is_prepared_after_the_stop),
         WRITER(an_append_of_many_segments_is_retried),
+        WRITER(nothing_is_appended_after_a_failure),
         WRITER(a_commit_index_is_let_go),
         WRITER(a_commit_index_is_flushed_after_its_response),
         WRITER(a_response_without_entries_waits_for_earlier_ones),

@@ -1,70 +1,11 @@
 /* Read leases in three whole members on simulated time: what they save, and how long they delay
  * writes. tests/sim checks under faults that no read is stale. */
-#include "tests/test.h"
-
-#include "cluster/member/node_internal.h"
 #include "proto/level.h"
-#include "tests/sim/world/sim_host.h"
+#include "tests/unit/cluster/cluster_fixture.h"
 
-#define HOSTS 3
-#define STEPS_MAX 1000000          /* of one request */
 #define PROMPT_NS (20 * NS_PER_MS) /* more than any request takes that waits for no lease */
-#define CLUSTER_TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-static struct sim_host hosts[HOSTS];
-static struct sim_net *net;
-static int64_t now_ns;
 
 /* ---- the cluster ---- */
-
-/* Runs the next event, if it is due by until_ns. */
-static void step(int64_t until_ns)
-{
-    struct sim_host *next = NULL;
-    int64_t at = sim_net_next_ns(net);
-    for (size_t i = 0; i < HOSTS; i++)
-        if (sim_host_next_ns(&hosts[i]) < at) {
-            next = &hosts[i];
-            at = sim_host_next_ns(next);
-        }
-    if (at > now_ns)
-        now_ns = at < until_ns ? at : until_ns;
-    if (at <= until_ns && next)
-        sim_host_advance(next);
-    else if (at <= until_ns)
-        sim_net_advance(net, now_ns);
-}
-
-static void run_for(int64_t span_ns)
-{
-    for (int64_t until_ns = now_ns + span_ns; now_ns < until_ns;)
-        step(until_ns);
-}
-
-static struct sim_host *await_leader(void)
-{
-    for (int64_t until_ns = now_ns + 10 * NS_PER_S; now_ns < until_ns; step(until_ns))
-        for (size_t i = 0; i < HOSTS; i++)
-            if (hosts[i].node && raft_role(node_raft(hosts[i].node)) == RAFT_LEADER)
-                return &hosts[i];
-    fail_msg("no leader");
-    return NULL;
-}
-
-static struct sim_host *follower(size_t number)
-{
-    return &hosts[((size_t)(await_leader() - hosts) + number) % HOSTS];
-}
-
-static void crash(struct sim_host *host)
-{
-    sim_host_crash(host, false, 1000, 0);
-}
-
-static void start(struct sim_host *host)
-{
-    assert_true(sim_host_start(host, NULL, 0, 0));
-}
 
 static void restart(struct sim_host *host, bool read_leases)
 {
@@ -74,84 +15,24 @@ static void restart(struct sim_host *host, bool read_leases)
     run_for(3 * NS_PER_S);
 }
 
-static void form(unsigned level_of_last)
+static void downgrade_last(struct sim_host *host)
 {
-    struct membership_member members[HOSTS];
-    now_ns = NS_PER_S;
-    net = sim_net_new(1);
-    sim_net_set_faults(net,
-                       &(struct sim_net_faults){.delay_min_ns = 50000, .delay_max_ns = 400000});
-    for (size_t i = 0; i < HOSTS; i++)
-        members[i] = sim_host_record(i + 1);
-    for (size_t i = 0; i < HOSTS; i++) {
-        sim_host_init(&hosts[i], &(struct sim_host_options){.number = i + 1,
-                                                            .seed = i + 1,
-                                                            .cluster_id = 1,
-                                                            .world_now_ns = &now_ns,
-                                                            .net = net,
-                                                            .log_size_max = 65536});
-        hosts[i].costs = (struct sim_host_costs){10000, 200000, 10000, 200000};
-        hosts[i].level = i + 1 == HOSTS ? level_of_last : LEVEL_KNOWN;
-        sim_host_format(&hosts[i], members, HOSTS);
-        start(&hosts[i]);
-    }
-    run_for(3 * NS_PER_S);
-}
-
-static int setup(void **state)
-{
-    (void)state;
-    form(LEVEL_KNOWN);
-    return 0;
+    if (host->number == HOSTS)
+        host->level = LEVEL_FILES;
 }
 
 static int setup_mixed(void **state)
 {
     (void)state;
-    form(LEVEL_FILES);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    for (size_t i = 0; i < HOSTS; i++)
-        sim_host_release(&hosts[i]);
-    sim_net_free(net);
+    form(downgrade_last);
     return 0;
 }
 
 /* ---- requests ---- */
 
-static void on_done(struct kv_request *request, enum err_code code)
-{
-    assert_ok(code);
-    kv_request_release(request);
-}
-
-/* Returns how long the request took. */
-static int64_t call(struct sim_host *host, struct kv_request request)
-{
-    int64_t began_ns = now_ns;
-    request.done = on_done;
-    kv_submit(node_kv(host->node), &request);
-    for (int steps = 0; request.owner; steps++) {
-        assert_true(steps < STEPS_MAX);
-        step(INT64_MAX);
-    }
-    return now_ns - began_ns;
-}
-
 static int64_t read_on(struct sim_host *host)
 {
     return call(host, (struct kv_request){.kind = KV_CURRENT, .allows_read_lease = true});
-}
-
-static int64_t write_on(struct sim_host *host)
-{
-    struct kv_op put = {.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/key")};
-    return call(host,
-                (struct kv_request){.kind = KV_TXN, .txn = {.success = &put, .success_count = 1}});
 }
 
 static struct kv_read_status reads_of(struct sim_host *host)
