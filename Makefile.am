@@ -26,7 +26,7 @@ AM_TESTS_ENVIRONMENT = \
 	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR; \
 	export CONCORDFS_TEST_SMALL_SEGMENTS=yes CONCORDFS_TEST_VALIDATE=yes;
 TEST_EXTENSIONS = .sh
-LOG_COMPILER = setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
+LOG_COMPILER = $(top_srcdir)/tests/timed setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
 
 # Cancels the built-in rule that would make the test NAME from its library NAME.sh.

@@ -1,7 +1,7 @@
 # Tests. Each unit test links just the libraries its folder may use, so that a forbidden call does
 # not link.
 noinst_HEADERS += tests/test.h
-dist_check_SCRIPTS += tests/isolate
+dist_check_SCRIPTS += tests/isolate tests/timed
 EXTRA_DIST += tests/lib.sh
 dist_check_SCRIPTS += tests/test_lib.sh
 TESTS += tests/test_lib.sh
@@ -127,3 +127,11 @@ list-unit-tests:
 	@echo $(UNIT_QUEUE)
 list-other-tests:
 	@echo $(LONG_TESTS) $(filter-out $(BUSY_TESTS) $(LONG_TESTS) $(UNIT_QUEUE),$(TESTS))
+
+# Lists the last run of each test, by CPU time.
+.PHONY: durations
+durations:
+	@grep -s '^duration: ' $(TEST_LOGS) | sort -k 5 -n | awk -F '[: ]' ' \
+	  BEGIN { print " wall s   CPU s  test" } \
+	  { sub(/\.log$$/, "", $$1); printf "%7.1f %7.1f  %s\n", $$4, $$7, $$1; wall += $$4; cpu += $$7 } \
+	  END { printf "%7.1f %7.1f  all %d tests\n", wall, cpu, NR }'
