@@ -9,6 +9,7 @@ libmvcc_a_SOURCES += \
 	mvcc/backend/findings.c mvcc/backend/findings.h \
 	mvcc/backend/table_fault.c mvcc/backend/table_fault.h \
 	mvcc/backend/batch.c mvcc/backend/batch.h mvcc/backend/order.c mvcc/backend/order.h \
+	mvcc/backend/manifest.c mvcc/backend/manifest.h \
 	mvcc/backend/row_cache.c mvcc/backend/row_cache.h \
 	mvcc/backend/value_files.c mvcc/backend/value_files.h mvcc/backend/values.c mvcc/backend/values.h \
 	mvcc/backend/values_collect.c mvcc/backend/values_internal.h
@@ -76,7 +77,6 @@ libmvcc_a_SOURCES += \
 	mvcc/home/home_internal.h mvcc/home/home_leveldb.c mvcc/home/home_leveldb_copy.c \
 	mvcc/home/home_leveldb_rewrite.c mvcc/home/room.c mvcc/home/room.h \
 	mvcc/home/home_manifest.c mvcc/home/home_leveldb_check.c mvcc/home/table_check.c mvcc/home/table_check.h \
-	mvcc/home/manifest.c mvcc/home/manifest.h \
 	mvcc/home/load.c mvcc/home/load.h \
 	mvcc/home/unused_bytes.c mvcc/home/unused_bytes.h \
 	mvcc/home/preflight.c mvcc/home/preflight.h mvcc/home/restore.c mvcc/home/restore.h

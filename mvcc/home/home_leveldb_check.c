@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mvcc/backend/manifest.h"
 #include "mvcc/home/home_files.h"
 #include "mvcc/home/home_internal.h"
-#include "mvcc/home/manifest.h"
 #include "mvcc/home/table_check.h"
 #include "proto/base/mem.h"
 

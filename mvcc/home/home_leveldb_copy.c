@@ -22,10 +22,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mvcc/backend/manifest.h"
 #include "mvcc/backend/value_files.h"
 #include "mvcc/home/home_files.h"
 #include "mvcc/home/home_internal.h"
-#include "mvcc/home/manifest.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 

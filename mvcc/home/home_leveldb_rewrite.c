@@ -13,9 +13,9 @@
  */
 #include <stdlib.h>
 
+#include "mvcc/backend/manifest.h"
 #include "mvcc/backend/values.h"
 #include "mvcc/home/home_internal.h"
-#include "mvcc/home/manifest.h"
 
 #define RANGE_BYTES (32 * MIB) /* of tables in one step; a stop of the member waits for it */
 #define ABOVE_ALL_KEYS BYTES_LITERAL("\xff")

@@ -1,8 +1,8 @@
 /* The two lists of files that a store is copied by: LevelDB's MANIFEST, and our own, which comes from
  * another member. Whatever the bytes, they are read or refused. The first byte says which, and whether
  * its checksum is made to fit first. */
+#include "mvcc/backend/manifest.h"
 #include "mvcc/home/home_internal.h"
-#include "mvcc/home/manifest.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "tests/unit/mvcc/manifest_writer.h"

@@ -1,6 +1,6 @@
-/* mvcc/home/manifest.c: a version of a store from a MANIFEST, wherever it ends; mvcc/home/home_manifest.c: the list
+/* mvcc/backend/manifest.c: a version of a store from a MANIFEST, wherever it ends; mvcc/home/home_manifest.c: the list
  * of a copy's files as bytes. */
-#include "mvcc/home/manifest.h"
+#include "mvcc/backend/manifest.h"
 
 #include "mvcc/home/home_internal.h"
 #include "proto/base/hash.h"

@@ -12,7 +12,7 @@
  * The first edit holds a whole version, those after it what changed. A table that moves to another level
  * goes and comes in one edit.
  */
-#include "mvcc/home/manifest.h"
+#include "mvcc/backend/manifest.h"
 
 #include <stdlib.h>
 
