@@ -1,6 +1,6 @@
 #!/bin/sh
 # What earlier releases have stored opens whole, after a clean stop, after a kill and from a backup
-# (tests/released/README.md). The folders of 0.3 name a fixed port, so the test has its own network.
+# (tests/released/README.md). Some folders name a fixed port, so the test has its own network.
 # shellcheck disable=SC2317  # until_true calls the conditions
 [ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0"
 . "$(dirname "$0")/lib.sh"
@@ -25,6 +25,8 @@ list_more() {
     [ -d site ] || return 0
     (list app/.snapshot/kept)
     "$program" log --json site | grep -oE '"(program|message)": *"[^"]*"'
+    [ -f staged ] || return 0
+    "$program" rollout status site | grep -o 'steps .*max failures [0-9]*'
 }
 
 # The history of each release has times. It has authors from 0.3 on.
@@ -61,11 +63,15 @@ check_mounted_backup() {
 
 # No member is running. The second start reads what this version has left in the folder.
 check_client_mount() {
-    data=$work/$release/host
+    data=$work/$release/host remembered=
+    [ ! -f "$data/commands" ] || remembered="check on-change"
     for start in first second; do
         start_mount
         (list "$mnt") >"$work/host"
         silent "$release, $start start of the client mount" diff "$work/host" "$work/$release/host.txt"
+        for option in $remembered; do
+            until_true "$release, $start start: --$option is remembered" grep -x "$option: succeeded" "$mnt/.fs/status"
+        done
         stop_mount
     done
 }
