@@ -17,6 +17,7 @@
 
 #include "mvcc/backend/backend.h"
 #include "mvcc/backend/findings.h"
+#include "mvcc/backend/unfinished_edit.h"
 #include "mvcc/backend/values.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -514,7 +515,9 @@ static enum err_code folder_prepare(const struct backend_leveldb_options *option
         code = folder_lock(options->folder, ret_lock, err);
     if (code)
         return code;
-    code = logs_move_aside(options->folder, err);
+    code = unfinished_edit_remove(options->folder, err);
+    if (!code)
+        code = logs_move_aside(options->folder, err);
     if (!code)
         code = folder_sync(options->folder, err);
     if (code)

@@ -19,6 +19,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
 
+#define NAME_PREFIX "MANIFEST-"
 #define BLOCK_SIZE 32768
 #define FRAGMENT_HEAD 7
 #define KEY_TRAILER 8                   /* LevelDB appends a sequence number and a kind to each key */
@@ -41,6 +42,8 @@ struct reader {
     struct bytes from;
     size_t at;                          /* the next fragment */
     size_t edits, end;                  /* whole ones, and where the last of them ends */
+    size_t last_edit_offset;
+    uint64_t log;
     struct buf record;                  /* fragments of one that is not whole yet */
     bool in_record;
     struct manifest_table *tables;      /* in order of number, then level */
@@ -130,6 +133,8 @@ static enum err_code field_read(struct reader *reader, uint64_t field, struct cu
         skip_sized(cursor);
         return ERR_OK;
     case FIELD_LOG:
+        reader->log = cursor_varint(cursor);
+        return ERR_OK;
     case FIELD_NEXT_FILE:
     case FIELD_LAST_SEQUENCE:
     case FIELD_PREVIOUS_LOG:
@@ -219,9 +224,20 @@ static enum err_code fragment_read(struct reader *reader, bool *ret_more, struct
         return damaged(reader, "a checksum does not fit", err);
     enum err_code code = fragment_take(reader, head[6], bytes_of(head + FRAGMENT_HEAD, size), err);
     reader->at += FRAGMENT_HEAD + size;
-    if (!reader->in_record)
+    if (!code && !reader->in_record) {
+        reader->last_edit_offset = reader->end;
         reader->end = reader->at;
+    }
     *ret_more = true;
+    return code;
+}
+
+static enum err_code fragments_read(struct reader *reader, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    bool more = true;
+    while (!code && more)
+        code = fragment_read(reader, &more, err);
     return code;
 }
 
@@ -233,7 +249,8 @@ static enum err_code tables_give(const struct reader *reader, struct manifest *r
     for (size_t i = 1; i < reader->count; i++)
         if (reader->tables[i - 1].number == reader->tables[i].number)
             return damaged(reader, "a table stands at two levels", err);
-    *ret = (struct manifest){.count = reader->count, .size = reader->end, .arena = reader->arena};
+    *ret = (struct manifest){.count = reader->count, .size = reader->end, .arena = reader->arena,
+                             .last_edit_offset = reader->last_edit_offset, .log = reader->log};
     ret->tables = mem_xalloc((reader->count + 1) * sizeof(*ret->tables));
     for (size_t i = 0; i < reader->count; i++)
         ret->tables[i] = reader->tables[i];
@@ -244,10 +261,7 @@ enum err_code manifest_decode(struct bytes from, size_t tables_max, struct manif
                               struct err *err)
 {
     struct reader reader = {.from = from, .tables_max = tables_max};
-    enum err_code code = ERR_OK;
-    bool more = true;
-    while (!code && more)
-        code = fragment_read(&reader, &more, err);
+    enum err_code code = fragments_read(&reader, err);
     if (!code && reader.edits == 0)
         code = damaged(&reader, "it holds no whole edit", err);
     if (!code)
@@ -264,4 +278,36 @@ void manifest_release(struct manifest *manifest)
     free(manifest->tables);
     arena_release(&manifest->arena);
     *manifest = (struct manifest){0};
+}
+
+size_t manifest_intact_size(struct bytes from)
+{
+    struct reader reader = {.from = from, .tables_max = SIZE_MAX};
+    (void)fragments_read(&reader, NULL);
+    arena_release(&reader.arena);
+    buf_release(&reader.record);
+    free(reader.tables);
+    return reader.end;
+}
+
+/* ---- names ---- */
+
+bool leveldb_is_file_number(struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] < '0' || text.data[i] > '9')
+            return false;
+    return text.size > 0 && text.size < 20;
+}
+
+bool manifest_is_name(struct bytes name)
+{
+    struct bytes prefix = BYTES_LITERAL(NAME_PREFIX);
+    return bytes_starts_with(name, prefix) && leveldb_is_file_number(bytes_skip(name, prefix.size));
+}
+
+struct bytes manifest_current_name(struct bytes current)
+{
+    struct bytes name = bytes_of(current.data, current.size ? current.size - 1 : 0);
+    return manifest_is_name(name) && current.data[name.size] == '\n' ? name : BYTES_EMPTY;
 }

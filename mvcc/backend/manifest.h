@@ -20,6 +20,8 @@ struct manifest {
     struct manifest_table *tables;      /* by number, each once */
     size_t count;
     size_t size;                        /* bytes that were read: the end of the last whole record */
+    size_t last_edit_offset;            /* the end of the record before that one */
+    uint64_t log;                       /* the oldest log whose rows are in no table; 0: none is named */
     struct arena arena;
 };
 
@@ -36,5 +38,14 @@ uint32_t leveldb_crc_unmask(uint32_t masked);
 enum err_code manifest_decode(struct bytes from, size_t tables_max, struct manifest *ret,
                               struct err *err) MUST_USE;
 void manifest_release(struct manifest *manifest);       /* harmless on a zeroed one */
+
+/* Returns the end of the last whole record before any damage. */
+size_t manifest_intact_size(struct bytes from);
+
+/* Test for the digits in a name of LevelDB, and for a name such as "MANIFEST-000002". */
+bool leveldb_is_file_number(struct bytes text);
+bool manifest_is_name(struct bytes name);
+/* Returns the name of the MANIFEST in the content of the file CURRENT; empty if it has none. */
+struct bytes manifest_current_name(struct bytes current);
 
 #endif

@@ -33,7 +33,6 @@
 #define FILES_BESIDE_TABLES 2           /* CURRENT and the MANIFEST */
 
 #define CURRENT_NAME "CURRENT"
-#define MANIFEST_PREFIX "MANIFEST-"
 
 /* One way to name a table; the second is LevelDB's older one. */
 static const char *const table_suffixes[] = {".ldb", ".sst"};
@@ -53,27 +52,13 @@ static void version_release(struct version *version)
 
 /* ---- names ---- */
 
-static bool is_digits(struct bytes text)
-{
-    for (size_t i = 0; i < text.size; i++)
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-    return text.size > 0 && text.size < 20;
-}
-
-static bool is_manifest_name(struct bytes name)
-{
-    struct bytes prefix = BYTES_LITERAL(MANIFEST_PREFIX);
-    return bytes_starts_with(name, prefix) && is_digits(bytes_skip(name, prefix.size));
-}
-
 static bool is_table_name(struct bytes name)
 {
     for (size_t i = 0; i < ARRAY_COUNT(table_suffixes); i++) {
         struct bytes suffix = bytes_of_text(table_suffixes[i]);
         if (name.size > suffix.size &&
             bytes_equal(bytes_skip(name, name.size - suffix.size), suffix) &&
-            is_digits(bytes_of(name.data, name.size - suffix.size)))
+            leveldb_is_file_number(bytes_of(name.data, name.size - suffix.size)))
             return true;
     }
     return false;
@@ -84,7 +69,7 @@ enum err_code leveldb_copy_check(const struct home_manifest *manifest, struct er
     for (size_t i = 0; i < manifest->count; i++) {
         struct bytes name = bytes_of_text(manifest->files[i].name);
         bool fits = i == 0   ? bytes_equal(name, BYTES_LITERAL(CURRENT_NAME))
-                    : i == 1 ? is_manifest_name(name)
+                    : i == 1 ? manifest_is_name(name)
                              : is_table_name(name) || value_file_number(manifest->files[i].name);
         if (!fits)
             return err_set(err, ERR_INVALID, "'%s' is no file of a store, or not in its place",
@@ -101,10 +86,8 @@ static enum err_code current_read(const char *store, struct version *version, st
 {
     char *path = mem_xformat("%s/" CURRENT_NAME, store);
     enum err_code code = files_read(path, &version->current, err);
-    struct bytes text = buf_bytes(&version->current);
-    struct bytes name = bytes_of(text.data, text.size ? text.size - 1 : 0);
-    if (!code && (name.size >= HOME_NAME_SIZE || !is_manifest_name(name) ||
-                  text.data[name.size] != '\n'))
+    struct bytes name = manifest_current_name(buf_bytes(&version->current));
+    if (!code && (!name.size || name.size >= HOME_NAME_SIZE))
         code = err_set_path(err, ERR_CORRUPT, "'%s' names no MANIFEST", path);
     if (!code) {
         memcpy(version->manifest_name, name.data, name.size);

@@ -558,6 +558,8 @@ void image_luck_init(struct image_luck *luck, uint64_t seed)
 static void settle_names(struct image *image, struct image_luck *luck, struct node *folder)
 {
     uint64_t upto = 0;
+    if (luck->drop_names)
+        return;
     for (size_t i = 0; i < image->change_count; i++) {
         struct change *change = &image->changes[i];
         if (change->is_durable || !change_concerns(change, folder))

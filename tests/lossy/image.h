@@ -32,6 +32,7 @@ struct image_luck {
     struct rand rand;
     uint32_t keep;          /* of 256 unflushed pages so many are kept */
     uint32_t write_back;    /* of 256 writes to a dirty page so many find it written back meanwhile */
+    bool drop_names;        /* no unflushed change of a name is kept, however many pages are */
     bool drop_store_logs;   /* empty *.log beside a CURRENT: the store's own log is not to be trusted */
 };
 

@@ -1,5 +1,5 @@
 /* usage: lossy-restore init DIR IMAGE
- *        lossy-restore crash [--seed N] [--keep 0..256] [--drop-store-logs] DIR IMAGE
+ *        lossy-restore crash [--seed N] [--keep 0..256] [--drop-names] [--drop-store-logs] DIR IMAGE
  *
  * init notes DIR as it is, all of it durable, in the folder IMAGE and starts a journal there. A
  * process that then runs with
@@ -20,7 +20,7 @@
 static int usage(void)
 {
     fputs("usage: lossy-restore init DIR IMAGE\n"
-          "       lossy-restore crash [--seed N] [--keep 0..256] [--drop-store-logs] DIR IMAGE\n",
+          "       lossy-restore crash [--seed N] [--keep 0..256] [--drop-names] [--drop-store-logs] DIR IMAGE\n",
           stderr);
     return 2;
 }
@@ -76,7 +76,7 @@ int main(int argc, char **argv)
 {
     uint64_t seed = rand_system_seed();
     int keep = -1, i = 2;
-    bool drop_store_logs = false;
+    bool drop_names = false, drop_store_logs = false;
     if (argc < 2 || (strcmp(argv[1], "init") && strcmp(argv[1], "crash")))
         return usage();
     for (; i < argc && argv[i][0] == '-'; i++) {
@@ -84,6 +84,8 @@ int main(int argc, char **argv)
             seed = strtoull(argv[++i], NULL, 0);
         else if (!strcmp(argv[i], "--keep") && i + 1 < argc)
             keep = atoi(argv[++i]);
+        else if (!strcmp(argv[i], "--drop-names"))
+            drop_names = true;
         else if (!strcmp(argv[i], "--drop-store-logs"))
             drop_store_logs = true;
         else
@@ -94,6 +96,7 @@ int main(int argc, char **argv)
 
     struct image_luck luck;
     image_luck_init(&luck, seed);
+    luck.drop_names = drop_names;
     luck.drop_store_logs = drop_store_logs;
     if (keep >= 0) {
         luck.keep = keep > 256 ? 256 : (uint32_t)keep;

@@ -16,32 +16,36 @@ run() { # NAME=VALUE
     status=0
     env LOSSY_SYNC_US=0 LOSSY_DIR="$work/data" LOSSY_IMAGE="$work/image" \
         LD_PRELOAD="$BUILDDIR/tests/lossy/liblossy.so" ASAN_OPTIONS=verify_asan_link_order=0 \
-        "$1" "$subject" run "$work/data" >"$work/told" 2>&1 || status=$?
+        "$1" "$subject" "$workload" "$work/data" >"$work/told" 2>&1 || status=$?
 }
 
-# Each run is followed by a loss of power. KEEP: how much survives of what was not synced, of 256.
-sweep() { # FAULT STEP [KEEP]
-    step=$2
+# Each run is followed by a loss of power. The options of lossy-restore say what survives it.
+sweep() { # WORKLOAD FAULT STEP OPTION..
+    workload=$1 pattern=$2 step=$3
+    shift 3
     [ -z "${FULL:-}" ] || step=1
-    for point in $(seq $(($2 / 2 + 1)) "$step" 9999); do
-        fault=${1%%@*}$point${1#*@}
+    for point in $(seq $((step / 2 + 1)) "$step" 9999); do
+        fault=${pattern%%@*}$point${pattern#*@}
         run "$fault"
         case $status in
         0 | 1 | 137) ;;
         *) die "$fault: status $status: $(cat "$work/told")" ;;
         esac
-        "$restore" crash --seed "$point" ${3:+--keep "$3"} "$work/data" "$work/image" >/dev/null
+        "$restore" crash --seed "$point" "$@" "$work/data" "$work/image" >/dev/null
         durable=$(awk '/^durable/ { last = $2 } END { print last + 0 }' "$work/told")
-        "$subject" check "$work/data" "$durable" || die "$fault, keep ${3:-random}"
+        "$subject" check "$work/data" "$durable" || die "$workload, $fault $*"
         points=$((points + 1))
         [ "$status" != 0 ] || break
     done
-    [ "$status" = 0 ] || die "$1: it never finishes: $(cat "$work/told")"
-    [ "$point" -gt 20 ] || die "$1: only $point calls were followed"
+    [ "$status" = 0 ] || die "$pattern: it never finishes: $(cat "$work/told")"
+    [ "$point" -gt 20 ] || die "$pattern: only $point calls were followed"
 }
 
-sweep LOSSY_KILL_AFTER=@ 13 0
-sweep LOSSY_KILL_AFTER=@ 37
-sweep LOSSY_FAIL=@+:ENOSPC:write 59 256
-sweep LOSSY_FAIL=@:EIO:sync 5 0
+# An edit of the MANIFEST survives, and the name of its new table does not.
+sweep merge LOSSY_KILL_AFTER=@ 1 --keep 256 --drop-names
+[ -z "${FULL:-}" ] || sweep run LOSSY_KILL_AFTER=@ 1 --keep 256 --drop-names
+sweep run LOSSY_KILL_AFTER=@ 13 --keep 0
+sweep run LOSSY_KILL_AFTER=@ 37
+sweep run LOSSY_FAIL=@+:ENOSPC:write 59 --keep 256
+sweep run LOSSY_FAIL=@:EIO:sync 5 --keep 0
 echo "$points points"

@@ -1,6 +1,8 @@
 /* Writes, migrates and collects values, so that test_values.sh can interrupt that at any point.
  *
  *     values-subject run FOLDER            prints the number of each batch that became durable
+ *     values-subject merge FOLDER          the same for two tables and their compaction, whose
+ *                                          calls are the same in each run
  *     values-subject check FOLDER DURABLE  verifies the rows as a start finds them, and goes on
  *
  * The rows after each batch are a function of its number, which is stored with it.
@@ -150,6 +152,16 @@ static void run(void)
     make_durable(verify());
 }
 
+static void merge(void)
+{
+    values_enable(backend);
+    for (uint64_t batch = 1; batch <= 2; batch++) {
+        write_batches(batch - 1, batch, 0);
+        make_durable(batch);
+    }
+    backend->ops->reclaim(backend, BYTES_LITERAL("a"), BYTES_LITERAL("z"));
+}
+
 static void check(uint64_t durable)
 {
     uint64_t last = verify();
@@ -166,7 +178,9 @@ int main(int argc, char **argv)
     if (argc < 3)
         return 2;
     open_backend(argv[2]);
-    if (argc == 3)
+    if (strcmp(argv[1], "merge") == 0)
+        merge();
+    else if (argc == 3)
         run();
     else
         check(strtoull(argv[3], NULL, 10));
