@@ -30,6 +30,7 @@ libcluster_a_SOURCES += \
 	cluster/membership/generations.c cluster/membership/generations.h \
 	cluster/membership/invitation.c cluster/membership/invitation.h \
 	cluster/membership/member_key.h \
+	cluster/membership/mark.c cluster/membership/mark.h \
 	cluster/membership/membership.c cluster/membership/membership.h \
 	cluster/membership/place.c cluster/membership/place.h \
 	cluster/membership/ticket.c cluster/membership/ticket.h

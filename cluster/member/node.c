@@ -1,5 +1,6 @@
 /* What others ask of a member: see node.h. */
 #include "cluster/member/node_internal.h"
+#include "cluster/membership/mark.h"
 
 /* ---- looking in ---- */
 
@@ -101,7 +102,7 @@ enum err_code node_bootstrap(struct store *store, struct wal *wal,
     if (code == ERR_OK)
         code = store_checkpoint(store, err);
     buf_clear(&encoded);
-    raft_conf_state_encode(&membership.configuration, &encoded);
+    membership_mark_encode(&membership, &encoded);
     struct snapshot_mark mark = {.index = entry.index, .term = entry.term, .configuration = blob_copy(buf_bytes(&encoded))};
     struct hard_state hard_state = {.term = entry.term, .commit = entry.index};
     if (code == ERR_OK)

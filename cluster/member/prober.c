@@ -28,14 +28,54 @@ enum err_code prober_check_hints(const struct prober *prober, const struct membe
     return ERR_OK;
 }
 
+/* A member without a store may have no address of a peer yet, or not even know its id. */
+static void take_hint(struct prober *prober, raft_id id, enum peer_source source,
+                      const char *address)
+{
+    struct peers *peers = prober->common->peers;
+    struct peer_status peer;
+    if (peers_find(peers, id, &peer))
+        peers_hint(peers, id, source, bytes_of_text(address));
+    else if (address[0] && peers_set(peers, id, address) == ERR_OK)
+        (void)!raft_id_set_add(&prober->presumed_members, id);
+}
+
 void prober_take_hints(struct prober *prober, const struct membership_member *hints, size_t count)
 {
     struct common *common = prober->common;
     for (size_t i = 0; i < count && common->peers; i++) {
         const struct membership_member *member =
             membership_find_word(&common->membership, hints[i].name);
-        peers_hint(common->peers, member->id, PEER_BY_OPERATOR, bytes_of_text(hints[i].address));
+        take_hint(prober, member->id, PEER_BY_OPERATOR, hints[i].address);
     }
+}
+
+void prober_take_logged_hints(struct prober *prober, const struct entry *entries, size_t count)
+{
+    struct raft_conf_change change;
+    struct membership_context context;
+    for (size_t i = 0; i < count && prober->common->peers; i++) {
+        if (raft_conf_change_decode(&entries[i], &change) != ERR_OK ||
+            membership_context_decode(change.context, &context) != ERR_OK)
+            continue;
+        for (size_t k = 0; k < context.count; k++)
+            take_hint(prober, context.members[k].id, PEER_BY_OTHERS, context.members[k].address);
+    }
+}
+
+/* A logged change may have been refused, or never committed. */
+static enum err_code on_installed(void *part, bool fetched, struct err *err)
+{
+    struct prober *prober = part;
+    struct common *common = prober->common;
+    struct raft_id_set *presumed = &prober->presumed_members;
+    (void)fetched;
+    (void)err;
+    for (size_t i = 0; i < presumed->count && common_has_peers(common); i++)
+        if (!membership_find(&common->membership, presumed->ids[i]))
+            peers_forget(common->peers, presumed->ids[i]);
+    presumed->count = 0;
+    return ERR_OK;
 }
 
 static void tell_place(struct common *common, raft_id to, raft_id of)
@@ -189,6 +229,7 @@ static void on_membership(void *part, raft_index since)
 }
 
 const struct part_ops prober_part = {.end = end,
+                                     .on_installed = on_installed,
                                      .on_membership = on_membership,
                                      .on_frame = on_frame,
                                      .frame_first = KIND_HERE,

@@ -19,6 +19,7 @@ struct prober {
     struct common *common;
 
     int64_t began_ns, next_ns, next_ping_ns;
+    struct raft_id_set presumed_members; /* peers by a hint only, until a store is installed */
     struct raft_id_set said_missing;
     int64_t said_lost_ns; /* since when there is no quorum, as the log says; 0: it does not */
     size_t voter_count;   /* of the previous membership */
@@ -31,5 +32,8 @@ enum err_code prober_check_hints(const struct prober *prober, const struct membe
                                  size_t count, struct err *err) MUST_USE;
 /* Passes such hints on to the peers. */
 void prober_take_hints(struct prober *prober, const struct membership_member *hints, size_t count);
+/* Takes the addresses in membership changes as hints. A member without a store cannot apply those
+ * entries, and may need the addresses to fetch one. */
+void prober_take_logged_hints(struct prober *prober, const struct entry *entries, size_t count);
 
 #endif

@@ -2,8 +2,8 @@
  * member's name and address, and the ids that were removed and never come back.
  *
  * Replicated state: a membership changes by configuration entries alone, in log order, on every member
- * alike, and stands in the store (row "configuration") in the same batch as the applied index. A
- * snapshot mark and the core hold the configuration part alone.
+ * alike, and stands in the store (row "configuration") in the same batch as the applied index. The
+ * core holds the configuration part alone, and a snapshot mark also names and addresses (mark.h).
  *
  * Never: chance, clocks, the network.
  *

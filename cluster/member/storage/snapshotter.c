@@ -6,6 +6,7 @@
 #include "cluster/member/storage/reopen.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
+#include "cluster/membership/mark.h"
 #include "mvcc/backend/values.h"
 #include "proto/base/mem.h"
 
@@ -58,7 +59,7 @@ void snapshotter_note_configuration(struct snapshotter *snapshotter, raft_index 
 {
     struct common *common = snapshotter->common;
     struct buf encoded = {0}, membership = {0};
-    raft_conf_state_encode(&common->membership.configuration, &encoded);
+    membership_mark_encode(&common->membership, &encoded);
     membership_encode(&common->membership, &membership);
     if (snapshotter->configuration_count == snapshotter->configuration_capacity) {
         snapshotter->configuration_capacity = 2 * snapshotter->configuration_capacity + 8;

@@ -8,6 +8,7 @@
  * the member goes on serving, but hands the leadership over so that another member sends its store.
  */
 #include "cluster/member/storage/transfer_internal.h"
+#include "cluster/membership/mark.h"
 
 #include <inttypes.h>
 
@@ -128,7 +129,7 @@ static enum err_code describe(struct transfer_out *out, struct err *err)
     enum err_code code =
         membership_decode(buf_bytes(&out->copy->mark.configuration), &membership, err);
     if (code == ERR_OK) {
-        raft_conf_state_encode(&membership.configuration, &encoded);
+        membership_mark_encode(&membership, &encoded);
         out->configuration = blob_copy(buf_bytes(&encoded));
         buf_clear(&encoded);
         home_manifest_encode(&out->copy->manifest, &encoded);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/member/storage/transfer_internal.h"
+#include "cluster/membership/mark.h"
 #include "mvcc/backend/values.h"
 #include "proto/base/mem.h"
 
@@ -91,8 +92,8 @@ static enum err_code ask_old(struct home *home, const struct wal_recovery *recov
 
 /* The members of the log's mark, and where each is, as far as that is known: whoever else there is connects
  * by himself. */
-static void members_of(const struct raft_conf_state *configuration, const struct membership *known,
-                       struct buf *ret_encoded)
+static void members_of(const struct snapshot_mark *mark, const struct raft_conf_state *configuration,
+                       const struct membership *known, struct buf *ret_encoded)
 {
     struct membership *membership = mem_xzalloc(sizeof *membership);
     struct membership_context *nobody = mem_xzalloc(sizeof *nobody);
@@ -104,6 +105,8 @@ static void members_of(const struct raft_conf_state *configuration, const struct
         const struct membership_member *one = membership_find(known, membership->members[i].id);
         if (one)
             membership->members[i] = *one;
+        else
+            membership_mark_complete(blob_bytes(mark->configuration), &membership->members[i]);
     }
     membership_encode(membership, ret_encoded);
     membership_release(membership);
@@ -165,7 +168,7 @@ static enum err_code open_lacking(struct home *home, const struct store_options 
     enum err_code code = ask_old(home, recovery, known, err);
     if (code == ERR_OK)
         code = home_incoming_discard(home, err);
-    members_of(&configuration, known, &members);
+    members_of(mark, &configuration, known, &members);
     if (code == ERR_OK)
         code = stand_in(options, recovery, buf_bytes(&members), ret, err);
     buf_release(&members);

@@ -327,8 +327,6 @@ static void move_one(struct world *world)
     struct sim_host *host = faults_draw_host(world, faults_is_up);
     if (!host || !membership_find(node_membership(host->node), host->number) || sim_host_is_changing(host))
         return;
-    if (node_lacks_store(host->node) || world->rotten_tables & bit(host->number))
-        return;     /* it may have lost the addresses of the others, who would not know its new one */
     faults_count(world, WORLD_moves);
     faults_go_down(world, host, faults_below(world, 2));
     snprintf(host->address, sizeof host->address, "h:%" PRIu64, 100 + world->totals.faults[WORLD_moves]);

@@ -138,7 +138,7 @@ static void damage_rows(struct world *world, struct sim_host *host, bool is_valu
                         uint64_t last_column)
 {
     struct buf row = {0};
-    if ((!is_value && (rot_of(world, host)->was_alone || world->moved & bit(host->number))) ||
+    if ((!is_value && rot_of(world, host)->was_alone) ||
         !damage_may_add(world,
                         bit(host->number) | (is_value ? world->rotten_tables : world->rotten)))
         return;

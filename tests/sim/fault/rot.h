@@ -9,7 +9,7 @@
  *   - In the end, no member of the core is damaged (rot_is_over).
  *
  * A damaged table counts as a damaged copy (damage.c). Any number of members may have damaged
- * values, but no two the same one. A host that changes its address has no damaged table.
+ * values, but no two the same one.
  */
 #ifndef TESTS_SIM_ROT_H
 #define TESTS_SIM_ROT_H

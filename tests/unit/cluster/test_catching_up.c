@@ -56,11 +56,75 @@ static void a_moved_learner_is_found_by_a_leader_that_it_does_not_know(void **st
     AWAIT(has_caught_up(learner), CATCH_UP_NS);
 }
 
+/* ---- a new address, and a store that cannot be opened ---- */
+
+/* No peer knows the new address, and the store had theirs. */
+static void expect_repair_elsewhere(struct sim_host *host)
+{
+    run_for(NS_PER_S);
+    crash(host);
+    backend_memory_damage(home_memory_current(host->memory), BYTES_LITERAL("mconfiguration"),
+                          false);
+    start_elsewhere(host);
+    assert_true(node_lacks_store(host->node));
+    AWAIT(has_caught_up(host), CATCH_UP_NS);
+}
+
+static void a_damaged_member_moves_after_its_first_start(void **state)
+{
+    (void)state;
+    expect_repair_elsewhere(follower(1));
+}
+
+static void a_damaged_member_moves_after_a_checkpoint(void **state)
+{
+    (void)state;
+    checkpoint(follower(1));
+    expect_repair_elsewhere(follower(1));
+}
+
+static void a_damaged_member_moves_after_a_snapshot(void **state)
+{
+    (void)state;
+    join(RAFT_CHANGE_ADD_LEARNER, &hosts[HOSTS]);
+    expect_repair_elsewhere(&hosts[HOSTS]);
+}
+
+static void a_damaged_member_follows_peers_that_have_moved(void **state)
+{
+    (void)state;
+    for (size_t i = 1; i < HOSTS; i++) {
+        crash(&hosts[i]);
+        start_elsewhere(&hosts[i]);
+        run_for(CATCH_UP_NS);
+        change_membership(RAFT_CHANGE_UPDATE, &hosts[i]);
+    }
+    expect_repair_elsewhere(&hosts[0]);
+}
+
+static void a_damaged_member_finds_peers_that_have_joined(void **state)
+{
+    (void)state;
+    struct sim_host *host = follower(1), *gone[] = {follower(2), await_leader()};
+    join(RAFT_CHANGE_ADD_VOTER, &hosts[HOSTS]);
+    join(RAFT_CHANGE_ADD_VOTER, &hosts[HOSTS + 1]);
+    for (size_t i = 0; i < ARRAY_COUNT(gone); i++) {
+        crash(gone[i]);
+        change_membership(RAFT_CHANGE_REMOVE, gone[i]);
+    }
+    expect_repair_elsewhere(host);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CLUSTER_TEST(a_queued_change_is_not_applied_on_top_of_a_snapshot),
         CLUSTER_TEST(a_moved_learner_is_found_by_a_leader_that_it_does_not_know),
+        CLUSTER_TEST(a_damaged_member_moves_after_its_first_start),
+        CLUSTER_TEST(a_damaged_member_moves_after_a_checkpoint),
+        CLUSTER_TEST(a_damaged_member_moves_after_a_snapshot),
+        CLUSTER_TEST(a_damaged_member_follows_peers_that_have_moved),
+        CLUSTER_TEST(a_damaged_member_finds_peers_that_have_joined),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
