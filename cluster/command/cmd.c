@@ -15,11 +15,15 @@
 #include "proto/base/suggestion.h"
 #include "proto/kv.h"
 
+const char *cmd_failure_hint(void)
+{
+    return proc_self_exists() ? "" : "; /proc is not mounted, which most commands need";
+}
+
 void cmd_print_failure(const char *command, const char *text, const char *note)
 {
     fflush(stdout);
-    terminal_print_line(stderr, "concordfs %s: %s%s%s", command, text, note,
-                        proc_self_exists() ? "" : "; /proc is not mounted, which most commands need");
+    terminal_print_line(stderr, "concordfs %s: %s%s%s", command, text, note, cmd_failure_hint());
 }
 
 static int fail(const char *command, enum err_code code, const struct err *err, const char *note)

@@ -106,7 +106,9 @@ extern const struct command cmd_serve, cmd_stop, cmd_member, cmd_host, cmd_wait,
 int cmd_fail(const char *command, enum err_code code, const struct err *err);
 /* The same for a command that changes nothing, so nothing can have happened. */
 int cmd_fail_reading(const char *command, enum err_code code, const struct err *err);
-/* Prints the line of these two, with note after text. If /proc is missing, which is then the likely cause, it says so. */
+/* Returns the end of each line about a failure: empty, or that /proc is missing, which is then the likely cause. */
+const char *cmd_failure_hint(void);
+/* Prints the line of cmd_fail, with note and the hint after text. */
 void cmd_print_failure(const char *command, const char *text, const char *note);
 /* Prints "concordfs COMMAND: TEXT" and where help is; returns CMD_USAGE. */
 int cmd_usage(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -159,7 +159,7 @@ static void probe(const struct remote_options *where, int age_max_ms)
         dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size,
                 (const char *)facts.data);
     else
-        dprintf(STDOUT_FILENO, UNHEALTHY "%s", err.text);
+        dprintf(STDOUT_FILENO, UNHEALTHY "%s%s", err.text, cmd_failure_hint());
     buf_release(&facts);
     client_close(&client);
 }
