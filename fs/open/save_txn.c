@@ -91,7 +91,7 @@ void save_fill_txn(struct image *image, struct tree *tree)
     if (save->puts_content)
         tree_put_content(tree, key,
                          buf_bytes(save->edit.encoded.size ? &save->edit.encoded : &save->value),
-                         save->is_list);
+                         save->is_list, save->basis != SAVE_ON_NOTHING);
     if (save->puts_meta)
         tree_put_meta(tree, key, &save->meta);
     save->read_index = tree_read(tree, key);

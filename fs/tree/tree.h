@@ -57,8 +57,9 @@ void tree_stands_in(struct tree *tree, struct node *parent, struct bytes key, co
 
 void tree_put(struct tree *tree, struct bytes key, struct bytes value);
 void tree_put_leased(struct tree *tree, struct bytes key, struct bytes value, int64_t lease);
-/* Saves the content of a file, for all its names. is_list: as kv_put. */
-void tree_put_content(struct tree *tree, struct bytes key, struct bytes value, bool is_list);
+/* Saves the content of a file, for all its names. is_list: as kv_put. exists: a compare ensures that the key does; it
+ * then keeps its lease. */
+void tree_put_content(struct tree *tree, struct bytes key, struct bytes value, bool is_list, bool exists);
 void tree_delete(struct tree *tree, struct bytes key);
 void tree_put_meta(struct tree *tree, struct bytes key, const struct meta *meta);
 void tree_delete_meta(struct tree *tree, struct bytes key);

@@ -24,6 +24,17 @@ is "another name of the old program" "$(mode linked) $(mode second) $(cat "$mnt/
 concordfs put /second newer >"$work/out"
 is "the mode after a put by root on this host" "$(mode second)" 6755
 
+lease=$(ctl lease grant 600 | cut -d ' ' -f 2)
+for name in rewritten appended edited large; do ends 0 ctl put --lease "$lease" "/leased/$name" old; done
+echo new >"$mnt/leased/rewritten"
+echo new >>"$mnt/leased/appended"
+echo new 1<>"$mnt/leased/edited"
+head -c 3M /dev/urandom >"$mnt/leased/large"
+echo new >>"$mnt/leased/large"
+echo new >"$mnt/leased/unleased"
+ends 0 ctl lease revoke "$lease"
+is "saved keys end with their lease" "$(ls "$mnt/leased")" unleased
+
 ends 0 ctl put /secret 1
 is "a client's key" "$(mode secret)" 644
 concordfs put .concordfs/config/client_keys private >"$work/out"
