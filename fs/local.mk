@@ -13,8 +13,8 @@ libfs_a_SOURCES += \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
 	fs/tree/mount_lease.c fs/tree/mount_lease.h \
-	fs/tree/descriptors.c fs/tree/descriptors.h fs/tree/proc_file.c fs/tree/proc_file.h \
-	fs/tree/proc_mount.c fs/tree/proc_mount.h fs/tree/barrier.c fs/tree/barrier.h
+	fs/tree/descriptors.c fs/tree/descriptors.h fs/tree/killed.c fs/tree/killed.h \
+	fs/tree/walks.c fs/tree/walks.h fs/tree/barrier.c fs/tree/barrier.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
 libfs_a_SOURCES += \
@@ -43,6 +43,7 @@ libfs_a_SOURCES += \
 	fs/open/estale.c fs/open/image.c fs/open/image.h fs/open/pending.c \
 	fs/open/coherence.c fs/open/coherence.h fs/open/inode.c fs/open/inode.h \
 	fs/open/order.c fs/open/order.h fs/open/refusal.c fs/open/refusal.h \
+	fs/open/orphans.c fs/open/orphans.h fs/open/user_search.c fs/open/user_search.h \
 	fs/open/moves.c fs/open/moves.h \
 	fs/open/callers.c fs/open/callers.h fs/open/holders.c fs/open/holders.h fs/open/users.c fs/open/users.h \
 	fs/open/catch_up.h fs/open/rewrite.c fs/open/rewrite.h fs/open/shown.c fs/open/shown.h \
@@ -54,6 +55,7 @@ libfs_a_SOURCES += \
 # lock: file locks
 libfs_a_SOURCES += \
 	fs/lock/op_lock.c fs/lock/op_lock.h fs/lock/round.c fs/lock/set.c fs/lock/set.h \
+	fs/lock/guarded.c fs/lock/guarded.h \
 	fs/lock/fence.c fs/lock/fence.h fs/lock/grant.c fs/lock/grant.h fs/lock/release.c fs/lock/release.h \
 	fs/lock/shared.c fs/lock/shared.h fs/lock/table.c fs/lock/table.h
 

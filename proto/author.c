@@ -1,9 +1,6 @@
 #include "proto/author.h"
 
-#include <fcntl.h>
-#include <stdio.h>
-#include <unistd.h>
-
+#include "proto/base/proc.h"
 #include "proto/base/units.h"
 #include "proto/base/wire.h"
 
@@ -12,14 +9,8 @@
 /* Reads a file of /proc into text. Returns its content; empty if it cannot be read. */
 static struct bytes read_process_file(pid_t pid, const char *name, char *text, size_t size)
 {
-    char path[48];
-    snprintf(path, sizeof path, "/proc/%ld/%s", (long)pid, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return BYTES_EMPTY;
-    ssize_t count = read(fd, text, size);
-    close(fd);
-    return bytes_of(text, count > 0 ? (size_t)count : 0);
+    (void)proc_read(pid, name, text, size);
+    return bytes_of_text(text);
 }
 
 bool author_is_shell(struct bytes name)
@@ -35,16 +26,16 @@ bool author_is_shell(struct bytes name)
 struct author author_of_process(pid_t pid, uid_t uid)
 {
     struct author author = {.has_uid = true, .uid = uid};
-    char number[16];
+    char text[sizeof author.program + 1];
     uint64_t login_uid;
     if (pid <= 0)
         return author;
-    struct bytes line = read_process_file(pid, "comm", author.program, sizeof author.program);
+    struct bytes line = read_process_file(pid, "comm", text, sizeof text);
     if (line.size)
-        author.program[line.size - 1] = '\0';
+        memcpy(author.program, line.data, line.size - 1); /* without the newline */
     author.process = (uint32_t)pid;
     author.role = author_is_shell(bytes_of_text(author.program)) ? AUTHOR_SHELL : AUTHOR_PROGRAM;
-    line = read_process_file(pid, "loginuid", number, sizeof number);
+    line = read_process_file(pid, "loginuid", text, sizeof text);
     if (units_count(line, &login_uid) && login_uid < UINT32_MAX) {
         author.has_login_uid = true;
         author.login_uid = (uint32_t)login_uid;

@@ -28,6 +28,10 @@ UNIT += tests/unit/proto/test_mount_table
 tests_unit_proto_test_mount_table_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_mount_table_LDADD = libbase.a $(CMOCKA_LIBS)
 
+UNIT += tests/unit/proto/test_proc
+tests_unit_proto_test_proc_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_proto_test_proc_LDADD = libbase.a $(CMOCKA_LIBS)
+
 UNIT += tests/unit/proto/test_json_text
 tests_unit_proto_test_json_text_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_json_text_LDADD = libproto.a libbase.a $(JANSSON_LIBS) $(CMOCKA_LIBS)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "proto/base/note.h"
+#include "proto/base/proc.h"
 
 #define POLL_MS 10
 #define GRACE_MS 100 /* other commands lock the file briefly, to see whether a member runs */
@@ -24,19 +25,9 @@ static long holder_of(int fd)
 /* Returns true if process was killed, or if its first thread has exited. */
 static bool is_ending(long process)
 {
-    static const char state[] = "State:\tZ", pending[] = "ShdPnd:";
-    char text[256];
-    bool ends = false;
-    snprintf(text, sizeof text, "/proc/%ld/status", process);
-    FILE *status = fopen(text, "re");
-    if (!status)
-        return false;
-    while (!ends && fgets(text, sizeof text, status))
-        ends = strncmp(text, state, strlen(state)) == 0 ||
-               (strncmp(text, pending, strlen(pending)) == 0 &&
-                strtoull(text + strlen(pending), NULL, 16) >> (SIGKILL - 1) & 1);
-    fclose(status);
-    return ends;
+    struct proc_status status;
+    return proc_read_status((pid_t)process, &status) == PROC_YES &&
+           (status.is_zombie || status.shared_pending & proc_signal_bit(SIGKILL));
 }
 
 static enum err_code refuse(const char *folder, long holder, struct err *err)

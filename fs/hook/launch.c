@@ -15,13 +15,12 @@
 #include "fs/hook/overlay.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc.h"
 
 #define GATE_FD 3
 #define SHELL "/bin/sh"
 /* Waits for a line on GATE_FD, which does not come if the daemon has died. */
 #define GATE_SCRIPT "read -r _ <&3 || exit; umask 022; exec " SHELL " -c \"$1\" \"$0\" 3<&-"
-#define STAT_FIELD_STATE 3
-#define STAT_FIELD_START 22
 #define TEXT_SIZE 1024
 #define OWN_VARIABLES_MAX 3
 
@@ -37,19 +36,11 @@ static void read_text(const char *path, char ret[TEXT_SIZE])
         close(fd);
 }
 
-/* Returns 0 if the process has ended. */
+/* Returns 0 if the process has ended, or cannot be identified. */
 static uint64_t start_ticks_of(pid_t pid)
 {
-    char path[32], text[TEXT_SIZE];
-    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
-    read_text(path, text);
-    const char *field = strrchr(text, ')');
-    for (int number = STAT_FIELD_STATE; field && number <= STAT_FIELD_START; number++) {
-        field = strchr(field + 1, ' ');
-        if (field && number == STAT_FIELD_STATE && field[1] == 'Z')
-            return 0;
-    }
-    return field ? strtoull(field, NULL, 10) : 0;
+    struct proc_stat stat;
+    return proc_read_stat(pid, &stat) == PROC_YES && !stat.is_dead ? stat.start_ticks : 0;
 }
 
 bool launched_is_running(struct launched process)

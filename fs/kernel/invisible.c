@@ -1,18 +1,32 @@
 #include "fs/kernel/invisible.h"
 
+#include <linux/capability.h>
+#include <unistd.h>
+
 #include "fs/kernel/notify.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/proc_mount.h"
+#include "fs/tree/process.h"
 
 #define COSTS                                                                                      \
     "a shell's rewrite is saved just after its last close instead of during it, and authors are "  \
     "unknown"
 
+#define YAMA_NO_ATTACH 3 /* not even with CAP_SYS_PTRACE */
+
+static const char *const sight_warnings[] = {
+    [FS_SIGHT_FULL] = NULL,
+    [FS_SIGHT_NO_CALLS] = "the daemon may not read their system calls: the kernel caches fewer "
+                          "names; give it CAP_SYS_PTRACE, or set kernel.yama.ptrace_scope to 0",
+    [FS_SIGHT_NO_DESCRIPTORS] =
+        "the daemon may not read their descriptors: a rewrite can be saved just after its last "
+        "close instead of during it; run it as root with CAP_SYS_PTRACE (--cap-add SYS_PTRACE)",
+};
+
 const char *invisible_warning(const struct fs *fs)
 {
     if (!fs->has_invisible_callers)
-        return NULL;
-    if (!process_table_is_ours())
+        return sight_warnings[fs->sight];
+    if (!proc_is_ours())
         return "all are invisible, because /proc is missing or belongs to another PID "
                "namespace: " COSTS "; give the daemon the host's PIDs (--pid=host, hostPID: true) "
                "and its /proc";
@@ -32,14 +46,56 @@ void invisible_expire_file_names(struct fs *fs)
     }
 }
 
+static void on_sight_reduced(struct fs *fs, enum log_level level, const char *warning)
+{
+    fs_say(fs, level, "callers: %s", warning);
+    if (!fs->options.read_only && cache_may_believe_names(fs))
+        invisible_expire_file_names(fs);
+}
+
 void invisible_note(struct fs *fs)
 {
     if (fs->has_invisible_callers)
         return;
     fs->has_invisible_callers = true;
-    fs_say(fs, LOG_LEVEL_WARNING, "callers: %s", invisible_warning(fs));
-    if (!fs->options.read_only && cache_may_believe_names(fs))
-        invisible_expire_file_names(fs);
+    on_sight_reduced(fs, LOG_LEVEL_WARNING, invisible_warning(fs));
+}
+
+void invisible_note_refusal(struct fs *fs, enum fs_sight sight)
+{
+    if (fs->sight >= sight)
+        return;
+    fs->sight = sight;
+    on_sight_reduced(fs, LOG_LEVEL_NOTICE, sight_warnings[sight]);
+}
+
+static int read_yama_scope(void)
+{
+    FILE *file = fopen("/proc/sys/kernel/yama/ptrace_scope", "re");
+    if (!file)
+        return 0;
+    int digit = fgetc(file);
+    (void)fclose(file);
+    return digit == EOF ? 0 : digit - '0';
+}
+
+/* Root's other programs may have more capabilities than the daemon, which hides them too. */
+static enum fs_sight expected_sight(const struct fs *fs)
+{
+    bool may_trace = process_has_capability(getpid(), CAP_SYS_PTRACE) != PROC_NO;
+    if (!may_trace && (geteuid() == 0 || !fs->options.is_private))
+        return FS_SIGHT_NO_DESCRIPTORS;
+    bool hides_calls = read_yama_scope() >= (may_trace ? YAMA_NO_ATTACH : 1) ||
+                       intent_call_of(getpid()).kind == CALL_UNKNOWN;
+    return hides_calls ? FS_SIGHT_NO_CALLS : FS_SIGHT_FULL;
+}
+
+void invisible_check_rights(struct fs *fs)
+{
+    if (proc_is_ours())
+        invisible_note_refusal(fs, expected_sight(fs));
+    else
+        invisible_note(fs);
 }
 
 /* Returns true if the kernel may have made request by itself: it then has no pid, or that of a

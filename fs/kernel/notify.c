@@ -137,8 +137,9 @@ static void later_add(struct notify *notify, struct item *item)
 static void change(struct notify *notify, struct item *item)
 {
     bool watched = replay_is_watched(notify->replay, &item->change);
-    if (!watched && (notify->later_count >= LATER_MAX ||
-                     fs_now_ms() >= replay_look_due_ms(notify->replay))) {
+    bool is_certain = watched && !replay_has_unknown_watchers(notify->replay);
+    if (!is_certain && (notify->later_count >= LATER_MAX ||
+                        fs_now_ms() >= replay_look_due_ms(notify->replay))) {
         look(notify);
         watched = replay_is_watched(notify->replay, &item->change);
     } else if (!watched && item->revision > notify->past) {

@@ -45,7 +45,7 @@ struct replay *replay_new(struct fs *fs)
     struct replay *replay = mem_xzalloc(sizeof(*replay));
     replay->fs = fs;
     replay->mountpoint = mem_xstrdup(fs->options.mountpoint);
-    replay->watchers = watchers_new("/proc");
+    replay->watchers = watchers_new(fs->options.is_private);
     pthread_mutex_init(&replay->mutex, NULL);
     return replay;
 }
@@ -75,9 +75,14 @@ static bool has_watcher(const struct replay *replay, uint64_t ino)
     return ino != 0 && watchers_find(replay->watchers, ino, &place) != NULL;
 }
 
+bool replay_has_unknown_watchers(const struct replay *replay)
+{
+    return replay->fs->has_invisible_callers || watchers_are_partial(replay->watchers);
+}
+
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change)
 {
-    if (replay->fs->has_invisible_callers) /* their watches are not in /proc */
+    if (replay_has_unknown_watchers(replay))
         return true;
     if (change->is_move && ((change->is_directory && change->node) ||
                             (change->is_exchange && change->to_is_directory && change->to_node)))
@@ -298,12 +303,12 @@ static void end_node(struct replay *replay, int node, const struct replay_change
     (void)set_mode(node, about.stx_mode);
 }
 
-/* Ends the file ino for its watchers. An invisible one can only be assumed to watch the node id. */
+/* Ends the file ino for its watchers. An unknown one can only be assumed to watch the node id. */
 static void end_file(struct replay *replay, int root, uint64_t ino, uint64_t id,
                      const struct replay_change *change)
 {
     for_other_nodes(replay, root, ino, -1, change, end_node);
-    if (!id || !replay->fs->has_invisible_callers)
+    if (!id || !replay_has_unknown_watchers(replay))
         return;
     const struct watcher assumed = watcher_of_node(ino, id);
     int mount = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);

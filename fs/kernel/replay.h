@@ -15,8 +15,8 @@
  * nodes of the file (nodes.h) are reached by the node's handle: that needs CAP_DAC_READ_SEARCH, without it they hear
  * nothing.
  *
- * Never: for what nobody watches (watchers.h says who does, and what looking costs), unless there are
- * invisible callers (invisible.h) or a directory has moved; for what this mount changed itself, which the kernel
+ * Never: for what nobody watches (watchers.h says who does, and what looking costs), unless there may be
+ * unknown watchers or a directory has moved; for what this mount changed itself, which the kernel
  * has told already.
  * Never an error: a replay that fails is an event that nobody hears. Where the one who mounted is not root,
  * he must be allowed to do what is replayed.
@@ -61,7 +61,9 @@ struct replay_change {
 
 /* Before anything else of this section, once. */
 void replay_begin(struct replay *replay);
-/* Whether somebody watches it, as far as is known; always true with invisible callers, and for the move of a
+/* Returns true if /proc may not show all watches. */
+bool replay_has_unknown_watchers(const struct replay *replay);
+/* Whether somebody watches it, as far as is known; always true with unknown watchers, and for the move of a
  * directory that the kernel knows. */
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change);
 /* Looks anew who watches; when that is due by fs_now_ms. */

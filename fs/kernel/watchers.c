@@ -1,8 +1,6 @@
 #include "fs/kernel/watchers.h"
 
-#include <ctype.h>
-#include <dirent.h>
-#include <fcntl.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,23 +11,25 @@
 #include "fs/tree/fs.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc.h"
 
 #define INOTIFY_LINK "anon_inode:inotify"
 #define FILEID_INO64_GEN 0x81           /* the type of FUSE's file handles */
 #define KERNEL_MINOR_BITS 20            /* of the kernel's own device numbers */
 
 struct watchers {
-    char *folder;
+    bool is_private, is_partial;
+    pid_t process;                      /* that is being read */
     uint32_t device;                    /* as fdinfo spells it */
     struct watcher *list;               /* by ino */
     size_t count, capacity;
     int64_t due_ms;
 };
 
-struct watchers *watchers_new(const char *folder)
+struct watchers *watchers_new(bool is_private)
 {
     struct watchers *watchers = mem_xzalloc(sizeof(*watchers));
-    watchers->folder = mem_xstrdup(folder);
+    watchers->is_private = is_private;
     return watchers;
 }
 
@@ -37,12 +37,13 @@ void watchers_free(struct watchers *watchers)
 {
     if (!watchers)
         return;
-    free(watchers->folder);
     free(watchers->list);
     free(watchers);
 }
 
 int64_t watchers_due_ms(const struct watchers *watchers) { return watchers->due_ms; }
+
+bool watchers_are_partial(const struct watchers *watchers) { return watchers->is_partial; }
 
 /* ---- one line ---- */
 
@@ -96,8 +97,10 @@ struct watcher watcher_of_node(uint64_t ino, uint64_t node)
 
 static void add(struct watchers *watchers, const struct watcher *watcher)
 {
-    if (watchers->count == WATCHERS_MAX)
+    if (watchers->count == WATCHERS_MAX) {
+        watchers->is_partial = true;
         return;
+    }
     if (watchers->count == watchers->capacity) {
         watchers->capacity = watchers->capacity ? 2 * watchers->capacity : 64;
         watchers->list =
@@ -106,10 +109,26 @@ static void add(struct watchers *watchers, const struct watcher *watcher)
     watchers->list[watchers->count++] = *watcher;
 }
 
-static void read_descriptor(struct watchers *watchers, const char *path)
+/* Notes that the process cannot be read, which matters unless it cannot be using the mount. */
+static void note_refused(struct watchers *watchers)
 {
-    FILE *file = fopen(path, "re");
-    char line[512];
+    struct proc_status status;
+    enum proc_answer answer = watchers->is_partial ? PROC_UNKNOWN : proc_read_status(watchers->process, &status);
+    if (answer == PROC_YES)
+        answer = proc_answer_of(!status.is_exiting && (!watchers->is_private || status.uid == getuid()));
+    watchers->is_partial = answer != PROC_NO;
+}
+
+static void read_descriptor(void *context, int number, const char *target)
+{
+    struct watchers *watchers = context;
+    char name[32], line[512];
+    FILE *file;
+    if (strcmp(target, INOTIFY_LINK) != 0)
+        return;
+    snprintf(name, sizeof(name), "fdinfo/%d", number);
+    if (proc_open_stream(watchers->process, name, &file) == PROC_UNKNOWN)
+        note_refused(watchers);
     if (!file)
         return;
     while (fgets(line, sizeof(line), file)) {
@@ -118,24 +137,17 @@ static void read_descriptor(struct watchers *watchers, const char *path)
         if (watcher_parse(line, &watcher, &device) && device == watchers->device)
             add(watchers, &watcher);
     }
+    if (ferror(file) && proc_failure(errno) == PROC_UNKNOWN)
+        note_refused(watchers);
     fclose(file);
 }
 
-static void read_process(struct watchers *watchers, const char *pid)
+static void read_process(void *context, pid_t process)
 {
-    char path[PATH_SIZE_MAX], link[sizeof(INOTIFY_LINK)];
-    snprintf(path, sizeof(path), "%s/%s/fd", watchers->folder, pid);
-    DIR *folder = opendir(path);
-    if (!folder)
-        return;
-    for (struct dirent *entry; (entry = readdir(folder)) != NULL;) {
-        ssize_t size = readlinkat(dirfd(folder), entry->d_name, link, sizeof(link));
-        if (size != sizeof(INOTIFY_LINK) - 1 || memcmp(link, INOTIFY_LINK, (size_t)size) != 0)
-            continue;
-        snprintf(path, sizeof(path), "%s/%s/fdinfo/%s", watchers->folder, pid, entry->d_name);
-        read_descriptor(watchers, path);
-    }
-    closedir(folder);
+    struct watchers *watchers = context;
+    watchers->process = process;
+    if (proc_each_descriptor(process, read_descriptor, watchers) == PROC_UNKNOWN)
+        note_refused(watchers);
 }
 
 static int by_ino(const void *a, const void *b)
@@ -165,13 +177,9 @@ void watchers_look(struct watchers *watchers, uint64_t device)
     int64_t begun = used_ns();
     watchers->count = 0;
     watchers->device = (uint32_t)(major(device) << KERNEL_MINOR_BITS | minor(device));
-    DIR *folder = opendir(watchers->folder);
-    if (folder) {
-        for (struct dirent *entry; (entry = readdir(folder)) != NULL;)
-            if (isdigit((unsigned char)entry->d_name[0]))
-                read_process(watchers, entry->d_name);
-        closedir(folder);
-    }
+    watchers->is_partial = false;
+    if (proc_each_process(read_process, watchers) != PROC_YES)
+        watchers->is_partial = true;
     if (watchers->count)
         qsort(watchers->list, watchers->count, sizeof(*watchers->list), by_ino);
     watchers->due_ms = fs_now_ms() + interval_of(used_ns() - begun);

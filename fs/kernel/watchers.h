@@ -7,7 +7,7 @@
  * LOOK_MS_MAX): at most one part in LOOK_SHARE of a core goes there, however much changes. What was seen
  * to be watched is believed until the next look; what was not has to wait for it.
  *
- * Sees what it may: without CAP_SYS_PTRACE the processes of the same user.
+ * Without CAP_SYS_PTRACE, some processes cannot be read. The result is then partial: anything may be watched.
  *
  * One thread: the notifier's.
  */
@@ -21,7 +21,7 @@
 #define WATCHERS_LOOK_SHARE 50
 #define WATCHERS_LOOK_MS_MIN 20
 #define WATCHERS_LOOK_MS_MAX 2000
-#define WATCHERS_MAX 65536              /* watches of one mount; further ones are not heeded */
+#define WATCHERS_MAX 65536              /* watches of one mount; with more, the result is partial */
 #define WATCHER_HANDLE_MAX 32           /* bytes; FUSE's handles have 12 */
 
 struct watcher {
@@ -33,14 +33,16 @@ struct watcher {
 
 struct watchers;
 
-/* folder: /proc, or what a test shows instead. */
-struct watchers *watchers_new(const char *folder);
+/* is_private: only the daemon's user can use the mount. */
+struct watchers *watchers_new(bool is_private);
 void watchers_free(struct watchers *watchers);          /* NULL is fine */
 
 /* Reads who watches on the filesystem with this device number (as stat says it). */
 void watchers_look(struct watchers *watchers, uint64_t device);
 /* When the next look is due, by fs_now_ms; 0: at once. */
 int64_t watchers_due_ms(const struct watchers *watchers);
+/* Returns true if the last look may have missed a watch. */
+bool watchers_are_partial(const struct watchers *watchers);
 /* The first watch of ino at or after *place, which is moved on; NULL: there is no other. Begin at 0. */
 const struct watcher *watchers_find(const struct watchers *watchers, uint64_t ino, size_t *place);
 

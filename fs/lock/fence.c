@@ -117,7 +117,8 @@ static bool is_orphan(struct fs *fs, pid_t thread, const struct node *folder, st
         if (fence_is_companion(file, folder, name) && is_held_by(file, thread))
             return false;
     }
-    return process_has_detached(thread, stem);
+    /* Refusing in doubt would keep a backup tool from ever writing such a name. */
+    return process_has_detached(thread, stem) == PROC_YES;
 }
 
 /* A lock that is still being granted does not count: its range may have stale pages. */

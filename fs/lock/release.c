@@ -1,6 +1,7 @@
 #include "fs/lock/release.h"
 
 #include "fs/lock/fence.h"
+#include "fs/lock/guarded.h"
 #include "fs/open/coherence.h"
 
 static bool is_companion(const struct locked *file, const struct image *image)
@@ -97,6 +98,15 @@ static void on_saved(struct fs_op *op, enum err_code code)
     save_next(op);
 }
 
+static void save_guarded(struct fs_op *op, enum err_code code)
+{
+    const struct locked *file = held_file(op);
+    bool may_guard = file && !file->shared && op->locking->ends_writing && !op->task.fs->stopping;
+    note_error(op, code);
+    if (!may_guard || !guarded_save_next(op, file, save_guarded))
+        save_next(op);
+}
+
 static void write_back(struct fs_op *op, enum err_code code)
 {
     struct locking *locking = op->locking;
@@ -112,7 +122,7 @@ static void write_back(struct fs_op *op, enum err_code code)
     locking->after = 0;
     if (file && locking->ends_writing)
         fence_unsaved(file);
-    save_next(op);
+    save_guarded(op, ERR_OK);
 }
 
 void release_request(struct fs_op *op, void (*next)(struct fs_op *op))

@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "fs/lock/table.h"
+#include "fs/open/handles.h"
 #include "fs/tree/tree.h"
 
 #define AGAIN_MS 200 /* after a round that failed */
@@ -174,6 +175,7 @@ static void grant_one(struct lock_set *held, struct fs_op *op)
     for (size_t i = 0; locking->replaced_count < count; i++)
         if (lock_is_replaced(&held->items[i], &locking->lock, &part))
             locking->replaced[locking->replaced_count++] = part;
+    locking->lock.opened = op->task.fs->handles->opened;
     lock_set_grant(held, &locking->lock);
 }
 

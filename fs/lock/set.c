@@ -77,9 +77,14 @@ static bool join(struct lock *range, const struct lock *lock)
 void lock_set_grant(struct lock_set *set, const struct lock *wanted)
 {
     struct lock joined = *wanted;
-    for (size_t i = 0; i < set->count; i++)
-        if (set->items[i].handle == wanted->handle)
-            join(&joined, &set->items[i]);
+    for (size_t i = 0; i < set->count; i++) {
+        const struct lock *held = &set->items[i];
+        if (held->handle != wanted->handle)
+            continue;
+        join(&joined, held);
+        if (held->is_write && is_cut_by(held, &joined) && held->opened < joined.opened)
+            joined.opened = held->opened;
+    }
     lock_set_cut(set, &joined);
     lock_set_add(set, &joined);
 }

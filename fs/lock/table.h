@@ -39,6 +39,12 @@
 /* a dead host's locks end after it; twice timeo, so elections lose none */
 #define LOCK_LEASE_S 10
 
+/* The progress of guarded.c. */
+struct guarded {
+    uint64_t after, last; /* the images with numbers between these remain */
+    op_step step;         /* NULL: it has not begun */
+};
+
 /* What a request keeps; in its arena. */
 struct locking {
     struct lock lock;      /* that it wants, or gives up */
@@ -56,6 +62,7 @@ struct locking {
     struct locked *file; /* from the grant to the response */
     uint64_t after;
     struct image *saving;
+    struct guarded guarded;
     void (*recognized)(struct fs_op *op, bool is_shared);
 };
 

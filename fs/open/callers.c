@@ -2,6 +2,7 @@
 
 #include <sched.h>
 
+#include "fs/kernel/invisible.h"
 #include "fs/open/handles.h"
 #include "proto/base/check.h"
 
@@ -37,7 +38,7 @@ bool callers_may_be_fork(const struct fs_op *op, pid_t process)
     struct handles *handles = op->task.fs->handles;
     struct process_door *door = handles->processes;
     CHECK(op->request.kind != KERNEL_FLUSH);
-    return op->request.pid > 0 && process > 0 && door->is_fork(door, op->request.pid) &&
+    return op->request.pid > 0 && process > 0 && door->is_fork(door, op->request.pid) != PROC_NO &&
            (callers_descend(handles, callers_process(op), process) ||
             door->parent_of(door, process) < 0);
 }
@@ -51,12 +52,41 @@ struct call_wait {
     int64_t until_ms;
 };
 
+/* Until the first refusal, the kernel has cached names, so a missing LOOKUP means nothing. */
+static void infer_call(struct fs_op *op)
+{
+    struct fs *fs = op->task.fs;
+    if (op->request.kind == KERNEL_GETATTR && fs_needs_lookups(fs))
+        op->call.kind =
+            walk_has_just_found(op->walk, op->node->id) ? CALL_STAT_NAME : CALL_STAT_DESCRIPTOR;
+    invisible_note_refusal(fs, FS_SIGHT_NO_CALLS);
+}
+
+bool callers_is_opening(const struct fs_op *op)
+{
+    CHECK(op->request.kind == KERNEL_SETATTR);
+    enum proc_answer answer = op->request.pid > 0 ? intent_is_open(op->request.pid) : PROC_NO;
+    if (answer == PROC_UNKNOWN)
+        return fs_needs_lookups(op->task.fs) && op->walk.node != op->node->id;
+    return answer == PROC_YES;
+}
+
+bool callers_is_renaming(const struct fs_op *op, const struct node *node)
+{
+    struct process_door *door = op->task.fs->handles->processes;
+    CHECK(op->request.kind == KERNEL_LOOKUP);
+    enum proc_answer answer = door->is_renaming(door, op->request.pid);
+    return answer == PROC_UNKNOWN ? walk_has_just_found(op->walk, node->id) : answer == PROC_YES;
+}
+
 /* Returns false if the caller is still running. */
 static bool read_call(struct fs_op *op)
 {
     struct process_door *door = op->task.fs->handles->processes;
     op->call = op->request.pid > 0 ? door->call_of(door, op->request.pid)
-                                   : (struct intent_call){CALL_OTHER, -1};
+                                   : (struct intent_call){CALL_UNKNOWN, -1};
+    if (op->call.kind == CALL_UNKNOWN && op->request.pid > 0)
+        infer_call(op);
     return op->call.kind != CALL_RUNNING;
 }
 
@@ -69,7 +99,7 @@ static void on_waited(struct fs_timer *timer)
         return;
     }
     if (op->call.kind == CALL_RUNNING)
-        op->call.kind = CALL_OTHER;
+        op->call.kind = CALL_UNKNOWN;
     wait->step(op, ERR_OK);
 }
 

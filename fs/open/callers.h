@@ -1,5 +1,5 @@
 /* Facts about the caller of a request that FUSE does not send: its ancestors, and the system call
- * that it is in. Loop thread only. */
+ * that it is in. Where /proc hides the call, it is inferred (fs/tree/walks.h). Loop thread only. */
 #ifndef FS_OPEN_CALLERS_H
 #define FS_OPEN_CALLERS_H
 
@@ -24,6 +24,10 @@ bool callers_descend(struct handles *handles, pid_t process, pid_t ancestor);
 /* Returns true if the caller of op, which is no FLUSH, may have the maps of process: it has not
  * called execve(2), and descends from process, or that has ended. */
 bool callers_may_be_fork(const struct fs_op *op, pid_t process);
+/* Returns true if the SETATTR op is part of an open(2). */
+bool callers_is_opening(const struct fs_op *op);
+/* Returns true if the LOOKUP op, which has found node, is part of a rename(2). */
+bool callers_is_renaming(const struct fs_op *op, const struct node *node);
 /* Sets op->call. Returns true if step follows, which must then call this again. */
 bool callers_await_call(struct fs_op *op, op_step step);
 

@@ -31,6 +31,7 @@ enum err_code handles_open(struct fs *fs, struct err *err)
     list_init(&handles->images);
     list_init(&handles->used_contents);
     list_init(&handles->unused_contents);
+    orphan_waits_init(&handles->orphan_waits);
     turns_init(&handles->turns);
     uploads_init(&handles->uploads, fs);
     shares_init(&handles->shares, fs);
@@ -47,12 +48,6 @@ enum err_code handles_open(struct fs *fs, struct err *err)
 
 void handles_set_processes(struct fs *fs, struct process_door *door) { fs->handles->processes = door; }
 
-bool handle_is_renaming(const struct fs *fs, pid_t thread)
-{
-    struct process_door *door = fs->handles->processes;
-    return door->is_renaming(door, thread);
-}
-
 void handles_close(struct fs *fs)
 {
     struct handles *handles = fs->handles;
@@ -60,6 +55,7 @@ void handles_close(struct fs *fs)
         return;
     CHECK(handles->saves == 0);
     images_release(handles);
+    orphan_waits_release(&handles->orphan_waits);
     conflicts_close(fs);
     contents_release(handles);
     uploads_release(&handles->uploads);
@@ -98,6 +94,8 @@ void handles_commit_all(struct fs *fs)
 {
     LIST_FOR_EACH_SAFE(link, &fs->handles->images) {
         struct image *image = container_of(link, struct image, all);
+        if (orphans_save(image))
+            continue;
         if (image_is_dirty(image) && !image->removed && !image->refused && !refusal_on_stop(image))
             image_save(image, NULL, NULL);
     }
@@ -240,6 +238,7 @@ void handle_show(struct handle *handle, struct image *image)
     count_user(handle, -1U);
     handle->image = image_ref(image);
     handle->saw_unsaved = 0;
+    handle->may_be_relative = false;
     if (handle->state == HANDLE_RELATIVE)
         handle_enter(handle, HANDLE_PLAIN);
     if (!handle_is_output(handle))              /* its changes stay behind */
@@ -292,7 +291,11 @@ void handle_displace(struct handle *handle)
 
 bool handle_await_commits(struct fs_op *op, struct node *node, op_step step)
 {
-    if (node->open->commits == 0 || op->task.is_replay)
+    if (op->task.is_replay)
+        return false;
+    if (orphans_await(op, node, step))
+        return true;
+    if (node->open->commits == 0)
         return false;
     LIST_FOR_EACH(link, &node->open->images) {
         struct image *image = container_of(link, struct image, of_file);

@@ -63,7 +63,7 @@ void handle_each_pending(const struct fs *fs, const struct node *directory, hand
 
 /* ---- races with what others do ---- */
 
-/* While a commit begun by RELEASE of this node is in flight: parks the op, true, step(op, OK) runs when
+/* While a commit begun by RELEASE of this node is in flight, or a rewrite waits for orphans: parks the op, true, step(op, OK) runs when
  * the last of them has ended. LOOKUP, GETATTR and OPEN ask this first. */
 bool handle_await_commits(struct fs_op *op, struct node *node, op_step step);
 
@@ -88,8 +88,6 @@ void handle_on_attr(struct node *node, const struct fs_file *file);
 /* Brings the open files at node in line with file, which a look at key has found at revision read: they are on that version
  * if only its name is new. Returns false if a save of this mount has overtaken the look, which is then to be repeated. */
 bool handle_on_found(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read);
-/* Whether the thread is in a rename(2). */
-bool handle_is_renaming(const struct fs *fs, pid_t thread);
 
 /* ---- for tests ---- */
 

@@ -14,7 +14,6 @@
 #include "fs/open/shown.h"
 #include "fs/tree/cache.h"
 #include "proto/acl.h"
-#include "fs/tree/intent.h"
 #include "proto/xattr.h"
 
 /* ---- what a process sees ---- */
@@ -22,8 +21,10 @@
 /* The handle of an OPEN with O_TRUNC: the kernel asks for size 0 right after it, from the same thread, and says no
  * handle. truncate(2) looks the same, but first checks the permission with a GETATTR, because OPEN has invalidated the
  * attributes. O_TRUNC sends one only for a set-id file, or for a security module. */
-static struct handle *find_fresh(const struct node *node, pid_t pid)
+static struct handle *find_fresh(const struct fs_op *op)
 {
+    const struct node *node = op->node;
+    pid_t pid = op->request.pid;
     struct handle *best = NULL;
     for (struct handle *handle = NULL; (handle = handle_next_own(node, pid, handle)) != NULL;) {
         if (!handle->writable || handle->state != HANDLE_OPENING || handle->caller.thread != pid)
@@ -34,7 +35,7 @@ static struct handle *find_fresh(const struct node *node, pid_t pid)
             best = handle;
     }
     bool is_set_id = node->told.attr.st_mode & (S_ISUID | S_ISGID);
-    return best && best->saw_getattr && !is_set_id && !intent_is_open(pid) ? NULL : best;
+    return best && best->saw_getattr && !is_set_id && !callers_is_opening(op) ? NULL : best;
 }
 
 void handle_overlay(struct fs_op *op, struct node *node, struct meta *meta)
@@ -243,7 +244,7 @@ static void setattr_size(struct fs_op *op)
             return;
         }
     } else if (request->attr.st_size == 0) {
-        handle = find_fresh(op->node, request->pid);
+        handle = find_fresh(op);
         if (handle)
             rewrite_begin(op, handle);
     }

@@ -89,7 +89,8 @@ struct handles {
     struct estale estale[ESTALE_THREADS_MAX];
     uint32_t estale_count;
     struct record estale_record;
-    uint32_t saves;                                /* running */
+    uint32_t saves; /* running */
+    struct orphan_waits orphan_waits;
     struct turns turns;                            /* saves that wait */
     struct conflicts *conflicts;                   /* conflict.c */
     struct recent_move recent_moves[RECENT_MOVES]; /* the oldest is at recent_next */
@@ -144,6 +145,8 @@ struct handle {
     int unreported;        /* errno for the next close or fsync: its changes were discarded */
     kv_rev found_revision; /* of the newest version when it was opened; 0: not looked up */
     uint64_t fills;        /* of its node, when it was opened */
+    bool may_be_relative;  /* OPENING: it is one, unless an O_TRUNC follows */
+    bool follows_lookup;   /* its OPEN did (fs/tree/walks.h) */
     bool saw_getattr;      /* from the thread that opened it */
     bool is_joined;        /* it moves with the other handles of programs that lock (coherence.h) */
     bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
@@ -161,6 +164,8 @@ struct handle {
     int64_t asks_since_ms;
     bool may_only_open; /* ASKING: each request may have been the GETATTR of an open(2) */
     int descriptor;     /* of a follower whose process has other readers (shown.h); -1: unknown */
+    bool has_just_read; /* at the end, and its process has not called fstat(2) since */
+    uint32_t polls;     /* such reads that an fstat(2) has followed, since it last read content */
     struct rewritten rewritten;
     struct ahead ahead;
 };

@@ -75,6 +75,7 @@ struct image *image_new(struct handles *handles, struct node *node, const struct
     staging_init(&image->staging, fs_file_size_max(handles->fs));
     fs_timer_init(&image->timer, on_timer);
     save_init(image);
+    orphans_init(image);
     node_share(&handles->fs->nodes, node, file->attr.st_ino, true);
     list_push_back(&handles->images, &image->all);
     list_push_back(&node->open->images, &image->of_file);
@@ -119,6 +120,7 @@ static void image_free(struct image *image)
     record_drop(&image->record);
     CHECK(list_is_empty(&image->shown_by));
     fs_timer_cancel(&image->timer);
+    orphans_release(image);
     list_remove(&image->all);
     list_remove(&image->of_file);
     staging_release(&image->staging);
@@ -225,6 +227,12 @@ bool image_is_bare(const struct image *image)
     if (staging_is_bare_truncate(staging))
         return true;
     return image->node->pending && !staging_is_dirty(staging);
+}
+
+bool image_is_written(const struct image *image)
+{
+    return staging_has_content(&image->staging) && staging_view(&image->staging)->size > 0 &&
+           !image->removed;
 }
 
 bool image_empties_file(const struct image *image)

@@ -24,6 +24,7 @@
 
 #include "fs/open/attempt.h"
 #include "fs/open/moves.h"
+#include "fs/open/orphans.h"
 #include "fs/open/save.h"
 #include "fs/staging/staging.h"
 #include "fs/tree/access.h"
@@ -99,7 +100,8 @@ struct image {
     uint32_t written_handles; /* so many have had their first WRITE here (users.h) */
     bool is_reported;         /* the log has named it as a long rewrite */
     bool is_interrupted;      /* by the death of a user, and not changed since (users.h) */
-    struct caller maker;      /* of a pending name */
+    struct orphans orphans;
+    struct caller maker; /* of a pending name */
 
     /* what is written over it */
     struct staging staging;
@@ -197,6 +199,8 @@ void image_lay_attributes_over(const struct image *image, struct stat *attr);
 bool image_is_dirty(const struct image *image);
 /* Whether nothing was written to it, and only an emptied or empty file is to be saved. */
 bool image_is_bare(const struct image *image);
+/* Returns true if it has content to save that is more than an empty file. */
+bool image_is_written(const struct image *image);
 /* Returns true if its save would empty a file that has content. */
 bool image_empties_file(const struct image *image);
 

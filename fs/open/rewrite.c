@@ -7,6 +7,7 @@
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
 #include "fs/open/states.h"
+#include "fs/open/user_search.h"
 #include "proto/acl.h"
 #include "proto/base/check.h"
 #include "proto/xattr.h"
@@ -64,7 +65,8 @@ static struct image *find_unwritten(const struct handle *handle)
     return NULL;
 }
 
-static struct image *find_standard_output(const struct fs_op *op)
+/* If /proc hides the descriptors, an open without a name is taken for one of /dev/stdout. */
+static struct image *find_standard_output(const struct fs_op *op, const struct handle *handle)
 {
     struct process_door *door = op->task.fs->handles->processes;
     struct image *image = rewrite_of_relative(op);
@@ -74,7 +76,10 @@ static struct image *find_standard_output(const struct fs_op *op)
                                       .holder = HOLDER_WAITING,
                                       .scope = SCOPE_STANDARD,
                                       .enough = 1};
-    return image && door->descriptors_of(door, op->request.pid, &query).count ? image : NULL;
+    if (!image)
+        return NULL;
+    struct descriptors found = door->descriptors_of(door, op->request.pid, &query);
+    return found.count || (found.refused && !handle->follows_lookup) ? image : NULL;
 }
 
 /* Returns the rewrite that the O_TRUNC of handle continues, or NULL. */
@@ -86,7 +91,7 @@ static struct image *find_continued(const struct fs_op *op, const struct handle 
     if (coherence_is_writer(op) && image_is_rewrite(coherent))
         return coherent;
     struct image *image = find_unwritten(handle);
-    return image ? image : find_standard_output(op);
+    return image ? image : find_standard_output(op, handle);
 }
 
 static bool descends_from_user(const struct handle *handle, pid_t process)
@@ -140,7 +145,7 @@ void rewrite_begin(const struct fs_op *op, struct handle *handle)
     users_begin(handle);
 }
 
-static bool has_relative(const struct image *image, pid_t process)
+bool rewrite_has_relative(const struct image *image, pid_t process)
 {
     LIST_FOR_EACH(link, &image->shown_by)
         if (handle_at(link)->state != HANDLE_PLAIN && descends_from_user(handle_at(link), process))
@@ -155,19 +160,26 @@ struct image *rewrite_of_relative(const struct fs_op *op)
     newest = newest > file->own_last ? newest : file->own_last;
     for (struct list *link = file->images.previous; link != &file->images; link = link->previous)
         if (!op->task.is_replay && may_be_joined(image_at(link), newest) &&
-            has_relative(image_at(link), callers_process(op)))
+            rewrite_has_relative(image_at(link), callers_process(op)))
             return image_at(link);
     return NULL;
 }
 
 /* An open with O_TRUNC must not delay the save of the rewrite that it passes through. So a handle
- * whose flags are unknown gets its first user when it writes. */
+ * whose flags are unknown becomes a relative when it is used. */
 void rewrite_on_opened(const struct fs_op *op, struct handle *handle)
 {
-    if (op->call.kind != CALL_OPEN || !handle->writable || handle->image != rewrite_of_relative(op))
+    handle->follows_lookup = op->walk.node == op->node->id;
+    bool may_join = op->call.kind == CALL_OPEN || op->call.kind == CALL_UNKNOWN;
+    if (!may_join || !handle->writable || handle->image != rewrite_of_relative(op))
         return;
-    handle_enter(handle, HANDLE_RELATIVE);
-    users_begin(handle);
+    if (op->call.kind == CALL_OPEN) {
+        handle_enter(handle, HANDLE_RELATIVE);
+        users_begin(handle);
+    } else {
+        handle->may_be_relative = true;
+        user_search_begin(handle);
+    }
 }
 
 void rewrite_on_page_read(struct handle *handle)

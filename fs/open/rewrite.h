@@ -20,6 +20,7 @@
 
 /* Makes handle show its rewrite. op is the CREATE or SETATTR of its O_TRUNC, and stages that. */
 void rewrite_begin(const struct fs_op *op, struct handle *handle);
+bool rewrite_has_relative(const struct image *image, pid_t process);
 /* Returns the rewrite of the file of op that its caller is a relative of, or NULL. */
 struct image *rewrite_of_relative(const struct fs_op *op);
 /* Makes handle, which the OPEN op has opened, a relative, if its caller is one. */

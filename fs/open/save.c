@@ -696,18 +696,6 @@ static void save_fail(struct image *image, enum err_code code)
           image->conflict_kept);
 }
 
-static void run_steps(struct list *ops, enum err_code code)
-{
-    struct list now;
-    list_init(&now);
-    list_splice_back(&now, ops);
-    while (!list_is_empty(&now)) {
-        struct fs_op *op = container_of(now.next, struct fs_op, parked);
-        op_unpark(op);
-        op->step(op, code);
-    }
-}
-
 /* What was written or asked for while the save ran. False: nothing, it is over. */
 static bool save_goes_on(struct image *image, enum err_code code)
 {
@@ -740,20 +728,21 @@ static void save_finish(struct image *image, enum err_code code)
         save_fail(image, code);
     if (code != ERR_OK && image->closed && list_is_empty(&save->queued))
         image_abandon(image);
+    orphans_on_saved(image, code);
     image_update_all_pins(node);
     image->clean_saves += !image_is_dirty(image);
     record_touch(&image->record);
     record_touch(&node->record);
     if (list_is_empty(&save->waiting)) /* else a response follows */
         records_commit(node->record.records, NULL);
-    run_steps(&image->save.waiting, code);
+    ops_resume(&image->save.waiting, code);
     if (!save_is_running(save) && !save_goes_on(image, code)) {
-        run_steps(&image->save.queued, idle_outcome(image));
+        ops_resume(&image->save.queued, idle_outcome(image));
         if (save->awaited) {
             save->awaited = false;
             node->open->commits--;
         }
-        run_steps(&image->save.awaiting, ERR_OK);
+        ops_resume(&image->save.awaiting, ERR_OK);
         if (!image->closed && staging_is_live(&image->staging) && code == ERR_OK)
             image_on_staged(image);
     }
@@ -785,7 +774,7 @@ void save_end(struct image *image, enum err_code code)
 {
     bool failed = code != ERR_OK && image->staging.is_frozen && image->save.scope == SAVE_ALL;
     bool is_last = code == ERR_CONFLICT || image->closed || image->handles->fs->stopping ||
-                   !list_is_empty(&image->save.waiting);
+                   !list_is_empty(&image->save.waiting) || image->orphans.state == ORPHANS_SAVING;
     if (failed && is_last)
         save_keep(image, code, code);
     else
@@ -864,13 +853,14 @@ void image_close(struct image *image)
 
 bool save_is_closing(const struct image *image)
 {
-    return save_is_running(&image->save) && (image->closed || (image_is_rewrite(image) && !users_of_image(image)));
+    return save_is_running(&image->save) && (image->closed || image->orphans.state == ORPHANS_SAVING ||
+                                             (image_is_rewrite(image) && !users_of_image(image)));
 }
 
 void image_wake(struct image *image)
 {
     if (!save_is_running(&image->save))
-        run_steps(&image->save.awaiting, ERR_OK);
+        ops_resume(&image->save.awaiting, ERR_OK);
 }
 
 static void await(struct image *image, struct fs_op *op, op_step step, void (*cancel)(struct fs_op *op))
@@ -882,10 +872,4 @@ static void await(struct image *image, struct fs_op *op, op_step step, void (*ca
 
 void image_await(struct image *image, struct fs_op *op, op_step step) { await(image, op, step, save_cancel); }
 
-static void await_fail(struct fs_op *op)
-{
-    op_unpark(op);
-    op_answer_errno(op, EINTR);
-}
-
-void image_await_or_fail(struct image *image, struct fs_op *op, op_step step) { await(image, op, step, await_fail); }
+void image_await_or_fail(struct image *image, struct fs_op *op, op_step step) { await(image, op, step, op_cancel_with_eintr); }

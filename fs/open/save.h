@@ -117,7 +117,7 @@ static inline bool save_is_running(const struct save *save)
     return save->state != SAVE_IDLE;
 }
 
-/* Returns true while the save runs that the last close of image has begun. */
+/* Returns true while the save runs that the last close of image, or its orphans, have begun. */
 bool save_is_closing(const struct image *image);
 enum successor_kind save_successor(const struct image *image, const struct fs_file *newest);
 

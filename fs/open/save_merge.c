@@ -6,8 +6,9 @@
 enum successor_kind save_successor(const struct image *image, const struct fs_file *newest)
 {
     const struct open_file *file = image->node->open;
+    bool is_own = file->own_last >= newest->origin && image->file.mod_revision >= file->own_first;
     if (newest->mod_revision <= image->file.mod_revision || newest->origin <= image->file.origin ||
-        (file->own_last >= newest->origin && image->file.mod_revision >= file->own_first))
+        (is_own && !image->orphans.have_outlived))
         return SUCCESSOR_OWN;
     return newest->generation <= image->file.origin ? SUCCESSOR_EXTENDS : SUCCESSOR_DIFFERS;
 }

@@ -6,6 +6,9 @@
 #include "fs/open/rewrite.h"
 #include "proto/base/check.h"
 
+#define INFERRED_DESCRIPTORS (1 << 30) /* from here on, numbers stand for hidden descriptors */
+#define POLLS_MIN 3
+
 /* ---- the handles of a process ---- */
 
 static int rank(const struct image *image)
@@ -120,13 +123,28 @@ static bool has_fellow_reader(const struct handle *handle)
 
 bool shown_note_reader(struct fs_op *op, struct handle *handle, op_step step)
 {
+    handle->has_just_read = handle->reading >= READING_ASKING;
+    handle->polls = handle->has_just_read ? handle->polls : 0;
     if (handle->reading < READING_ASKING || handle->descriptor >= 0 || inode_is_page_read(op) ||
         !has_fellow_reader(handle))
         return false;
     if (callers_await_call(op, step))
         return true;
-    handle->descriptor = op->call.descriptor;
+    handle->descriptor = op->call.kind == CALL_UNKNOWN && fs_needs_lookups(op->task.fs)
+                             ? INFERRED_DESCRIPTORS + (int)(handle->number % INFERRED_DESCRIPTORS)
+                             : op->call.descriptor;
     return false;
+}
+
+/* Where /proc hides the call, a follower is recognized by reading and calling fstat(2) in turn. */
+static void infer_descriptor(struct fs_op *op)
+{
+    for (struct handle *own = NULL;
+         (own = handle_next_own(op->node, op->request.pid, own)) != NULL;) {
+        if (own->has_just_read && ++own->polls >= POLLS_MIN)
+            op->call.descriptor = own->descriptor;
+        own->has_just_read = false;
+    }
 }
 
 /* Notes that the open(2) calls of the thread have returned; see find_fresh in handle_attr.c. Most
@@ -141,20 +159,66 @@ static void note_opened(struct fs_op *op)
         own->saw_getattr = true;
         record_touch(&own->record);
         if (own->state == HANDLE_REWRITER && own->users.writers == WRITERS_NONE &&
-            own->users.opener == OPENER_HAS_NOT_CLOSED)
+            own->users.opener == OPENER_HAS_NOT_CLOSED &&
+            !walk_has_just_found(op->walk, op->node->id))
             op->call = (struct intent_call){CALL_STAT_WRITER, -1};
     }
 }
 
-/* If the call is unknown, a reader that was opened later than the rewrite is the likelier one. */
+static off_t size_of(const struct image *image)
+{
+    struct stat attr;
+    image_attr(image, &attr);
+    return attr.st_size;
+}
+
+/* Guesses whether an fstat(2) is for the reader. If both are likely, the larger size is the safer
+ * one: with a size that is too small, either would silently drop the end of its content. */
+static bool is_reader_likelier(const struct handle *reader, const struct handle *rewriter)
+{
+    if (reader->number > rewriter->number)
+        return true;
+    return (!rewriter->readable && reader->reading == READING_CONTENT) ||
+           size_of(reader->image) > size_of(rewriter->image);
+}
+
 static bool may_mean_rewrite(const struct fs_op *op, const struct handle *rewriter,
                              const struct handle *other)
 {
-    if (op->call.kind == CALL_UNASKED && image_is_dirty(rewriter->image))
-        return false; /* it has begun while the request was waiting */
-    if (op->call.kind == CALL_UNASKED || op->call.kind == CALL_OTHER)
-        return !other || other->writable || other->number < rewriter->number;
-    return op->call.kind == CALL_STAT_WRITER;
+    bool has_reader = other && !other->writable;
+    switch (op->call.kind) {
+    case CALL_UNASKED: /* a dirty rewrite has begun while the request was waiting */
+        return !image_is_dirty(rewriter->image) &&
+               (!has_reader || other->number < rewriter->number);
+    case CALL_UNKNOWN:
+    case CALL_OTHER:
+    case CALL_STAT_DESCRIPTOR:
+        return !has_reader || !is_reader_likelier(other, rewriter);
+    default:
+        return op->call.kind == CALL_STAT_WRITER;
+    }
+}
+
+/* Returns true if the caller may have inherited a reader from a relative of rewrite. */
+static bool may_have_inherited_reader(const struct fs_op *op, const struct image *rewrite)
+{
+    LIST_FOR_EACH(link, &op->node->handles) {
+        const struct handle *handle = container_of(link, struct handle, of_node);
+        if (!handle->writable && rewrite_has_relative(rewrite, handle->opener) &&
+            callers_descend(rewrite->handles, callers_process(op), handle->opener))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the rewrite that op describes by an inherited descriptor, or NULL. */
+static struct image *find_inherited(const struct fs_op *op, const struct handle *own)
+{
+    if (op->call.kind == CALL_STAT_WRITER)
+        return own && own->writable ? NULL : rewrite_of_relative(op);
+    struct image *rewrite =
+        op->call.kind == CALL_STAT_DESCRIPTOR && !own ? rewrite_of_relative(op) : NULL;
+    return rewrite && !may_have_inherited_reader(op, rewrite) ? rewrite : NULL;
 }
 
 /* ---- the choice ---- */
@@ -188,9 +252,7 @@ static struct choice choose_for_process(const struct fs_op *op)
     if (rewriter && may_mean_rewrite(op, rewriter, other) &&
         (!other || rank(rewriter->image) >= rank(other->image)))
         return choice_of(rewriter);
-    struct image *inherited = op->call.kind == CALL_STAT_WRITER && !(other && other->writable)
-                                  ? rewrite_of_relative(op)
-                                  : NULL;
+    struct image *inherited = find_inherited(op, other);
     if (inherited)
         return (struct choice){.image = inherited};
     bool may_differ = coherent && (other ? other->image != coherent : image_is_rewrite(coherent));
@@ -223,6 +285,10 @@ bool shown_prepare(struct fs_op *op, op_step step)
     op->keep.shown = step;
     if (!op->request.has_handle && depends_on_call(op) && callers_await_call(op, on_call_known))
         return true;
+    if (is_by_name(op) && handle_await_commits(op, op->node, on_call_known))
+        return true;
+    if (op->call.kind == CALL_STAT_DESCRIPTOR)
+        infer_descriptor(op);
     struct handle *handle = choose(op).handle;
     if (!handle)
         return false;

@@ -11,6 +11,9 @@
  * by name reach only nodes of the newest version (fs/kernel/invisible.h), so they get the image
  * that owns the node (inode.h), or else the version that its readers have.
  *
+ * If /proc hides the call, fs/tree/walks.h tells whether it is by name, and the descriptor is
+ * guessed.
+ *
  * Loop thread only.
  */
 #ifndef FS_OPEN_SHOWN_H

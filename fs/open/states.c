@@ -78,7 +78,7 @@ void handle_enter_reading(struct handle *handle, enum handle_reading reading)
 void handle_note_use(struct handle *handle)
 {
     if (handle->state == HANDLE_OPENING)
-        handle_enter(handle, HANDLE_PLAIN);
+        handle_enter(handle, handle->may_be_relative ? HANDLE_RELATIVE : HANDLE_PLAIN);
 }
 
 /* ---- invariants ---- */

@@ -13,10 +13,12 @@
  *             made the file its standard output or error.
  *   RELEASE   removes all users.
  *
- * So a background job delays the save, and an idle fork does not. If /proc does not show whether
- * the closer has another descriptor, it leaves only if it is the only writer and has closed none
- * before its first write. That is true of plain programs, and of no shell. All invisible callers
- * are one user, and their lock owner identifies the writer.
+ * So a background job delays the save, and an idle fork does not. user_search.h has the rules for
+ * processes that /proc does not show completely.
+ *
+ * When a process leaves by exiting or by closing its standard output, its descendants among the
+ * users become orphans, unless they have written. So do their later children. Orphans delay a
+ * written rewrite only briefly (orphans.h), and their death does not interrupt it.
  *
  * An unfinished rewrite is interrupted if a process is killed that has opened it, is its last user
  * or its only writer, or loses a lock on it. Unless a change follows, it is not saved.
@@ -42,9 +44,32 @@
 struct handle;
 struct image;
 
+enum user_role {
+    USER_SILENT,
+    USER_ORPHAN,
+    USER_WRITER, /* or it was an orphan when its descendant wrote */
+};
+
+enum user_evidence {
+    EVIDENCE_CERTAIN,  /* it has the file, so a FLUSH will follow */
+    EVIDENCE_DOUBTFUL, /* it may not have the file any more */
+    /* The same, of an opener that has closed the file beside orphans. If it is a shell at the end
+     * of a redirection, it is about to have no new descriptor (user_search.h). */
+    EVIDENCE_RESTORING,
+};
+
 struct user {
     pid_t process;  /* 0: the invisible ones */
     int descriptor; /* where it had the file last */
+    enum user_role role;
+    enum user_evidence evidence;
+};
+
+/* Where the opener has moved the file, if /proc refuses its descriptors. */
+enum users_place {
+    PLACE_UNDECIDED,
+    PLACE_NEW_DESCRIPTOR,
+    PLACE_OLD_DESCRIPTOR, /* only its exit shows that it has left */
 };
 
 enum users_writers {
@@ -68,12 +93,15 @@ struct users {
     enum users_opener opener;
     uint64_t writer;       /* the first one: its process, or else its lock owner */
     pid_t changer;         /* the thread of the last change, while its process is a user; else 0 */
-    bool closed_unwritten; /* a user has closed a descriptor before the first write */
+    bool has_duplicated;   /* a closer has stayed in doubt, or before the first write */
+    bool is_closer_killed; /* the process of the last FLUSH */
+    uint64_t refused_at_open; /* descriptors of the opener (descriptors.h) */
+    enum users_place place;
     /* No process with an id up to last_process has inherited the handle, until ids are reused. */
     pid_t last_process;
     int64_t opened_ms;
-    /* The opener had so many descriptors of other handles that count_unclosed in users.c misses.
-     * Each later FLUSH of another handle may have closed one. */
+    /* The opener had so many descriptors of other handles that count_unclosed in user_search.c
+     * misses. Each later FLUSH of another handle may have closed one. */
     uint32_t others;
     uint64_t closes; /* of the file at that time, and of this handle since */
 };
@@ -98,5 +126,23 @@ void users_restore(struct users *users, pid_t process);
 bool users_include(const struct users *users, pid_t process);
 /* Returns a user of any handle of image, or NULL. */
 const struct user *users_of_image(const struct image *image);
+
+/* The kinds of users that the handles of an image have. */
+struct users_census {
+    bool orphans;
+    bool certain, doubtful; /* others than orphans */
+};
+
+struct users_census users_count(const struct image *image);
+
+/* ---- for user_search.c ---- */
+
+/* Both results are valid until the set changes. A user that is added again keeps its role. */
+struct user *users_find(const struct users *users, pid_t process);
+struct user *users_add(struct handle *handle, pid_t process, enum user_evidence evidence);
+/* Returns true if process was a user. */
+bool users_drop(struct users *users, pid_t process);
+/* Returns true if process, the caller of op, has written through the handle, and no other has. */
+bool users_is_only_writer(const struct users *users, const struct fs_op *op, pid_t process);
 
 #endif

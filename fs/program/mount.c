@@ -19,7 +19,6 @@
 #include "fs/program/mountpoint.h"
 #include "fs/request/filesystem.h"
 #include "fs/restart/restart.h"
-#include "fs/tree/proc_mount.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
@@ -592,8 +591,8 @@ enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
     enum err_code code = fs_open(&mount->fs, options, kv, &mount->loop, NULL, err);
     if (code != ERR_OK)
         return code;
-    if (!process_table_is_ours())
-        invisible_note(mount->fs);
+    mount->fs->options.is_private = !mount->options->allow_other;
+    invisible_check_rights(mount->fs);
     restart_open(mount->fs, &(struct restart_calls){mount_progress, on_caught_up, mount});
     if ((code = open_kernel(mount, err)) != ERR_OK)
         return code;

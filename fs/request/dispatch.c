@@ -70,7 +70,7 @@ static void (*control_function(enum kernel_kind kind))(struct fs_op *op)
 static bool is_changing(struct fs *fs, pid_t thread)
 {
     int64_t now = fs_now_ms();
-    if (intent_is_change(thread)) {
+    if (intent_is_change(thread) == PROC_YES) {
         fs->refused.thread = thread;
         fs->refused.until_ms = now + REFUSED_MS;
     }
@@ -113,6 +113,7 @@ static bool only_reads(const struct kernel_request *request)
 
 static void dispatch(struct fs_op *op)
 {
+    op->walk = walks_advance(&op->task.fs->walks, &op->request);
     if (pager_take(op) || notify_take(op))
         return;
     op->task.may_reuse = only_reads(&op->request);

@@ -113,8 +113,7 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
 /* A read-only mount lets the kernel cache names that a writable one does not. */
 void fs_set_read_only(struct fs *fs, bool read_only)
 {
-    bool has_cached =
-        fs_caches_local_names(fs) || (fs->options.read_only && fs->has_invisible_callers);
+    bool has_cached = fs_caches_local_names(fs) || (fs->options.read_only && fs_needs_lookups(fs));
     fs->options.read_only = read_only;
     if (has_cached && !read_only)
         invisible_expire_file_names(fs);

@@ -108,7 +108,7 @@ static struct node *keep_apart(struct fs_op *op, struct node *node)
     bool is_recent = node->moved_ms && fs_now_ms() - node->moved_ms < RENAME_MAX_MS;
     bool is_taken = (op->request.pid == 0 || estale_is_walking(fs->handles, op->request.pid)) &&
                     inode_is_taken(node, (uint64_t)op->task.file.attr.st_size);
-    if (!is_taken && (!is_recent || node_has_links(node) || !handle_is_renaming(fs, op->request.pid)))
+    if (!is_taken && (!is_recent || node_has_links(node) || !callers_is_renaming(op, node)))
         return node;
     struct node *twin = node_twin(&fs->nodes, node);
     node_share(&fs->nodes, twin, op->task.file.attr.st_ino, false);

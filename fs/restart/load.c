@@ -283,6 +283,8 @@ static void load_handle(struct loading *loading, struct stored *stored)
     if (image && !has_used_unsaved && !(loading->is_damaged && handle.holders.locker)) {
         if (is_in_use)
             users_restore(&handle.users, handle.opener);
+        else if (handle.state == HANDLE_REWRITER && image_is_rewrite(image))
+            image->orphans.have_outlived = true;
         image->written_handles += handle.users.writers != WRITERS_NONE;
         adopt(stored, &handle_restore(node, image, &handle)->record);
     } else if ((handle.flags & O_ACCMODE) == O_RDWR && inode_has_pages(node)) {

@@ -9,14 +9,15 @@
 
 #define SET_ID_BITS (S_ISUID | S_ISGID)
 
+/* A right that is unknown is not granted. */
 static bool has_capability(const struct caller *caller, int capability)
 {
-    return caller->uid == 0 || process_has_capability(caller->thread, capability);
+    return caller->uid == 0 || process_has_capability(caller->thread, capability) == PROC_YES;
 }
 
 static bool is_in_group(const struct caller *caller, gid_t gid)
 {
-    return caller->gid == gid || process_is_in_group(caller->thread, gid);
+    return caller->gid == gid || proc_is_in_group(caller->thread, gid) == PROC_YES;
 }
 
 /* Decides for somebody who is not the owner. The mode's bits for the group are the mask. */

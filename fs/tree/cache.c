@@ -112,8 +112,7 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     case NODE_LIVE:
         break;
     }
-    /* Only the LOOKUP distinguishes an invisible caller's stat from its fstat. */
-    if (fs->has_invisible_callers && !fs->options.read_only && !S_ISDIR(node->told.attr.st_mode))
+    if (fs_needs_lookups(fs) && !fs->options.read_only && !S_ISDIR(node->told.attr.st_mode))
         return 0;
     if (fs->kernel->drops_names && node->told.has_own_value)
         return 0; /* see cache_spares_name */

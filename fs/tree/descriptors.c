@@ -1,58 +1,27 @@
 #include "fs/tree/descriptors.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/sysmacros.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/tree/proc_file.h"
+#include "proto/base/proc.h"
 #include "proto/base/check.h"
 #include "proto/base/libc.h"
 #include "proto/base/mount_table.h"
 
 #define NAME_SIZE 40
-#define THREADS_MAX 32 /* whose children are listed */
-#define MOUNTS_KEPT 8  /* bind mounts and mount namespaces have ids of their own */
-
-/* ---- exiting ---- */
-
-#define STATUS_SIZE 4096
-
-/* A process gives up its memory before it closes its descriptors. The line follows "Groups", which
- * can be too long for status. */
-static bool shows_exit(const char *status)
-{
-    return !proc_labeled(status, "\nVmSize:") && proc_labeled(status, "\nThreads:");
-}
+#define LISTING_SIZE(count) (((size_t)(count) + 3) * 32) /* with ".", ".." and one too many */
+#define MOUNTS_KEPT 8 /* bind mounts and mount namespaces have ids of their own */
 
 static bool is_exiting(pid_t thread)
 {
-    char status[STATUS_SIZE];
-    return proc_read(thread, "status", status, sizeof(status)) && shows_exit(status);
-}
-
-bool descriptors_are_killed(struct process_door *door, pid_t thread)
-{
-    static const int fatal[] = {SIGKILL, SIGQUIT, SIGILL,  SIGTRAP, SIGABRT, SIGBUS,
-                                SIGFPE,  SIGSEGV, SIGXCPU, SIGXFSZ, SIGSYS};
-    char text[STATUS_SIZE];
-    (void)door;
-    (void)proc_read(thread, "status", text, sizeof(text));
-    const char *pending = proc_labeled(text, "\nShdPnd:");
-    if (pending && strtoull(pending, NULL, 16) >> (SIGKILL - 1) & 1)
-        return true;
-    if (!shows_exit(text) || !proc_read(thread, "stat", text, sizeof(text)))
-        return false;
-    const char *field = proc_stat_field(text, STAT_EXIT_CODE);
-    int status = field ? (int)strtol(field, NULL, 10) : 0;
-    for (size_t i = 0; i < ARRAY_COUNT(fatal); i++)
-        if (WIFSIGNALED(status) && WTERMSIG(status) == fatal[i])
-            return true;
-    return false;
+    struct proc_status status;
+    enum proc_answer answer = proc_read_status(thread, &status);
+    return answer == PROC_NO || (answer == PROC_YES && status.is_exiting);
 }
 
 /* ---- descriptors ---- */
@@ -72,6 +41,13 @@ static void close_kept(int *place)
     *place = 0;
 }
 
+static enum proc_answer open_kept(const char *name, int *place)
+{
+    enum proc_answer answer = proc_open(kept.thread, name, O_RDONLY, place);
+    ++*place;
+    return answer;
+}
+
 /* Returns a descriptor of /proc/THREAD/fd, which must not be closed, or -1. */
 static int open_folder(pid_t thread, struct stat *ret)
 {
@@ -82,23 +58,27 @@ static int open_folder(pid_t thread, struct stat *ret)
     for (size_t i = 0; i < ARRAY_COUNT(kept.infos); i++)
         close_kept(&kept.infos[i]);
     kept.thread = thread;
-    kept.folder = proc_open(thread, "fd") + 1;
+    (void)open_kept("fd", &kept.folder);
     return kept.folder && fstat(kept.folder - 1, ret) == 0 ? kept.folder - 1 : -1;
 }
 
-static bool read_info(int number, char *ret, size_t size)
+/* Reads the first lines of an fdinfo, which identify the file. */
+static enum proc_answer read_info(int number, char *ret, size_t size)
 {
     int once = 0;
     int *place = number < DESCRIPTORS_SCAN_MAX ? &kept.infos[number] : &once;
     if (!*place) {
         char name[NAME_SIZE];
         snprintf(name, sizeof(name), "fdinfo/%d", number);
-        *place = proc_open(kept.thread, name) + 1;
+        enum proc_answer opened = open_kept(name, place);
+        if (opened != PROC_YES)
+            return opened;
     }
-    ssize_t got = *place ? pread(*place - 1, ret, size - 1, 0) : 0;
+    ssize_t got = pread(*place - 1, ret, size - 1, 0);
+    enum proc_answer answer = got < 0 ? proc_failure(errno) : PROC_YES;
     close_kept(&once);
     ret[got > 0 ? got : 0] = '\0';
-    return got > 0;
+    return answer;
 }
 
 struct search {
@@ -113,7 +93,8 @@ struct search {
 static size_t count_threads(pid_t id)
 {
     struct stat attr;
-    return proc_stat(id, "task", &attr) && attr.st_nlink > 2 ? attr.st_nlink - 2 : 1;
+    return proc_attributes(id, "task", &attr) == PROC_YES && attr.st_nlink > 2 ? attr.st_nlink - 2
+                                                                               : 1;
 }
 
 /* The permissions of a link in /proc/PID/fd show how the file was opened. */
@@ -127,19 +108,23 @@ int descriptor_access(pid_t thread, int number)
     char name[NAME_SIZE];
     struct stat link;
     snprintf(name, sizeof(name), "fd/%d", number);
-    return proc_stat(thread, name, &link) ? access_of(&link) : -1;
+    return proc_attributes(thread, name, &link) == PROC_YES ? access_of(&link) : -1;
 }
 
-static bool may_be_file(const struct search *search, const char *name)
+/* The link itself can be examined without the right to trace the process. */
+static enum proc_answer may_be_file(const struct search *search, const char *name)
 {
     struct stat link;
-    char first;
-    if (search->query->access >= 0 &&
-        (fstatat(search->folder, name, &link, AT_SYMLINK_NOFOLLOW) != 0 ||
-         access_of(&link) != search->query->access))
-        return false;
-    return !search->may_resolve ||
-           (readlinkat(search->folder, name, &first, 1) == 1 && first == '/');
+    char first = '/';
+    if (search->query->access >= 0) {
+        if (fstatat(search->folder, name, &link, AT_SYMLINK_NOFOLLOW) != 0)
+            return proc_failure(errno);
+        if (access_of(&link) != search->query->access)
+            return PROC_NO;
+    }
+    if (search->may_resolve && readlinkat(search->folder, name, &first, 1) < 0)
+        return proc_failure(errno);
+    return proc_answer_of(first == '/');
 }
 
 /* Returns the device of the descriptor with this fdinfo, or 0 if it is unknown, as for pipes. The
@@ -172,12 +157,18 @@ static dev_t device_in(const struct search *search, const char *info)
 }
 
 /* execve(2) closes descriptors when the new program has no arguments yet (D1). */
-static bool is_outside_execve(const struct search *search)
+static enum proc_answer is_in_execve(const struct search *search)
 {
-    char text[2];
-    return search->query->holder == HOLDER_WAITING ||
-           (search->query->holder == HOLDER_CLOSING &&
-            proc_read(search->thread, "cmdline", text, sizeof(text)));
+    char first;
+    int fd;
+    if (search->query->holder == HOLDER_WAITING)
+        return PROC_NO;
+    if (search->query->holder == HOLDER_ANY ||
+        proc_open(search->thread, "cmdline", O_RDONLY, &fd) != PROC_YES)
+        return PROC_UNKNOWN;
+    ssize_t size = read(fd, &first, 1);
+    close(fd);
+    return size < 0 ? PROC_UNKNOWN : proc_answer_of(size == 0);
 }
 
 /* Before Linux 5.14, fdinfo has no inode number. A descriptor that cannot be resolved then counts
@@ -186,7 +177,7 @@ static bool is_file_without_ino(struct search *search, const char *name, const c
 {
     const struct descriptors_query *query = search->query;
     struct statx attr;
-    if (is_outside_execve(search) &&
+    if (is_in_execve(search) == PROC_NO &&
         statx(search->folder, name, AT_STATX_DONT_SYNC, STATX_INO, &attr) == 0)
         return attr.stx_ino == query->ino &&
                (!query->device || makedev(attr.stx_dev_major, attr.stx_dev_minor) == query->device);
@@ -218,10 +209,14 @@ static void examine(struct search *search, int number)
     snprintf(name, sizeof(name), "%d", number);
     bool is_skipped = search->query->scope == SCOPE_SHELL && number > STDERR_FILENO &&
                       number <= SHELL_DESCRIPTOR_MAX;
-    if (is_skipped || has_enough(search) || !may_be_file(search, name) ||
-        !read_info(number, text, sizeof(text)))
+    if (is_skipped || has_enough(search))
         return;
-    if (is_file(search, name, text) && search->found.count++ == 0)
+    enum proc_answer answer = may_be_file(search, name);
+    if (answer == PROC_YES)
+        answer = read_info(number, text, sizeof(text));
+    if (answer == PROC_UNKNOWN)
+        search->found.refused |= descriptors_bit(number);
+    if (answer == PROC_YES && is_file(search, name, text) && search->found.count++ == 0)
         search->found.number = number;
 }
 
@@ -231,17 +226,17 @@ static void examine_other(struct search *search, int number)
         examine(search, number);
 }
 
-/* Lists the descriptors. Returns their count, which is above DESCRIPTORS_SCAN_MAX if some are
- * missing. */
-static size_t list_descriptors(int folder, int ret[DESCRIPTORS_SCAN_MAX])
+/* Lists up to max descriptors. Returns their count, which is above max if some are missing. */
+static size_t list_descriptors(int folder, int *ret, size_t max)
 {
-    _Alignas(struct dirent64) char entries[(DESCRIPTORS_SCAN_MAX + 3) * 32];
-    ssize_t size = getdents64(folder, entries, sizeof(entries));
-    size_t count = 0;
+    _Alignas(struct dirent64) char entries[LISTING_SIZE(DESCRIPTORS_THOROUGH_MAX)];
+    CHECK(LISTING_SIZE(max) <= sizeof(entries));
+    ssize_t size = getdents64(folder, entries, LISTING_SIZE(max));
+    size_t count = size < 0 && proc_failure(errno) == PROC_UNKNOWN ? max + 1 : 0;
     for (ssize_t at = 0; at < size;) {
         const struct dirent64 *entry = (const struct dirent64 *)(entries + at);
         at += entry->d_reclen;
-        if (entry->d_name[0] != '.' && count++ < DESCRIPTORS_SCAN_MAX)
+        if (entry->d_name[0] != '.' && count++ < max)
             ret[count - 1] = (int)strtol(entry->d_name, NULL, 10);
     }
     return count;
@@ -249,15 +244,16 @@ static size_t list_descriptors(int folder, int ret[DESCRIPTORS_SCAN_MAX])
 
 static void examine_all(struct search *search)
 {
-    int numbers[DESCRIPTORS_SCAN_MAX];
+    int numbers[DESCRIPTORS_THOROUGH_MAX];
+    size_t max = search->query->is_thorough ? DESCRIPTORS_THOROUGH_MAX : DESCRIPTORS_SCAN_MAX;
     size_t total = search->total;
-    if (total <= DESCRIPTORS_SCAN_MAX)
-        total = list_descriptors(search->folder, numbers);
-    for (size_t i = 0; total <= DESCRIPTORS_SCAN_MAX && i < total; i++)
+    if (total <= max)
+        total = list_descriptors(search->folder, numbers, max);
+    for (size_t i = 0; total <= max && i < total; i++)
         examine_other(search, numbers[i]);
     if (total == 0 && is_exiting(search->thread))
         search->found.scan = SCAN_EXITING;
-    if (total <= DESCRIPTORS_SCAN_MAX)
+    if (total <= max)
         return;
     search->found.scan = SCAN_PARTIAL;
     for (int number = STDOUT_FILENO; number <= SHELL_DESCRIPTOR_MAX; number++)
@@ -273,6 +269,18 @@ static void examine_standard(struct search *search)
         search->found.scan = SCAN_EXITING;
 }
 
+/* The entries of an exiting process belong to root. */
+static struct descriptors conclude(struct search *search)
+{
+    if (!search->found.refused)
+        return search->found;
+    if (is_exiting(search->thread))
+        return (struct descriptors){.scan = SCAN_EXITING};
+    search->found.scan = SCAN_PARTIAL;
+    search->found.is_in_execve = is_in_execve(search) == PROC_YES;
+    return search->found;
+}
+
 struct descriptors descriptors_find(struct process_door *door, pid_t thread,
                                     const struct descriptors_query *query)
 {
@@ -281,8 +289,10 @@ struct descriptors descriptors_find(struct process_door *door, pid_t thread,
     bool may_meet_epoll = query->access != O_WRONLY;
     (void)door;
     CHECK(query->enough > 0 && (query->access >= 0 || query->holder == HOLDER_WAITING));
-    if (search.folder < 0)
-        return (struct descriptors){.scan = is_exiting(thread) ? SCAN_EXITING : SCAN_PARTIAL};
+    if (search.folder < 0) {
+        search.found.refused = UINT64_MAX;
+        return conclude(&search);
+    }
     search.total = (size_t)attr.st_size;
     /* execve(2) ends all other threads before it takes its lock. */
     search.may_resolve =
@@ -295,49 +305,57 @@ struct descriptors descriptors_find(struct process_door *door, pid_t thread,
         if (!has_enough(&search))
             examine_all(&search);
     }
-    return search.found;
+    return conclude(&search);
 }
 
 /* ---- children ---- */
 
-/* Adds the children of one thread to the ring ret, which has taken count so far. */
-static size_t add_children(pid_t group, pid_t thread, pid_t *ret, size_t max, size_t count)
+/* Adds the children of one thread to the ring ret. The kernel may lack the file. */
+static void add_children(pid_t group, pid_t thread, pid_t *ret, size_t max, struct children *found)
 {
     char name[NAME_SIZE], text[4096];
+    int fd;
     snprintf(name, sizeof(name), "task/%d/children", (int)thread);
-    int fd = proc_open(group, name);
-    if (fd < 0)
-        return count;
+    if (proc_open(group, name, O_RDONLY, &fd) != PROC_YES) {
+        struct proc_status status;
+        found->is_partial |= proc_read_status(thread, &status) != PROC_NO;
+        return;
+    }
     pid_t child = 0;
     for (ssize_t size; (size = read(fd, text, sizeof(text))) > 0;) {
         for (ssize_t i = 0; i < size; i++) {
             if (text[i] == ' ')
-                ret[count++ % max] = child;
+                ret[found->count++ % max] = child;
             child = text[i] == ' ' ? 0 : child * 10 + (text[i] - '0');
         }
     }
     close(fd);
-    return count;
 }
 
-size_t descriptors_children(struct process_door *door, pid_t group, pid_t *ret, size_t max)
+struct children descriptors_children(struct process_door *door, pid_t group, pid_t *ret, size_t max)
 {
+    size_t threads = count_threads(group);
+    struct children found = {0};
+    int fd = -1;
     (void)door;
     CHECK(max > 0);
-    size_t count = add_children(group, group, ret, max, 0);
-    int fd = count_threads(group) > 1 ? proc_open(group, "task") : -1;
+    add_children(group, group, ret, max, &found);
+    if (threads > 1)
+        found.is_partial |= proc_open(group, "task", O_RDONLY, &fd) == PROC_UNKNOWN;
     DIR *folder = fd < 0 ? NULL : fdopendir(fd);
     const struct dirent *entry;
-    for (size_t i = 0; folder && i < THREADS_MAX && (entry = readdir(folder)) != NULL; i++) {
-        pid_t thread = (pid_t)strtol(entry->d_name, NULL, 10);
+    for (size_t i = 0; folder && i < max + 2 && (entry = readdir(folder)) != NULL; i++) {
+        pid_t thread = (pid_t)strtol(entry->d_name, NULL, 10); /* 0 for "." and ".." */
         if (thread > 0 && thread != group)
-            count = add_children(group, thread, ret, max, count);
+            add_children(group, thread, ret, max, &found);
     }
     if (folder)
         closedir(folder);
     else if (fd >= 0)
         close(fd);
-    return count < max ? count : max;
+    found.is_partial |= found.count > max || threads > max;
+    found.count = found.count < max ? found.count : max;
+    return found;
 }
 
 pid_t descriptors_last_process(struct process_door *door)

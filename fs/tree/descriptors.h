@@ -18,7 +18,8 @@
 #include <sys/types.h>
 
 #define DESCRIPTORS_SCAN_MAX 32 /* each costs 2 to 10 µs; of more, only a few are examined */
-#define SHELL_DESCRIPTOR_MAX 9  /* that a script can name */
+#define DESCRIPTORS_THOROUGH_MAX 1024
+#define SHELL_DESCRIPTOR_MAX 9 /* that a script can name */
 
 struct process_door;
 
@@ -42,32 +43,44 @@ struct descriptors_query {
     int access; /* O_WRONLY or O_RDWR; negative: any, for HOLDER_WAITING only */
     enum descriptors_holder holder;
     enum descriptors_scope scope;
-    unsigned enough; /* the search ends when it has found so many */
-    int hint;        /* the descriptor that is examined first */
+    unsigned enough;  /* the search ends when it has found so many */
+    int hint;         /* the descriptor that is examined first */
+    bool is_thorough; /* the limit is DESCRIPTORS_THOROUGH_MAX */
 };
 
 enum descriptors_scan {
     SCAN_COMPLETE,
     SCAN_PARTIAL, /* there may be more: too many descriptors, or one that cannot be examined */
-    SCAN_EXITING, /* the process is closing all its descriptors */
+    SCAN_EXITING, /* the process is closing all its descriptors, or has ended */
 };
 
 struct descriptors {
     enum descriptors_scan scan;
     unsigned count;
     int number; /* of one that was found */
+    /* The descriptors that may have the wanted access, and whose files /proc does not show. */
+    uint64_t refused;
+    bool is_in_execve; /* set only beside these */
+};
+
+/* Returns the bit of a descriptor in a set. High numbers share the last one. */
+static inline uint64_t descriptors_bit(int number)
+{
+    return UINT64_C(1) << (number < 63 ? number : 63);
+}
+
+struct children {
+    size_t count;
+    bool is_partial; /* there may be more */
 };
 
 struct descriptors descriptors_find(struct process_door *door, pid_t thread,
                                     const struct descriptors_query *query);
-/* Stores up to max children of a process, the youngest ones if there are more, and returns their
- * count. Finds none if the kernel lacks /proc/PID/task/TID/children. */
-size_t descriptors_children(struct process_door *door, pid_t group, pid_t *ret, size_t max);
+/* Stores up to max children of up to max threads of a process, the youngest if there are more. */
+struct children descriptors_children(struct process_door *door, pid_t group, pid_t *ret,
+                                     size_t max);
 /* Returns the id that the kernel has assigned last, or 0 if that is unknown. */
 pid_t descriptors_last_process(struct process_door *door);
-/* Returns true if thread has been sent SIGKILL, or is exiting because of a signal that dumps core.
- */
-bool descriptors_are_killed(struct process_door *door, pid_t thread);
 
 /* Returns the access mode of a descriptor of thread, or -1. */
 int descriptor_access(pid_t thread, int number);

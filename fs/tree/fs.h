@@ -14,6 +14,7 @@
 #include "fs/tree/kernel.h"
 #include "proto/layout.h"
 #include "fs/tree/nodes.h"
+#include "fs/tree/walks.h"
 #include "proto/base/list.h"
 #include "proto/base/log.h"
 #include "proto/base/trace.h"
@@ -28,6 +29,8 @@
 enum fs_reads { FS_READS_STRICT, FS_READS_LOCAL, FS_READS_LEASE };
 enum fs_locks { FS_LOCKS_CLUSTER, FS_LOCKS_LOCAL };
 enum fs_fence { FS_FENCE_FILE, FS_FENCE_MOUNT };
+/* What /proc refuses to show of some callers. Each level includes the one before. */
+enum fs_sight { FS_SIGHT_FULL, FS_SIGHT_NO_CALLS, FS_SIGHT_NO_DESCRIPTORS };
 
 /* Mount options. Borrowed text lives as long as the filesystem. */
 struct fs_options {
@@ -38,6 +41,7 @@ struct fs_options {
     enum fs_locks locks;
     enum fs_fence fence; /* what a lost lock protects (fs/lock/fence.h) */
     bool read_only;
+    bool is_private; /* only the daemon's user can use the mount */
     bool validates; /* check the invariants of open files after each request; for tests */
     bool inotify;   /* replay remote changes for local watchers */
     uid_t uid;      /* of files without a record */
@@ -169,6 +173,8 @@ struct fs {
     struct lookup_cache *lookups; /* NULL: empty, as for the next */
     struct dir_cache *listings;
     struct barriers barriers;
+    struct walks walks;
+    enum fs_sight sight; /* fs/kernel/invisible.h */
     struct {
         struct list believed; /* cache.c: nodes whose attributes the kernel may believe */
         struct {              /* snapshot_pin.c: the last lookup behind a read barrier */
@@ -205,6 +211,12 @@ void fs_receive(struct fs *fs, const struct kernel_request *request);
 void fs_forget(struct fs *fs, uint64_t node, uint64_t count);
 
 /* ---- inside the filesystem ---- */
+
+/* Returns true if only the LOOKUP distinguishes some caller's stat(2) from its fstat(2). */
+static inline bool fs_needs_lookups(const struct fs *fs)
+{
+    return fs->has_invisible_callers || fs->sight != FS_SIGHT_FULL;
+}
 
 int64_t fs_now_ns(void); /* monotonic */
 int64_t fs_now_ms(void); /* monotonic, coarse */

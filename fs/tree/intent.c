@@ -7,7 +7,6 @@
 #include <sys/syscall.h>
 
 #include "fs/tree/descriptors.h"
-#include "fs/tree/proc_file.h"
 #include "proto/base/check.h"
 
 #define TEXT_SIZE 256 /* of /proc/THREAD/syscall */
@@ -135,27 +134,39 @@ static enum call_kind classify(pid_t thread, const struct call *call)
 struct intent_call intent_call_of(pid_t thread)
 {
     char text[TEXT_SIZE];
-    (void)proc_read(thread, "syscall", text, sizeof(text));
+    if (proc_read(thread, "syscall", text, sizeof(text)) == PROC_UNKNOWN)
+        return (struct intent_call){CALL_UNKNOWN, -1};
     struct call call = parse_call(text);
     enum call_kind kind = strncmp(text, "running", 7) == 0 ? CALL_RUNNING : classify(thread, &call);
     bool has_descriptor = kind == CALL_READ || kind == CALL_STAT_READER || kind == CALL_STAT_WRITER;
     return (struct intent_call){kind, has_descriptor ? (int)call.arguments[0] : -1};
 }
 
-bool intent_is_change(pid_t thread)
+static enum proc_answer check_call(pid_t thread, bool (*matches)(const char *text))
 {
     char text[TEXT_SIZE];
-    return proc_read(thread, "syscall", text, sizeof(text)) && intent_in_syscall(text);
+    enum proc_answer answer = proc_read(thread, "syscall", text, sizeof(text));
+    return answer == PROC_YES ? proc_answer_of(matches(text)) : answer;
 }
 
-bool intent_is_open(pid_t thread)
+static bool opens(const char *text)
 {
-    enum call_kind call = intent_call_of(thread).kind;
-    return call == CALL_OPEN || call == CALL_OPEN_TRUNCATING;
+    struct call call = parse_call(text);
+    unsigned long flags;
+    return is_open(&call, &flags);
 }
 
-bool intent_is_rename(pid_t thread)
+enum proc_answer intent_is_change(pid_t thread)
 {
-    char text[TEXT_SIZE];
-    return proc_read(thread, "syscall", text, sizeof(text)) && intent_renames(text);
+    return check_call(thread, intent_in_syscall);
+}
+
+enum proc_answer intent_is_open(pid_t thread)
+{
+    return check_call(thread, opens);
+}
+
+enum proc_answer intent_is_rename(pid_t thread)
+{
+    return check_call(thread, intent_renames);
 }

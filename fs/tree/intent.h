@@ -4,28 +4,30 @@
  * the call. Without a quorum, such a lookup fails: with EROFS for a modifying call, as the
  * modification itself would, and with ETIMEDOUT for a reading call. Nor does OPEN show O_TRUNC, or
  * GETATTR the descriptor of an fstat(2).
+ *
+ * Reading the call needs the right to trace the thread. Without it, see walks.h.
  */
 #ifndef FS_INTENT_H
 #define FS_INTENT_H
 
-#include <stdbool.h>
-#include <sys/types.h>
+#include "proto/base/proc.h"
 
-/* Returns true if thread is in a system call that makes, removes, renames or changes a file by its
- * path, or opens one for writing. False for a thread that cannot be looked at: that needs the right
- * to trace it. */
-bool intent_is_change(pid_t thread);
+/* Checks whether thread is in a system call that makes, removes, renames or changes a file by its
+ * path, or opens one for writing. */
+enum proc_answer intent_is_change(pid_t thread);
 
 enum call_kind {
     CALL_UNASKED, /* for callers that store the result */
     CALL_RUNNING, /* the thread has not begun to wait for its request yet */
-    CALL_OTHER,   /* or the thread cannot be looked at */
+    CALL_UNKNOWN, /* /proc does not show it */
+    CALL_OTHER,
     CALL_OPEN,
     CALL_OPEN_TRUNCATING,
     CALL_READ,
     CALL_STAT_NAME,
     CALL_STAT_READER, /* fstat(2) of a descriptor that is open for reading only */
     CALL_STAT_WRITER,
+    CALL_STAT_DESCRIPTOR, /* one of these two; only inferred */
 };
 
 struct intent_call {
@@ -36,11 +38,11 @@ struct intent_call {
 /* Returns the system call that thread is in. */
 struct intent_call intent_call_of(pid_t thread);
 
-/* Returns true if thread is in an open(2). */
-bool intent_is_open(pid_t thread);
+/* Checks whether thread is in an open(2). */
+enum proc_answer intent_is_open(pid_t thread);
 
-/* Returns true if thread is in a rename(2). */
-bool intent_is_rename(pid_t thread);
+/* Checks whether thread is in a rename(2). */
+enum proc_answer intent_is_rename(pid_t thread);
 
 /* For tests: the same two, by the text of /proc/TID/syscall. */
 bool intent_in_syscall(const char *text);

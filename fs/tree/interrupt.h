@@ -4,15 +4,14 @@
 #ifndef FS_INTERRUPT_H
 #define FS_INTERRUPT_H
 
-#include <stdbool.h>
-#include <sys/types.h>
+#include "proto/base/proc.h"
 
 /* Whether a signal is pending for this thread that is meant to stop what it does: one that kills it, or
  * INT, TERM, QUIT, HUP or ALRM. One that it has a handler for counts only with handled_counts.
  * A thread that cannot be looked at is taken to stop. */
 bool interrupt_means_stop(pid_t tid, bool handled_counts);
 
-/* For tests: of the text of /proc/TID/status. */
-bool interrupt_in_status(const char *text, bool handled_counts);
+/* For tests: of a status that has been read. */
+bool interrupt_in_status(const struct proc_status *status, bool handled_counts);
 
 #endif

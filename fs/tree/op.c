@@ -295,6 +295,24 @@ void op_park(struct fs_op *op, struct list *where, void (*cancel)(struct fs_op *
         op_wait(op);
 }
 
+void ops_resume(struct list *ops, enum err_code code)
+{
+    struct list now;
+    list_init(&now);
+    list_splice_back(&now, ops);
+    while (!list_is_empty(&now)) {
+        struct fs_op *op = container_of(now.next, struct fs_op, parked);
+        op_unpark(op);
+        op->step(op, code);
+    }
+}
+
+void op_cancel_with_eintr(struct fs_op *op)
+{
+    op_unpark(op);
+    op_answer_errno(op, EINTR);
+}
+
 void op_unpark(struct fs_op *op)
 {
     list_remove(&op->parked);
@@ -473,6 +491,8 @@ static bool answer_with_entry(struct fs_op *op, struct node *node, struct kernel
     /* A new file is empty for everybody, so the rest of the open(2) need not ask. */
     if (answer->kind == KERNEL_ANSWER_CREATE && node->lookups == 1 && file->attr.st_size == 0)
         answer->entry.attr_timeout_ns = CACHE_GLANCE_NS;
+    if (op->request.kind == KERNEL_LOOKUP)
+        walks_begin(&fs->walks, op->request.pid, node->id);
     cache_report_size(op, node, &answer->entry.attr);
     bool taken = op_answer(op, answer);
     if (!taken)

@@ -53,6 +53,7 @@ struct fs_op {
     struct order *order;
     struct page_write *pages;
     struct intent_call call;            /* of the caller; fs/open/callers.h */
+    struct walk walk;                   /* of the caller, before this request */
     bool hides_size;                    /* GETATTR: the size in the response is for this caller only (fs/open/inode.h) */
     struct {                            /* fs/special; not in keep, which a permission check uses */
         struct node *node;              /* that is being examined; referenced until the op ends */
@@ -126,6 +127,10 @@ void op_submit_read(struct fs_op *op, op_step step);
  * op_unpark before any step goes on. */
 void op_park(struct fs_op *op, struct list *where, void (*cancel)(struct fs_op *op));
 void op_unpark(struct fs_op *op);
+/* The usual cancel of op_park. */
+void op_cancel_with_eintr(struct fs_op *op);
+/* Unparks the ops that are in the list now, and runs their steps with code. */
+void ops_resume(struct list *ops, enum err_code code);
 /* Copies request.data into the arena: before the first wait of whoever needs it. */
 void op_keep_data(struct fs_op *op);
 

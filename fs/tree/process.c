@@ -1,11 +1,10 @@
-/* See process.h. A line of /proc that is not as expected counts as "gone".
+/* See process.h.
  *
  * A program that saves often is asked about at each save, and /proc costs more than all else of an OPEN.
  * So what it said is kept, with what proves that it is still so: for a thread's group, tgkill. */
 #include "fs/tree/process.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -18,7 +17,7 @@
 #include <unistd.h>
 
 #include "fs/tree/fs.h"
-#include "fs/tree/proc_file.h"
+#include "fs/tree/killed.h"
 #include "proto/author.h"
 #include "proto/base/mount_table.h"
 
@@ -64,11 +63,8 @@ static pid_t find_group(struct process_door *door, pid_t thread, pid_t former)
         return thread;
     if (former && system_is_member(door, former, thread))
         return former;
-    char text[2048];
-    if (!proc_read(thread, "status", text, sizeof(text)))
-        return 0;
-    const char *line = strstr(text, "\nTgid:");
-    return line ? (pid_t)strtol(line + 6, NULL, 10) : 0;
+    struct proc_status status;
+    return proc_read_status(thread, &status) == PROC_YES ? status.group : 0;
 }
 
 static pid_t system_group_of(struct process_door *door, pid_t thread)
@@ -86,16 +82,11 @@ enum life { LIFE_GONE, LIFE_RUNS, LIFE_STUCK };
 /* *ret_start is when it began, unless it is gone. */
 static enum life life_of(pid_t group, uint64_t *ret_start)
 {
-    char text[1024];
-    if (!proc_read(group, "stat", text, sizeof(text)))
+    struct proc_stat stat;
+    if (proc_read_stat(group, &stat) != PROC_YES || (stat.is_dead && stat.threads <= 1))
         return LIFE_GONE;
-    const char *state = proc_stat_field(text, STAT_STATE), *threads = proc_stat_field(text, STAT_THREADS);
-    const char *start = proc_stat_field(text, STAT_START);
-    bool is_dead = start && (*state == 'Z' || *state == 'X');
-    if (!start || (is_dead && strtoull(threads, NULL, 10) <= 1))
-        return LIFE_GONE;
-    *ret_start = strtoull(start, NULL, 10);
-    return is_dead ? LIFE_STUCK : LIFE_RUNS;
+    *ret_start = stat.start_ticks;
+    return stat.is_dead ? LIFE_STUCK : LIFE_RUNS;
 }
 
 uint64_t process_start(pid_t group)
@@ -112,7 +103,7 @@ bool process_is_stuck(pid_t group, uint64_t start)
 
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE])
 {
-    if (group <= 0 || !proc_read(group, "comm", ret, PROCESS_COMMAND_SIZE))
+    if (proc_read(group, "comm", ret, PROCESS_COMMAND_SIZE) != PROC_YES)
         snprintf(ret, PROCESS_COMMAND_SIZE, "?");
     size_t size = strlen(ret);
     if (size > 1 && ret[size - 1] == '\n')
@@ -161,7 +152,7 @@ static pid_t first_rsync(pid_t group)
 static bool runs_shell(pid_t thread)
 {
     char path[PATH_MAX];
-    if (!proc_read_link(thread, "exe", path, sizeof(path)))
+    if (proc_read_link(thread, "exe", path, sizeof(path)) != PROC_YES)
         return false;
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
     return author_is_shell(bytes_of(name, strcspn(name, " ")));     /* "bash (deleted)" after an upgrade */
@@ -194,7 +185,7 @@ struct author process_author(pid_t thread, uid_t uid, bool may_resolve)
     if (place->reads < AUTHOR_READS_MIN) {
         if (++place->reads == AUTHOR_READS_MIN) {
             for (size_t i = 0; i < ARRAY_COUNT(author_files); i++)
-                place->fds[i] = proc_open(group, author_files[i]);
+                (void)proc_open(group, author_files[i], O_RDONLY, &place->fds[i]);
             (void)reread_author(place);
         }
         read_author(place, group, uid);
@@ -207,68 +198,55 @@ struct author process_author(pid_t thread, uid_t uid, bool may_resolve)
     return place->author;
 }
 
-#define FORKED_WITHOUT_EXEC 0x40        /* PF_FORKNOEXEC */
-
-static bool system_is_fork(struct process_door *door, pid_t thread)
+static enum proc_answer system_is_fork(struct process_door *door, pid_t thread)
 {
-    char text[1024];
-    pid_t group = door->group_of(door, thread);     /* a new thread has the flag, too */
-    const char *flags = proc_read(group, "stat", text, sizeof(text)) ? proc_stat_field(text, STAT_FLAGS) : NULL;
-    return flags && strtoul(flags, NULL, 10) & FORKED_WITHOUT_EXEC;
+    struct proc_stat stat;
+    enum proc_answer answer = proc_read_stat(door->group_of(door, thread), &stat);     /* a new thread has the flag, too */
+    return answer == PROC_YES ? proc_answer_of(stat.flags & PROC_FLAG_FORKED) : answer;
 }
 
 int process_core_of(pid_t thread)
 {
-    char text[1024];
-    if (!proc_read(thread, "stat", text, sizeof(text)))
-        return -1;
-    const char *core = proc_stat_field(text, STAT_CORE);
-    return core ? (int)strtol(core, NULL, 10) : -1;
-}
-
-/* What follows name in a thread's status; NULL: it is not there. */
-static const char *read_status(pid_t thread, const char *name, char *to, size_t room)
-{
-    return proc_read(thread, "status", to, room) ? proc_labeled(to, name) : NULL;
-}
-
-bool process_is_in_group(pid_t thread, gid_t gid)
-{
-    char text[8192];
-    const char *place = read_status(thread, "\nGroups:", text, sizeof(text));
-    while (place && *place && *place != '\n') {
-        char *end;
-        unsigned long group = strtoul(place, &end, 10);
-        if (end == place || *end != ' ')        /* a space ends each, also the last */
-            return false;
-        if (group == gid)
-            return true;
-        place = end + 1;
-    }
-    return false;
+    struct proc_stat stat;
+    return proc_read_stat(thread, &stat) == PROC_YES ? stat.core : -1;
 }
 
 /* Root of another namespace has every capability there, and none here. */
-static bool is_in_our_namespace(pid_t thread)
+static enum proc_answer is_in_our_namespace(pid_t thread)
 {
-    char path[64];
-    struct stat ours, theirs;
-    snprintf(path, sizeof(path), "/proc/%d/ns/user", (int)thread);
-    return stat("/proc/self/ns/user", &ours) == 0 && stat(path, &theirs) == 0 &&
-           ours.st_ino == theirs.st_ino && ours.st_dev == theirs.st_dev;
+    char ours[32], theirs[32];
+    if (proc_read_link(getpid(), "ns/user", ours, sizeof(ours)) != PROC_YES)
+        return PROC_UNKNOWN;
+    enum proc_answer answer = proc_read_link(thread, "ns/user", theirs, sizeof(theirs));
+    return answer == PROC_YES ? proc_answer_of(strcmp(ours, theirs) == 0) : answer;
 }
 
-bool process_has_capability(pid_t thread, int capability)
+enum proc_answer process_has_capability(pid_t thread, int capability)
 {
-    char text[8192];
-    const char *set = read_status(thread, "\nCapEff:", text, sizeof(text));
-    return set && strtoull(set, NULL, 16) >> capability & 1 && is_in_our_namespace(thread);
+    struct proc_status status;
+    enum proc_answer answer = proc_read_status(thread, &status);
+    if (answer != PROC_YES)
+        return answer;
+    return status.capabilities >> capability & 1 ? is_in_our_namespace(thread) : PROC_NO;
 }
 
-static bool system_is_renaming(struct process_door *door, pid_t thread)
+static enum proc_answer system_is_renaming(struct process_door *door, pid_t thread)
 {
     (void)door;
     return intent_is_rename(thread);
+}
+
+static enum proc_answer system_is_killed(struct process_door *door, pid_t thread)
+{
+    (void)door;
+    return thread_is_killed(thread);
+}
+
+static enum proc_answer system_has_output(struct process_door *door, pid_t thread)
+{
+    struct stat link;
+    (void)door;
+    return proc_attributes(thread, "fd/1", &link);
 }
 
 static struct intent_call system_call_of(struct process_door *door, pid_t thread)
@@ -277,59 +255,58 @@ static struct intent_call system_call_of(struct process_door *door, pid_t thread
     return intent_call_of(thread);
 }
 
-/* Returns the number behind label in the fdinfo of a descriptor; 0: there is none. A stat of the descriptor would be a
- * request to ourselves. */
-static uint64_t descriptor_field(pid_t id, const char *fd, const char *label)
-{
-    char name[NAME_MAX + 16], text[256];
-    snprintf(name, sizeof(name), "fdinfo/%s", fd);
-    const char *number = proc_read(id, name, text, sizeof(text)) ? proc_labeled(text, label) : NULL;
-    return number ? strtoull(number, NULL, 10) : 0;
-}
-
-static DIR *open_descriptors(pid_t id)
-{
-    char path[48];
-    snprintf(path, sizeof(path), "/proc/%d/fd", (int)id);
-    return opendir(path);
-}
-
 /* Reads "status", because the process may be in execve(2) (descriptors.h, D1). */
 static pid_t system_parent_of(struct process_door *door, pid_t group)
 {
-    char text[512];
-    const char *parent = read_status(group, "\nPPid:", text, sizeof(text));
+    struct proc_status status;
+    enum proc_answer answer = proc_read_status(group, &status);
     (void)door;
-    if (!parent)
-        return kill(group, 0) != 0 && errno == ESRCH ? -1 : 0;
-    return proc_labeled(text, "\nState:\tZ") ? -1 : (pid_t)strtol(parent, NULL, 10);
+    if (answer == PROC_UNKNOWN)
+        return 0;
+    return answer == PROC_NO || status.is_zombie ? -1 : status.parent;
 }
 
-static bool is_attached(pid_t id, uint64_t mount)
+/* Reads the fdinfo, because a stat of the descriptor would be a request to ourselves. */
+static enum proc_answer is_detached(pid_t id, int number)
 {
+    char name[32], text[4096];
+    snprintf(name, sizeof(name), "fdinfo/%d", number);
+    if (proc_read(id, name, text, sizeof(text)) == PROC_NO)
+        return PROC_NO;
+    const char *mount = proc_labeled(text, "\nmnt_id:");
     struct mount_table table;
-    bool found = !mount_table_take_file(mount_table_open(id), &table) || mount_table_find_id(&table, mount);
+    if (!mount || !mount_table_take_file(mount_table_open(id), &table))
+        return PROC_UNKNOWN;
+    bool is_attached = mount_table_find_id(&table, strtoull(mount, NULL, 10)) != NULL;
     mount_table_release(&table);
-    return found;
+    return proc_answer_of(!is_attached);
 }
 
-bool process_has_detached(pid_t thread, struct bytes name)
+struct detached_search {
+    pid_t thread;
+    struct bytes name;
+    enum proc_answer answer;
+};
+
+static void check_detached(void *context, int number, const char *target)
 {
-    DIR *folder = open_descriptors(thread);
-    bool found = false;
-    for (const struct dirent *entry; folder && !found && (entry = readdir(folder)) != NULL;) {
-        char path[PATH_MAX];
-        ssize_t size = readlinkat(dirfd(folder), entry->d_name, path, sizeof(path) - 1);
-        path[size > 0 ? size : 0] = 0;
-        char *base = strrchr(path, '/'), *mark = strstr(path, " (deleted)");
-        if (mark)
-            *mark = 0;
-        found = base && bytes_equal(bytes_of_text(base + 1), name) &&
-                !is_attached(thread, descriptor_field(thread, entry->d_name, "\nmnt_id:"));
-    }
-    if (folder)
-        closedir(folder);
-    return found;
+    struct detached_search *search = context;
+    const char *slash = strrchr(target, '/');
+    if (!slash || search->answer == PROC_YES)
+        return;
+    const char *base = slash + 1, *mark = strstr(base, " (deleted)");
+    if (!bytes_equal(bytes_of(base, mark ? (size_t)(mark - base) : strlen(base)), search->name))
+        return;
+    enum proc_answer answer = is_detached(search->thread, number);
+    if (answer != PROC_NO)
+        search->answer = answer;
+}
+
+enum proc_answer process_has_detached(pid_t thread, struct bytes name)
+{
+    struct detached_search search = {thread, name, PROC_NO};
+    enum proc_answer listed = proc_each_descriptor(thread, check_detached, &search);
+    return listed == PROC_UNKNOWN && search.answer == PROC_NO ? PROC_UNKNOWN : search.answer;
 }
 
 struct process_door *process_system(void)
@@ -338,7 +315,7 @@ struct process_door *process_system(void)
         .group_of = system_group_of, .is_member = system_is_member, .is_renaming = system_is_renaming,
         .call_of = system_call_of, .parent_of = system_parent_of, .is_fork = system_is_fork,
         .descriptors_of = descriptors_find, .children_of = descriptors_children,
-        .last_process = descriptors_last_process, .is_killed = descriptors_are_killed};
+        .last_process = descriptors_last_process, .is_killed = system_is_killed, .has_output = system_has_output};
     return &door;
 }
 

@@ -26,18 +26,20 @@ struct process_door {
     pid_t (*group_of)(struct process_door *door, pid_t thread);
     bool (*is_member)(struct process_door *door, pid_t group, pid_t thread);
     /* Whether the thread is in a rename(2). */
-    bool (*is_renaming)(struct process_door *door, pid_t thread);
+    enum proc_answer (*is_renaming)(struct process_door *door, pid_t thread);
     struct intent_call (*call_of)(struct process_door *door, pid_t thread);
     /* 0: it has none, or that is not known. Negative: the process has ended. */
     pid_t (*parent_of)(struct process_door *door, pid_t group);
     /* Whether the process has not called execve(2) since its fork(2), and so may have its parent's maps. The thread
      * must be waiting for another request than FLUSH (descriptors.h, D1). */
-    bool (*is_fork)(struct process_door *door, pid_t thread);
-    /* The next four are described in descriptors.h. */
+    enum proc_answer (*is_fork)(struct process_door *door, pid_t thread);
+    /* The next three are described in descriptors.h. */
     struct descriptors (*descriptors_of)(struct process_door *door, pid_t thread, const struct descriptors_query *query);
-    size_t (*children_of)(struct process_door *door, pid_t group, pid_t *ret, size_t max);
+    struct children (*children_of)(struct process_door *door, pid_t group, pid_t *ret, size_t max);
     pid_t (*last_process)(struct process_door *door);
-    bool (*is_killed)(struct process_door *door, pid_t thread);
+    enum proc_answer (*is_killed)(struct process_door *door, pid_t thread);     /* killed.h */
+    /* Whether its standard output is open. */
+    enum proc_answer (*has_output)(struct process_door *door, pid_t thread);
 };
 
 struct process_door *process_system(void);
@@ -52,14 +54,12 @@ uint64_t process_start(pid_t group);
 /* Whether the process that began then has died, and a thread of it has not come back from the kernel. */
 bool process_is_stuck(pid_t group, uint64_t start);
 
-/* Whether gid is one of the thread's supplementary groups. Reads /proc; false for a thread that is not visible. */
-bool process_is_in_group(pid_t thread, gid_t gid);
-/* Whether the thread has an effective capability (capabilities(7)) in our own user namespace. The same. */
-bool process_has_capability(pid_t thread, int capability);
+/* Whether the thread has an effective capability (capabilities(7)) in our own user namespace. */
+enum proc_answer process_has_capability(pid_t thread, int capability);
 
 /* Whether the thread has a descriptor of a file with this name on a mount that was detached, as that of a dead daemon is.
  * Reads /proc. */
-bool process_has_detached(pid_t thread, struct bytes name);
+enum proc_answer process_has_detached(pid_t thread, struct bytes name);
 #define PROCESS_COMMAND_SIZE 17
 /* The name of its command, with "?" for control characters; "?" when it is gone. */
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE]);

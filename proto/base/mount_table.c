@@ -5,6 +5,7 @@
 #include <sys/sysmacros.h>
 
 #include "proto/base/mem.h"
+#include "proto/base/proc.h"
 
 #define OUR_TYPE "fuse.concordfs"
 
@@ -65,10 +66,10 @@ static bool parse_line(char *line, struct mount_entry *ret)
 
 FILE *mount_table_open(pid_t thread)
 {
-    char path[48] = "/proc/self/mountinfo";
-    if (thread)
-        snprintf(path, sizeof(path), "/proc/%d/mountinfo", (int)thread);
-    return fopen(path, "re");
+    FILE *file;
+    if (!thread)
+        return fopen("/proc/self/mountinfo", "re");
+    return proc_open_stream(thread, "mountinfo", &file) == PROC_YES ? file : NULL;
 }
 
 bool mount_table_take_file(FILE *file, struct mount_table *ret)

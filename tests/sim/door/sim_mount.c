@@ -26,10 +26,10 @@ static bool sim_is_member(struct process_door *door, pid_t group, pid_t thread)
     return thread / 100 * 100 == group;
 }
 
-static bool sim_is_renaming(struct process_door *door, pid_t thread)
+static enum proc_answer sim_is_renaming(struct process_door *door, pid_t thread)
 {
     (void)thread;
-    return of_processes(door)->is_renaming;
+    return proc_answer_of(of_processes(door)->is_renaming);
 }
 
 static struct intent_call sim_call_of(struct process_door *door, pid_t thread)
@@ -43,23 +43,23 @@ static pid_t sim_parent_of(struct process_door *door, pid_t group)
     return sim_process(of_processes(door), group)->parent;
 }
 
-static bool sim_is_fork(struct process_door *door, pid_t thread) { return sim_parent_of(door, thread) > 0; }
+static enum proc_answer sim_is_fork(struct process_door *door, pid_t thread) { return proc_answer_of(sim_parent_of(door, thread) > 0); }
 
 static struct descriptors sim_descriptors_of(struct process_door *door, pid_t thread, const struct descriptors_query *query)
 {
     const struct sim_process *process = sim_process(of_processes(door), thread);
     unsigned count = query->scope != SCOPE_ALL && !process->number ? 0 : process->descriptors;
     return (struct descriptors){process->scan, count < query->enough ? count : query->enough,
-                                process->number ? process->number : 3};
+                                process->number ? process->number : 3, process->refused, false};
 }
 
-static size_t sim_children_of(struct process_door *door, pid_t group, pid_t *ret, size_t max)
+static struct children sim_children_of(struct process_door *door, pid_t group, pid_t *ret, size_t max)
 {
     size_t count = 0;
     for (pid_t child = 5000000; child < 5001600 && count < max; child += 100)
         if (sim_parent_of(door, child) == group)
             ret[count++] = child;
-    return count;
+    return (struct children){.count = count};
 }
 
 static pid_t sim_last_process(struct process_door *door)
@@ -68,9 +68,14 @@ static pid_t sim_last_process(struct process_door *door)
     return 0;
 }
 
-static bool sim_is_killed(struct process_door *door, pid_t thread)
+static enum proc_answer sim_is_killed(struct process_door *door, pid_t thread)
 {
-    return sim_process(of_processes(door), thread)->is_killed;
+    return proc_answer_of(sim_process(of_processes(door), thread)->is_killed);
+}
+
+static enum proc_answer sim_has_output(struct process_door *door, pid_t thread)
+{
+    return proc_answer_of(!sim_process(of_processes(door), thread)->has_closed_output);
 }
 
 /* ---- life ---- */
@@ -123,7 +128,7 @@ void sim_mount_init(struct sim_mount *mount)
     mount->loop = (struct fs_loop){.set_alarm = sim_set_alarm, .submit = sim_submit, .say = sim_say};
     mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_is_renaming, sim_call_of,
                                              sim_parent_of, sim_is_fork, sim_descriptors_of, sim_children_of,
-                                             sim_last_process, sim_is_killed};
+                                             sim_last_process, sim_is_killed, sim_has_output};
     open_fs(mount);
 }
 

@@ -19,7 +19,8 @@ struct sim_process {
     unsigned descriptors;       /* of any file, after the close that is being reported */
     int number;                 /* of these; 0: one above 2 */
     enum descriptors_scan scan;
-    bool is_killed;
+    uint64_t refused;           /* with SCAN_PARTIAL */
+    bool is_killed, has_closed_output;
     struct intent_call call;    /* CALL_UNASKED: unknown */
 };
 

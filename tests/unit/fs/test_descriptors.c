@@ -10,6 +10,7 @@
 
 #include "fs/tree/descriptors.h"
 #include "fs/tree/intent.h"
+#include "fs/tree/killed.h"
 #include "proto/base/check.h"
 
 static struct descriptors_query query_for(int fd)
@@ -42,7 +43,7 @@ static void end_child(pid_t child, int signal, bool is_killed)
     siginfo_t info;
     assert_int_equal(kill(child, signal), 0);
     assert_int_equal(waitid(P_PID, (id_t)child, &info, WEXITED | WNOWAIT), 0);
-    assert_int_equal(descriptors_are_killed(NULL, child), is_killed);
+    assert_int_equal(thread_is_killed(child), proc_answer_of(is_killed));
     struct descriptors_query query = {.access = O_WRONLY, .enough = 1};
     assert_int_equal(descriptors_find(NULL, child, &query).scan, SCAN_EXITING);
     assert_int_equal(waitpid(child, NULL, 0), child);
@@ -97,6 +98,9 @@ static void the_search_in_many_descriptors_is_bounded(void **state)
     struct descriptors found = descriptors_find(NULL, getpid(), &query);
     assert_int_equal(found.scan, SCAN_PARTIAL);
     assert_int_equal(found.count, 0);
+    query.is_thorough = true;
+    assert_int_equal(descriptors_find(NULL, getpid(), &query).count, 1);
+    query.is_thorough = false;
     query.hint = fd;
     assert_int_equal(descriptors_find(NULL, getpid(), &query).count, 1);
     for (size_t i = 0; i < ARRAY_COUNT(others); i++)
@@ -112,11 +116,13 @@ static void children_are_found_and_their_deaths_told_apart(void **state)
     query.scope = SCOPE_STANDARD;
     assert_int_equal(descriptors_find(NULL, idle, &query).count, 0);
     assert_int_equal(descriptors_find(NULL, job, &query).number, STDOUT_FILENO);
-    assert_int_equal(descriptors_children(NULL, getpid(), found, ARRAY_COUNT(found)), 2);
-    assert_int_equal(descriptors_children(NULL, getpid(), found, 1), 1);
+    assert_int_equal(descriptors_children(NULL, getpid(), found, ARRAY_COUNT(found)).count, 2);
+    assert_false(descriptors_children(NULL, getpid(), found, ARRAY_COUNT(found)).is_partial);
+    assert_true(descriptors_children(NULL, getpid(), found, 1).is_partial);
+    assert_int_equal(descriptors_children(NULL, getpid(), found, 1).count, 1);
     assert_int_equal(found[0], job);
     assert_true(descriptors_last_process(NULL) > 0);
-    assert_false(descriptors_are_killed(NULL, idle));
+    assert_int_equal(thread_is_killed(idle), PROC_NO);
     end_child(idle, SIGTERM, false);
     end_child(job, SIGKILL, true);
     close(fd);
@@ -134,7 +140,7 @@ static void the_truncation_of_a_waiting_open_is_seen(void **state)
         pid_t child = fork();
         if (child == 0)
             _exit(open(path, O_WRONLY | flags) < 0);
-        for (int i = 0; i < 10000 && !intent_is_open(child); i++)
+        for (int i = 0; i < 10000 && intent_is_open(child) != PROC_YES; i++)
             usleep(1000);
         assert_int_equal(intent_call_of(child).kind, flags ? CALL_OPEN_TRUNCATING : CALL_OPEN);
         end_child(child, SIGKILL, true);

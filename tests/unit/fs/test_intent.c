@@ -45,7 +45,8 @@ static void test_renames(void **state)
     assert_true(intent_renames(text));
     snprintf(text, sizeof(text), "%ld 0xffffff9c 0x7fff\n", (long)SYS_unlinkat);
     assert_false(intent_renames(text) || intent_renames("running\n") || intent_renames(""));
-    assert_false(intent_is_rename(0) || intent_is_rename((pid_t)syscall(SYS_gettid)));
+    assert_int_equal(intent_is_rename(0), PROC_UNKNOWN);
+    assert_int_equal(intent_is_rename((pid_t)syscall(SYS_gettid)), PROC_NO);
 }
 
 static void test_other_texts(void **state)
@@ -54,7 +55,7 @@ static void test_other_texts(void **state)
     static const char *const texts[] = {"", "running\n", "-1 0x7ffc 0x0\n", "x", "0x", "\n"};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         assert_false(intent_in_syscall(texts[i]));
-    assert_false(intent_is_change(0));
+    assert_int_equal(intent_is_change(0), PROC_UNKNOWN);
     assert_false(intent_is_change(5000100));                    /* no thread has that number */
     assert_false(intent_is_change((pid_t)syscall(SYS_gettid))); /* it reads */
 }

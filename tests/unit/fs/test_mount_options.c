@@ -60,6 +60,13 @@ static void refused(void **state)
     }
 }
 
+static bool stops(const char *text, bool handled_counts)
+{
+    struct proc_status status;
+    (void)proc_parse_status(text, &status);
+    return interrupt_in_status(&status, handled_counts);
+}
+
 static void signals_that_mean_stop(void **state)
 {
     (void)state;
@@ -80,12 +87,12 @@ static void signals_that_mean_stop(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char text[256];
         snprintf(text, sizeof(text), form, cases[i].own, cases[i].shared, cases[i].blocked);
-        assert_int_equal(interrupt_in_status(text, true), cases[i].stops);
+        assert_int_equal(stops(text, true), cases[i].stops);
     }
-    assert_false(interrupt_in_status("", true));
-    assert_true(interrupt_in_status("\nShdPnd:\t2000\nSigCgt:\t2000\n", true));
-    assert_false(interrupt_in_status("\nShdPnd:\t2000\nSigCgt:\t2000\n", false));
-    assert_true(interrupt_in_status("\nShdPnd:\t2100\nSigCgt:\t2000\n", false));
+    assert_false(stops("", true));
+    assert_true(stops("\nShdPnd:\t2000\nSigCgt:\t2000\n", true));
+    assert_false(stops("\nShdPnd:\t2000\nSigCgt:\t2000\n", false));
+    assert_true(stops("\nShdPnd:\t2100\nSigCgt:\t2000\n", false));
 }
 
 static void a_list_of_endpoints_keeps_its_commas(void **state)

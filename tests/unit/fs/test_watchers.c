@@ -1,14 +1,13 @@
-/* Who watches, read from a folder that looks like /proc. */
+/* Who watches, read from /proc. */
 #include "tests/test.h"
 
+#include <sys/inotify.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "fs/kernel/watchers.h"
-#include "proto/base/mem.h"
 
-#define OURS makedev(0, 0x31)
 #define LINE(ino, device)                                                                            \
     "inotify wd:1 ino:" ino " sdev:" device " mask:fce ignored_mask:0 fhandle-bytes:c "              \
     "fhandle-type:81 f_handle:000000000100000007000000\n"
@@ -41,26 +40,6 @@ static void test_lines(void **state)
     assert_false(watcher_parse("", &watcher, &device));
 }
 
-/* A process with one descriptor. */
-static void make_process(const char *folder, const char *pid, const char *link, const char *lines)
-{
-    const char *const names[] = {"", "/fd", "/fdinfo"};
-    for (size_t i = 0; i < 3; i++) {
-        char *path = mem_xformat("%s/%s%s", folder, pid, names[i]);
-        assert_int_equal(mkdir(path, 0700), 0);
-        free(path);
-    }
-    char *path = mem_xformat("%s/%s/fd/3", folder, pid);
-    assert_int_equal(symlink(link, path), 0);
-    free(path);
-    path = mem_xformat("%s/%s/fdinfo/3", folder, pid);
-    FILE *file = fopen(path, "w");
-    assert_non_null(file);
-    fprintf(file, "pos:\t0\n%s", lines);
-    fclose(file);
-    free(path);
-}
-
 static size_t count(const struct watchers *watchers, uint64_t ino)
 {
     size_t found = 0;
@@ -72,28 +51,32 @@ static size_t count(const struct watchers *watchers, uint64_t ino)
 static void test_a_look(void **state)
 {
     (void)state;
-    char *folder = test_folder_new();
-    struct watchers *watchers = watchers_new(folder);
+    struct stat twice, once, never;
+    assert_int_equal(stat("/proc/self/fd", &twice) | stat("/proc/self/ns", &once) | stat("/proc/self/task", &never), 0);
+    struct watchers *watchers = watchers_new(false);
     assert_int_equal(watchers_due_ms(watchers), 0);
-    assert_int_equal(count(watchers, 0x2f), 0);
-    make_process(folder, "12", "anon_inode:inotify", LINE("2f", "31") LINE("30", "31") LINE("2f", "32"));
-    make_process(folder, "13", "anon_inode:inotify", LINE("2f", "31") LINE("1", "31"));
-    make_process(folder, "14", "anon_inode:[eventfd]", LINE("40", "31"));
-    make_process(folder, "self", "anon_inode:inotify", LINE("41", "31"));
-    watchers_look(watchers, OURS);
+    assert_int_equal(count(watchers, twice.st_ino), 0);
+    int first = inotify_init(), second = inotify_init();
+    assert_true(inotify_add_watch(first, "/proc/self/fd", IN_MODIFY) > 0);
+    assert_true(inotify_add_watch(first, "/proc/self/ns", IN_MODIFY) > 0);
+    assert_true(inotify_add_watch(second, "/proc/self/fd", IN_MODIFY) > 0);
+    watchers_look(watchers, twice.st_dev);
     assert_true(watchers_due_ms(watchers) > 0);
-    assert_int_equal(count(watchers, 0x2f), 2);
-    assert_int_equal(count(watchers, 0x30), 1);
-    assert_int_equal(count(watchers, 1), 1);
-    assert_int_equal(count(watchers, 0x40) + count(watchers, 0x41) + count(watchers, 0x31), 0);
-    watchers_look(watchers, makedev(0, 0x32));
-    assert_int_equal(count(watchers, 0x2f), 1);
+    assert_int_equal(count(watchers, twice.st_ino), 2);
+    assert_int_equal(count(watchers, once.st_ino), 1);
+    assert_int_equal(count(watchers, never.st_ino), 0);
+    watchers_look(watchers, twice.st_dev + 1);
+    assert_int_equal(count(watchers, twice.st_ino), 0);
+
+    struct rlimit limit;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+    watchers_look(watchers, twice.st_dev);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_true(watchers_are_partial(watchers));
     watchers_free(watchers);
-    watchers = watchers_new("/there is no such folder");
-    watchers_look(watchers, OURS);
-    assert_int_equal(count(watchers, 0x2f), 0);
-    watchers_free(watchers);
-    test_folder_remove(folder);
+    close(first);
+    close(second);
 }
 
 int main(void)

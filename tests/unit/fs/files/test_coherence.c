@@ -431,6 +431,68 @@ static void a_rename_onto_itself_does_nothing(void **state)
     assert_value(mount, "/f", "text");
 }
 
+/* ---- files that a separate lock file guards ---- */
+
+static struct sim_file write_guarded(struct sim_mount *mount, const char *key, pid_t pid,
+                                     const char *text)
+{
+    kv_direct_other_put(&mount->direct, key, "old");
+    struct sim_file file = open_as(mount, key + 1, O_WRONLY | O_TRUNC, pid);
+    if (*text)
+        assert_int_equal(sim_write(mount, &file, 0, text), 0);
+    return file;
+}
+
+static void an_unlock_saves_only_what_its_process_began_under_it(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/guard", "");
+    struct sim_file guard = open_as(mount, "guard", O_RDWR, FIRST);
+    (void)write_guarded(mount, "/earlier", FIRST, "half");
+    assert_int_equal(lock_range(mount, &guard, F_WRLCK, 0, 1), 0);
+    (void)write_guarded(mount, "/own", FIRST, "new");
+    (void)write_guarded(mount, "/unwritten", FIRST, "");
+    (void)write_guarded(mount, "/foreign", SECOND, "half");
+    assert_int_equal(lock_range(mount, &guard, F_WRLCK, 5, 1), 0);
+    assert_int_equal(lock_range(mount, &guard, F_UNLCK, 5, 1), 0);
+    assert_value(mount, "/own", "old");
+    assert_int_equal(lock(mount, &guard, F_WRLCK), 0);
+    assert_int_equal(lock(mount, &guard, F_UNLCK), 0);
+    assert_value(mount, "/own", "new");
+    assert_value(mount, "/earlier", "old");
+    assert_value(mount, "/unwritten", "old");
+    assert_value(mount, "/foreign", "old");
+}
+
+static void neither_a_read_lock_nor_a_killed_holder_saves_other_files(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/guard", "");
+    struct sim_file guard = open_as(mount, "guard", O_RDWR, FIRST);
+    for (int is_killed = 0; is_killed <= 1; is_killed++) {
+        assert_int_equal(lock(mount, &guard, is_killed ? F_WRLCK : F_RDLCK), 0);
+        (void)write_guarded(mount, "/own", FIRST, "half");
+        sim_process(mount, FIRST)->is_killed = is_killed;
+        assert_int_equal(lock(mount, &guard, F_UNLCK), 0);
+        assert_value(mount, "/own", "old");
+    }
+}
+
+static void an_unlock_ends_the_wait_for_orphans(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/guard", "");
+    struct sim_file guard = open_as(mount, "guard", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &guard, F_WRLCK), 0);
+    struct sim_file file = write_guarded(mount, "/output", SECOND, "new");
+    *sim_process(mount, P3) = (struct sim_process){.parent = SECOND, .descriptors = 1, .number = 1};
+    sim_process(mount, SECOND)->scan = SCAN_EXITING;
+    assert_int_equal(sim_flush(mount, &file, SECOND), 0);
+    assert_value(mount, "/output", "old");
+    assert_int_equal(lock(mount, &guard, F_UNLCK), 0);
+    assert_value(mount, "/output", "new");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -458,6 +520,9 @@ int main(void)
         WITH_FILES(lmdb_is_known_by_the_content_of_its_lock_file),
         WITH_FILES(a_lock_file_that_is_removed_twice_during_an_open_has_no_links),
         WITH_FILES(a_rename_onto_itself_does_nothing),
+        WITH_FILES(an_unlock_saves_only_what_its_process_began_under_it),
+        WITH_FILES(neither_a_read_lock_nor_a_killed_holder_saves_other_files),
+        WITH_FILES(an_unlock_ends_the_wait_for_orphans),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -343,6 +343,159 @@ static void a_write_fails_once_its_save_is_bound_to_fail(void **state)
     }
 }
 
+/* ---- orphans ---- */
+
+static void exit_process(struct sim_mount *mount, const struct sim_file *file, pid_t pid)
+{
+    sim_process(mount, pid)->descriptors = 0;
+    sim_process(mount, pid)->scan = SCAN_EXITING;
+    assert_int_equal(sim_flush(mount, file, pid), 0);
+}
+
+/* P1 writes text and exits. Returns the file as its child P2 has it. */
+static struct sim_file leave_orphan(struct sim_mount *mount, const char *text)
+{
+    struct sim_file file = begin_rewrite(mount, P1, text);
+    *sim_process(mount, P2) = (struct sim_process){.parent = P1, .descriptors = 1, .number = 1};
+    exit_process(mount, &file, P1);
+    assert_value(mount, "/f", "old");
+    file.pid = P2;
+    return file;
+}
+
+static void strangers_wait_for_the_save_that_an_orphan_delays(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = leave_orphan(mount, "newer");
+    assert_size(mount, &file, 3);
+    struct sim_call *call = sim_mount_send(
+        mount, &(struct kernel_request){.kind = KERNEL_GETATTR, .node = file.node, .pid = P3});
+    pass_time(mount);
+    assert_value(mount, "/f", "newer");
+    pass_time(mount);
+    assert_int_equal(sim_mount_wait(mount, call), 0);
+    assert_int_equal(mount->attr.st_size, 5);
+    kv_direct_other_put(&mount->direct, "/f", "corrected");
+    exit_process(mount, &file, P2);
+    release(mount, &file);
+    assert_value(mount, "/f", "corrected");
+    assert_int_equal(conflicts_count(mount->fs), 0);
+}
+
+static void a_closed_output_leaves_orphans_and_a_restored_one_does_not(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (int closes = 0; closes <= 1; closes++) {
+        struct sim_file file = begin_rewrite(mount, P1, "a");
+        *sim_process(mount, P2) = (struct sim_process){.parent = P1, .descriptors = 1, .number = 1};
+        sim_process(mount, P1)->has_closed_output = closes;
+        assert_after_flush(mount, &file, P1, "old");
+        pass_time(mount);
+        assert_value(mount, "/f", closes ? "a" : "old");
+        release(mount, &file);
+    }
+}
+
+static void the_orphan_of_an_unwritten_rewrite_is_awaited(void **state)
+{
+    struct sim_mount *mount = *state;
+    (void)leave_orphan(mount, "");
+    pass_time(mount);
+    assert_value(mount, "/f", "old");
+}
+
+static void an_orphan_whose_child_writes_is_awaited(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = leave_orphan(mount, "a");
+    sim_process(mount, P3)->parent = P2;
+    file.pid = P3;
+    assert_int_equal(sim_write(mount, &file, 1, "b"), 0);
+    exit_process(mount, &file, P3);
+    pass_time(mount);
+    assert_value(mount, "/f", "old");
+    exit_process(mount, &file, P2);
+    assert_value(mount, "/f", "ab");
+}
+
+static void a_killed_orphan_discards_nothing(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = leave_orphan(mount, "a");
+    sim_process(mount, P2)->is_killed = true;
+    exit_process(mount, &file, P2);
+    assert_value(mount, "/f", "a");
+}
+
+static void the_orphan_of_a_killed_writer_saves_nothing(void **state)
+{
+    struct sim_mount *mount = *state;
+    sim_process(mount, P1)->is_killed = true;
+    struct sim_file file = leave_orphan(mount, "half");
+    pass_time(mount);
+    exit_process(mount, &file, P2);
+    assert_value(mount, "/f", "old");
+}
+
+static void late_output_follows_an_append_and_spares_a_rewrite(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (int rewrites = 0; rewrites <= 1; rewrites++) {
+        struct sim_file file = leave_orphan(mount, "a");
+        pass_time(mount);
+        struct sim_file next = open_as(mount, "f", O_WRONLY | (rewrites ? O_TRUNC : O_APPEND), P3);
+        assert_int_equal(sim_write(mount, &next, !rewrites, "next"), 0);
+        assert_int_equal(sim_flush(mount, &next, P3), 0);
+        release(mount, &next);
+        (void)sim_write(mount, &file, 1, "b");
+        sim_process(mount, P2)->descriptors = 0;
+        (void)sim_flush(mount, &file, P2);
+        release(mount, &file);
+        assert_value(mount, "/f", rewrites ? "next" : "anextb");
+        assert_int_equal(conflicts_count(mount->fs), rewrites);
+    }
+}
+
+static void output_whose_save_fails_is_kept_and_spares_a_correction(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = leave_orphan(mount, "a");
+    mount->direct.refuse_writes = ERR_NO_LEADER;
+    pass_time(mount);
+    assert_int_equal(conflicts_count(mount->fs), 1);
+    mount->direct.refuse_writes = ERR_OK;
+    kv_direct_other_put(&mount->direct, "/f", "corrected");
+    release(mount, &file);
+    assert_value(mount, "/f", "corrected");
+    assert_int_equal(conflicts_count(mount->fs), 1);
+}
+
+static void a_stop_saves_what_only_orphans_delay(void **state)
+{
+    struct sim_mount *mount = *state;
+    (void)leave_orphan(mount, "a");
+    fs_stop(mount->fs);
+    sim_mount_settle(mount);
+    assert_value(mount, "/f", "a");
+}
+
+/* ---- refused descriptors ---- */
+
+static void a_new_descriptor_of_an_unknown_file_delays_the_save(void **state)
+{
+    struct sim_mount *mount = *state;
+    mount->fs->sight = FS_SIGHT_NO_DESCRIPTORS;
+    for (int duplicates = 0; duplicates <= 1; duplicates++) {
+        *sim_process(mount, P1) =
+            (struct sim_process){.scan = SCAN_PARTIAL, .refused = descriptors_bit(2)};
+        struct sim_file file = begin_rewrite(mount, P1, "a");
+        sim_process(mount, P1)->refused |= duplicates ? descriptors_bit(4) : 0;
+        assert_after_flush(mount, &file, P1, duplicates ? "old" : "a");
+        release(mount, &file);
+        assert_value(mount, "/f", "a");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -364,6 +517,16 @@ int main(void)
         WITH_FILES(a_read_saves_the_appends_that_it_reaches),
         WITH_FILES(output_continues_after_what_another_host_has_appended),
         WITH_FILES(a_write_fails_once_its_save_is_bound_to_fail),
+        WITH_FILES(strangers_wait_for_the_save_that_an_orphan_delays),
+        WITH_FILES(a_closed_output_leaves_orphans_and_a_restored_one_does_not),
+        WITH_FILES(the_orphan_of_an_unwritten_rewrite_is_awaited),
+        WITH_FILES(an_orphan_whose_child_writes_is_awaited),
+        WITH_FILES(a_killed_orphan_discards_nothing),
+        WITH_FILES(the_orphan_of_a_killed_writer_saves_nothing),
+        WITH_FILES(late_output_follows_an_append_and_spares_a_rewrite),
+        WITH_FILES(output_whose_save_fails_is_kept_and_spares_a_correction),
+        WITH_FILES(a_stop_saves_what_only_orphans_delay),
+        WITH_FILES(a_new_descriptor_of_an_unknown_file_delays_the_save),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,152 @@
+#include "fs/open/orphans.h"
+
+#include "fs/open/rewrite.h"
+#include "fs/open/user_search.h"
+#include "proto/base/check.h"
+
+static bool is_timed(enum orphans_state state)
+{
+    return state == ORPHANS_WATCHING || state == ORPHANS_WAITING;
+}
+
+static void start_timer(struct image *image)
+{
+    CHECK(is_timed(image->orphans.state));
+    fs_timer_set(image->handles->fs, &image->orphans.timer,
+                 image->orphans.state == ORPHANS_WAITING ? ORPHANS_WAIT_MS : ORPHANS_WATCH_MS);
+}
+
+static void enter(struct image *image, enum orphans_state state)
+{
+    struct orphans *orphans = &image->orphans;
+    struct orphan_waits *waits = &image->handles->orphan_waits;
+    if (state == orphans->state)
+        return;
+    CHECK(state != ORPHANS_SAVING || orphans->state == ORPHANS_WAITING);
+    CHECK(state != ORPHANS_FAILED || orphans->state == ORPHANS_SAVING);
+    CHECK(!is_timed(orphans->state) || waits->images > 0);
+    if (orphans->state == ORPHANS_WAITING && !list_is_empty(&waits->ops))
+        fs_timer_set(image->handles->fs, &waits->wake, 0);
+    waits->images = waits->images - is_timed(orphans->state) + is_timed(state);
+    orphans->state = state;
+    if (is_timed(state))
+        start_timer(image);
+    else
+        fs_timer_cancel(&orphans->timer);
+}
+
+static bool has_output_to_save(const struct image *image)
+{
+    return image_is_rewrite(image) && image_is_written(image) && !image->refused &&
+           !image->is_interrupted;
+}
+
+/* If the last orphan ends during the wait, its close saves, and the requests wait for that. */
+static enum orphans_state wanted_state(const struct image *image)
+{
+    enum orphans_state state = image->orphans.state;
+    if (state == ORPHANS_SAVING)
+        return state;
+    if (!has_output_to_save(image))
+        return ORPHANS_NONE;
+    struct users_census census = users_count(image);
+    if (census.certain)
+        return ORPHANS_NONE;
+    if (state == ORPHANS_FAILED)
+        return state;
+    if (census.doubtful)
+        return census.orphans ? ORPHANS_WATCHING : ORPHANS_NONE;
+    return census.orphans || state == ORPHANS_WAITING ? ORPHANS_WAITING : ORPHANS_NONE;
+}
+
+void orphans_update(struct image *image)
+{
+    enter(image, wanted_state(image));
+}
+
+static bool is_waiting(struct image *image)
+{
+    if (image->orphans.state == ORPHANS_WATCHING)
+        user_search_review(image);
+    if (is_timed(image->orphans.state))
+        orphans_update(image);
+    return image->orphans.state == ORPHANS_WAITING;
+}
+
+/* ---- the save ---- */
+
+bool orphans_save(struct image *image)
+{
+    if (!is_waiting(image) || save_is_running(&image->save))
+        return false;
+    enter(image, ORPHANS_SAVING);
+    image->orphans.have_outlived = true;
+    image_save_released(image);
+    return true;
+}
+
+void orphans_on_saved(struct image *image, enum err_code code)
+{
+    if (image->orphans.state == ORPHANS_SAVING) {
+        enter(image, code == ERR_OK ? ORPHANS_NONE : ORPHANS_FAILED);
+        if (code != ERR_OK)
+            image->merge = MERGE_NEVER; /* O2 */
+    }
+    orphans_update(image);
+}
+
+static void on_timer(struct fs_timer *timer)
+{
+    struct image *image = container_of(timer, struct image, orphans.timer);
+    start_timer(image); /* in case the state stays */
+    if (image->orphans.state == ORPHANS_WAITING)
+        (void)orphans_save(image);
+    else
+        (void)is_waiting(image);
+}
+
+void orphans_init(struct image *image)
+{
+    fs_timer_init(&image->orphans.timer, on_timer);
+}
+
+void orphans_release(struct image *image)
+{
+    enter(image, ORPHANS_NONE);
+}
+
+/* ---- requests that wait ---- */
+
+bool orphans_await(struct fs_op *op, const struct node *node, op_step step)
+{
+    struct orphan_waits *waits = &op->task.fs->handles->orphan_waits;
+    if (!waits->images || op->task.fs->stopping)
+        return false;
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
+        if (!is_waiting(image) || rewrite_has_relative(image, callers_process(op))) /* O1 */
+            continue;
+        op->step = step;
+        op_park(op, &waits->ops, op_cancel_with_eintr);
+        return true;
+    }
+    return false;
+}
+
+static void on_wake(struct fs_timer *timer)
+{
+    ops_resume(&container_of(timer, struct orphan_waits, wake)->ops, ERR_OK);
+}
+
+void orphan_waits_init(struct orphan_waits *waits)
+{
+    list_init(&waits->ops);
+    fs_timer_init(&waits->wake, on_wake);
+}
+
+void orphan_waits_release(struct orphan_waits *waits)
+{
+    CHECK(waits->images == 0);
+    CHECK(list_is_empty(&waits->ops));
+    fs_timer_cancel(&waits->wake);
+}

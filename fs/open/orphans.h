@@ -1,0 +1,70 @@
+/* Saves the output of a command that has ended, although a child that it has left behind still has
+ * the file open: the sleep of a progress loop or of a time limit, or a daemon.
+ *
+ * Such a child is an orphan until it or one of its descendants writes (users.h). It may also be a
+ * filter whose output is about to come, so a written rewrite waits ORPHANS_WAIT_MS for it.
+ * Meanwhile other programs of this host wait for the file, so that the next command gets the new
+ * content.
+ *
+ *   NONE ──▶ WAITING ──▶ SAVING ──▶ NONE     only orphans remain; a write leads back to NONE
+ *    │         ▲           └──────▶ FAILED   the content is a conflict, until a close saves it
+ *    └──▶ WATCHING                           doubtful users remain too, and may leave unnoticed
+ *
+ * Orphans stay users, so their later output makes one further version.
+ *
+ * Invariants
+ *   O1  No request of a relative (rewrite.h) waits for the orphans.
+ *   O2  What is saved after the orphans' save never replaces a later rewrite, not even one of this
+ *       host. It becomes a conflict.
+ *
+ * Loop thread only.
+ */
+#ifndef FS_OPEN_ORPHANS_H
+#define FS_OPEN_ORPHANS_H
+
+#include "fs/tree/op.h"
+
+#define ORPHANS_WAIT_MS 1000
+#define ORPHANS_WATCH_MS 100
+
+struct handles;
+struct image;
+
+enum orphans_state {
+    ORPHANS_NONE,
+    ORPHANS_WATCHING,
+    ORPHANS_WAITING,
+    ORPHANS_SAVING,
+    ORPHANS_FAILED,
+};
+
+/* The part of an image. */
+struct orphans {
+    enum orphans_state state;
+    bool have_outlived; /* the save of the rewrite (O2) */
+    struct fs_timer timer;
+};
+
+/* The part of a mount. */
+struct orphan_waits {
+    uint32_t images; /* that are WATCHING or WAITING */
+    struct list ops;
+    struct fs_timer wake;
+};
+
+void orphan_waits_init(struct orphan_waits *waits);
+void orphan_waits_release(struct orphan_waits *waits);
+void orphans_init(struct image *image);
+void orphans_release(struct image *image);
+
+/* Follows a change of the users or of the content of image. Runs no step of any request. */
+void orphans_update(struct image *image);
+/* Notes that a save of image has ended with code. */
+void orphans_on_saved(struct image *image, enum err_code code);
+/* Ends the wait now, if only orphans remain. Returns true if the save has begun. */
+bool orphans_save(struct image *image);
+/* Parks op while a rewrite of the file at node is WAITING. Returns true if step follows, which must
+ * then call this again. An interrupt ends op with EINTR. */
+bool orphans_await(struct fs_op *op, const struct node *node, op_step step);
+
+#endif

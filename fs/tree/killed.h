@@ -1,0 +1,14 @@
+/* Finds out whether a process ends by force, so that its output is incomplete. */
+#ifndef FS_TREE_KILLED_H
+#define FS_TREE_KILLED_H
+
+#include "proto/base/proc.h"
+
+/* Checks whether thread has been sent SIGKILL, or is exiting because of a signal that dumps core.
+ *
+ * The exit status needs the right to trace the process. Without it, a fatal signal that cannot be
+ * identified counts too. The answer is UNKNOWN if the signal may be the one with which exit(3)
+ * ends the other threads. Never waits for the process (descriptors.h, D1). */
+enum proc_answer thread_is_killed(pid_t thread);
+
+#endif

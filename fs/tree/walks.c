@@ -1,0 +1,19 @@
+#include "fs/tree/walks.h"
+
+void walks_begin(struct walks *walks, pid_t thread, uint64_t node)
+{
+    if (thread > 0)
+        walks->last[thread % WALKS_THREADS] = (struct walk){.node = node, .thread = thread};
+}
+
+struct walk walks_advance(struct walks *walks, const struct kernel_request *request)
+{
+    struct walk *last = &walks->last[(size_t)request->pid % WALKS_THREADS], before = *last;
+    if (before.thread != request->pid)
+        return (struct walk){0};
+    if (request->node == before.node && request->kind == KERNEL_GETATTR)
+        last->has_attributes = true;
+    else if (request->node != before.node || request->kind != KERNEL_GETXATTR) /* of an ACL */
+        last->node = 0;
+    return before;
+}

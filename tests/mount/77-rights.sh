@@ -1,0 +1,65 @@
+#!/bin/sh
+# What /proc refuses or cuts off is unknown, not absent. tests/writers runs more programs without these rights.
+# shellcheck disable=SC2016
+. "$(dirname "$0")/lib.sh"
+need_command python3
+need_command setpriv
+
+sizes() { stat -c %s "$mnt/.snapshot/@history/$1"/* | xargs; }
+
+check_signals() { # PREFIX
+    for signal in KILL SEGV TERM; do
+        file=$mnt/$1$signal
+        echo old >"$file"
+        chown 33 "$file"
+        setpriv --reuid 33 --regid 33 --groups "$(seq -s, 1400000001 1400002000)" \
+            sh -c 'ulimit -c 0; { echo half; kill -$1 $$; } >"$0"' "$file" $signal || true
+    done 2>"$work/err"
+    is "$1: files after KILL, SEGV and TERM" "$(cat "$mnt/$1KILL" "$mnt/$1SEGV" "$mnt/$1TERM" | xargs)" "old old half"
+}
+
+check_leftovers() { # FILE
+    echo old >"$mnt/$1"
+    # With a pipe as its output, the access modes do not show that the shell has closed the file.
+    is "$1: the commands after a leftover child" "$(sh -c '
+        sh -c "sleep 600 2>&- & echo \$! >$1; echo new" >"$0"
+        sleep 0; sed -i s/new/edited/ "$0"; echo more >>"$0"; cat "$0"' "$mnt/$1" "$work/pid" | xargs)" "edited more"
+    kill -9 "$(cat "$work/pid")"
+}
+
+chmod 755 "$work"
+start_mount
+is "the status with all rights" "$(grep -c '^callers' "$mnt/.fs/status")" 0
+check_signals full
+check_leftovers full
+fails_with 'unhealthy: .*/proc is not mounted' \
+    unshare -m sh -c 'mount -t tmpfs none /proc && exec "$0" health "$1"' "$program" "$mnt"
+stop_mount
+
+setpriv --bounding-set=-sys_ptrace "$program" mount -f --data "$data" "$mnt" >>"$log" 2>&1 &
+daemon=$!
+until_true "the mount without CAP_SYS_PTRACE" test -e "$mnt/.fs/status"
+holds "the status" "$(grep '^callers' "$mnt/.fs/status")" CAP_SYS_PTRACE
+check_signals limited
+check_leftovers limited
+
+echo old >"$mnt/conf"
+is "a reader during a rewrite" "$(sh -c '{ echo a; env echo b; cat "$0" >&3; echo c; } 3>&1 >"$0"' "$mnt/conf")" old
+is "the rewrite" "$(xargs <"$mnt/conf")" "a b c"
+is "its versions" "$(sizes conf)" "4 6"
+
+is "the sizes of a reader, of the name and of the writer" "$(python3 -c 'import os, sys
+reader = os.open(sys.argv[1], os.O_RDONLY)
+with open(sys.argv[1], "wb", buffering=0) as writer:
+    writer.write(b"new")
+    print(os.fstat(reader).st_size, end=" ")
+    os.close(reader)
+    print(os.stat(sys.argv[1]).st_size, os.fstat(writer.fileno()).st_size)' "$mnt/conf")" "6 6 3"
+
+silent "a watcher that the daemon cannot read gets an event" python3 -c 'import ctypes, select, subprocess, sys
+libc = ctypes.CDLL(None)
+events = libc.inotify_init()
+assert libc.inotify_add_watch(events, sys.argv[1].encode(), 8) > 0
+subprocess.check_output(sys.argv[2:])
+assert select.select([events], [], [], 60)[0]' "$mnt" "$program" put --data "$data" /conf changed
+finish
