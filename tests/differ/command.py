@@ -14,6 +14,7 @@ from typing import Callable, Generic, Iterator, Protocol, Sequence, TypeVar
 from .mounts import LAYOUTS, Mounts, Places
 from .processes import prepare_process
 from .progress import Progress
+from .rights import ROOT
 
 DESCRIPTION = "Compares generated programs, or those in FILEs, on the local disk and on mounts."
 SUMMARY_WIDTH = 200
@@ -45,6 +46,7 @@ class Suite(Generic[P, D]):
     format: Callable[[P, D | None], str]
     compare: Callable[[P, Places], D | None]
     shrink: Callable[[P, D, Places], tuple[P, D]]
+    rights: Sequence[str] = (ROOT,)
 
     def load(self, source: Source, without: list[str]) -> P:
         if isinstance(source, int):
@@ -75,6 +77,7 @@ def parse_options(suite: Suite[P, D]) -> argparse.Namespace:
     add("--without", nargs="*", default=[], choices=suite.features,
         help="features not to generate")
     add("--layouts", nargs="+", default=list(LAYOUTS), choices=LAYOUTS, help="mounts to compare")
+    add("--rights", default=ROOT, choices=suite.rights, help="of the daemons (%(default)s)")
     add("--shrink", type=int, metavar="N", help="differences to shrink (3; for files 0)")
     add("--jobs", type=int, default=suite.jobs, metavar="N",
         help="programs that run at once (%(default)s)")
@@ -82,8 +85,8 @@ def parse_options(suite: Suite[P, D]) -> argparse.Namespace:
     add("--concordfs", default=os.environ.get("CONCORDFS") or "./concordfs", metavar="PATH",
         help="the program to test ($CONCORDFS or ./concordfs)")
     add("--mount-options", default="", metavar="LIST", help="for example debug")
-    add("--output", default=f"fs-{suite.name}.out", metavar="FOLDER",
-        help="for differing programs, logs and the progress (%(default)s)")
+    add("--output", metavar="FOLDER",
+        help=f"for differing programs, logs and the progress (fs-{suite.name}[-RIGHTS].out)")
     add("--print", action="store_true", help="print the program of --seed, and run nothing")
     options = parser.parse_args()
     if options.jobs < 1 or options.programs < 1 or options.timeout <= 0:
@@ -92,6 +95,9 @@ def parse_options(suite: Suite[P, D]) -> argparse.Namespace:
         parser.error("--print needs --seed")
     if options.shrink is None:
         options.shrink = 0 if options.files else 3
+    if options.output is None:
+        suffix = "" if options.rights == ROOT else "-" + options.rights
+        options.output = f"fs-{suite.name}{suffix}.out"
     return options
 
 
@@ -155,7 +161,8 @@ class Run(Generic[P, D]):
     @contextlib.contextmanager
     def start(self) -> Iterator[tuple[Mounts, Places, ProcessPoolExecutor]]:
         options = self.options
-        mounts = Mounts(os.path.abspath(options.concordfs), options.mount_options, options.output)
+        mounts = Mounts(os.path.abspath(options.concordfs), options.mount_options, options.output,
+                        options.rights)
         pool = ProcessPoolExecutor(options.jobs, multiprocessing.get_context("fork"),
                                    prepare_process)
         try:
@@ -182,7 +189,7 @@ class Run(Generic[P, D]):
         options = self.options
         binary = os.stat(options.concordfs)
         settings = (binary.st_ino, binary.st_mtime_ns, options.programs, options.without,
-                    options.layouts, options.mount_options)
+                    options.layouts, options.mount_options, options.rights)
         progress = Progress(os.path.join(options.output, "progress"), repr(settings), options.seed)
         self.progress = progress
         self.differs.update(progress.differs.items())

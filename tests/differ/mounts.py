@@ -10,6 +10,7 @@ import time
 from typing import NamedTuple
 
 from .program import HOSTS
+from .rights import ROOT, give_to_user, prepare_daemon, user_prefix
 
 LAYOUTS = {"one": ["one"] * len(HOSTS), "three": list(HOSTS)}
 START_SECONDS = 60
@@ -23,6 +24,7 @@ class Places(NamedTuple):
     disk: str
     layouts: dict[str, list[str]]
     timeout: float
+    rights: str
 
 
 def pick_ports(count: int) -> list[int]:
@@ -38,8 +40,11 @@ def pick_ports(count: int) -> list[int]:
 
 
 class Mounts:
-    def __init__(self, program: str, options: str, log_folder: str) -> None:
-        self.command = [program, "mount", "-f", *(["-o", options] if options else [])]
+    def __init__(self, program: str, options: str, log_folder: str, rights: str = ROOT) -> None:
+        self.program = program
+        self.options = ["-o", options] if options else []
+        self.rights = rights
+        self.cleanup = contextlib.ExitStack()
         self.log_folder = log_folder
         self.folder = tempfile.mkdtemp(prefix="concordfs-differ-")
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
@@ -50,26 +55,32 @@ class Mounts:
     def log_path(self, name: str) -> str:
         return os.path.join(self.log_folder, name + ".log")
 
+    def make_folder(self, name: str) -> str:
+        os.mkdir(self.path(name))
+        give_to_user(self.rights, self.path(name))
+        return self.path(name)
+
     def start(self, layouts: list[str], timeout: float) -> Places:
-        os.mkdir(self.path("disk"))
+        give_to_user(self.rights, self.folder)
+        daemon = prepare_daemon(self.rights, self.program, self.make_folder("tools"), self.cleanup)
+        command = [*daemon, "mount", "-f", *self.options]
         if "one" in layouts:
-            self.start_member("one", [])
+            self.start_member("one", command)
         if "three" in layouts:
             ports = zip(HOSTS, pick_ports(len(HOSTS)))
             cluster = ",".join(f"{host}=127.0.0.1:{port}" for host, port in ports)
             for host in HOSTS:
-                self.start_member(host, ["--name", host, "--cluster", cluster])
+                self.start_member(host, [*command, "--name", host, "--cluster", cluster])
         deadline = time.monotonic() + START_SECONDS
         while problem := self.find_problem(START_SECONDS):
             if self.find_ended() or time.monotonic() > deadline:
                 raise RuntimeError(problem)
             time.sleep(0.05)
         mounts = {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
-        return Places(self.path("disk"), mounts, timeout)
+        return Places(self.make_folder("disk"), mounts, timeout, self.rights)
 
-    def start_member(self, name: str, arguments: list[str]) -> None:
-        os.mkdir(self.path(name))
-        command = [*self.command, "--data", self.path(name + ".data"), *arguments, self.path(name)]
+    def start_member(self, name: str, command: list[str]) -> None:
+        command = [*command, "--data", self.path(name + ".data"), self.make_folder(name)]
         environment = {**os.environ, "CONCORDFS_TEST_VALIDATE": "yes"}
         with open(self.log_path(name), "wb") as log:
             self.daemons[name] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
@@ -78,8 +89,8 @@ class Mounts:
 
     def serves(self, name: str, timeout: float) -> bool:
         script = 'test -f "$1/.fs/revision" && echo >"$1/serves-$2"'
-        probe = subprocess.Popen(["sh", "-c", script, "-", self.path(name), name],
-                                 stderr=subprocess.DEVNULL)
+        command = [*user_prefix(self.rights), "sh", "-c", script, "-", self.path(name), name]
+        probe = subprocess.Popen(command, stderr=subprocess.DEVNULL)
         try:
             return probe.wait(timeout) == 0
         except subprocess.TimeoutExpired:
@@ -114,4 +125,5 @@ class Mounts:
             subprocess.run(["umount", "--force", "--lazy", "--no-canonicalize", self.path(name)],
                            stderr=subprocess.DEVNULL, check=False)
             daemon.wait()
+        self.cleanup.close()
         shutil.rmtree(self.folder, ignore_errors=True)

@@ -76,8 +76,8 @@ def candidates(steps: list[Step], position: int) -> Iterator[list[Step]]:
 
 def narrow(places: Places, layout: str, is_hang: bool) -> Places:
     """Return the places for the many runs of a program that differs in `layout`."""
-    return Places(places.disk, {layout: places.layouts[layout]},
-                  min(HANG_SECONDS, places.timeout) if is_hang else places.timeout)
+    return places._replace(layouts={layout: places.layouts[layout]},
+                           timeout=min(HANG_SECONDS, places.timeout) if is_hang else places.timeout)
 
 
 def minimize(program: P, difference: D, smaller: Callable[[P, D], Iterable[P]],

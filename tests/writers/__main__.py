@@ -3,6 +3,7 @@
 import sys
 
 from differ.command import Suite, main
+from differ.rights import RIGHTS
 
 from .compare import compare, format_report
 from .generate import FEATURES, generate
@@ -12,4 +13,4 @@ from .shrink import shrink
 if __name__ == "__main__":
     sys.exit(main(Suite(name="writers", features=FEATURES, jobs=8, round_size=2500,
                         generate=generate, parse=parse_proper, format=format_report,
-                        compare=compare, shrink=shrink)))
+                        compare=compare, shrink=shrink, rights=RIGHTS)))

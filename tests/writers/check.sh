@@ -6,8 +6,23 @@ writers() {
     "$SRCDIR/tests/writers/run" --concordfs "$program" --output "$work/writers" --timeout 60 "$@"
 }
 
-count=15
-[ -z "$FULL" ] || count=1000
-writers "$SRCDIR"/tests/writers/programs/*.txt || wrong "the programs in tests/writers/programs"
-writers --seed 1 --programs "$count" --shrink 1 || wrong "the generated programs"
+modes="root no-ptrace"
+if optional fusermount3 && optional cc; then modes="$modes yama"; fi
+count=5
+set -- --layouts one
+if [ -n "$FULL" ]; then
+    count=330
+    set --
+fi
+
+seed=1
+for rights in $modes; do
+    if [ "$rights" = root ] || [ -n "$FULL" ]; then
+        writers --rights "$rights" "$SRCDIR"/tests/writers/programs/*.txt ||
+            wrong "the programs in tests/writers/programs, $rights"
+    fi
+    writers --rights "$rights" --seed "$seed" --programs "$count" --shrink 1 "$@" ||
+        wrong "the generated programs, $rights"
+    seed=$((seed + count))
+done
 finish

@@ -1,5 +1,6 @@
 """Runs a program on each layout, in a controller process, and returns the first difference."""
 
+import contextlib
 import gc
 import os
 import pickle
@@ -12,20 +13,24 @@ import uuid
 
 from differ.mounts import Places
 from differ.processes import prepare_process
+from differ.rights import NO_PTRACE, become_user, give_to_user
 from differ.worker import reap_children
 
 from .difference import Difference, Mismatch
 from .edits import Edit, edit_mapped
+from .orphans import Overdue
 from .process import fork
 from .program import Program, Step, format_lines, walk
 from .races import Log, Race
 from .readers import Readers
 from .rewrites import DISK_TIMEOUT, Creation, Reference, Rewrite, run_on_disk
 from .rules import STRANGERS
-from .shell import make_script
+from .session import CreatingSession, Session
+from .shell import make_script, session_command
 from .subject import Subject
 
 MESSAGE_SIZE_MAX = 1 << 16
+OVERDUE_REPEATS = 20
 
 
 class Controller:
@@ -63,6 +68,10 @@ class Controller:
             subject.look("content", step.get("HOST"), step.get("STYLE"), subject.current)
         elif step.op in ("shell", "process"):
             self.write(step, readers)
+        elif step.op == "session":
+            kind = CreatingSession if subject.current is None else Session
+            kind(step, subject, self.folder, self.note_step).run()
+            readers.finish_all()  # they cannot follow a file that was replaced
         elif step.op == "edit":
             readers.finish_on(step.get("HOST"))
             Edit(step, subject).run()
@@ -74,15 +83,26 @@ class Controller:
         else:
             readers.perform(step)
 
+    def run_once(self, mounts: list[str]) -> None:
+        subject = Subject(mounts, uuid.uuid4().hex[:12], self.places.timeout,
+                          has_doubts=self.places.rights == NO_PTRACE)
+        readers = Readers(subject)
+        for step in self.program:
+            self.note_step(step)
+            self.perform(step, subject, readers)
+        readers.finish_all()
+
+    def run_in_time(self, mounts: list[str]) -> None:
+        """Repeat an overdue run with a new file. If all are overdue, the mount makes them wait."""
+        for _ in range(OVERDUE_REPEATS):
+            with contextlib.suppress(Overdue):
+                return self.run_once(mounts)
+        return self.run_once(mounts)
+
     def find_difference(self) -> Difference | None:
         try:
             for self.layout, mounts in self.places.layouts.items():
-                subject = Subject(mounts, uuid.uuid4().hex[:12], self.places.timeout)
-                readers = Readers(subject)
-                for step in self.program:
-                    self.note_step(step)
-                    self.perform(step, subject, readers)
-                readers.finish_all()
+                self.run_in_time(mounts)
         except Mismatch as mismatch:
             return Difference(self.layout, self.line, mismatch.kind, str(mismatch)[:1000])
         except OSError as error:
@@ -97,6 +117,8 @@ class Controller:
             signal.signal(number, signal.SIG_DFL)
         os.environ["PATH"] = os.defpath
         try:
+            os.chdir(self.folder)
+            become_user(self.places.rights)
             self.send(self.find_difference())
         except RuntimeError as error:
             self.send(str(error))
@@ -124,6 +146,7 @@ def await_result(channel: int, places: Places) -> Difference | None:
 
 def compare(program: Program, places: Places) -> Difference | None:
     folder = tempfile.mkdtemp(dir=places.disk)
+    give_to_user(places.rights, folder)
     ours, theirs = os.pipe2(os.O_DIRECT | os.O_CLOEXEC)  # O_DIRECT keeps messages apart
     pid = fork(Controller(program, places, folder, theirs).run)
     os.close(theirs)
@@ -143,4 +166,7 @@ def format_report(program: Program, difference: Difference | None) -> str:
         lines.insert(difference.line, f"#   {difference.summary()}")
     lines += [f"# step {step.line}: {make_script(step)}" for step in walk(program)
               if step.op == "shell"]
+    lines += [f"# step {step.line}: {session_command(step, session.get('SHELL'))}"
+              for session in program for step in session.children
+              if step.op in ("command", "next", "other")]
     return "\n".join(lines) + "\n"

@@ -2,10 +2,10 @@
 
 import random
 
-from .program import SYNTAX, WORDS, Program, Step, numbered, walk
+from .program import SYNTAX, WORDS, Program, Step, numbered, walk, without_ops
 from .rules import CHILDREN, LAST, TOP, Ops, allowed_in, is_proper, ops
 
-FEATURES = sorted(SYNTAX.keys() - {"put"})
+FEATURES = sorted(SYNTAX.keys() - {"put", "command"})
 DEPTH_MAX = 4
 SLOW = ops("sleep poll")
 SLOW_SHARE = 0.06  # of the programs may have steps that take a second
@@ -16,12 +16,15 @@ OPTIONAL = {"kill": 0.25, "orphan": 0.3, "crash": 0.3, "save": 0.4, "idle": 0.5,
             "store": 0.5}
 WRITING = ops("out warn add write pwrite store truncate spawn pipe capture")
 SILENT_SHARE = 0.12
+WAKE_SHARE = 0.35  # of the sessions
 
 WEIGHTS = {"shell": 12, "process": 6, "edit": 1.5, "race": 1, "log": 1, "out": 4, "write": 4,
            "pause": 3, "block": 2, "look": 2, "kill": 3, "extend": 2, "appender": 2, "idle": 3,
-           "mapped": 0.5, "orphan": 3, "late": 2, "save": 2, "crash": 2, "add": 2}
-MAIN = ops("shell process edit mapped race log")
-CHILD_COUNTS = {"shell": (0, 6), "process": (0, 6), "edit": (1, 4), "race": (2, 5), "log": (3, 6)}
+           "mapped": 0.5, "orphan": 3, "late": 2, "save": 2, "crash": 2, "add": 2, "session": 5,
+           "leave": 3, "next": 3, "other": 4}
+MAIN = ops("shell process edit mapped race log session")
+CHILD_COUNTS = {"shell": (0, 6), "process": (0, 6), "edit": (1, 4), "race": (2, 5), "log": (3, 6),
+                "command": (0, 3), "wake": (0, 2)}
 
 
 class Generator:
@@ -48,8 +51,27 @@ class Generator:
 
     def step(self, op: str, around: Ops = TOP, depth: int = 0) -> Step:
         step = Step(op, tuple(self.value(kind) for kind in SYNTAX[op].split()))
+        if op == "session":
+            return step._replace(children=self.session())
         count = self.random.randint(*CHILD_COUNTS.get(op, (1, 3)))
         return step._replace(children=self.steps(allowed_in(step, around), count, depth + 1))
+
+    def inserted(self, steps: Program, *more: Step) -> Program:
+        for step in without_ops(more, frozenset(self.without)):
+            index = self.random.randint(0, len(steps))
+            steps = (*steps[:index], step, *steps[index:])
+        return steps
+
+    def with_output(self, op: str, *more: Step) -> Step:
+        step = self.step(op, depth=1)
+        return step._replace(children=self.inserted(step.children, self.step("out"), *more))
+
+    def session(self) -> Program:
+        following = self.steps(ops("next other await dismiss"), self.random.randint(1, 4), 1)
+        if not self.chance(WAKE_SHARE):
+            return (self.with_output("command", self.step("leave")), *following)
+        return (self.with_output("command", Step("leave", ("writer",))),
+                *self.inserted(following, self.with_output("wake")))
 
     def pick(self, allowed: Ops) -> list[str]:
         """Return one of the steps that this program may use, or none."""
@@ -90,14 +112,11 @@ class Generator:
         return tuple(program)
 
 
-def without_ops(steps: Program, unwanted: Ops) -> Program:
-    return tuple(step._replace(children=without_ops(step.children, unwanted))
-                 for step in steps if step.op not in unwanted)
-
-
 def generate(seed: int, without: list[str]) -> Program:
     if "appender" in without:
         without = [*without, "log"]
+    if "out" in without:
+        without = [*without, "session"]
     generator = Generator(seed, without)
     main = generator.pick(MAIN) + (generator.pick(MAIN) if generator.chance(0.15) else [])
     is_slow = generator.chance(SLOW_SHARE)

@@ -26,6 +26,13 @@ def raised(fd: int) -> int:
     return high
 
 
+def write_data(writer: Step, scratch: Path) -> None:
+    """Create the files that the steps of `writer` copy."""
+    for step in walk(writer.children):
+        if step.op in ("again", "spawn") or str(step).startswith(("out cat", "out dd")):
+            (scratch / f"data{step.line}").write_bytes(step.data())
+
+
 class Launch:
     """One run of a writer. The caller is a subreaper, and has no other children meanwhile."""
 
@@ -35,7 +42,7 @@ class Launch:
         self.timeout = timeout
         self.steps = {step.line: step for step in walk((writer,))}
         self.scratch = Path(tempfile.mkdtemp(dir=folder))
-        self.gates: list[int] = []
+        self.gates: dict[Step, int] = {}
         self.status = 0
         self.is_killed = False
         self.prepare_scratch()
@@ -53,12 +60,11 @@ class Launch:
         self.pid = self.start(descriptors, environment)
 
     def prepare_scratch(self) -> None:
+        write_data(self.writer, self.scratch)
         for step in self.steps.values():
-            if step.op in ("again", "spawn") or str(step).startswith(("out cat", "out dd")):
-                (self.scratch / f"data{step.line}").write_bytes(step.data())
             if step.op in ("late", "idle"):
                 os.mkfifo(self.scratch / f"gate{step.line}")
-                self.gates.append(os.open(self.scratch / f"gate{step.line}", os.O_RDWR))
+                self.gates[step] = os.open(self.scratch / f"gate{step.line}", os.O_RDWR)
 
     def start(self, descriptors: dict[int, int], environment: dict[str, str]) -> int:
         if self.writer.op == "shell":
@@ -110,10 +116,10 @@ class Launch:
         """Yield each report while the writer waits, and "waiting" before each late job starts."""
         with contextlib.suppress(ChildProcessError):
             yield from self.await_exit()
-            for gate in self.gates:
+            for job, gate in self.gates.items():
                 if self.is_killed or self.status:
                     break
-                yield "waiting", self.writer
+                yield "waiting", job
                 os.write(gate, b"\n")
                 yield from self.await_exit()
             while not self.status:
@@ -140,6 +146,7 @@ class Launch:
             while True:  # or the next run would take them for its own
                 os.waitpid(-self.pid, 0)
         signal.set_wakeup_fd(-1)
-        for fd in (self.reports, self.resume, self.wakeup, self.waker, *self.gates, *self.theirs):
+        for fd in (self.reports, self.resume, self.wakeup, self.waker, *self.gates.values(),
+                   *self.theirs):
             os.close(fd)
         shutil.rmtree(self.scratch, ignore_errors=True)

@@ -23,6 +23,11 @@ WORDS = {
     "PAUSE": ("builtin", "external", "reading"),
     "BLOCK": ("group", "subshell", "function", "if", "job", "copied", "swapped"),
     "LATE": ("plain", "hidden"),
+    "CHANNEL": ("socket", "pipe"),
+    "CALL": ("script", "both", "exec", "subshell"),
+    "LEFTOVER": ("direct", "builtin", "subshell", "nohup", "loop", "timer", "writer"),
+    "ACTION": ("cat", "stat", "append", "rewrite", "sed", "mv", "rename"),
+    "ENDING": ("exit", "TERM", "KILL"),
     "SAVE": ("fsync", "msync", "link", "rename"),
     "STYLE": ("blocks", "sized", "stat", "map"),
     "ACTOR": ("thread", "held", "dash", "bash"),
@@ -78,6 +83,15 @@ SYNTAX = {
     "fork": "",
     "dup": "",
     "reopen": "",  # the children use a second open file, without O_TRUNC
+    # A shell that runs one command after the other. CHANNEL is its own output.
+    "session": "HOST SHELL CHANNEL",
+    "command": "SHELL CALL",  # the first one, which rewrites the file
+    "leave": "LEFTOVER",  # a silent child that outlives the command
+    "next": "ACTION WIDTH",  # a following command in the same shell
+    "other": "HOST ACTION WIDTH",  # or in an unrelated one
+    "await": "HOST",  # poll until the command's output has arrived
+    "wake": "",  # after the save, the leftover "writer" runs the children and exits
+    "dismiss": "ENDING",  # end all leftovers
     # Changes in place.
     "edit": "HOST",
     "extend": "SIZE",
@@ -124,6 +138,11 @@ def walk(steps: Program) -> Iterator[Step]:
     for step in steps:
         yield step
         yield from walk(step.children)
+
+
+def without_ops(steps: Program, unwanted: frozenset[str]) -> Program:
+    return tuple(step._replace(children=without_ops(step.children, unwanted))
+                 for step in steps if step.op not in unwanted)
 
 
 def numbered(program: Program) -> Program:

@@ -121,6 +121,8 @@ class Race:
             try:
                 for future in [pool.submit(writer) for writer in writers]:
                     future.result()
+                for step in self.writers:
+                    self.subject.await_late_save(step.get("HOST"))
                 self.check_result()
             finally:
                 self.is_over.set()

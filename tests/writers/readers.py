@@ -94,6 +94,11 @@ class Readers:
         elif name in self.open:
             self.open[name].poll()
 
+    def host_of(self, step: Step) -> str | None:
+        """Return the host of the open reader that `step` names."""
+        reader = self.open.get(step.get("READER"))
+        return reader.host if reader else None
+
     def finish(self, name: str) -> None:
         if reader := self.open.pop(name, None):
             reader.check()

@@ -1,13 +1,17 @@
 """Runs a writer on the local disk, then on a mount, and checks what the mounts show meanwhile."""
 
 import contextlib
+import itertools
 import os
 import time
 from pathlib import Path
 from typing import Callable, NamedTuple
 
+from differ.program import HOSTS
+
 from .difference import Content, Mismatch, expect
 from .launch import Launch
+from .orphans import Orphaned, Orphans, Overdue
 from .program import CRASH_SIGNALS, Step, walk
 from .readers import Readers
 from .rules import KILLS, STRANGERS, saves_each_write
@@ -60,7 +64,9 @@ class Rewrite:
         self.saves_early = saves_each_write(writer)
         self.is_first_writer = False  # of the child that crashes
         self.is_abandoned = False
+        self.may_be_abandoned = False
         self.is_finished = False
+        self.orphans = Orphans(writer, is_new=self.subject.current is None)
         self.started = time.monotonic()
 
     def visible(self, host: str) -> list[Content]:
@@ -90,17 +96,33 @@ class Rewrite:
         if seen is not None and allowed:
             expect("half", "a reader in the writer", seen, *allowed)
 
+    def ends_second(self, step: Step) -> bool:
+        """Tell whether a step of the controller could wait until the orphans' second is over."""
+        if self.orphans.alone == Orphaned.NO or step.op in KILLS:
+            return False
+        if step.op in ("sleep", "poll"):
+            return True
+        hosts = [] if step.op in ("read", "fstat") else [step.get("HOST")]
+        if step.op in ("open", "read", "fstat") and (host := self.readers.host_of(step)):
+            hosts.append(host)
+        return any(self.subject.is_same_host(host, self.host) for host in hosts)
+
+    def kill(self, step: Step, launch: Launch) -> None:
+        if step.words[0] in CRASH_SIGNALS:
+            self.is_abandoned = self.orphans.alone == Orphaned.NO
+            self.may_be_abandoned = self.orphans.alone == Orphaned.MAYBE
+        launch.kill(step)
+
     def on_pause(self, pause: Step, launch: Launch) -> None:
         self.check_own_reading(launch)
-        for step in pause.children:
+        for step in itertools.filterfalse(self.ends_second, pause.children):
             self.note_step(step)
             if step.op == "look":
                 self.look(step.get("HOST"), step.get("STYLE"))
             elif step.op in STRANGERS:
                 self.change(step)
             elif step.op in KILLS:
-                self.is_abandoned = step.words[0] in CRASH_SIGNALS
-                launch.kill(step)
+                self.kill(step, launch)
             else:
                 self.readers.perform(step)
 
@@ -114,11 +136,22 @@ class Rewrite:
         subject.check_everywhere("content", self.host)
 
     def on_leaving(self) -> None:
-        """The writer has closed the file. Its late jobs are users; an idle fork is not."""
+        """The writer has closed the file. Its late jobs are users; an idle fork only by doubt."""
         if "late" in self.used:
-            self.look(self.host, "blocks")
-        elif "idle" not in self.used or (self.live and self.writer.get("MODE") != "twice"):
+            for host in self.subject.distinct(HOSTS):
+                if not self.ends_second(Step("look", (host, "blocks"))):
+                    self.look(host, "blocks")
+        elif "idle" not in self.used:
             self.finish()
+        elif self.live and self.writer.get("MODE") != "twice":
+            if self.subject.has_doubts:
+                self.subject.look("half", self.host, "blocks", *self.before_or_after())
+            else:
+                self.finish()
+
+    def before_or_after(self) -> list[Content]:
+        """Return what the writer's host may show when all is written, and perhaps saved."""
+        return [self.subject.current, self.reference.result]
 
     def on_event(self, event: str, step: Step, launch: Launch) -> None:
         if event == "pause":
@@ -142,6 +175,8 @@ class Rewrite:
             return
         self.is_finished = True
         subject = self.subject
+        if self.may_be_abandoned:
+            self.is_abandoned = read_file(subject.path(self.host)) != self.reference.result
         if self.is_abandoned:
             subject.check_everywhere("killed", self.host)
             if self.reference.result or (self.old and not self.strangers):
@@ -157,6 +192,14 @@ class Rewrite:
         return not self.saves_early
 
     def run(self, folder: str) -> None:
+        try:
+            self.run_and_check(folder)
+        except Mismatch as mismatch:
+            if self.orphans.is_overdue() and mismatch.kind != "hang":
+                raise Overdue(mismatch.kind, f"{mismatch} (after the orphans' second)") from None
+            raise
+
+    def run_and_check(self, folder: str) -> None:
         subject = self.subject
         path = subject.path(self.host)
         if not self.old and (self.saves_early or "save" in self.used):
@@ -168,7 +211,10 @@ class Rewrite:
                 disk_event, disk_line, self.live = next(expected, ("end", 0, b""))
                 if (event, step.line) != (disk_event, disk_line):
                     raise Mismatch("error", f'"{event}" instead of "{disk_event}" as on the disk')
+                self.orphans.note_event(event, step, self.live)
                 self.on_event(event, step, launch)
+                self.orphans.note_resume()
+            self.orphans.note_end()
             self.note_step(self.writer)
             launch.check_status()
         self.finish()
@@ -184,6 +230,9 @@ class Creation(Rewrite):
     note = b""  # that a stranger has appended
     note_offset = 0
     is_note_local = False
+
+    def before_or_after(self) -> list[Content]:
+        return [self.expected()]
 
     def has_paused(self) -> bool:
         return time.monotonic() - self.started > SECOND

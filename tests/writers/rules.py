@@ -1,5 +1,7 @@
 """Defines proper programs: those whose result does not depend on timing or on an exception."""
 
+import itertools
+
 from .program import PIPED_FORMS, Program, Step, parse, walk
 
 Ops = frozenset[str]
@@ -12,9 +14,10 @@ def ops(names: str) -> Ops:
 STRANGERS = ops("put grow append")
 READING = ops("look open read fstat poll sleep")
 KILLS = ops("kill orphan")
-CREATORS = STRANGERS | ops("shell process log")
+CREATORS = STRANGERS | ops("shell process log session")
 LAST = KILLS | ops("exec")
 TOP = CREATORS | READING | ops("edit mapped race")
+OUTPUT = ops("out add write pwrite truncate spawn")
 COMMON = ops("pause add again crash nothing late exec")
 PIPED = ops("out nothing block loop child quiet pipe capture")
 
@@ -24,6 +27,9 @@ CHILDREN = {
     "process": COMMON | ops("write pwrite store truncate spawn save move idle")
     | ops("thread fork dup reopen"),
     "pause": STRANGERS | READING | KILLS,
+    "session": ops("command next other await wake dismiss"),
+    "command": PIPED | ops("leave"),
+    "wake": PIPED,
     "pipe": PIPED,
     "capture": PIPED,
     "edit": ops("pwrite extend store truncate look put append"),
@@ -41,7 +47,7 @@ EXCLUDED = {
     "dup": ops("late"),
     "reopen": ops("late"),
     "loop": ops("late crash"),
-    "quiet": ops("late crash"),
+    "quiet": ops("late crash leave"),
     "late": ops("late"),
 }
 
@@ -75,6 +81,13 @@ def check_nesting(steps: Program, allowed: Ops) -> None:
         check_nesting(step.children, allowed_in(step, allowed))
 
 
+def check_job(job: Step) -> None:
+    """Until its first output, a late job may be an orphan."""
+    silent = tuple(itertools.takewhile(lambda step: step.op not in OUTPUT, job.children))
+    require(all(step.op not in ops("again store") for step in walk(silent)), job,
+            "no again or store before the first output")
+
+
 def check_writer(writer: Step, exists: bool) -> None:
     inner = list(walk(writer.children))
     used = [step.op for step in inner]
@@ -83,6 +96,9 @@ def check_writer(writer: Step, exists: bool) -> None:
     def forbid(others: Ops, reason: str) -> None:
         require(others.isdisjoint(used), writer, f"no {', '.join(sorted(others))} {reason}")
 
+    for step in inner:
+        if step.op == "late":
+            check_job(step)
     if writer.get("END") == "stay":
         forbid(ops("exec"), "in a writer that stays")
     if variant(writer) in ("both", "twice"):
@@ -118,6 +134,24 @@ def check_writer(writer: Step, exists: bool) -> None:
                 "only writes at the end are merged with an append")
 
 
+def check_session(session: Step, exists: bool) -> None:
+    used = [step.op for step in session.children]
+    require(used[:1] == ["command"] and used.count("command") == 1, session,
+            "needs one command, as its first step")
+    for step in session.children:
+        if step.op in ("command", "wake"):
+            require(any(each.op == "out" for each in step.children), step, "needs output")
+    if "wake" in used:
+        inner = list(walk(session.children))
+        writers = [step for step in inner if str(step) == "leave writer"]
+        loops = tuple(step for step in inner if step.op == "loop")
+        require(len(writers) == 1 and writers[0] not in walk(loops), session,
+                "wake needs exactly one leftover writer")
+        require(used.count("wake") == 1 and "dismiss" not in used[:used.index("wake")], session,
+                "the leftover writer has ended before the wake")
+        require(exists, session, "no wake while the file is new")
+
+
 def check_edit(edit: Step) -> None:
     used = {step.op for step in edit.children}
     require(used.isdisjoint(STRANGERS) or used.isdisjoint(ops("look store truncate")), edit,
@@ -131,6 +165,8 @@ def validate(program: Program) -> None:
     for step in program:
         if step.op in ("shell", "process"):
             check_writer(step, exists)
+        if step.op == "session":
+            check_session(step, exists)
         if step.op == "edit":
             check_edit(step)
         if step.op == "log":

@@ -1,4 +1,4 @@
-"""Translates a "shell" step into a script.
+"""Translates a "shell" step into a script, and the steps of a "session" into commands.
 
 $F is the file, and $T a folder outside of the mount. $G is the file on a mount, and /dev/null in
 the reference run. The script reports to the controller on descriptor 8, and waits on 9.
@@ -7,6 +7,9 @@ the reference run. The script reports to the controller on descriptor 8, and wai
 import shlex
 
 from .program import Program, Step
+
+LINGER_FD = 7  # in a session, leftovers wait for the end of this pipe
+WAKE_FD = 8  # or for a line in this one
 
 FORMS = {
     "group": '{ %s; } >"$F"',
@@ -34,10 +37,25 @@ BLOCKS = {
     "copied": "{ %s; } 6>&1",
     "swapped": "{ { %s; } >&6; } 6>&1 >/dev/null",
 }
+LINGER = f"cat <&{LINGER_FD}"
+LEFTOVERS = {  # %s starts a background job
+    "direct": f"{LINGER} %s :",
+    "builtin": f"{{ read go <&{LINGER_FD}; :; }} %s :",
+    "subshell": f"( {LINGER} %s : )",
+    "nohup": f"nohup {LINGER} %s :",
+    "loop": 'until test -e "$T/released"; do sleep 0.1; done %s :',
+    "timer": f"""( ( dash -c 'echo >"$T/ready"; exec {LINGER}'; : ) %s """
+             'read go <"$T/ready"; kill $! ) 2>/dev/null',
+    "writer": f'{{ read go <&{WAKE_FD} && . "$T/wake"; }} 2>/dev/null %s echo $! >"$T/writer"',
+}
+
+
+def interpreter(shell: str) -> list[str]:
+    return {"busybox": ["busybox", "sh"], "zsh": ["zsh", "-f"]}.get(shell, [shell])
 
 
 def command_line(shell: str, script: str) -> list[str]:
-    return [*{"busybox": ["busybox", "sh"], "zsh": ["zsh", "-f"]}.get(shell, [shell]), "-c", script]
+    return [*interpreter(shell), "-c", script]
 
 
 def in_shell(shell: str, script: str) -> str:
@@ -75,6 +93,7 @@ def pause(step: Step) -> str:
 def translate(step: Step, shell: str) -> str:
     inner_shell = step.get("SHELL") if step.op == "child" else shell
     body = "" if step.op == "pause" else sequence(step.children, inner_shell)
+    detach = "&!" if shell == "zsh" else "&"  # a subshell of zsh may wait for its jobs
     match step.op:
         case "out":
             return output(step)
@@ -96,8 +115,9 @@ def translate(step: Step, shell: str) -> str:
             return f"{report('crashing', step)}; {child}; {report('crashed', step)}"
         case "late":
             hidden = " >/dev/null" if step.get("LATE") == "hidden" else ""
-            detach = "&!" if shell == "zsh" else "&"  # a subshell of zsh may wait for its jobs
             return f'{{ read go <"$T/gate{step.line}"{hidden}; {body}; }} {detach} :'
+        case "leave":
+            return LEFTOVERS[step.get("LEFTOVER")] % detach
         case "block":
             return BLOCKS[step.get("BLOCK")].replace("@", str(step.line)) % body
         case "loop":
@@ -134,3 +154,29 @@ def make_script(writer: Step) -> str:
     if writer.get("END") == "stay":
         script += f"{CLOSES.get(form, '')}; {report('closed', writer)}"
     return script
+
+
+def rewriting_command(step: Step, caller: str) -> str:
+    call, shell = step.get("CALL"), step.get("SHELL")
+    if call == "subshell":
+        return FORMS[call] % sequence(step.children, caller)
+    body = sequence(step.children, shell)
+    if call == "exec":
+        return in_shell(shell, FORMS[call] % body)
+    return FORMS["script"] % in_shell(shell, body) + (" 2>&1" if call == "both" else "")
+
+
+def session_command(step: Step, shell: str) -> str:
+    """For "wake", return a command with the effect that it should have."""
+    if step.op == "command":
+        return rewriting_command(step, shell)
+    if step.op == "wake":
+        return f'{{ {sequence(step.children, shell)}; }} >>"$F"'
+    line = printf(step, "WIDTH")  # one write, because an append may be saved after each
+    return {"cat": 'cat "$F"',
+            "stat": 'stat -c %s "$F"',
+            "append": f'{line} >>"$F"',
+            "rewrite": f'{line} >"$F"',
+            "sed": f'env sed -i "1s/^/{step.line}:/" "$F"',
+            "mv": f'{line} >"$F.new" && mv "$F.new" "$F"',
+            "rename": 'mv "$F" "$F.away" && cat "$F.away" && mv "$F.away" "$F"'}[step.get("ACTION")]

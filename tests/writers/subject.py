@@ -4,7 +4,7 @@ import mmap
 import os
 import time
 from pathlib import Path
-from typing import Callable
+from typing import Callable, Iterable
 
 from differ.program import HOSTS
 
@@ -48,10 +48,11 @@ def read_file(path: str, style: str = "blocks") -> Content:
 
 
 class Subject:
-    def __init__(self, mounts: list[str], name: str, timeout: float) -> None:
+    def __init__(self, mounts: list[str], name: str, timeout: float, has_doubts: bool) -> None:
         self.mounts = dict(zip(HOSTS, mounts))
         self.name = name
         self.timeout = timeout
+        self.has_doubts = has_doubts  # the daemons cannot see which file a descriptor has
         self.current: Content = None  # the last save
         self.unchecked: list[bytes] = []  # the saves since the last look at the history
         self.checked_count = 0
@@ -61,6 +62,10 @@ class Subject:
 
     def is_same_host(self, first: str, second: str) -> bool:
         return self.mounts[first] == self.mounts[second]
+
+    def distinct(self, hosts: Iterable[str]) -> Iterable[str]:
+        """Return one of `hosts` for each mount."""
+        return {self.mounts[host]: host for host in hosts}.values()
 
     def note_save(self, content: bytes) -> None:
         self.current = content
@@ -83,10 +88,18 @@ class Subject:
         if size not in sizes:
             raise Mismatch("size", f"{what}: expected {sizes[0]}; got {size}")
 
-    def check_everywhere(self, kind: str, last_host: str) -> None:
-        """Compare each host with the last save. A host that only lags is a kind of its own."""
-        hosts = sorted(HOSTS, key=lambda host: host == last_host)
-        for host in {self.mounts[host]: host for host in hosts}.values():
+    def await_late_save(self, host: str) -> None:
+        """If a user has stayed by doubt, only a lookup on its host waits for the save."""
+        if self.has_doubts:
+            read_file(self.path(host))
+
+    def check_everywhere(self, kind: str, writing_host: str) -> None:
+        """Compare each host with the last save. A host that only lags is a kind of its own.
+
+        The writing host waits for a late save, so it comes first only where that is excused.
+        """
+        hosts = sorted(HOSTS, key=lambda host: host == writing_host, reverse=self.has_doubts)
+        for host in self.distinct(hosts):
             got = read_file(self.path(host))
             if got != self.current:
                 time.sleep(5 * POLL_SECONDS)
@@ -122,7 +135,10 @@ class Subject:
             time.sleep(POLL_SECONDS)
         return True
 
-    def check_conflict(self, host: str) -> None:
+    def conflicts(self, host: str) -> frozenset[str]:
         folder = os.path.join(self.mounts[host], ".fs/conflicts")
-        if not self.wait_until(lambda: any(self.name in name for name in os.listdir(folder))):
+        return frozenset(name for name in os.listdir(folder) if self.name in name)
+
+    def check_conflict(self, host: str, earlier: frozenset[str] = frozenset()) -> None:
+        if not self.wait_until(lambda: bool(self.conflicts(host) - earlier)):
             raise Mismatch("conflict", f".fs/conflicts on {host} does not name the file")
