@@ -20,6 +20,10 @@ for rights in $modes; do
     if [ "$rights" = root ] || [ -n "$FULL" ]; then
         writers --rights "$rights" "$SRCDIR"/tests/writers/programs/*.txt ||
             wrong "the programs in tests/writers/programs, $rights"
+    elif [ "$rights" = no-ptrace ]; then
+        recorded=$SRCDIR/tests/writers/programs
+        writers --rights "$rights" "$@" "$recorded"/*-beside-*.txt "$recorded/new-file-joined.txt" ||
+            wrong "the recorded programs that depend on /proc, $rights"
     fi
     writers --rights "$rights" --seed "$seed" --programs "$count" --shrink 1 "$@" ||
         wrong "the generated programs, $rights"
