@@ -5,6 +5,12 @@
 
 #include "proto/base/log.h"
 
+#ifdef CONCORD_VERIFY
+bool verify_is_on = true;
+#else
+bool verify_is_on = false;
+#endif
+
 _Noreturn void check_failed(const char *file, int line, const char *function, const char *fact)
 {
     char text[1024];

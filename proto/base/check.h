@@ -1,12 +1,14 @@
 /* CHECK is for our own mistakes: it stays on in releases and costs little. VERIFY walks structures
- * and is compiled in with --enable-debug only. Input from disk, network, kernel or command line is
- * never CHECKed but refused. */
+ * in the simulators, and everywhere with --enable-debug. Input from disk, network, kernel or command
+ * line is never CHECKed but refused. */
 #ifndef PROTO_BASE_CHECK_H
 #define PROTO_BASE_CHECK_H
 
 #ifdef HAVE_CONFIG_H
 #include "config.h"
 #endif
+
+#include <stdbool.h>
 
 /* Prints file, line, function and the fact that does not hold, then aborts. */
 _Noreturn void check_failed(const char *file, int line, const char *function, const char *fact);
@@ -17,11 +19,14 @@ _Noreturn void check_failed(const char *file, int line, const char *function, co
             check_failed(__FILE__, __LINE__, __func__, #fact);                                     \
     } while (0)
 
-#ifdef CONCORD_VERIFY
-#define VERIFY(call) call
-#else
-#define VERIFY(call) ((void)0)
-#endif
+/* A program may set this before it starts a thread. */
+extern bool verify_is_on;
+
+#define VERIFY(call)                                                                               \
+    do {                                                                                           \
+        if (__builtin_expect(verify_is_on, 0))                                                     \
+            call;                                                                                  \
+    } while (0)
 
 /* The struct that holds this member. */
 #define container_of(pointer, type, member) \

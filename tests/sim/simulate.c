@@ -394,6 +394,7 @@ int main(int argc, char **argv)
 {
     struct settings settings = {.jobs = 2};
     int option;
+    verify_is_on = true;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1)
         take_option(&settings, option);
     if (!settings.has_from)

@@ -101,6 +101,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: %s mirrors|rollouts COUNT|mutants [FIRST_SEED]\n", argv[0]);
         return 2;
     }
+    verify_is_on = true;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     series.totals = mmap(NULL, SCENARIO_TOTALS_MAX * sizeof *series.totals, PROT_READ | PROT_WRITE,
                          MAP_SHARED | MAP_ANONYMOUS, -1, 0);
