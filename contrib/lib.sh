@@ -21,6 +21,7 @@ test_packages="clang rsync git vim-tiny attr strace e2fsprogs python3 procps ipr
  curl openssl patch nginx chromium zsh g++ libsnappy-dev"
 lint_packages="clang-format clang-tidy shellcheck mypy pyflakes3"
 script_lint_packages="node-typescript eslint"
+asan_packages="libclang-rt-dev|clang" # older releases of clang include it
 
 say() { printf '%s\n' "== $*"; }
 

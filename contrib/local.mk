@@ -18,11 +18,12 @@ format:
 	@$(SHELL) $(srcdir)/contrib/format
 
 # lint-build and lint-flags are for contrib/lint, in the folder where it builds: every program there
-# is, and the flags that suit any C file.
+# is, and the flags that suit any C file. The several hundred tests are not linked: "make check" does that.
 lint:
 	@$(SHELL) $(srcdir)/contrib/lint lint
 lint-build: all
-	@$(MAKE) check-programs $(EXTRA_PROGRAMS)
+	@$(MAKE) $(EXTRA_PROGRAMS)
+	@$(MAKE) CCLD=: check-programs
 lint-flags:
 	@echo $(DEFS) $(DEFAULT_INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) -std=c11 \
 	  $(FUSE_CFLAGS) $(UV_CFLAGS) $(PROTOBUF_C_CFLAGS) $(CMOCKA_CFLAGS)

@@ -49,6 +49,12 @@ sim-leveldb: tests/sim/simulate
 	tests/sim/simulate $(if $(SEED),--seed $(SEED),--seeds $(SEEDS)) --leveldb "$$folder" \
 		$(SIM_FLAGS) || status=1; \
 	rm -rf "$$folder"; exit $$status
+# A few runs of each simulator, for a slow build such as one with a sanitizer.
+.PHONY: sim-short
+sim-short: tests/sim/simulate tests/sim/mirror/simulate
+	tests/sim/simulate --seeds 2 --from 1 --no-shrink
+	tests/sim/mirror/simulate mirrors 2 1
+	tests/sim/mirror/simulate rollouts 1 1
 sim-twice: tests/sim/simulate
 	tests/sim/simulate --twice $(SEEDS)
 # Each planted bug (proto/base/mutant.h) is switched on until a checker notices; built with VERIFY, and
