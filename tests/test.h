@@ -27,6 +27,13 @@
             assert_memory_equal(assert_left.data, assert_right.data, assert_left.size);            \
     } while (0)
 
+/* Returns full if FULL=1 asks for the long form of the tests, and else brief. */
+static inline unsigned test_repetitions(unsigned brief, unsigned full)
+{
+    const char *value = getenv("FULL");
+    return value && *value ? full : brief;
+}
+
 /* A new empty folder under $TMPDIR (or /tmp); the path stays valid until test_folder_remove. */
 static inline char *test_folder_new(void)
 {

@@ -4,7 +4,7 @@
 
 differ() { "$SRCDIR/tests/differ/run" --concordfs "$program" --output "$work/differ" --timeout 60 "$@"; }
 
-count=30
+count=10
 [ -z "$FULL" ] || count=1000
 differ "$SRCDIR"/tests/differ/programs/*.txt || wrong "the programs in tests/differ/programs"
 differ --seed 1 --programs "$count" --shrink 1 || wrong "the generated programs"

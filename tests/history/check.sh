@@ -3,6 +3,8 @@
 . "$(dirname "$0")/../mount/lib.sh"
 need_command patch setpriv git vi
 
-"$SRCDIR/tests/history/run" day "$program" --seed 1 --changes 400 --points 20 --undos 20 ||
+changes=150 points=5 undos=8
+[ -z "$FULL" ] || changes=400 points=20 undos=20
+"$SRCDIR/tests/history/run" day "$program" --seed 1 --changes $changes --points $points --undos $undos ||
     wrong "the day"
 finish

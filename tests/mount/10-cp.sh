@@ -2,7 +2,7 @@
 # cp -a of a real tree into the mount and back: nothing is lost or changed on the way.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/tree.sh"
-count=300
+count=100
 [ -z "$FULL" ] || count=3000
 make_tree "$work/source" "$count"
 

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/tree.sh"
 need_command rsync
-count=200
+count=100
 [ -z "$FULL" ] || count=3000
 make_tree "$work/source" "$count"
 

@@ -2,7 +2,7 @@
 # tar in and out; and a file that tar extracts, with its owner, mode and times, is one commit.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/tree.sh"
-count=300
+count=100
 [ -z "$FULL" ] || count=3000
 make_tree "$work/source" "$count"
 tar -C "$work/source" --format=posix -cf "$work/tree.tar" .

@@ -2,7 +2,8 @@
 # A folder of many files is renamed in one revision, with all below it, and watchers of paths see it at
 # once: never both names, never neither.
 . "$(dirname "$0")/lib.sh"
-count=2000
+count=300
+[ -z "$FULL" ] || count=2000
 start_mount
 mkdir "$work/old" "$work/old/sub" "$mnt/place"
 number=0

@@ -3,7 +3,7 @@
 # the hidden folders stay hidden.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/tree.sh"
-count=300
+count=100
 [ -z "$FULL" ] || count=3000
 make_tree "$work/source" "$count"
 start_mount

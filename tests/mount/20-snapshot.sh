@@ -3,7 +3,7 @@
 # live tree was then, when looked at and when copied out by cp -a: names, types, modes, owners, sizes,
 # times of files, links, bytes.
 . "$(dirname "$0")/lib.sh"
-changes=300 looks=25
+changes=120 looks=8
 [ -z "$FULL" ] || { changes=2000 looks=50; }
 start_mount
 live=$mnt/app

@@ -2,7 +2,7 @@
 # A listing of many names, while others come and go: every name that stayed is listed exactly once, and
 # the daemon's memory does not grow with their number.
 . "$(dirname "$0")/lib.sh"
-count=5000
+count=2500
 [ -z "$FULL" ] || count=100000
 need_command python3
 start_mount

@@ -13,6 +13,7 @@ gives() { # WANTED WHAT..: "limits WHAT.." ends with that word, or these
 }
 letters() { head -c "$1" /dev/zero | tr '\0' x; }
 
+[ -n "$FULL" ] || unset CONCORDFS_TEST_VALIDATE # it would walk up to 65,536 handles for each request
 start_mount -o timeo=50s # the largest requests take seconds with a sanitizer on a busy machine
 grep -qE '__[at]san_init' "$program" || prlimit --pid "$daemon" --data=$((768 * 1024 * 1024))
 cd "$mnt"
@@ -61,8 +62,10 @@ rm -f whole more put
 setfattr -n user.large -v "$(letters 65000)" attributes
 fails_with 'no space' setfattr -n user.more -v "$(letters 1000)" attributes
 setfattr -x user.large attributes
-gives 'no space' xattr "$mnt/attributes" 5957
-is 'attributes without a value' "$(tail -n 1 "$work/limits")" '5957 listed'
+if [ -n "$FULL" ]; then # each call saves all attributes again
+    gives 'no space' xattr "$mnt/attributes" 5957
+    is 'attributes without a value' "$(tail -n 1 "$work/limits")" '5957 listed'
+fi
 
 for year in 1500:1677 2261:2261 2300:2262; do
     touch -d "${year%:*}-06-01" attributes

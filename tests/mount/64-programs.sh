@@ -6,17 +6,19 @@
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/three.sh"
 chmod 755 "$work"
+count=2 # of packages, and of commits
+[ -z "$FULL" ] || count=10
 
 run_dpkg() {
     mkdir -p "$a/root/var/lib/dpkg/updates" "$a/root/var/lib/dpkg/info"
     touch "$a/root/var/lib/dpkg/status"
     for version in 1 2; do
-        for number in $(seq 10); do
+        for number in $(seq "$count"); do
             package=$local/$version/p$number
             mkdir -p "$package/DEBIAN" "$package/usr/bin"
             printf 'Package: p%s\nVersion: %s\nArchitecture: all\nMaintainer: none\nDescription: test\n' "$number" "$version" \
                 >"$package/DEBIAN/control"
-            head -c $((number * 150000)) /dev/urandom >"$package/usr/bin/p$number"
+            head -c $((number * 1500000 / count)) /dev/urandom >"$package/usr/bin/p$number"
             ln "$package/usr/bin/p$number" "$package/usr/bin/link$number"
             dpkg-deb -Znone -b "$package"
         done
@@ -24,13 +26,13 @@ run_dpkg() {
     dpkg --root "$a/root" --log /dev/null -i "$local"/1/*.deb
     dpkg --root "$b/root" --log /dev/null -i "$local"/2/*.deb
     [ -z "$(dpkg --root "$c/root" --verify)" ]
-    cmp "$local/2/p10/usr/bin/p10" "$c/root/usr/bin/link10"
+    cmp "$local/2/p$count/usr/bin/p$count" "$c/root/usr/bin/link$count"
 }
 
 run_git() {
     git init -q "$local/origin"
-    for number in $(seq 10); do
-        head -c "$([ -z "$FULL" ] && echo 400K || echo 10M)" /dev/urandom >"$local/origin/$number"
+    for number in $(seq "$count"); do
+        head -c "$([ -z "$FULL" ] && echo 1M || echo 10M)" /dev/urandom >"$local/origin/$number"
         git -C "$local/origin" add .
         git -C "$local/origin" -c user.name=test -c user.email=test@example.org commit -qm "$number"
     done

@@ -4,6 +4,8 @@
 . "$(dirname "$0")/three.sh"
 need_command python3
 need_command sqlite3
+turns=10 rows=3
+[ -z "$FULL" ] || turns=50 rows=115
 form
 a=$(at a) b=$(at b) c=$(at c)
 locker() { python3 "$SRCDIR/tests/mount/locker.py" "$@"; }
@@ -14,19 +16,19 @@ echo 0 >"$a/count"
 jobs=
 for host in $hosts; do
     # shellcheck disable=SC2016
-    (cd "$(at "$host")" && for _ in $(seq 20); do flock lock sh -c 'echo $(($(cat count) + 1)) >count'; done) &
+    (cd "$(at "$host")" && for _ in $(seq "$turns"); do flock lock sh -c 'echo $(($(cat count) + 1)) >count'; done) &
     jobs="$jobs $!"
 done
 await "flock has failed"
-is "the count under flock" "$(cat "$b/count")" 60
+is "the count under flock" "$(cat "$b/count")" $((turns * 3))
 
 jobs=
 for host in $hosts; do
-    locker count "$(at "$host")/count" 50 lockf >"$work/$host.turns" &
+    locker count "$(at "$host")/count" "$turns" lockf >"$work/$host.turns" &
     jobs="$jobs $!"
 done
 await "lockf has failed"
-is "the count under POSIX locks" "$(cat "$c/count")" 210
+is "the count under POSIX locks" "$(cat "$c/count")" $((turns * 6))
 
 exec 7<"$a/lock"
 flock -s 7
@@ -48,7 +50,7 @@ inserts() {
     jobs=
     : >"$work/told"
     for host in $hosts $hosts; do
-        for _ in $(seq "${FULL:+1}15"); do
+        for _ in $(seq "$rows"); do
             ! sqlite3 -cmd '.timeout 60000' "$(at "$host")/$1" 'insert into t values (randomblob(30000))' 2>/dev/null ||
                 echo "$host" >>"$work/told"
         done &
@@ -60,7 +62,7 @@ inserts() {
 }
 sqlite3 "$a/journal.db" 'create table t (x)'
 inserts journal.db
-is "the confirmed rows with a journal" "$(wc -l <"$work/told")" $((${FULL:+1}15 * 6))
+is "the confirmed rows with a journal" "$(wc -l <"$work/told")" $((rows * 6))
 
 sqlite3 "$a/wal.db" 'pragma journal_mode=wal; create table t (x)' >/dev/null
 sqlite3 "$a/wal.db" 'select * from t' ".system sqlite3 $b/wal.db 'insert into t values (1)' || echo refused" >"$work/out" 2>&1

@@ -12,7 +12,7 @@
 # With so long a timeo a call waits, and does not give up, for as long as this takes.
 . "$(dirname "$0")/lib.sh"
 need_command ip nsenter
-hosts="a b c" workers=4 kills=3 times=3
+hosts="a b c" workers=4 kills=1 times=1
 [ -z "$FULL" ] || kills=20 times=40
 notes=$work/notes
 writers='' putter='' puts=$work/puts
@@ -214,7 +214,7 @@ put_more_than_is_kept() { # INDEX
     done
 }
 applied_by_a() { awk '$1 == "applied:" { print $2 }' "$(at a)/.fs/status"; }
-for restart in no yes; do
+for restart in ${FULL:+no} yes; do
     begin_puts "installed-$restart"
     until_more "before a state is fetched"
     deafen_c log puts

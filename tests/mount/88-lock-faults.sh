@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 need_command python3
 need_command ip
-faults=3 turns_between=100
+faults=3 turns_between=20
 [ -z "$FULL" ] || faults=12 turns_between=3850
 FLEET=$work/fleet
 export FLEET

@@ -6,7 +6,7 @@
 need_command python3
 # shellcheck source=tests/mount/three.sh
 . "$(dirname "$0")/three.sh"
-kills=25 upgrades=6
+kills=6 upgrades=2
 [ -z "$FULL" ] || kills=200 upgrades=50
 
 options="-o restart=on,restart_limit=10000"

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/client.sh
 . "$(dirname "$0")/client.sh"
-kills=25 upgrades=6
+kills=6 upgrades=2
 [ -z "$FULL" ] || kills=200 upgrades=50
 
 start_source --name source

@@ -21,6 +21,8 @@ import outlive_readers
 import outlive_writers
 from outlive_load import Loads
 
+UPGRADE_ATTEMPTS = 3
+
 
 def status_of(mount: Path, name: str) -> int:
     lines = (mount / ".fs/status").read_text().splitlines()
@@ -33,6 +35,16 @@ def kill(data: Path, previous: int) -> int:
         time.sleep(0.001)
     os.kill(int(text), signal.SIGKILL)
     return int(text)
+
+
+def upgrade(program: Path, data: Path) -> None:
+    """The command waits 10 s for saves. On a busy machine they can take longer."""
+    for _ in range(UPGRADE_ATTEMPTS):
+        result = subprocess.run([program, "upgrade", data], capture_output=True, text=True)
+        print(result.stderr, end="")
+        if "has unsaved data" not in result.stderr:
+            break
+    result.check_returncode()
 
 
 def main() -> int:
@@ -50,13 +62,13 @@ def main() -> int:
             outlive_writers.start(loads)
         loads.wait_for_progress()
         killed = starting = 0
-        for _ in range(count):
+        for number in range(count):
             time.sleep(chance.random() * 0.1)
             if action == "upgrade":
-                subprocess.run([program, "upgrade", data], check=True, stdout=subprocess.DEVNULL)
+                upgrade(program, data)
                 continue
             killed = kill(data, killed)
-            if chance.random() < 0.1:  # again, while it takes over
+            if number % 10 == 1:  # again, while it takes over
                 time.sleep(chance.random() * 0.03)
                 killed = kill(data, killed)
                 starting += 1

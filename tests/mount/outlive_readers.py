@@ -16,6 +16,7 @@ from pathlib import Path
 
 from outlive_load import PROCESSES, Loads, wait_until
 
+EARLY_CHANGES = 20  # may precede the opening of .fs/watch
 FOLDERS = [f"d{number}" for number in range(6)]
 FILES = [f"f{number}" for number in range(6)]
 IN_MODIFY, IN_MOVED_TO, IN_CREATE, IN_DELETE = 0x2, 0x80, 0x100, 0x200
@@ -122,7 +123,7 @@ def has_all_lines(text: str, changes: range) -> bool:
 def has_all_events(text: str, changes: range) -> bool:
     lines = text.splitlines()
     assert len(set(lines)) == len(lines), "a line of the stream is repeated"
-    return all(f'events/{number}"' in text for number in changes[20:])
+    return all(f'events/{number}"' in text for number in changes[EARLY_CHANGES:])
 
 
 def watch(loads: Loads, is_watching: threading.Event) -> None:
@@ -221,3 +222,4 @@ def start(loads: Loads, root: Path, bind: Path, locks_reach_source: bool) -> Non
         loads.start(hold_lock, fcntl.lockf, True)
     is_watching.wait()
     loads.start(change)
+    wait_until("the first changes", lambda: loads.done.value >= EARLY_CHANGES)

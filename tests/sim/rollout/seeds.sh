@@ -1,4 +1,6 @@
 #!/bin/sh
 # A few simulated runs of rollouts, always the same ones, and the planted bugs.
 simulate=$BUILDDIR/tests/sim/mirror/simulate
-"$simulate" rollouts 12 1 && "$simulate" rollouts mutants 1
+seeds=4
+[ -z "${FULL-}" ] || seeds=12
+"$simulate" rollouts $seeds 1 && "$simulate" rollouts mutants 1

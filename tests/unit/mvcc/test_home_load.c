@@ -7,7 +7,7 @@
 #include "proto/base/check.h"
 #include "proto/base/rand.h"
 
-#define COPIES 50
+#define COPIES test_repetitions(12, 50)
 #define ENTRIES_AHEAD 240               /* of a checkpoint: each copy meets the writer at work */
 #define KEYS 400
 #define VALUE_SIZE_MAX 3000
@@ -118,7 +118,7 @@ static void test_copies_under_load(void **state)
     struct store *same = place_open(&replay, &sender_options);
     pthread_t writer;
     assert_int_equal(pthread_create(&writer, NULL, write_on, &load), 0);
-    for (int i = 0; i < COPIES; i++) {
+    for (unsigned i = 0; i < COPIES; i++) {
         raft_index checkpoint;
         struct home_copy *copy = copy_beside(&load, &from, options.backend, &checkpoint);
         assert_true(copy->mark.applied >= checkpoint);

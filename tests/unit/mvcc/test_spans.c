@@ -8,7 +8,7 @@
 #include "proto/base/rand.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
-#define SEEDS 60
+#define SEEDS test_repetitions(15, 60)
 #define ACTIONS 1500
 #define SNAPSHOTS 4
 

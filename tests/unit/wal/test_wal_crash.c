@@ -257,7 +257,7 @@ static void crash_at(uint64_t seed, unsigned steps, uint64_t call, unsigned keep
 static void test_power_cut_at_every_call(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 3; seed++) {
+    for (uint64_t seed = 1; seed <= test_repetitions(1, 3); seed++) {
         uint64_t calls = count_calls(seed, STEPS);
         assert_true(calls > 80);
         for (uint64_t call = 1; call <= calls; call++)

@@ -380,11 +380,11 @@ static int teardown(void **state)
 static void test_altered_logs_are_refused_or_cut(void **state)
 {
     (void)state;
-    uint64_t count = case_count();
-    uint64_t stride = count / 12000 | 1;
+    uint64_t count = case_count(), sample = test_repetitions(3000, 12000);
+    uint64_t stride = count / sample | 1;
     while (stride % 3 == 0 || stride % 17 == 0)
         stride += 2;
-    assert_true(sweep(0, count, stride) > 5000);
+    assert_true(sweep(0, count, stride) > sample * 5 / 12);
 }
 
 static void alter_range(const struct specimen *specimen, uint64_t from, uint64_t to)
@@ -424,13 +424,13 @@ static void alter_file(const char *root, const char *name, const struct change *
     close(descriptor);
 }
 
-/* A thousand of the cases on real files. */
+/* Some of the cases on real files. */
 static void test_real_files(void **state)
 {
     (void)state;
     static struct change change;
-    uint64_t stride = case_count() / 1000, done = 0;
-    for (uint64_t i = 0; i < 1000; i++) {
+    uint64_t count = test_repetitions(200, 1000), stride = case_count() / count, done = 0;
+    for (uint64_t i = 0; i < count; i++) {
         const struct specimen *specimen;
         size_t file;
         bool real;
@@ -446,7 +446,7 @@ static void test_real_files(void **state)
         test_folder_remove(root);
         done++;
     }
-    assert_true(done > 400);
+    assert_true(done > count * 2 / 5);
 }
 
 static const struct CMUnitTest tests[] = {

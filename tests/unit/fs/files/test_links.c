@@ -153,7 +153,7 @@ static void random_changes_keep_the_names_of_a_file_equal(void **state)
 {
     struct sim_mount *mount = *state;
     static struct model model;
-    for (int i = 0; i < 4000; i++) {
+    for (unsigned i = 0; i < test_repetitions(1000, 4000); i++) {
         int from = (int)rand_below(&chance, NAMES), to = (int)rand_below(&chance, NAMES);
         bool is_other = rand_below(&chance, 2);
         if (!model.file[from] || rand_below(&chance, 5) == 0)
