@@ -28,7 +28,8 @@ static void publish(struct fixture *fixture, const char *value)
 {
     char key[64];
     snprintf(key, sizeof key, "%sfile", prefixes[fixture->host.prefix]);
-    struct kv_op put = {.kind = KV_OP_PUT, .put = {bytes_of_text(key), bytes_of_text(value)}};
+    struct kv_op put = {.kind = KV_OP_PUT,
+                        .put = {.key = bytes_of_text(key), .value = bytes_of_text(value)}};
     source_append(
         &fixture->source,
         (struct entry_request){.kind = ENTRY_TXN, .txn = {.success = &put, .success_count = 1}});
