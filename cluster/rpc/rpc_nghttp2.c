@@ -194,15 +194,15 @@ void http2_grant(struct rpc_call *call, size_t size)
 
 /* ---- the session ---- */
 
-/* On a local socket, older gRPC libraries send its path as the authority, which nghttp2 takes for
- * an attack. */
-static nghttp2_option *new_options(bool is_trusted)
+/* nghttp2's validation of requests refuses an authority that is no host. gRPC libraries send the
+ * path of a socket there, or a list of endpoints. So rpc_received_nghttp2.c validates instead. */
+static nghttp2_option *new_options(void)
 {
     nghttp2_option *option;
     CHECK(nghttp2_option_new(&option) == 0);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
-    nghttp2_option_set_no_http_messaging(option, is_trusted);
+    nghttp2_option_set_no_http_messaging(option, 1);
 #ifdef HAVE_NGHTTP2_OPTION_SET_STREAM_RESET_RATE_LIMIT
     /* Its own limit does not know of answers. */
     nghttp2_option_set_stream_reset_rate_limit(option, RPC_IDLE_FRAMES_MAX, RPC_IDLE_FRAMES_PER_S);
@@ -225,7 +225,7 @@ static void submit_settings(nghttp2_session *session)
 void http2_open(struct rpc *rpc)
 {
     nghttp2_session_callbacks *callbacks;
-    nghttp2_option *option = new_options(rpc->is_trusted);
+    nghttp2_option *option = new_options();
     CHECK(nghttp2_session_callbacks_new(&callbacks) == 0);
     http2_set_received_callbacks(callbacks);
     nghttp2_session_callbacks_set_send_data_callback(callbacks, on_send_data);

@@ -44,11 +44,22 @@ static int on_invalid_frame(nghttp2_session *session, const nghttp2_frame *frame
 
 /* ---- headers ---- */
 
+/* Resets the stream of a malformed request. Returns the result of a header callback. */
+static int reset_malformed(struct rpc *rpc, const nghttp2_frame *frame)
+{
+    (void)nghttp2_submit_rst_stream(rpc->session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
+                                    NGHTTP2_PROTOCOL_ERROR);
+    int error = count_idle_frame(rpc);
+    return error ? error : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *context)
 {
     if (frame->headers.cat == NGHTTP2_HCAT_REQUEST)
         (void)nghttp2_session_set_stream_user_data(session, frame->hd.stream_id,
                                                    rpc_call_new(context, frame->hd.stream_id));
+    else if (!(frame->hd.flags & NGHTTP2_FLAG_END_STREAM)) /* trailers end a request */
+        return reset_malformed(context, frame);
     return 0;
 }
 
@@ -87,10 +98,13 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                      size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
                      void *context)
 {
-    (void)flags, (void)context;
+    (void)flags;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     if (!call || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0;
+    if (!nghttp2_check_header_name(name, name_size) ||
+        !nghttp2_check_header_value(value, value_size))
+        return reset_malformed(context, frame);
     call->headers_size += name_size + value_size + 32;
     if (call->headers_size > RPC_HEADERS_SIZE_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
@@ -125,7 +139,9 @@ static void begin(struct rpc_call *call)
 {
     struct bytes encoding = rpc_header(call, "grpc-encoding");
     call->is_gzip = bytes_equal(encoding, BYTES_LITERAL("gzip"));
-    if (!call->is_grpc && !call->method && call->rpc->host.http) {
+    if (!call->method && !rpc_header(call, ":path").size) {
+        http2_refuse(call, "400");
+    } else if (!call->is_grpc && !call->method && call->rpc->host.http) {
         rpc_http_open(call);
     } else if (!call->is_post) {
         http2_refuse(call, "405");

@@ -185,6 +185,28 @@ static void test_no_grpc(void **state)
     client_close(&client);
 }
 
+static void test_header_validation(void **state)
+{
+    (void)state;
+    struct client client;
+    nghttp2_nv headers[] = {header_of(":path", "/t/Echo"), header_of(":method", "POST"),
+                            header_of(":scheme", "http"),
+                            header_of(":authority", "#initially=[http://a:2379;http://b:2379]"),
+                            header_of("content-type", "application/grpc")};
+    size_t count = ARRAY_COUNT(headers);
+    client_open(&client, NULL);
+    int32_t whole = nghttp2_submit_request(client.session, NULL, headers, count, NULL, NULL);
+    int32_t pathless =
+        nghttp2_submit_request(client.session, NULL, headers + 1, count - 1, NULL, NULL);
+    pump(&client);
+    assert_string_equal(answer_of(&client, whole)->status, "200");
+    assert_string_equal(answer_of(&client, pathless)->status, "400");
+    assert_int_equal(call_with(&client, "/t/Echo", "token", "a\nb")->error, NGHTTP2_PROTOCOL_ERROR);
+    assert_int_equal(call_with(&client, "/t/Echo", "a b", "c")->error, NGHTTP2_PROTOCOL_ERROR);
+    assert_string_equal(call_with(&client, "/t/Echo", "token", "a")->grpc_status, "0");
+    client_close(&client);
+}
+
 static void test_many_headers(void **state)
 {
     (void)state;
@@ -308,8 +330,8 @@ int main(void)
         cmocka_unit_test(test_error),          cmocka_unit_test(test_stream),
         cmocka_unit_test(test_unknown_method), cmocka_unit_test(test_compression),
         cmocka_unit_test(test_gzip),           cmocka_unit_test(test_message_count),
-        cmocka_unit_test(test_no_grpc),        cmocka_unit_test(test_many_headers),
-        cmocka_unit_test(test_paused),
+        cmocka_unit_test(test_no_grpc),        cmocka_unit_test(test_header_validation),
+        cmocka_unit_test(test_many_headers),   cmocka_unit_test(test_paused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
