@@ -151,13 +151,13 @@ void reply_malformed(struct rpc_call *call, const char *what)
 
 /* ---- metadata "hasleader" ---- */
 
-static bool has_leader(const struct api *api)
+bool reply_is_leader_lost(const struct api *api)
 {
-    if (api->node)
-        return raft_leader(node_raft(api->node)) != RAFT_NOBODY;
+    if (api->node && raft_leader(node_raft(api->node)) != RAFT_NOBODY)
+        return false; /* saves the status */
     struct kv_status status;
     kv_status_get(api->kv, &status);
-    return status.has_quorum;
+    return !status.has_quorum && status.quorum_lost_ns > REPLY_LEADER_LOST_NS;
 }
 
 bool reply_wants_leader(const struct rpc_call *call)
@@ -167,7 +167,7 @@ bool reply_wants_leader(const struct rpc_call *call)
 
 bool reply_require_leader(struct rpc_call *call)
 {
-    if (!reply_wants_leader(call) || has_leader(rpc_context(call)))
+    if (!reply_wants_leader(call) || !reply_is_leader_lost(rpc_context(call)))
         return false;
     reply_fail(call, ERR_NO_LEADER, NULL);
     return true;

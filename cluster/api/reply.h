@@ -47,8 +47,12 @@ enum grpc_status reply_error(enum err_code code, const struct err *err,
 void reply_fail(struct rpc_call *call, enum err_code code, const struct err *err);
 /* Ends the call of a request that cannot be read. */
 void reply_malformed(struct rpc_call *call, const char *what);
-/* Ends the call with "no leader" if its client asked for a leader and there is none. Returns true
- * if it did. */
+/* Returns true if there has been no leader for several elections. A single election must not fail
+ * a call: etcd's clients do not resume a watch that ends with "no leader". */
+#define REPLY_LEADER_LOST_NS (2 * NS_PER_S)
+bool reply_is_leader_lost(const struct api *api);
+/* Ends the call with "no leader" if its client asked for a leader and that is lost. Returns true if
+ * it did. */
 bool reply_require_leader(struct rpc_call *call);
 /* Returns true if the client of the call asked for that. */
 bool reply_wants_leader(const struct rpc_call *call);

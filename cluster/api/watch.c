@@ -29,7 +29,6 @@
 
 #define NO_WATCH (-1)                /* id of an answer that is about none, or about all */
 #define PROGRESS_MS (10 * 60 * 1000) /* etcd's default interval of progress notifications */
-#define LEADER_LOST_MS 2000          /* several elections */
 /* Requests that a client may send while it does not read, besides creating and canceling each of
  * its watches. */
 #define UNREAD_REQUESTS_MAX 4096
@@ -661,7 +660,7 @@ void api_tick(struct api *api, int64_t now_ms)
         return;
     event_cache_release(&api->watch_streams->cache); /* it serves within moments */
     uint64_t auth_revision = guard_revision(api);
-    bool is_lost = !status.has_quorum && status.quorum_lost_ns > LEADER_LOST_MS * NS_PER_MS;
+    bool is_lost = reply_is_leader_lost(api);
     LIST_FOR_EACH(link, &api->watch_streams->streams) {
         struct stream *stream = container_of(link, struct stream, link);
         if (is_lost && stream->wants_leader) {

@@ -494,6 +494,7 @@ static void test_leader_is_wanted(void **state)
     range.key = binary_of("a");
     range.serializable = true;
     fixture->direct.status.has_quorum = false;
+    fixture->direct.status.quorum_lost_ns = 3 * NS_PER_S;
     struct rpc_call *call = client_call_with(fixture, "/etcdserverpb.KV/Range", "true");
     client_send(call, &range.base);
     assert_status(call, GRPC_UNAVAILABLE, "etcdserver: no leader");

@@ -180,6 +180,7 @@ static void test_keep_alive_ends(void **state)
 
     fixture->direct.has_no_leader = true;
     fixture->direct.status.has_quorum = false;
+    fixture->direct.status.quorum_lost_ns = 3 * NS_PER_S;
     call = client_call_with(fixture, SERVICE "LeaseKeepAlive", "true");
     assert_status(call, GRPC_UNAVAILABLE, "etcdserver: no leader");
     client_free(call);

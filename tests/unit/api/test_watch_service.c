@@ -585,6 +585,9 @@ static void test_leader_is_lost(void **state)
     assert_false(call->is_finished);
     fixture->direct.status.has_quorum = false;
     fixture->direct.status.quorum_lost_ns = 100 * NS_PER_MS;
+    struct rpc_call *moved = client_call_with(fixture, "/etcdserverpb.Watch/Watch", "true");
+    assert_false(moved->is_finished);
+    client_free(moved);
     api_tick(&fixture->api, 1000);
     assert_false(call->is_finished);
     fixture->direct.status.quorum_lost_ns = 10 * NS_PER_S;
