@@ -7,6 +7,7 @@ libmvcc_a_SOURCES =
 libmvcc_a_SOURCES += \
 	mvcc/backend/backend.h mvcc/backend/backend_leveldb.c mvcc/backend/backend_memory.c \
 	mvcc/backend/findings.c mvcc/backend/findings.h \
+	mvcc/backend/log_reader.c mvcc/backend/log_reader.h \
 	mvcc/backend/table_fault.c mvcc/backend/table_fault.h \
 	mvcc/backend/batch.c mvcc/backend/batch.h mvcc/backend/order.c mvcc/backend/order.h \
 	mvcc/backend/manifest.c mvcc/backend/manifest.h \

@@ -54,6 +54,10 @@ struct backend_ops {
     enum err_code (*flush)(struct backend *backend, struct err *err);
     /* Asks the same beside the writer. What fails is an error of the next write. May be NULL. */
     void (*hasten)(struct backend *backend);
+    /* Calls found with the last value of a small row in each log that opening moved aside, in any order. After a kill the
+     * last value that was written is among them, or in the tables; after a loss of power it need not be. May be NULL. */
+    void (*find_lost)(struct backend *backend, struct bytes key, void (*found)(void *context, struct bytes value),
+                      void *context);
     /* Deletes the logs that opening moved aside. */
     enum err_code (*forget_logs)(struct backend *backend, struct err *err);
     /* Frees the disk space of deleted rows from one key to another; may take seconds, and may do nothing. What fails is
@@ -146,5 +150,7 @@ void backend_memory_damage(struct backend_memory *memory, struct bytes key, bool
 bool backend_memory_is_damaged(struct backend_memory *memory, bool is_value);
 /* Loses every batch after the first keep; keep is at or above durable (CHECKed). No backend is open. */
 void backend_memory_crash(struct backend_memory *memory, uint64_t keep);
+/* Drops what find_lost would find of those batches, as a loss of power does. */
+void backend_memory_forget_lost(struct backend_memory *memory);
 
 #endif

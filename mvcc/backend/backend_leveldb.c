@@ -1,5 +1,5 @@
 /* Ordered bytes on LevelDB. Everything is written without sync: LevelDB's tables are our checkpoint, and
- * our own log is the log, so what LevelDB logged is moved aside before each opening and never read
+ * our own log is the log, so what LevelDB logged is moved aside before each opening and never replayed
  * (google/leveldb#193: a sync covers the current log alone, not the one before it).
  *
  * A log file that is gone is proof: LevelDB unlinks it after the table with its rows, and the MANIFEST
@@ -17,6 +17,7 @@
 
 #include "mvcc/backend/backend.h"
 #include "mvcc/backend/findings.h"
+#include "mvcc/backend/log_reader.h"
 #include "mvcc/backend/unfinished_edit.h"
 #include "mvcc/backend/values.h"
 #include "proto/base/check.h"
@@ -336,6 +337,28 @@ static uint64_t leveldb_door_disk_size(struct backend *backend, struct bytes fro
     return size;
 }
 
+static void leveldb_door_find_lost(struct backend *backend, struct bytes key,
+                                   void (*found)(void *context, struct bytes value), void *context)
+{
+    char *aside = mem_xformat("%s/aside", self_of(backend)->folder);
+    struct buf file = {0}, value = {0};
+    DIR *dir = opendir(aside);
+    free(aside);
+    if (!dir)
+        return;                         /* forget_logs reports it */
+    for (struct dirent *entry; (entry = readdir(dir));) {
+        if (entry->d_name[0] == '.')
+            continue;
+        buf_clear(&file);
+        (void)log_reader_load(dirfd(dir), entry->d_name, &file);    /* a part is better than nothing */
+        if (log_reader_find_last(buf_bytes(&file), key, &value))
+            found(context, buf_bytes(&value));
+    }
+    closedir(dir);
+    buf_release(&file);
+    buf_release(&value);
+}
+
 static enum err_code aside_delete(void *context, const char *name, uint64_t number,
                                   struct err *err)
 {
@@ -492,6 +515,7 @@ static const struct backend_ops leveldb_ops = {
     .log_exists = leveldb_door_log_exists,
     .flush = leveldb_door_flush,
     .hasten = leveldb_door_hasten,
+    .find_lost = leveldb_door_find_lost,
     .forget_logs = leveldb_door_forget_logs,
     .reclaim = leveldb_door_reclaim,
     .disk_size = leveldb_door_disk_size,

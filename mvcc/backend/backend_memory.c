@@ -32,6 +32,7 @@ struct version {
 
 struct node {
     struct version *newest;
+    struct version *lost;               /* the newest that a crash has dropped; see find_lost */
     struct bytes key;                   /* stands behind the tower */
     int height;
     bool is_damaged;
@@ -185,6 +186,7 @@ void backend_memory_free(struct backend_memory *memory)
     for (struct node *node = memory->head, *next; node; node = next) {
         next = node->next[0];
         versions_free(node->newest);
+        free(node->lost);
         free(node);
     }
     pthread_rwlock_destroy(&memory->lock);
@@ -206,6 +208,11 @@ void backend_memory_crash(struct backend_memory *memory, uint64_t keep)
     CHECK(!memory->is_open);
     CHECK(keep >= memory->durable && keep <= memory->batches);
     for (struct node *node = memory->head->next[0]; node; node = node->next[0]) {
+        if (node->newest && node->newest->number > keep) {
+            free(node->lost);
+            node->lost = node->newest;
+            node->newest = node->newest->older;
+        }
         while (node->newest && node->newest->number > keep) {
             struct version *older = node->newest->older;
             free(node->newest);
@@ -216,6 +223,14 @@ void backend_memory_crash(struct backend_memory *memory, uint64_t keep)
     memory->log_number++;
     memory->log_size = 0;
     memory->was_refused = false;
+}
+
+void backend_memory_forget_lost(struct backend_memory *memory)
+{
+    for (struct node *node = memory->head->next[0]; node; node = node->next[0]) {
+        free(node->lost);
+        node->lost = NULL;
+    }
 }
 
 void backend_memory_trim(struct backend_memory *memory)
@@ -406,9 +421,19 @@ static enum err_code memory_flush(struct backend *backend, struct err *err)
     return code;
 }
 
+static void memory_find_lost(struct backend *backend, struct bytes key,
+                             void (*found)(void *context, struct bytes value), void *context)
+{
+    struct node *below[LEVEL_MAX];
+    find_below(memory_of(backend), key, below);
+    const struct node *node = below[0]->next[0];
+    if (node && bytes_equal(node->key, key) && node->lost && !node->lost->is_delete)
+        found(context, bytes_of(node->lost->data, node->lost->size));
+}
+
 static enum err_code memory_forget_logs(struct backend *backend, struct err *err)
 {
-    (void)backend;
+    backend_memory_forget_lost(memory_of(backend));
     (void)err;
     return ERR_OK;
 }
@@ -584,6 +609,7 @@ static const struct backend_ops memory_ops = {
     .log_current = memory_log_current,
     .log_exists = memory_log_exists,
     .flush = memory_flush,
+    .find_lost = memory_find_lost,
     .forget_logs = memory_forget_logs,
     .repair = memory_repair,
     .close = memory_close,

@@ -1,11 +1,6 @@
 /* The form of a MANIFEST, from LevelDB's description of it (doc/log_format.md, db/version_edit.cc):
  *
- *     blocks of 32 KiB, each filled with fragments:
- *         masked crc32c of the rest but the size (4), size (2), kind (1: whole, 2 first, 3 middle, 4 last)
- *         payload
- *     a rest of fewer than 7 bytes is zeros; a record goes on in the next block
- *
- *     a record is an edit, fields in any number:
+ *     a record (log_reader.h) is an edit, fields in any number:
  *         1 comparator   2, 3, 4, 9 numbers   5 compact pointer: level, key
  *         6 a table goes: level, number       7 a table comes: level, number, size, least and greatest key
  *
@@ -16,16 +11,11 @@
 
 #include <stdlib.h>
 
-#include "proto/base/crc32c.h"
+#include "mvcc/backend/log_reader.h"
 #include "proto/base/mem.h"
 
 #define NAME_PREFIX "MANIFEST-"
-#define BLOCK_SIZE 32768
-#define FRAGMENT_HEAD 7
 #define KEY_TRAILER 8                   /* LevelDB appends a sequence number and a kind to each key */
-#define CRC_MASK_DELTA 0xa282ead8u
-
-enum fragment_kind { FRAGMENT_WHOLE = 1, FRAGMENT_FIRST, FRAGMENT_MIDDLE, FRAGMENT_LAST };
 
 enum field {
     FIELD_COMPARATOR = 1,
@@ -39,13 +29,10 @@ enum field {
 };
 
 struct reader {
-    struct bytes from;
-    size_t at;                          /* the next fragment */
+    struct log_reader file;
     size_t edits, end;                  /* whole ones, and where the last of them ends */
     size_t last_edit_offset;
     uint64_t log;
-    struct buf record;                  /* fragments of one that is not whole yet */
-    bool in_record;
     struct manifest_table *tables;      /* in order of number, then level */
     struct arena arena;
     size_t count, capacity, tables_max;
@@ -54,7 +41,7 @@ struct reader {
 static enum err_code damaged(const struct reader *reader, const char *what, struct err *err)
 {
     return err_set(err, ERR_CORRUPT, "the store's MANIFEST is damaged near offset %zu: %s",
-                   reader->at, what);
+                   reader->file.at, what);
 }
 
 /* ---- the tables ---- */
@@ -171,74 +158,17 @@ static enum err_code edit_read(struct reader *reader, struct bytes edit, struct 
     return code;
 }
 
-/* ---- fragments ---- */
-
-uint32_t leveldb_crc_unmask(uint32_t masked)
+static enum err_code edits_read(struct reader *reader, struct err *err)
 {
-    uint32_t rotated = masked - CRC_MASK_DELTA;
-    return rotated >> 17 | rotated << 15;
-}
-
-static enum err_code fragment_take(struct reader *reader, uint8_t kind, struct bytes payload,
-                                   struct err *err)
-{
-    bool begins = kind == FRAGMENT_WHOLE || kind == FRAGMENT_FIRST;
-    if (kind < FRAGMENT_WHOLE || kind > FRAGMENT_LAST || begins == reader->in_record)
-        return damaged(reader, "fragments do not follow each other", err);
-    reader->in_record = kind == FRAGMENT_FIRST || kind == FRAGMENT_MIDDLE;
-    if (begins)
-        buf_clear(&reader->record);
-    buf_append(&reader->record, payload);
-    return reader->in_record ? ERR_OK : edit_read(reader, buf_bytes(&reader->record), err);
-}
-
-/* The checksum does not cover the size, and a size that is too large looks like an unfinished fragment. Returns true if
- * the checksum fits with a smaller size. */
-static bool is_whole_earlier(struct bytes fragment)
-{
-    uint32_t crc = 0, expected = leveldb_crc_unmask(get_le32(fragment.data));
-    for (size_t i = FRAGMENT_HEAD - 1; i < fragment.size; i++)
-        if ((crc = crc32c(crc, bytes_of(fragment.data + i, 1))) == expected)
-            return true;
-    return false;
-}
-
-/* The next fragment. *ret_more is false when what is left is no whole one. */
-static enum err_code fragment_read(struct reader *reader, bool *ret_more, struct err *err)
-{
-    size_t room = BLOCK_SIZE - reader->at % BLOCK_SIZE;
-    if (room < FRAGMENT_HEAD) {
-        reader->at += room;
-        room = BLOCK_SIZE;
-    }
-    *ret_more = false;
-    if (reader->at > reader->from.size || reader->from.size - reader->at < FRAGMENT_HEAD)
-        return ERR_OK;
-    const uint8_t *head = reader->from.data + reader->at;
-    size_t size = (size_t)(head[4] | head[5] << 8);
-    if (FRAGMENT_HEAD + size > room)
-        return damaged(reader, "a fragment leaves its block", err);
-    if (reader->from.size - reader->at < FRAGMENT_HEAD + size)
-        return is_whole_earlier(bytes_skip(reader->from, reader->at)) ? damaged(reader, MANIFEST_WRONG_SIZE, err) : ERR_OK;
-    if (crc32c(0, bytes_of(head + 6, 1 + size)) != leveldb_crc_unmask(get_le32(head)))
-        return damaged(reader, "a checksum does not fit", err);
-    enum err_code code = fragment_take(reader, head[6], bytes_of(head + FRAGMENT_HEAD, size), err);
-    reader->at += FRAGMENT_HEAD + size;
-    if (!code && !reader->in_record) {
+    struct bytes edit;
+    while (log_reader_next(&reader->file, &edit)) {
+        enum err_code code = edit_read(reader, edit, err);
+        if (code)
+            return code;
         reader->last_edit_offset = reader->end;
-        reader->end = reader->at;
+        reader->end = reader->file.end;
     }
-    *ret_more = true;
-    return code;
-}
-
-static enum err_code fragments_read(struct reader *reader, struct err *err)
-{
-    enum err_code code = ERR_OK;
-    bool more = true;
-    while (!code && more)
-        code = fragment_read(reader, &more, err);
-    return code;
+    return reader->file.damage ? damaged(reader, reader->file.damage, err) : ERR_OK;
 }
 
 /* ---- the whole ---- */
@@ -260,15 +190,15 @@ static enum err_code tables_give(const struct reader *reader, struct manifest *r
 enum err_code manifest_decode(struct bytes from, size_t tables_max, struct manifest *ret,
                               struct err *err)
 {
-    struct reader reader = {.from = from, .tables_max = tables_max};
-    enum err_code code = fragments_read(&reader, err);
+    struct reader reader = {.file.from = from, .tables_max = tables_max};
+    enum err_code code = edits_read(&reader, err);
     if (!code && reader.edits == 0)
         code = damaged(&reader, "it holds no whole edit", err);
     if (!code)
         code = tables_give(&reader, ret, err);
     if (code)
         arena_release(&reader.arena);
-    buf_release(&reader.record);
+    log_reader_release(&reader.file);
     free(reader.tables);
     return code;
 }
@@ -282,10 +212,10 @@ void manifest_release(struct manifest *manifest)
 
 size_t manifest_intact_size(struct bytes from)
 {
-    struct reader reader = {.from = from, .tables_max = SIZE_MAX};
-    (void)fragments_read(&reader, NULL);
+    struct reader reader = {.file.from = from, .tables_max = SIZE_MAX};
+    (void)edits_read(&reader, NULL);
     arena_release(&reader.arena);
-    buf_release(&reader.record);
+    log_reader_release(&reader.file);
     free(reader.tables);
     return reader.end;
 }

@@ -25,12 +25,6 @@ struct manifest {
     struct arena arena;
 };
 
-/* Ends the text of damage that LevelDB takes for the end of the file. */
-#define MANIFEST_WRONG_SIZE "a record has a wrong size"
-
-/* Returns the checksum that LevelDB has stored as masked. */
-uint32_t leveldb_crc_unmask(uint32_t masked);
-
 /* from may end anywhere, as a file does that is being written: an unfinished record at its end is left
  * out, and what is before it is a version that the store had. Errors: CORRUPT (no whole record, a record
  * that does not pass its checksum or does not decode, a table that goes without having come: the text says

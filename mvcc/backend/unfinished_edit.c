@@ -6,11 +6,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mvcc/backend/log_reader.h"
 #include "mvcc/backend/manifest.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-
-#define READ_SIZE 65536
 
 enum presence { PRESENT, MISSING, UNKNOWN };
 
@@ -51,27 +50,14 @@ static bool has_all_files(const char *folder, const struct manifest *version)
            find_tables(folder, version) == PRESENT;
 }
 
-static bool read_file(const char *path, struct buf *ret)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    ssize_t count = 0;
-    do {
-        ret->size += (size_t)count;
-        buf_reserve(ret, READ_SIZE);
-    } while ((count = read(fd, ret->data + ret->size, READ_SIZE)) > 0);
-    close(fd);
-    return count == 0;
-}
-
 /* Returns the path of the current MANIFEST, or NULL. */
 static char *find_manifest(const char *folder)
 {
     struct buf current = {0};
     char *path = mem_xformat("%s/CURRENT", folder);
-    struct bytes name =
-        read_file(path, &current) ? manifest_current_name(buf_bytes(&current)) : BYTES_EMPTY;
+    struct bytes name = log_reader_load(AT_FDCWD, path, &current)
+                            ? manifest_current_name(buf_bytes(&current))
+                            : BYTES_EMPTY;
     free(path);
     path = name.size ? mem_xformat("%s/%.*s", folder, (int)name.size, name.data) : NULL;
     buf_release(&current);
@@ -95,8 +81,8 @@ enum err_code unfinished_edit_remove(const char *folder, struct err *err)
     struct manifest fallback = {0};
     enum err_code code = ERR_OK;
     char *path = find_manifest(folder);
-    bool is_broken =
-        path && read_file(path, &edits) && find_fallback(folder, buf_bytes(&edits), &fallback);
+    bool is_broken = path && log_reader_load(AT_FDCWD, path, &edits) &&
+                     find_fallback(folder, buf_bytes(&edits), &fallback);
     if (is_broken && has_all_files(folder, &fallback)) {
         CHECK(fallback.size > 0);
         CHECK(fallback.size < edits.size);

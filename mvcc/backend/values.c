@@ -567,6 +567,13 @@ static bool log_exists(struct backend *backend, uint64_t number)
     return tables->ops->log_exists(tables, number);
 }
 
+static void find_lost(struct backend *backend, struct bytes key,
+                      void (*found)(void *context, struct bytes value), void *context)
+{
+    struct backend *tables = self_of(backend)->tables;
+    tables->ops->find_lost(tables, key, found, context);
+}
+
 static enum err_code forget_logs(struct backend *backend, struct err *err)
 {
     struct values *values = self_of(backend);
@@ -631,6 +638,7 @@ static const struct backend_ops values_ops = {
     .log_exists = log_exists,
     .flush = flush,
     .hasten = hasten,
+    .find_lost = find_lost,
     .forget_logs = forget_logs,
     .reclaim = reclaim,
     .disk_size = disk_size,

@@ -10,7 +10,7 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/mem.h"
 
-/* LevelDB's own log is never read, so only its size tells. A bootstrap writes far less. */
+/* LevelDB's own log is never replayed, so only its size tells. A bootstrap writes far less. */
 #define BOOTSTRAP_LOG_SIZE_MAX ((off_t)64 * 1024)
 
 /* Sets *ret if the folder has an entry of at least size_min bytes that matches pattern. */

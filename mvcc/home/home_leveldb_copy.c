@@ -22,6 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mvcc/backend/log_reader.h"
 #include "mvcc/backend/manifest.h"
 #include "mvcc/backend/value_files.h"
 #include "mvcc/home/home_files.h"
@@ -135,7 +136,7 @@ enum err_code leveldb_check_before_open(const char *store, struct err *err)
     struct err why;
     enum err_code code = version_read(store, &version, &why);
     version_release(&version);
-    return code == ERR_CORRUPT && strstr(why.text, MANIFEST_WRONG_SIZE) ? err_set(err, code, "%s", why.text) : ERR_OK;
+    return code == ERR_CORRUPT && strstr(why.text, LOG_READER_WRONG_SIZE) ? err_set(err, code, "%s", why.text) : ERR_OK;
 }
 
 /* ---- links ---- */

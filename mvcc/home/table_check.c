@@ -14,7 +14,7 @@
 
 #include <inttypes.h>
 
-#include "mvcc/backend/manifest.h"
+#include "mvcc/backend/log_reader.h"
 #include "proto/base/crc32c.h"
 
 #define FOOTER_SIZE 48

@@ -125,6 +125,23 @@ bool store_checkpoint_beside(struct store *store)
     return !backend->ops->log_exists(backend, log);
 }
 
+static void keep_newest_state(void *context, struct bytes row)
+{
+    struct store_state *newest = context, state;
+    if (store_state_found(ERR_OK, row, &state, NULL) == ERR_OK && state.applied > newest->applied)
+        *newest = state;
+}
+
+raft_index store_applied_before(struct store *store, raft_term *ret_term)
+{
+    struct backend *backend = store->backend;
+    struct store_state newest = store->state;
+    if (backend->ops->find_lost)
+        backend->ops->find_lost(backend, BYTES_LITERAL(META_STATE), keep_newest_state, &newest);
+    *ret_term = newest.term;
+    return newest.applied;
+}
+
 enum err_code store_forget_logs(struct store *store, struct err *err)
 {
     return store->backend->ops->forget_logs(store->backend, err);

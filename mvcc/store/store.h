@@ -341,6 +341,9 @@ enum err_code store_checkpoint(struct store *store, struct err *err) MUST_USE;
 /* Tries the same without the token, beside the writer; any thread. Returns false if it did not come about: store_checkpoint
  * does it then, or says what is wrong. */
 bool store_checkpoint_beside(struct store *store);
+/* Returns the last entry that is known to have been applied before this opening, whether the tables have it or not. After a
+ * loss of power, later ones may have been applied. Before store_forget_logs. */
+raft_index store_applied_before(struct store *store, raft_term *ret_term);
 /* The log holds what the tables lack: what opening moved aside may be deleted. Once, after replay was
  * found possible (the log holds entry applied+1 or ends at applied). */
 enum err_code store_forget_logs(struct store *store, struct err *err) MUST_USE;
