@@ -138,6 +138,7 @@ libcluster_a_SOURCES += \
 	cluster/member/kv/read_lease.c cluster/member/kv/read_lease.h \
 	cluster/member/kv/reads.c cluster/member/kv/reads.h \
 	cluster/member/kv/requests.c cluster/member/kv/requests.h \
+	cluster/member/kv/startup.c cluster/member/kv/startup.h \
 	cluster/member/kv/watches.c cluster/member/kv/watches.h
 
 # member: the node, its peers, membership changes

@@ -445,6 +445,8 @@ bool kv_is_serializable(const struct kv_request *request)
         return request->list.serializable;
     case KV_HISTORY_QUERY:
         return request->query->serializable;
+    case KV_CURRENT:
+        return request->is_local;
     default:
         return false;
     }

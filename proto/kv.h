@@ -387,6 +387,7 @@ struct kv_request {
     const struct history_query *query;          /* of KV_HISTORY_QUERY; else NULL */
     const struct author *author;                /* of a write (author.h); NULL: unknown */
     int64_t timeout_ms;                         /* without progress; 0 = the default (timeo) */
+    bool is_local;                              /* of KV_CURRENT: it waits only as a serializable read does */
     bool is_timeout_fixed;                      /* of a read: progress does not extend it */
     bool privileged;                            /* may write inside the system range */
     bool is_guest;                              /* asked for beside the observer's owner (the local
@@ -472,7 +473,7 @@ struct kv_member_status {
 /* What an operator must know, beside the log. Of each kind the last one is shown. */
 enum kv_notice { KV_NOTICE_OLDER, KV_NOTICE_WAITING, KV_NOTICE_REFUSED, KV_NOTICE_TRANSFER,
                  KV_NOTICE_SLOW_DISK, KV_NOTICE_SLOW_LINK, KV_NOTICE_BACKUP, KV_NOTICE_SLOW_READS,
-                 KV_NOTICE_COUNT };
+                 KV_NOTICE_STARTING, KV_NOTICE_COUNT };
 
 enum kv_read_lease_state {
     KV_READ_LEASE_OFF,                          /* the member was started without reads=lease */

@@ -142,7 +142,8 @@ static void format_notices(const struct status_writer *to, const struct kv_statu
     static const char *const names[KV_NOTICE_COUNT] = {[KV_NOTICE_OLDER] = "older disk", [KV_NOTICE_WAITING] = "waiting",
                                                        [KV_NOTICE_REFUSED] = "refused", [KV_NOTICE_TRANSFER] = "transfer",
                                                        [KV_NOTICE_SLOW_DISK] = "slow disk", [KV_NOTICE_SLOW_LINK] = "slow link",
-                                                       [KV_NOTICE_BACKUP] = "backup", [KV_NOTICE_SLOW_READS] = "slow reads"};
+                                                       [KV_NOTICE_BACKUP] = "backup", [KV_NOTICE_SLOW_READS] = "slow reads",
+                                                       [KV_NOTICE_STARTING] = "starting"};
     for (size_t i = 0; i < KV_NOTICE_COUNT; i++)
         if (status->notices[i])
             status_write_text(to, names[i], status->notices[i]);

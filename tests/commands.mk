@@ -1,4 +1,6 @@
 # Tests of the command line and its client library.
+dist_check_SCRIPTS += tests/script/restart tests/script/restart_client.py
+TESTS += tests/script/restart
 dist_check_SCRIPTS += tests/script/terminal tests/script/reconnect
 TESTS += tests/script/terminal tests/script/reconnect
 

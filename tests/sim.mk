@@ -2,6 +2,7 @@
 # tests/sim defines nothing of theirs (contrib/tidy looks).
 SIM_SOURCES = \
 	tests/sim/check/check_asks.c tests/sim/check/check_change.c tests/sim/check/check_emptied.c tests/sim/check/check_join.c tests/sim/check/check_count.c tests/sim/check/check_history.c tests/sim/check/check_leader.c \
+	tests/sim/check/check_restart.c \
 	tests/sim/check/check_lease.c tests/sim/check/check_log.c tests/sim/check/check_state.c tests/sim/check/check_stop.c \
 	tests/sim/check/check_past.c tests/sim/check/check_scrub.c tests/sim/world/clients_past.c \
 	tests/sim/check/check_stall.c tests/sim/fault/ambush.c tests/sim/fault/ambush.h \
@@ -101,6 +102,10 @@ tests_unit_cluster_test_proposals_LDADD = $(DIRECTED_LDADD)
 UNIT += tests/unit/cluster/test_read_leases
 tests_unit_cluster_test_read_leases_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_read_leases_LDADD = $(DIRECTED_LDADD)
+
+UNIT += tests/unit/cluster/test_startup
+tests_unit_cluster_test_startup_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_startup_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_sim_folder
 tests_unit_cluster_test_sim_folder_SOURCES = tests/unit/cluster/test_sim_folder.c tests/sim/door/sim_folder.c \

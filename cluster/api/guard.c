@@ -187,36 +187,55 @@ static bool authorize(struct api *api, struct rpc_call *call, unsigned rule, boo
     return !waits;
 }
 
+/* Returns false if the decision on a call has to wait until this member is current. */
+static bool decide(struct api *api, struct rpc_call *call, unsigned rule, bool may_wait)
+{
+    return rule == GUARD_ALL || rpc_is_trusted(call) || !is_guarded(api) ||
+           authorize(api, call, rule, may_wait);
+}
+
+static void on_current(struct kv_request *request, enum err_code code);
+
+/* The wait for the start has a fixed limit, so that the client can try another member. */
+static void await_state(struct held *held, bool is_starting)
+{
+    held->request = (struct kv_request){.kind = KV_CURRENT,
+                                        .is_local = is_starting,
+                                        .is_timeout_fixed = is_starting,
+                                        .is_guest = true,
+                                        .done = on_current};
+    kv_submit(held->api->kv, &held->request);
+}
+
 static void on_current(struct kv_request *request, enum err_code code)
 {
     struct held *held = container_of(request, struct held, request);
     struct rpc_call *call = held->call;
-    if (call) {
-        struct api *api = held->api;
-        if (code != ERR_OK)
-            reply_fail(call, code, &request->err);
-        else if (is_guarded(api))
-            (void)authorize(api, call, held->rule, false);
-        rpc_admit(call);
-        reply_flush(api);
-    }
+    bool waits_again = call && !code && !decide(held->api, call, held->rule, request->is_local);
+    if (call && code)
+        reply_fail(call, code, &request->err);
     kv_request_release(request);
+    if (waits_again) {
+        await_state(held, false);
+        return;
+    }
+    if (call) {
+        rpc_admit(call);
+        reply_flush(held->api);
+    }
     free(held);
 }
 
 bool guard_admit(void *context, struct rpc_call *call, const struct rpc_method *method)
 {
     struct api *api = context;
-    if (method->access == GUARD_ALL || rpc_is_trusted(call) || !is_guarded(api) ||
-        authorize(api, call, method->access, true))
+    bool is_starting = api->node && node_is_starting(api->node);
+    if (!is_starting && decide(api, call, method->access, true))
         return true;
     struct held *held = mem_xzalloc(sizeof(*held));
-    *held = (struct held){.call = call,
-                          .api = api,
-                          .rule = method->access,
-                          .request = {.kind = KV_CURRENT, .done = on_current}};
+    *held = (struct held){.call = call, .api = api, .rule = method->access};
     *rpc_user(call) = held;
-    kv_submit(api->kv, &held->request);
+    await_state(held, is_starting);
     return false;
 }
 

@@ -12,6 +12,7 @@
  *
  * Another member may have just issued a token or added a user. A call with an unknown one is
  * therefore held until this member's state is at least as new as every earlier response.
+ * Every call is held while the member starts (cluster/member/kv/startup.h).
  *
  * Loop thread only.
  */

@@ -40,6 +40,12 @@ static bool is_sound(const struct kv_status *status)
     return (status->last_error[0] == '\0' || status->no_space) && !status->damage.is_damaged &&
            !kv_alarms_have(&status->alarms, KV_ALARM_CORRUPT);
 }
+
+static bool has_started(const struct kv_status *status)
+{
+    return !status->notices[KV_NOTICE_STARTING];
+}
+
 static bool has_leader(const struct kv_status *status)
 {
     return status->has_quorum;
@@ -84,6 +90,10 @@ static bool checks_answer(struct api *api, struct bytes name, struct bytes query
             *ret_status = 503;
         }
     }
+    if (!of_life && !has_started(&status)) {
+        buf_append_format(ret, "[-]starting: %s\n", status.notices[KV_NOTICE_STARTING]);
+        *ret_status = 503;
+    }
     if (*ret_status == 200 && !query_has(query, "verbose", NULL))
         buf_clear(ret);
     if (*ret_status == 200)
@@ -103,6 +113,8 @@ static int health_answer(struct api *api, struct bytes query, struct buf *ret)
         reason = "ALARM CORRUPT";
     else if (!status.has_quorum && !query_has(query, "serializable", "true"))
         reason = "RAFT NO LEADER";
+    else if (!has_started(&status))
+        reason = "STARTING";
     buf_append_format(ret, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason[0] ? "false" : "true",
                       reason);
     return reason[0] ? 503 : 200;

@@ -127,6 +127,7 @@ static void announce_read(struct bytes status)
     struct buf facts = {0};
     buf_append_format(&facts, "the member runs, but cannot serve a read yet");
     add_fact(&facts, status, "quorum");
+    add_fact(&facts, status, "starting");
     add_fact(&facts, status, "slow disk");
     add_fact(&facts, status, "slow link");
     if (!bytes_equal(status_find(status, "lag"), BYTES_LITERAL("0")))

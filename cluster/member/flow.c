@@ -51,6 +51,8 @@ static void on_message(struct flow *flow, const struct raft_message *message)
             transfer_marked(flow->transfer, message->snapshot);
         flow_note_entries(flow, message->entries, message->entry_count);
         common_failed(common, logwriter_queue(flow->writer, message));
+        if (!common->is_alone) /* its next start may find no quorum: U1 in kv/startup.h */
+            logwriter_flush_commit_soon(flow->writer);
     } else if (message->to == RAFT_APPLY_THREAD) {
         common_failed(common, applier_queue(flow->applier, message));
     } else {

@@ -32,6 +32,7 @@ const char *node_client_url(const struct node *node, raft_id id)
 
 bool node_is_forming(const struct node *node) { return forming_is_on(&node->forming); }
 bool node_was_met_before(const struct node *node) { return node->forming.was_met_before; }
+bool node_is_starting(const struct node *node) { return !startup_is_done(&node->startup); }
 bool node_lacks_store(const struct node *node) { return node->transfer.lacks_store; }
 
 void node_verify(struct node *node, uint64_t token, struct buf *ret) { verifier_poll(&node->verifier, token, ret); }

@@ -100,7 +100,7 @@ struct node_options {
  *   CORRUPT   the store's applied index is outside of the log: text has both numbers
  *   INVALID   a hint names no member
  *   RETIRED   the folder was found older, a clone, or of a replaced cluster (cluster/member/rollback/witness.h)
- *   IO, NO_MEMORY */
+ *   IO, NO_SPACE, NO_MEMORY */
 enum err_code node_open(struct node **ret, const struct node_options *options,
                         struct err *err) MUST_USE;
 
@@ -226,6 +226,8 @@ bool node_was_removed(const struct node *node);
 bool node_is_forming(const struct node *node);
 /* Returns true if a peer knows another data folder of this member, which is forming: that is its fault. */
 bool node_was_met_before(const struct node *node);
+/* Returns true while the local state must not be shown (kv/startup.h). A local KV_CURRENT waits for the end of that. */
+bool node_is_starting(const struct node *node);
 /* Returns true while this member has no store: one is being fetched, and requests wait. */
 bool node_lacks_store(const struct node *node);
 /* See verifier_poll. */

@@ -74,6 +74,7 @@ struct node {
     struct flow flow;
     struct transfer transfer;
     struct reopen reopen;
+    struct startup startup;
     struct reads reads;
     struct read_grants read_grants;
     struct snapshotter snapshotter;

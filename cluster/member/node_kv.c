@@ -95,6 +95,7 @@ static void error_status(const struct node *node, struct kv_status *ret)
     for (size_t i = 0; i < KV_NOTICE_COUNT; i++)
         if (common->notices[i].until_ns && common_now(common) < common->notices[i].until_ns)
             ret->notices[i] = common->notices[i].text;
+    ret->notices[KV_NOTICE_STARTING] = startup_describe(&node->startup);
 }
 
 static int64_t clock_behind_ns(const struct common *common)

@@ -228,15 +228,18 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                .transfer = &node->transfer,
                                .ticks = &node->ticks,
                                .configured = on_configured};
+    node->startup =
+        (struct startup){.common = common, .applier = &node->applier, .transfer = &node->transfer};
     node->reads = (struct reads){.common = common,
                                  .proposer = &node->proposer,
                                  .leases = &node->leases,
                                  .applier = &node->applier,
+                                 .startup = &node->startup,
                                  .grants = &node->read_grants};
     node->read_grants.common = common;
     node->lease_mark = (struct lease_mark){
         .common = common, .asks = &node->asks, .is_enabled = options->read_leases};
-    node->watches = (struct watches){.common = common};
+    node->watches = (struct watches){.common = common, .startup = &node->startup};
 }
 
 /* Parts that keep the store. */
@@ -500,6 +503,7 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
         return code;
     wire_stations(node, options);
     logwriter_begin(&node->writer, options->recovery);
+    node->startup.committed = raft_committed(common->raft);
     node->requests.replay_end = raftlog_last(&common->raftlog);
     const char *address = options->address ? options->address : options->listen_address;
     snprintf(node->trust.address, sizeof node->trust.address, "%s", address ? address : "");
@@ -532,13 +536,18 @@ enum err_code node_open(struct node **ret, const struct node_options *options, s
 {
     struct node *node = node_new(options);
     struct common *common = &node->common;
-    enum err_code code = check_fit(common->store, options->recovery, err);
+    struct wal_recovery recovery = *options->recovery;
+    struct node_options recovered = *options;
+    recovered.recovery = &recovery;
+    enum err_code code = check_fit(common->store, &recovery, err);
     if (code == ERR_OK)
-        code = open_core(node, options, err);
+        code = startup_recover_commit(common, &recovery, err);
+    if (code == ERR_OK)
+        code = open_core(node, &recovered, err);
     if (code == ERR_OK)
         code = store_forget_logs(common->store, err);
     if (code == ERR_OK)
-        code = open_parts(node, options, err);
+        code = open_parts(node, &recovered, err);
     if (code != ERR_OK) {
         wal_abandon(common->wal);
         node_free(node);

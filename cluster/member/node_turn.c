@@ -33,6 +33,7 @@ static const struct {
     PART(flow),     /* core, log, store */
     PART(transfer), /* of a whole store */
     PART(reopen),   /* of the store, after a full disk */
+    PART(startup),  /* before the parts that wait for it */
     PART(reads),
     PART(read_grants),
     PART(snapshotter), /* marks, and release of the log */

@@ -15,6 +15,7 @@ void arrival_init(struct arrival *arrival, const struct arrival_options *options
 {
     *arrival = (struct arrival){
         .options = *options, .began_as_voter = membership_is_voter(node_membership(options->node), options->self)};
+    arrival->began_ns = clock_monotonic_ns(options->clock);
 }
 
 static int64_t now_of(const struct arrival *arrival)
@@ -159,11 +160,18 @@ static void ask(struct arrival *arrival, enum node_ask_kind kind)
     node_ask(arrival->options.node, &arrival->ask);
 }
 
+/* A start that ends within PROGRESS_NS reports nothing. */
+static bool reports_progress(const struct arrival *arrival, enum step step)
+{
+    return step == STEP_CATCH_UP ||
+           (node_is_starting(arrival->options.node) && now_of(arrival) >= arrival->began_ns + PROGRESS_NS);
+}
+
 void arrival_turn(struct arrival *arrival)
 {
     int64_t now = now_of(arrival);
     enum step step = step_of(arrival);
-    if (step == STEP_CATCH_UP)
+    if (reports_progress(arrival, step))
         tell_progress(arrival, now);
     if (arrival->in_flight || now < arrival->next_ns)
         return;

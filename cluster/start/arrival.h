@@ -36,7 +36,7 @@ struct arrival {
     struct kv_request current;
     struct node_ask ask;
     int64_t next_ns;                /* then the next step is tried */
-    int64_t progress_ns;
+    int64_t began_ns, progress_ns;
     char last_line[ERR_TEXT_SIZE];
     int64_t said_ns;
     char warning[ERR_TEXT_SIZE];

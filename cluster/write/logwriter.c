@@ -92,6 +92,12 @@ bool logwriter_commit_is_durable(struct logwriter *writer, raft_index index)
     return false;
 }
 
+void logwriter_flush_commit_soon(struct logwriter *writer)
+{
+    if (!writer->buffers_promise && writer->commit_appended > writer->commit_flushing && !writer->commit_flush_ns)
+        writer->commit_flush_ns = clock_monotonic_ns(writer->clock) + COMMIT_FLUSH_NS;
+}
+
 static bool must_await_prepare(const struct logwriter *writer, const struct raft_message *message)
 {
     int64_t age_ns = writer->token.held ? clock_monotonic_ns(writer->clock) - writer->flush_began_ns : 0;
@@ -136,8 +142,7 @@ static enum err_code append(struct logwriter *writer, struct raft_message *messa
     if (message->entry_count || message->snapshot)
         note_promise(writer);
     writer->must_flush |= message->response_count > 0 && writer->buffers_promise;
-    if (!writer->buffers_promise && writer->commit_appended > writer->commit_flushing && !writer->commit_flush_ns)
-        writer->commit_flush_ns = clock_monotonic_ns(writer->clock) + COMMIT_FLUSH_NS;
+    logwriter_flush_commit_soon(writer);
     push(&writer->gathering, &writer->gathering_count, &writer->gathering_capacity, message);
     return ERR_OK;
 }

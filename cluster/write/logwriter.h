@@ -104,6 +104,8 @@ enum err_code logwriter_queue(struct logwriter *writer, const struct raft_messag
 enum err_code logwriter_mark(struct logwriter *writer, const struct snapshot_mark *mark) MUST_USE;
 /* Whether a restart knows that index is committed; if not, the next flush comes soon. */
 bool logwriter_commit_is_durable(struct logwriter *writer, raft_index index);
+/* Flushes a new commit index within COMMIT_FLUSH_NS, also if nothing else follows it. */
+void logwriter_flush_commit_soon(struct logwriter *writer);
 /* Flushes inline or starts a flush, and keeps segments coming. True when something was done inline. */
 bool logwriter_turn(struct logwriter *writer, size_t waiting);
 /* The store that the snapshot stands for is in place. */

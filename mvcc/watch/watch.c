@@ -52,6 +52,7 @@ struct watch_hub {
     size_t call_count, call_capacity;
     bool in_callback;                   /* of a watch: nobody may drive the hub */
     bool is_closing;
+    bool is_held;                       /* fresh ones stay fresh */
     struct watch_reading reading;       /* for those in state read */
     enum reading_state reading_state;
 };
@@ -206,18 +207,31 @@ static enum err_code refuse(const struct watch_hub *hub, struct kv_watch *watch)
     return kv_validate_watch(watch, &watch->err);
 }
 
+static void set_start(const struct watch_hub *hub, struct watcher *watcher)
+{
+    kv_rev start = watcher->watch->start_revision;
+    watcher->created_revision = store_revision(hub->store);
+    watcher->place = start ? start : watcher->created_revision + 1;
+}
+
+void watch_hub_hold(struct watch_hub *hub, bool is_held)
+{
+    if (hub->is_held && !is_held)
+        LIST_FOR_EACH(link, &hub->watchers[FRESH])
+            set_start(hub, watcher_of(link));
+    hub->is_held = is_held;
+}
+
 void watch_hub_watch(struct watch_hub *hub, struct kv *kv, struct kv_watch *watch)
 {
     CHECK(!watch->owner && watch->created && watch->events && watch->ended);
     struct watcher *watcher = mem_xzalloc(sizeof *watcher);
-    kv_rev revision = store_revision(hub->store);
     watch->owner = kv;
     watch->state = watcher;
     watch->err = (struct err){0};
     watcher->watch = watch;
     watcher->number = ++hub->last_number;
-    watcher->created_revision = revision;
-    watcher->place = watch->start_revision ? watch->start_revision : revision + 1;
+    set_start(hub, watcher);
     list_init(&watcher->member);
     list_init(&watcher->asked);
     enum err_code code = refuse(hub, watch);
@@ -489,7 +503,7 @@ static void batch_missed(struct watch_hub *hub, kv_rev from)
 
 static void admit(struct watch_hub *hub)
 {
-    while (!list_is_empty(&hub->watchers[FRESH])) {
+    while (!hub->is_held && !list_is_empty(&hub->watchers[FRESH])) {
         struct watcher *watcher = watcher_of(hub->watchers[FRESH].next);
         sort_again(hub, watcher);
         hub->in_callback = true;
@@ -682,7 +696,7 @@ void watch_hub_end(struct watch_hub *hub)
 enum err_code watch_hub_turn(struct watch_hub *hub, bool may_read, enum watch_work *ret,
                              struct err *err)
 {
-    CHECK(!hub->in_callback);
+    CHECK(!hub->in_callback && !hub->is_held);
     admit(hub);
     end_compacted(hub);
     enum err_code code = read_chunk(hub, may_read, err);

@@ -65,6 +65,9 @@ void watch_hub_progress(struct watch_hub *hub, struct kv_watch *watch);
 
 /* ---- driving ---- */
 
+/* A hub that is held creates no watch, and takes no turn. Those that wait begin at the revision of its release. */
+void watch_hub_hold(struct watch_hub *hub, bool is_held);
+
 /* A batch has been committed, and the next one has not begun: tells it. Batches that were not told of,
  * or were too large to be kept at hand, make everyone late. IO, CORRUPT: the member stops. */
 enum err_code watch_hub_committed(struct watch_hub *hub, struct err *err) MUST_USE;

@@ -74,6 +74,10 @@
     X(READ_BEFORE_APPLIED, "a read does not wait until its index is applied")                      \
     X(READ_SHORT_FOR_LEARNER, "a leader and an asking learner count as a majority")                \
     X(READ_SHORT_AMONG_MANY, "a leader and an asking voter count as a majority of five")           \
+    /* serving after a start */                                                                    \
+    X(START_SERVES_AT_ONCE, "a member serves its local state while it replays its log")            \
+    X(START_WATCHES_AT_ONCE, "a watch is created while the log is replayed")                       \
+    X(START_FORGETS_APPLIED, "after a kill, the replay ends at the flushed commit index")          \
     /* read leases */                                                                              \
     X(READ_LEASE_FROM_RESPONSE, "a lease counts from the arrival of the response")                 \
     X(READ_LEASE_IGNORES_SUSPEND, "a lease does not expire while its host is suspended")           \

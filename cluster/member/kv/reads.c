@@ -19,6 +19,7 @@ enum { STAGE_READ = 16, STAGE_READ_JOB };
 
 void reads_init(struct reads *reads)
 {
+    list_init(&reads->starting);
     list_init(&reads->waiting);
     list_init(&reads->asking);
     list_init(&reads->confirmed);
@@ -37,7 +38,7 @@ bool reads_are_idle(const struct reads *reads)
 {
     return reads->jobs == 0 && list_is_empty(&reads->waiting) && list_is_empty(&reads->asking) &&
            list_is_empty(&reads->confirmed) && list_is_empty(&reads->early) &&
-           list_is_empty(&reads->lengthy);
+           list_is_empty(&reads->lengthy) && list_is_empty(&reads->starting);
 }
 
 /* ---- reading ---- */
@@ -311,10 +312,11 @@ void reads_state(struct reads *reads, const struct raft_read_state *state)
     reads->round_ns = common_now(reads->common) - reads->asked_ns;
     if (has_read_of_strict_mount(&reads->asking))
         read_advice_on_round(&reads->advice, reads->common, reads->round_ns);
+    startup_confirm(reads->startup, state->index);
     read_lease_on_response(&reads->lease, reads->common, state);
     blob_unref(reads->context);
     reads->context = NULL;
-    if (list_is_empty(&reads->asking)) /* a renewal */
+    if (list_is_empty(&reads->asking)) /* a renewal, or the round of the start */
         return;
     if ((list_is_empty(&reads->confirmed) && list_is_empty(&reads->early)) ||
         state->index > reads->index)
@@ -367,6 +369,31 @@ static void follow_repair(struct reads *reads)
         fail_list(reads, &reads->waiting, ERR_CORRUPT); /* the replay of its log has stalled */
 }
 
+/* Serves a serializable read, or lets it wait. The mount of a store that cannot be repaired is the
+ * last way to copy its files, so it gets whatever state there is. */
+static void submit_local(struct reads *reads, struct kv_request *request)
+{
+    bool is_salvage = reads->startup->state == STARTUP_DAMAGED;
+    request->stage = STAGE_READ;
+    if (is_salvage && request->is_guest)
+        proposer_done(reads->proposer, request, ERR_CORRUPT);
+    else if (!is_salvage && !startup_is_done(reads->startup))
+        list_push_back(&reads->starting, &request->link);
+    else if (common_store_is_held(reads->common))
+        list_push_back(&reads->confirmed, &request->link);
+    else
+        serve(reads, request);
+}
+
+static void follow_startup(struct reads *reads)
+{
+    if (!startup_is_done(reads->startup) && reads->startup->state != STARTUP_DAMAGED)
+        return;
+    struct list *link;
+    while ((link = list_pop_front(&reads->starting)))
+        submit_local(reads, request_of(link));
+}
+
 static bool answer(void *part)
 {
     struct reads *reads = part;
@@ -381,7 +408,9 @@ static bool answer(void *part)
         list_splice_back(&reads->confirmed, &reads->asking);
         list_splice_back(&reads->confirmed, &reads->waiting);
         reads->index = 0;
+        startup_confirm(reads->startup, reads->current_from);
     }
+    follow_startup(reads);
     bool is_applied = store_applied(common->store) >= reads->index || MUTANT(READ_BEFORE_APPLIED);
     if (!list_is_empty(&reads->confirmed) && is_applied && !common_store_is_held(common) &&
         !reads->proposer->awaits_level) {
@@ -392,11 +421,13 @@ static bool answer(void *part)
     bool stale = give_up_round(reads);
     if (stale)
         list_splice_back(&reads->waiting, &reads->asking);
+    bool wants_round = !list_is_empty(&reads->waiting) || reads->lease.is_wanted ||
+                       startup_wants_read_index(reads->startup);
     /* A member that is alone never asks: raft would answer at once, with a commit index that a
      * restart may have found too low; is_current knows better. */
-    if ((!reads->context || stale) && (!list_is_empty(&reads->waiting) || reads->lease.is_wanted) &&
-        raft_leader(common->raft) != RAFT_NOBODY && !common->is_alone) {
-        if (stale && !list_is_empty(&reads->waiting))
+    if ((!reads->context || stale) && wants_round && raft_leader(common->raft) != RAFT_NOBODY &&
+        !common->is_alone) {
+        if (stale && (!list_is_empty(&reads->waiting) || startup_wants_read_index(reads->startup)))
             reads->round_ns += READ_ROUND_PATIENCE_NS;
         list_splice_back(&reads->asking, &reads->waiting);
         ask(reads);
@@ -417,6 +448,10 @@ static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_n
         if (list == &reads->damaged && !request->is_timeout_fixed)
             deadline_ns = deadline_after_progress(request->submitted_ns, request->deadline_ns,
                                                   reads->common->repair.progress_ns);
+        if (list == &reads->starting && !request->is_timeout_fixed &&
+            startup_is_advancing(reads->startup))
+            deadline_ns =
+                deadline_after_progress(request->submitted_ns, request->deadline_ns, now_ns);
         if (deadline_ns <= now_ns) {
             list_remove(link);
             proposer_done(reads->proposer, request,
@@ -430,8 +465,8 @@ static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_n
 
 int64_t reads_expire(struct reads *reads, int64_t now_ns)
 {
-    struct list *lists[] = {&reads->waiting, &reads->asking, &reads->confirmed, &reads->early,
-                            &reads->damaged};
+    struct list *lists[] = {&reads->waiting, &reads->asking,  &reads->confirmed,
+                            &reads->early,   &reads->damaged, &reads->starting};
     int64_t next = INT64_MAX;
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
         int64_t due = expire_list(reads, lists[i], now_ns);
@@ -443,8 +478,8 @@ int64_t reads_expire(struct reads *reads, int64_t now_ns)
 static void fail(void *part)
 {
     struct reads *reads = part;
-    struct list *lists[] = {&reads->waiting, &reads->asking, &reads->confirmed, &reads->early,
-                            &reads->lengthy};
+    struct list *lists[] = {&reads->waiting, &reads->asking,  &reads->confirmed,
+                            &reads->early,   &reads->lengthy, &reads->starting};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         fail_list(reads, lists[i], ERR_CLOSING);
     fail_list(reads, &reads->damaged, ERR_CORRUPT);
@@ -474,17 +509,15 @@ bool reads_may_reuse(struct reads *reads, kv_rev revision, bool allows_read_leas
 
 void reads_submit(struct reads *reads, struct kv_request *request)
 {
-    bool is_held = common_store_is_held(reads->common);
-    struct list *list = &reads->waiting;
-    if (kv_is_serializable(request) && is_held) {
-        list = &reads->confirmed;
-    } else if (kv_is_serializable(request) ||
-               (!is_held && may_serve_now(reads, request->allows_read_lease))) {
+    if (kv_is_serializable(request)) {
+        submit_local(reads, request);
+    } else if (!common_store_is_held(reads->common) &&
+               may_serve_now(reads, request->allows_read_lease)) {
         serve(reads, request);
-        return;
+    } else {
+        request->stage = STAGE_READ;
+        list_push_back(&reads->waiting, &request->link);
     }
-    request->stage = STAGE_READ;
-    list_push_back(list, &request->link);
 }
 
 bool reads_cancel(struct reads *reads, struct kv_request *request)

@@ -5,7 +5,8 @@
  *
  * One round is in flight at a time; requests that arrive during it wait for the next (etcd
  * server/etcdserver/read). A sole member that is the leader needs no round. Serializable reads are
- * served immediately, and so are reads that a read lease covers (read_lease.h).
+ * served immediately, once the start is done (startup.h), and so are reads that a read lease covers
+ * (read_lease.h).
  *
  * A long read never blocks short ones. The cost of a read is known only afterwards, so it is tried
  * in up to three stages, and restarts in the next stage when it exceeds the step limit:
@@ -26,6 +27,7 @@
 #include "cluster/member/kv/leases.h"
 #include "cluster/member/kv/read_advice.h"
 #include "cluster/member/kv/read_grants.h"
+#include "cluster/member/kv/startup.h"
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 #include "cluster/write/apply.h"
@@ -36,7 +38,9 @@ struct reads {
     const struct leases *leases;   /* the time that is left */
     const struct applier *applier; /* what observers were told of */
     struct read_grants *grants;    /* decides on the requests of a leader itself */
+    struct startup *startup;
 
+    struct list starting;    /* serializable reads that wait for the start */
     struct list waiting;     /* kv_requests for the next round */
     struct list asking;      /* those of the round in flight */
     struct list confirmed;   /* wait for applied >= index */

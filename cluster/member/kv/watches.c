@@ -2,9 +2,22 @@
 
 #include "proto/base/hash.h"
 
+static bool is_starting(const struct watches *watches)
+{
+    return !startup_is_done(watches->startup) && !MUTANT(START_WATCHES_AT_ONCE);
+}
+
+static bool follow_startup(void *part)
+{
+    struct watches *watches = part;
+    watch_hub_hold(watches->hub, is_starting(watches));
+    return false;
+}
+
 void watches_open(struct watches *watches, uint64_t seed)
 {
     watches->hub = watch_hub_new(watches->common->store, hash_u64(seed));
+    (void)follow_startup(watches);
 }
 
 static bool is_idle(const void *part)
@@ -36,7 +49,7 @@ static bool end(void *part)
 {
     struct watches *watches = part;
     struct common *common = watches->common;
-    if (common_store_is_held(common))     /* a later turn goes on */
+    if (common_store_is_held(common) || is_starting(watches))     /* a later turn goes on */
         return false;
     enum watch_work work;
     struct err err = {0};
@@ -92,6 +105,7 @@ static void release(void *part)
 }
 
 const struct part_ops watches_part = {
+    .answer = follow_startup,
     .end = end,
     .deliver = deliver,
     .stop = fail,

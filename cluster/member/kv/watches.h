@@ -7,12 +7,14 @@
 #ifndef CLUSTER_WATCHES_H
 #define CLUSTER_WATCHES_H
 
+#include "cluster/member/kv/startup.h"
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 #include "mvcc/watch/watch.h"
 
 struct watches {
     struct common *common;
+    const struct startup *startup;
     struct watch_hub *hub;
     struct worker_job job;
     int64_t slow_until_ns; /* the loop reads nothing for them until then */

@@ -44,6 +44,7 @@ void checks_started(struct world *world, struct sim_host *host)
     seen->reopenings = 0;
     seen->has_configuration = false;
     check_vote_kept(world, host);
+    check_restart_started(world, host);
     checks_after(world, host);
 }
 
@@ -68,6 +69,7 @@ void checks_after(struct world *world, struct sim_host *host)
     check_log(world, host);
     check_count(world, host);
     check_change(world, host);
+    check_restart(world, host);
     check_stall(world, host);
     check_space(world, host);
     check_state(world, host, false);

@@ -9,6 +9,7 @@
  *   check_state.c     equal applied index, equal state; each store fits together
  *   check_history.c   every client's history is linearizable; acknowledged writes survive, and happened once
  *   check_lease.c     no lease ends before its time, every one ends some time after it; its keys end with it
+ *   check_restart.c   after a restart, no read, watch or login sees an older state than the member had
  *   check_stall.c     read leases delay a commit only briefly (world/readers.h checks the reads)
  *   check_space.c     history is deleted only if that helps a majority of disks; hand-overs, stalled backups, alarms
  *   check_asks.c      who was told that the membership is changed finds it so

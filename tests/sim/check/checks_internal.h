@@ -15,6 +15,19 @@ struct committed {              /* one entry of the truth */
                                    ended then */
 };
 
+struct seen_restart {           /* see check_restart.c */
+    struct world *world;
+    struct sim_host *host;
+    struct seen_point {
+        raft_index applied;
+        kv_rev revision;
+    } had, flushed, floor;      /* served last; the last of those with a durable commit index; required of this process */
+    uint64_t power_cuts;        /* of the host, at its start */
+    bool has_lost_store_log, has_shown;
+    struct kv_request read;
+    struct kv_watch watch;
+};
+
 struct seen_host {              /* by number - 1 */
     raft_term term;             /* while it was up last */
     raft_term led_term;         /* whose election was looked at */
@@ -47,6 +60,7 @@ struct seen_host {              /* by number - 1 */
         raft_index last;                /* of its log */
         uint64_t history_max;           /* bytes, as the leader */
     } space;
+    struct seen_restart restart;
 };
 
 struct seen_term {
@@ -144,6 +158,8 @@ void check_leases_end(struct world *world, bool is_quiet);
 int64_t check_lease_bound_ns(const struct world *world, int64_t ttl_s);
 /* True: it was emptied, and nothing else is to be asked of it. */
 bool check_emptied(struct world *world, struct sim_host *host);
+void check_restart_started(struct world *world, struct sim_host *host);
+void check_restart(struct world *world, struct sim_host *host);
 void check_stall(struct world *world, struct sim_host *host);
 void check_space(struct world *world, struct sim_host *host);
 void check_change(struct world *world, struct sim_host *host);

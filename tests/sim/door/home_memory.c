@@ -494,6 +494,12 @@ static void crash_one(struct backend_memory *memory, struct rand *rand)
     backend_memory_crash(memory, durable + rand_below(rand, batches - durable + 1));
 }
 
+void home_memory_forget_lost(struct home_memory *self)
+{
+    if (self->current)
+        backend_memory_forget_lost(self->current);
+}
+
 void home_memory_crash(struct home_memory *self, struct rand *rand)
 {
     arrival_forget(self);

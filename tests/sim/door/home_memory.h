@@ -27,5 +27,7 @@ void home_memory_set_inodes(struct home_memory *memory, uint64_t count);
  * store and of a finished arrival each loses the batches after one that is drawn, at or above its
  * durable one. */
 void home_memory_crash(struct home_memory *memory, struct rand *rand);
+/* Leaves no trace of what the crash has dropped, as after a loss of power. */
+void home_memory_forget_lost(struct home_memory *memory);
 
 #endif

@@ -665,7 +665,7 @@ static void drain(struct sim_host *host, bool power)
     CHECK(host->job_count == 0);
 }
 
-/* LevelDB's own log is never read again, whatever of it is left, so that what its tables lack is lost with the
+/* LevelDB's own log is never replayed, whatever of it is left, so that what its tables lack is lost with the
  * process. They may have got all of it just before. */
 static void let_tables_catch_up(struct sim_host *host)
 {
@@ -679,6 +679,8 @@ static void home_crash(struct sim_host *host, bool power)
 {
     if (host->memory) {
         home_memory_crash(host->memory, &host->rand);
+        if (power)
+            home_memory_forget_lost(host->memory);
         return;
     }
     abandon_home(host);
@@ -697,6 +699,7 @@ void sim_host_disks_crash(struct sim_host *host, bool power, unsigned keep, unsi
         sim_disk_crash(host->disk, keep, torn);
     else
         sim_disk_kill(host->disk);
+    host->power_cuts += power;
     home_crash(host, power);
 }
 

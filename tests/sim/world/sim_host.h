@@ -116,6 +116,7 @@ struct sim_host {
 
     char last_refusal[ERR_TEXT_SIZE];
     struct sim_host_counters counters;
+    uint64_t power_cuts;                /* also while no process ran */
 };
 
 struct sim_host_options {

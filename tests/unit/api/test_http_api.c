@@ -76,6 +76,12 @@ static void test_probes(void **state)
     assert_answer(fixture, "/readyz/other", "", 404, "404 page not found\n");
     assert_answer(fixture, "/livez/linearizable_read", "", 404, "404 page not found\n");
     assert_answer(fixture, "/readyzz", "", 404, "404 page not found\n");
+    fixture->direct.status.notices[KV_NOTICE_STARTING] = "reads wait";
+    assert_answer(fixture, "/livez", "", 200, "ok\n");
+    assert_answer(fixture, "/readyz/non_learner", "", 503,
+                  "[+]non_learner ok\n[-]starting: reads wait\n");
+    assert_answer(fixture, "/health", "serializable=true", 503,
+                  "{\"health\":\"false\",\"reason\":\"STARTING\"}");
 }
 
 /* Each name has one HELP, one TYPE and a number. */

@@ -3,6 +3,7 @@
 #include "proto/level.h"
 #include "tests/unit/cluster/cluster_fixture.h"
 
+#define START_ROUNDS 1             /* with which a member catches up */
 #define PROMPT_NS (20 * NS_PER_MS) /* more than any request takes that waits for no lease */
 
 /* ---- the cluster ---- */
@@ -70,8 +71,8 @@ static void steady_reads_send_only_renewals(void **state)
     }
     struct kv_read_status reads = reads_of(holder);
     assert_int_equal(reads.lease_reads, 200);
-    assert_int_equal(reads.rounds, reads.grants);
-    assert_in_range(reads.rounds, 10, 11);
+    assert_int_equal(reads.rounds, START_ROUNDS + reads.grants);
+    assert_in_range(reads.grants, 10, 11);
 }
 
 static void other_reads_do_not_use_the_lease(void **state)
@@ -209,7 +210,7 @@ static void the_mark_follows_the_option(void **state)
     assert_false(is_marked(host));
     read_on(host);
     read_on(host);
-    assert_int_equal(reads_of(host).rounds, 2);
+    assert_int_equal(reads_of(host).rounds, START_ROUNDS + 2);
     assert_int_equal(reads_of(host).lease, KV_READ_LEASE_OFF);
 }
 
@@ -219,7 +220,7 @@ static void reads_are_strict_until_all_members_know_leases(void **state)
     restart(&hosts[0], true);
     read_on(&hosts[0]);
     read_on(&hosts[0]);
-    assert_int_equal(reads_of(&hosts[0]).rounds, 2);
+    assert_int_equal(reads_of(&hosts[0]).rounds, START_ROUNDS + 2);
     assert_int_equal(reads_of(&hosts[0]).lease, KV_READ_LEASE_LOW_LEVEL);
     hosts[HOSTS - 1].level = LEVEL_KNOWN;
     restart(&hosts[HOSTS - 1], false);

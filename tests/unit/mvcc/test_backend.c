@@ -125,6 +125,32 @@ static unsigned count_aside(const char *folder)
     return count_in(path, ".log");
 }
 
+static void collect(void *context, struct bytes value) { buf_append(context, value); }
+
+/* The last batch spans several blocks of the log, and begins with a deletion. */
+static void test_leveldb_finds_lost_row(void **state)
+{
+    (void)state;
+    static const char filler[100000];
+    const struct backend_op ops[] = {{.key = BYTES_LITERAL("a"), .is_delete = true},
+                                     {.key = BYTES_LITERAL("b"), .value = bytes_of(filler, sizeof filler)},
+                                     {.key = BYTES_LITERAL("c"), .value = BYTES_LITERAL("last")}};
+    struct buf found = {0};
+    char *folder = test_folder_new();
+    struct backend *backend = open_leveldb(folder, true);
+    put(backend, "c", "first");
+    assert_ok(backend->ops->write(backend, ops, sizeof ops / sizeof *ops, NULL));
+    backend_close(backend);
+    backend_close(open_leveldb(folder, false));
+    backend = open_leveldb(folder, false);
+    backend->ops->find_lost(backend, BYTES_LITERAL("a"), collect, &found);
+    backend->ops->find_lost(backend, BYTES_LITERAL("c"), collect, &found);
+    assert_true(bytes_equal(buf_bytes(&found), BYTES_LITERAL("last")));
+    buf_release(&found);
+    backend_close(backend);
+    test_folder_remove(folder);
+}
+
 /* What no table holds is gone after a clean close too: LevelDB's log is not read. */
 static void test_leveldb_log_is_not_trusted(void **state)
 {
@@ -277,6 +303,7 @@ int main(void)
         cmocka_unit_test(test_memory_crash_to_durable),
         cmocka_unit_test(test_memory_logs),
         cmocka_unit_test(test_leveldb_log_is_not_trusted),
+        cmocka_unit_test(test_leveldb_finds_lost_row),
         cmocka_unit_test(test_leveldb_keeps_each_log_aside),
         cmocka_unit_test(test_leveldb_missing),
         cmocka_unit_test(test_leveldb_locked),

@@ -85,7 +85,8 @@ function ofField(status, name, text) {
   if (name === "slow disk" || name === "slow link")
     return {isUrgent: false, text: sentence(`${name}: ${text}`), advice: "Saves take longer."};
   // These name their remedy themselves.
-  if (["older disk", "waiting", "refused", "transfer", "backup", "scrub", "damaged history", "slow reads"]
+  if (["older disk", "waiting", "refused", "transfer", "backup", "scrub", "damaged history", "slow reads",
+    "starting"]
     .includes(name) || name.startsWith("peer "))
     return {isUrgent: false, text: sentence(`${name}: ${text}`)};
   return name === "advice" || name === "warning" ? {isUrgent: false, text: sentence(text)} : null;
