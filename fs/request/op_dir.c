@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/open/handle.h"
+#include "fs/open/handles.h"
 #include "fs/open/permits.h"
 #include "fs/request/dir_cache.h"
 #include "fs/request/make.h"
@@ -48,6 +48,7 @@ static void opendir_answer(struct fs_op *op)
         dir->has_own = true;
         dir->own = op->task.file;
     }
+    estale_forget(fs->handles, op->request.pid);
     bool is_past = op->node->kind == NODE_PAST;
     /* A cached listing would not bring the attributes along. */
     struct kernel_open answer = {.handle = dir->id,
@@ -77,6 +78,19 @@ static void opendir_on_past(struct fs_op *op, enum err_code code)
 
 static void opendir_look(struct fs_op *op) { op_look(op, op->node, true, opendir_on_stat); }
 
+/* A removed directory opens, and is empty. But another one may have its name, so the kernel first resolves the path
+ * again. */
+static void opendir_removed(struct fs_op *op)
+{
+    struct fs *fs = op->task.fs;
+    if (estale_may_answer(fs->handles, op->request.pid)) {
+        op_answer_errno(op, ESTALE);
+        return;
+    }
+    node_remove(&fs->nodes, op->node);
+    opendir_answer(op);
+}
+
 void op_opendir(struct fs_op *op)
 {
     struct node *node = op->node;
@@ -88,6 +102,8 @@ void op_opendir(struct fs_op *op)
         versions_opendir(op, opendir_on_past);
     else if (node->step == STEP_PARTIAL)
         opendir_answer(op);
+    else if (node->removed && node->kind == NODE_LIVE)
+        opendir_removed(op);
     else if (node->removed)
         op_answer_errno(op, fs_gone_errno(op->task.fs));
     else if (node->kind == NODE_PAST)
@@ -98,6 +114,13 @@ void op_opendir(struct fs_op *op)
 
 static void opendir_on_stat(struct fs_op *op, enum err_code code)
 {
+    if (code == ERR_NOT_FOUND && op->node->kind == NODE_LIVE) {
+        if (handle_has_moved(op, op->node))
+            opendir_look(op);
+        else
+            opendir_removed(op);
+        return;
+    }
     if (code != ERR_OK) {
         op_answer_code(op, code == ERR_NOT_FOUND ? ERR_CONFLICT : code, false);
         return;
@@ -118,6 +141,7 @@ static void opendir_on_stat(struct fs_op *op, enum err_code code)
 /* ---- chunks ---- */
 
 static void chunk_on_listed(struct fs_op *op, enum err_code code);
+static void readdir_start(struct fs_op *op);
 static void readdir_fill(struct fs_op *op, struct dir_chunk *chunk, size_t place);
 static void readdir_seek(struct fs_op *op, struct dir_chunk *chunk);
 
@@ -158,7 +182,7 @@ static void wake_waiting(struct fs_dir *dir)
         return;
     struct fs_op *op = container_of(link, struct fs_op, parked);
     op_unpark(op);
-    op_readdir(op);
+    readdir_start(op);
 }
 
 static void chunk_on_listed(struct fs_op *op, enum err_code code)
@@ -550,7 +574,7 @@ static void readdir_cancel(struct fs_op *op)
     op_answer_errno(op, EINTR);
 }
 
-void op_readdir(struct fs_op *op)
+static void readdir_start(struct fs_op *op)
 {
     struct fs_dir *dir = dir_of(op);
     if (dir->lists_past) {
@@ -570,6 +594,27 @@ void op_readdir(struct fs_op *op)
         readdir_first(op);
     if (!dir->busy)
         wake_waiting(dir);
+}
+
+static void readdir_on_directory(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_NOT_FOUND)
+        op_answer_data(op, BYTES_EMPTY);
+    else if (code != ERR_OK)
+        op_answer_code(op, code, false);
+    else
+        readdir_start(op);
+}
+
+/* The keys below the name of a removed directory belong to its successor. */
+void op_readdir(struct fs_op *op)
+{
+    if (op->node->kind == NODE_LIVE && op->node->removed)
+        op_answer_data(op, BYTES_EMPTY);
+    else if (op->node->has_ended)
+        op_look(op, op->node, false, readdir_on_directory);
+    else
+        readdir_start(op);
 }
 
 void op_releasedir(struct fs_op *op)
