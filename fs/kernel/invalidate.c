@@ -80,13 +80,12 @@ static void step_changed(struct fs *fs, const struct notify_place *place, size_t
         if (node)
             forget_name(fs, node);
         replay(fs, place, changed, changed->changes | KV_CHANGED_NAME);
-    } else if (place->has_ended) {
-        forget_name(fs, node);          /* with the directory above it */
+    } else if (top && place->key.size > top) {      /* it came or went with the directory above it */
+        if (node)
+            forget_name(fs, node);
         replay(fs, place, changed, changed->changes);
-    } else if (top && node &&
-               (place->key.size > top || (node->told.directory_create_revision == 0 && !cache_spares_name(fs, node)))) {
-        forget_name(fs, node);          /* it came or went with what is above; or it may have become a
-                                           directory, or no longer be one */
+    } else if (top && node && node->told.directory_create_revision == 0 && !cache_spares_name(fs, node)) {
+        forget_name(fs, node);          /* it may have become a directory, or no longer be one */
     } else if (is_last && (node || !top)) {
         replay(fs, place, changed, changed->changes);   /* who watches the directory need not have looked
                                                            at what is in it */
@@ -120,31 +119,32 @@ static void note_ended(struct node *node)
     record_touch(&node->record);
 }
 
-/* Walks the key down as far as there are nodes. */
+/* Handles the component of the changed key that begins at at, in parent, and those below it as far as there are nodes.
+ * The lower ones come first: a directory reports nothing after its own removal. */
+static void walk_from(struct fs *fs, const struct kv_changed *changed, size_t top, struct node *parent, size_t at)
+{
+    size_t end = component_end(changed->key, at);
+    bool is_last = end == changed->key.size;
+    struct notify_place place = {.parent = parent, .key = bytes_of(changed->key.data, end)};
+    struct node *node = place.node = child_of(fs, parent, bytes_skip(place.key, at));
+    if (node && !is_last)
+        walk_from(fs, changed, top, node, end + 1);
+    place.is_directory = !is_last || changed->changes & KV_CHANGED_DIRECTORY;
+    place.has_ended = changed->changes & KV_CHANGED_NAME && (is_last || place.key.size == top) &&
+                      !is_moving(fs, changed) && is_older(node, changed->revision);
+    if (place.has_ended)
+        note_ended(node);
+    step_changed(fs, &place, top, changed);
+    if (is_last)
+        own_value_changed(fs, node, changed->changes);
+}
+
 static void walk_changed(struct fs *fs, const struct kv_changed *changed)
 {
-    size_t at = fs->layout.prefix.size, top = top_of(fs, changed);
-    struct node *node = fs->nodes.root;
+    size_t top = top_of(fs, changed);
     if (top && fs->loop->name_changed)
         fs->loop->name_changed(fs->loop, bytes_of(changed->key.data, top));
-    for (;;) {
-        size_t end = component_end(changed->key, at);
-        bool is_last = end == changed->key.size;
-        struct notify_place place = {.parent = node, .key = bytes_of(changed->key.data, end)};
-        node = child_of(fs, node, bytes_skip(place.key, at));
-        place.node = node;
-        place.is_directory = !is_last || changed->changes & KV_CHANGED_DIRECTORY;
-        place.has_ended = changed->changes & KV_CHANGED_NAME && (is_last || place.key.size == top) &&
-                          !is_moving(fs, changed) && is_older(node, changed->revision);
-        if (place.has_ended)
-            note_ended(node);
-        step_changed(fs, &place, top, changed);
-        if (is_last || !node)
-            break;
-        at = end + 1;
-    }
-    if (node)
-        own_value_changed(fs, node, changed->changes);
+    walk_from(fs, changed, top, fs->nodes.root, fs->layout.prefix.size);
 }
 
 static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)

@@ -86,6 +86,7 @@ static bool merge(struct item *earlier, const struct item *item)
     if (earlier->kind != item->kind || earlier->node != item->node || earlier->parent != item->parent ||
         earlier->name_size != item->name_size ||
         memcmp(earlier->name, item->name, item->name_size) != 0 || change->is_move ||
+        change->directory_node != item->change.directory_node ||
         item->change.is_move || (change->node && item->change.node && change->node != item->change.node))
         return false;
     /* A name that went is reported with the type that it had first. */
@@ -475,6 +476,7 @@ static struct item *change_new(struct fs *fs, const struct notify_place *from,
     item->change = (struct replay_change){
         .node = id_of(node_at(from)), .ino = ino_of(node_at(from)), .has_ended = from->has_ended,
         .directory_ino = ino_of(from->parent), .to_directory_ino = to ? ino_of(to->parent) : 0,
+        .directory_node = from->parent && !from->parent->has_ended ? id_of(from->parent) : 0,
         .is_directory = is_directory(from),
         .path = bytes_of(item->name, path_size),
         .to_path = bytes_of(item->name + path_size + 1, to_path_size),

@@ -24,7 +24,7 @@
 #define RENAME_EXCHANGE 2
 #endif
 
-enum replay_verb { REPLAY_NOTHING, REPLAY_TOUCH, REPLAY_MAKE, REPLAY_REMOVE, REPLAY_MOVE, REPLAY_END };
+enum replay_verb { REPLAY_NOTHING, REPLAY_WALK, REPLAY_TOUCH, REPLAY_MAKE, REPLAY_REMOVE, REPLAY_MOVE, REPLAY_END };
 
 struct replay {
     struct fs *fs;
@@ -378,13 +378,13 @@ static void note_blocked(struct replay *replay, int root)
         replay->events = EVENTS_BLOCKED;
 }
 
-/* Nothing is expected while the way is walked: its LOOKUPs are answered as everyone's. */
 void replay_run(struct replay *replay, const struct replay_change *change)
 {
     struct beneath at = BENEATH_NONE;
     int root;
     if (beneath_root(replay->mountpoint, replay->device, &root) != 0)
         return;
+    expect(replay, REPLAY_WALK, change);
     if (beneath_open(root, (const char *)change->path.data, &at) == 0) {
         int error;
         if (change->is_move)
@@ -525,8 +525,48 @@ static bool take_lookup(struct fs_op *op, enum replay_verb verb, const struct re
     return place != PLACE_OTHER;
 }
 
+static bool is_lookup_of(const struct fs_op *op, const struct node *node)
+{
+    uint8_t room[NAME_SIZE_MAX];
+    struct bytes name;
+    return op->request.kind == KERNEL_LOOKUP && op->node == node->parent && notify_name_of(node, room, &name) &&
+           bytes_equal(name, op->request.name);
+}
+
+/* Responds to the requests that lead to the directory of a changed name. The store may have lost that directory by now. */
+static bool take_walk(struct fs_op *op, const struct replay_change *expected)
+{
+    if (!expected->directory_node || !(expected->is_move || expected->changes & KV_CHANGED_NAME))
+        return false;
+    struct node *node = node_by_id(&op->task.fs->nodes, expected->directory_node);
+    for (; node && node->parent && node->told.known; node = node->parent) {
+        if (is_lookup_of(op, node))
+            op_answer_alias(op, node, &node->told.attr);
+        else if (op->request.kind == KERNEL_GETATTR && op->node == node)
+            op_answer_attr(op, node, &node->told.attr);
+        else
+            continue;
+        return true;
+    }
+    return false;
+}
+
+/* The names that the store has below a removed directory are those of its successor. */
+static bool take_lookup_in_removed(struct fs_op *op, const struct replay_change *expected)
+{
+    const struct node *node = op->node;
+    if (op->request.kind != KERNEL_LOOKUP || node->id != expected->directory_node || !(node->removed || node->has_ended))
+        return false;
+    op_answer_errno(op, ENOENT);
+    return true;
+}
+
 static bool take(struct fs_op *op, enum replay_verb verb, const struct replay_change *expected)
 {
+    if (take_walk(op, expected))
+        return true;
+    if (verb == REPLAY_WALK)
+        return take_lookup_in_removed(op, expected);
     switch (op->request.kind) {
     case KERNEL_LOOKUP: return take_lookup(op, verb, expected);
     case KERNEL_CREATE:

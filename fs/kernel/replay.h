@@ -13,7 +13,7 @@
  *
  * It is replayed by path for watchers of the directory, and of the file at the node that the name had. Watches on other
  * nodes of the file (nodes.h) are reached by the node's handle: that needs CAP_DAC_READ_SEARCH, without it they hear
- * nothing.
+ * nothing. A change of a name is replayed in the directory that had the name, even if that was removed since.
  *
  * Never: for what nobody watches (watchers.h says who does, and what looking costs), unless there may be
  * unknown watchers or a directory has moved; for what this mount changed itself, which the kernel
@@ -23,8 +23,8 @@
  *
  * Nothing outside of the mount is ever touched, whatever others put in place of a directory meanwhile: the
  * system calls are made beneath a descriptor of the mount's root (beneath.h). That is opened for each
- * replay, because the mount cannot be taken away while it is open. What the notifier looks up on the way
- * the loop answers as it answers everyone: the notifier may wait for the loop, never the other way round.
+ * replay, because the mount cannot be taken away while it is open. The notifier may wait for the loop,
+ * never the other way round.
  *
  * What a replay costs is its system calls: some five requests, 0.1 to 0.3 ms, of the notifier's thread.
  */
@@ -54,6 +54,7 @@ struct replay_change {
     bool has_ended;                             /* its file: what stands there now is another one */
     uint64_t to_ino, to_node;                   /* a move: of what was replaced, or exchanged; 0: nothing */
     uint64_t directory_ino, to_directory_ino;   /* 0: not known here, so nobody watches it */
+    uint64_t directory_node;                    /* nodeid of the directory of path; 0: unknown */
     struct bytes path, to_path;                 /* below the mountpoint, encoded; each ends in a NUL that
                                                    does not count. to: a move's alone */
     struct bytes key, to_key;

@@ -439,14 +439,14 @@ enum err_code names_key_changed(struct batch *batch, struct bytes key, const str
     return changed(&climb, key, before, &row, is_new, change);
 }
 
-/* Reads the modification time that a record sets; 0: it sets none. */
-static kv_time record_mtime(struct bytes record)
+kv_time names_file_mtime(const struct head *value, const struct head *record, struct bytes bytes)
 {
     struct arena arena = {0};
     struct meta meta = {0};
-    bool has_mtime = meta_decode(record, &arena, &meta) == ERR_OK && meta.has_mtime;
+    bool is_set = record && meta_decode(bytes, &arena, &meta) == ERR_OK && meta.has_mtime &&
+                  meta_times_count(&meta, record->mod.main, value->mod.main);
     arena_release(&arena);
-    return has_mtime ? meta.mtime : 0;
+    return is_set ? meta.mtime : value->mod_time;
 }
 
 enum err_code names_record_changed(struct batch *batch, enum names_record which, struct bytes key,
@@ -463,8 +463,8 @@ enum err_code names_record_changed(struct batch *batch, enum names_record which,
     if (code)
         return code;
     struct name_state before = name_state_of(&row);
-    kv_time mtime = now ? record_mtime(value) : 0;
-    if (which == NAMES_META && mtime && !(row.has_meta && record_mtime(row.meta_bytes) == mtime))
+    if (which == NAMES_META && now && row.has_value &&
+        names_file_mtime(&row.value, now, value) != names_file_mtime(&row.value, old, row.meta_bytes))
         change->changes |= KV_CHANGED_TIME;
     if (which == NAMES_DIRECTORY)
         change->changes |= KV_CHANGED_DIRECTORY;

@@ -367,9 +367,9 @@ dir/outside create
 dir/outside open
 dir/outside close_write
 dir/outside delete
-dir/box delete dir
 ./dir/box/in attrib
 ./dir/box/in delete_self
+dir/box delete dir
 END
     is "warnings in the log" "$(grep -c 'PID namespace.*--pid=host' "$log")" 1
     grep -q '^callers: .*PID namespace' "$mnt/.fs/status" || wrong "no warning in .fs/status"

@@ -102,7 +102,7 @@ umount "$work/bound"
 # Watchers hear of a step what they hear of the same changes on a host without a check.
 plain=$work/plain
 mkdir -p "$app/tree/gone/deep" "$app/tree/kept"
-echo 1 | tee "$app/tree/gone/deep/file" "$app/tree/kept/edited" "$app/tree/kept/mode" >"$app/tree/removed"
+echo 1 | tee "$app/tree/gone/deep/file" "$app/tree/kept/edited" "$app/tree/kept/mode" "$app/tree/kept/time" >"$app/tree/removed"
 mount_client "$plain" --join "$invitation"
 applied
 watch_events() { # MOUNT OUTPUT
@@ -114,17 +114,16 @@ watch_events "$plain" streamed
 echo bad >"$app/conf"
 silent "a rejection holds the changes back" has_failed rejected
 cp -a "$app/tree" "$work/tree"
-(cd "$work/tree" && rm -r gone removed && mkdir -p new/deep && echo 2 | tee new/deep/file kept/new >kept/edited)
+(cd "$work/tree" && rm -r gone removed && mkdir -p new/deep && echo 2 | tee new/deep/file kept/new >kept/edited && chmod 600 kept/mode)
 ends 0 "$program" publish "$work/tree" "$app/tree"
 chmod 600 "$app/tree/kept/mode"
+touch -d 2020-01-01 "$app/tree/kept/time"
 echo two >"$app/conf"
 applied
 touch "$app/tree/end"
 for name in stepped streamed; do until_true "the watcher ends" grep -q 'CREATE end' "$work/$name"; done
-# On any mount, events inside a removed folder come only while the kernel has cached its name.
-events() { grep -v ' gone/' "$work/$1"; }
-is "the events of a step" "$(events stepped | sort -u)" "$(events streamed | sort -u)"
-is "the number of names that came or went" "$(events stepped | grep -c -e CREATE -e DELETE)" 5
+is "the events of a step" "$(sort -u "$work/stepped")" "$(sort -u "$work/streamed")"
+is "the number of names that came or went" "$(grep -c -e CREATE -e DELETE "$work/stepped")" 7
 id=$(field "$plain" host)
 ends 0 "$program" umount "$plain"
 ends 0 "$program" host revoke "$id" --data "$mnt"
