@@ -452,9 +452,10 @@ static void file_of_value(const struct layout *layout, struct bytes directory,
     bool times_count = has_meta && meta_times_count(meta, name->meta_mod_revision, name->mod_revision);
     ret->origin = times_count && meta->origin ? meta->origin : name->mod_revision;
     ret->generation = times_count && meta->generation ? meta->generation : ret->origin;
-    set_times(meta, times_count, name->mod_time,
-              time_of_newer(name->mod_revision, name->mod_time, ret->meta_mod_revision, name->meta_mod_time),
-              attr);
+    kv_time ctime = time_of_newer(name->mod_revision, name->mod_time, ret->meta_mod_revision, name->meta_mod_time);
+    if (meta->write_time && ret->meta_mod_revision == name->mod_revision)
+        ctime = meta->write_time;
+    set_times(meta, times_count, name->mod_time, ctime, attr);
     attr->st_ino = file_id(layout, directory, name->name, name->create_revision, meta);
     if (name->hole_size)
         attr->st_blocks = layout_blocks(name->size - name->hole_size);

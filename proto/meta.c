@@ -9,7 +9,7 @@
 enum field {
     FIELD_TYPE = 1, FIELD_MODE, FIELD_UID, FIELD_GID, FIELD_MTIME, FIELD_ATIME, FIELD_BIRTH,
     FIELD_MTIME_FOR, FIELD_RDEV, FIELD_FILE_ID, FIELD_FOR_CREATE, FIELD_XATTRS, FIELD_LINKS, FIELD_ORIGIN,
-    FIELD_GENERATION, FIELD_CTIME
+    FIELD_GENERATION, FIELD_CTIME, FIELD_WRITE_TIME
 };
 
 #define XATTR_NAME_SIZE_MAX 255     /* of Linux */
@@ -62,6 +62,7 @@ static void scalar_decode(struct cursor *c, const struct wire_field *f, struct m
     case FIELD_ORIGIN: ret->origin = (kv_rev)f->value; break;
     case FIELD_GENERATION: ret->generation = (kv_rev)f->value; break;
     case FIELD_CTIME: ret->ctime = (kv_time)f->value; break;
+    case FIELD_WRITE_TIME: ret->write_time = (kv_time)f->value; break;
     }
 }
 
@@ -131,6 +132,7 @@ void meta_encode(const struct meta *meta, struct buf *ret)
     wire_put_some_u64(ret, FIELD_ORIGIN, (uint64_t)meta->origin);
     wire_put_some_u64(ret, FIELD_GENERATION, (uint64_t)meta->generation);
     wire_put_some_u64(ret, FIELD_CTIME, (uint64_t)meta->ctime);
+    wire_put_some_u64(ret, FIELD_WRITE_TIME, (uint64_t)meta->write_time);
 }
 
 /* ---- meaning ---- */

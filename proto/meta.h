@@ -44,6 +44,8 @@ struct meta {
     kv_rev generation;              /* the last revision that changed or removed bytes; later saves have only extended the
                                        file. Counts as long as mtime does. 0: its origin */
     kv_time ctime;                  /* only in a pin: the last change of the file that was copied; 0: unknown */
+    kv_time write_time;             /* the ctime that the writer saw before its save; counts only in the revision of the
+                                       value. 0: the time of that revision */
     struct meta_xattr *xattrs;      /* sorted by name, unique */
     size_t xattr_count;
 };
@@ -65,6 +67,7 @@ static inline void meta_forget_value(struct meta *meta)
 {
     meta->has_mtime = meta->has_atime = false;
     meta->origin = meta->generation = 0;
+    meta->write_time = 0;
 }
 
 /* The identity: the record's file_id, or a hash of cluster, key and create revision. Never 0 or 1, top

@@ -95,7 +95,8 @@ struct handles {
     struct conflicts *conflicts;                   /* conflict.c */
     struct recent_move recent_moves[RECENT_MOVES]; /* the oldest is at recent_next */
     uint32_t recent_next;
-    struct rand rand; /* file ids */
+    struct rand rand;  /* file ids */
+    bool is_clock_off; /* far from the leader's, at the last save (save_times.h) */
 };
 
 /* How a handle came to be. */

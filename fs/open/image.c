@@ -512,9 +512,14 @@ static void watch_rewrite(struct image *image)
 
 void image_on_staged(struct image *image)
 {
+    image->touched = image_now();
+    image_schedule(image);
+}
+
+void image_schedule(struct image *image)
+{
     struct fs *fs = image->handles->fs;
     record_touch(&image->record);
-    image->touched = image_now();
     image->refused = image->conflict_kept = false;
     image_update_pins(image->node);
     if (image->removed || list_is_empty(&image->shown_by))

@@ -113,6 +113,7 @@ struct image {
     struct successor successor;
     kv_rev changed_after;        /* the newest version that was known at the last change */
     kv_time touched;             /* last write, this host's clock: shown until it is saved */
+    kv_time shown_time;          /* touched, when a program last saw it (save_times.h) */
     bool appends;                /* the last write was an append */
     size_t appended;             /* bytes since the last save began */
     uint64_t unsent;             /* of them, about how many are not on their way to the store */
@@ -232,8 +233,10 @@ void image_begin_empty(struct image *image);
 /* Notes who is about to stage a change. may_resolve: see process_author. */
 void image_note_author(struct image *image, struct caller caller, enum image_act act,
                        bool may_resolve);
-/* Sets timers after a change was staged. */
+/* Notes the time of a change that was staged, and calls image_schedule. */
 void image_on_staged(struct image *image);
+/* Sets the timers for what is staged. */
+void image_schedule(struct image *image);
 /* Forgets what is staged. */
 void image_discard(struct image *image);
 

@@ -5,6 +5,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
+#include "fs/open/save_times.h"
 #include "fs/open/states.h"
 #include "fs/open/turns.h"
 #include "fs/tree/cache.h"
@@ -240,11 +241,13 @@ static void save_update_file(struct image *image, const struct kv_item *item)
         attr->st_mtim = layout_timespec(save->meta.mtime);
     if (save->meta.has_atime)
         attr->st_atim = layout_timespec(save->meta.atime);
+    if (save->puts_content && save->meta.write_time)
+        attr->st_ctim = layout_timespec(save->meta.write_time);
 }
 
 /* The frozen list is saved, as save->content. What was kept apart from it, because that was not known, is
- * to be saved now. */
-static void save_on_saved(struct image *image)
+ * to be saved now. So is a correction of its times. */
+static void save_on_saved(struct image *image, bool has_correction)
 {
     struct save *save = &image->save;
     bool was_open = image->attempt.is_open;
@@ -253,7 +256,7 @@ static void save_on_saved(struct image *image)
     save_displace_output(image);
     image_on_settled(image);
     staging_saved(&image->staging, &save->content);
-    if (!was_open || !staging_is_live(&image->staging)) {
+    if (!(was_open || has_correction) || !staging_is_live(&image->staging)) {
         save_end(image, ERR_OK);
         return;
     }
@@ -305,7 +308,7 @@ static void save_succeed(struct image *image)
             cache_forget_attr(fs, other);
     }
     if (save->scope == SAVE_ALL)
-        save_on_saved(image);
+        save_on_saved(image, save_times_correct(image, item->mod_time));
     else
         save_end(image, ERR_OK);
 }
@@ -497,7 +500,7 @@ static void save_on_happened(struct image *image)
     cache_own_change(image->handles->fs, node, &save->newest);
     if (!staging_is_live(&image->staging))
         image->store_revision = attempt->high;     /* the file is that version's */
-    save_on_saved(image);
+    save_on_saved(image, false);
 }
 
 /* What was written since joins the list. */
@@ -744,7 +747,7 @@ static void save_finish(struct image *image, enum err_code code)
         }
         ops_resume(&image->save.awaiting, ERR_OK);
         if (!image->closed && staging_is_live(&image->staging) && code == ERR_OK)
-            image_on_staged(image);
+            image_schedule(image);
     }
     turns_next(handles, node);
     image_unref(image);

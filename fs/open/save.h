@@ -99,7 +99,8 @@ struct save {
     struct extent crowd; /* SENDING: what is being merged */
     uint32_t merges;     /* so far */
     struct meta meta;
-    size_t read_index; /* where the txn's answer tells of the new version */
+    kv_time submit_time; /* by this host's clock */
+    size_t read_index;   /* where the txn's answer tells of the new version */
 
     struct list waiting;  /* ops: for this save */
     struct list queued;   /* ops: for the next one */

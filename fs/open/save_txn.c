@@ -1,5 +1,6 @@
 /* The transaction of a save: its compares, its content and its metadata record. See save.h. */
 #include "fs/open/handles.h"
+#include "fs/open/save_times.h"
 
 /* Returns the generation that the new version shares with the newest one; 0: it begins its own. */
 static kv_rev inherited_generation(struct image *image)
@@ -39,6 +40,7 @@ static void save_make_meta(struct image *image)
         meta->gid = newest->attr.st_gid;
     }
     staged_attributes_apply(&staged, &save->task.arena, meta);
+    save->puts_meta |= save_times_keep(image);
     meta->for_create = creates ? 0 : newest->create_revision;
     meta->mtime_for = save->puts_content ? 0 : newest->mod_revision;
 }

@@ -4,6 +4,7 @@
 #include "fs/open/coherence.h"
 #include "fs/open/inode.h"
 #include "fs/open/rewrite.h"
+#include "fs/open/save_times.h"
 #include "proto/base/check.h"
 
 #define INFERRED_DESCRIPTORS (1 << 30) /* from here on, numbers stand for hidden descriptors */
@@ -303,6 +304,8 @@ bool shown_attr(struct fs_op *op, struct stat *ret)
     if (!choice.image)
         return false;
     image_attr(choice.image, ret);
+    if (!op->request.has_handle && (!choice.handle || choice.handle->writable))
+        save_times_on_shown(choice.image);
     bool is_altered = choice.handle && catch_up_alter_attr(choice.handle, ret);
     bool is_private =
         is_altered || (image_is_rewrite(choice.image) && image_is_dirty(choice.image));

@@ -8,6 +8,7 @@
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
 #include "fs/open/rewrite.h"
+#include "fs/open/save_times.h"
 #include "fs/open/states.h"
 #include "fs/request/make.h"
 #include "fs/request/requests.h"
@@ -408,6 +409,8 @@ static void create_pending(struct fs_op *op)
         handle_enter(handle, HANDLE_CREATOR);
         users_begin(handle);
         create_empty(op, image, op->request.flags & O_TRUNC);
+        image->touched = layout_time(image->file.attr.st_ctim);
+        save_times_on_shown(image);      /* fstat(2) may use the response to this request */
         if (op->request.flags & O_TRUNC) /* there was nothing to truncate */
             image_enter_truncation(image, TRUNCATION_YIELDS);
     } else {

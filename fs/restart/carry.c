@@ -374,7 +374,7 @@ static void restore_changes(struct entry *entry, struct image *image)
     image->conflict_kept = entry->is_conflict_kept;
     image->conflict = entry->conflict;
     image->truncation = entry->truncation;
-    image->touched = entry->touched;
+    image->touched = image->shown_time = entry->touched;
 }
 
 void carry_restore(struct carried *carried, struct image *image)

@@ -28,6 +28,7 @@ seq 1 50 >d1/f1 && git commit -qam second
 start_mount
 git clone -q "$work/origin" "$mnt/clone"
 cd "$mnt/clone"
+silent "diff-index after the clone" git diff-index HEAD
 silent "status after the clone" git status --porcelain
 diff -r --exclude=.git "$work/origin" "$mnt/clone" >"$work/diff" || wrong "$(head -n 5 "$work/diff")"
 git fsck --strict >"$work/fsck" 2>&1 || wrong "fsck: $(cat "$work/fsck")"

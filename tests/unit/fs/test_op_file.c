@@ -197,6 +197,7 @@ static void test_empty_file_is_saved_at_close_beside_a_reader(void **state)
 {
     struct sim_mount *mount = *state;
     struct sim_file file, reader;
+    mount->direct.clock = image_now();                  /* or the times would be corrected */
     assert_int_equal(sim_open_path(mount, "new", O_RDWR | O_CREAT, P1, &file), 0);
     assert_int_equal(sim_open_path(mount, "new", O_RDONLY, P1, &reader), 0);
     assert_int_equal(sim_flush(mount, &file, P1), 0);
@@ -258,6 +259,7 @@ static void extract(struct sim_mount *mount, const char *name, int flags, uint64
 static void test_attributes_are_saved_with_the_content(void **state)
 {
     struct sim_mount *mount = *state;
+    mount->direct.clock = image_now();                  /* or the times would be corrected */
     extract(mount, "plain", 0, 1);
     extract(mount, "exclusive", O_EXCL, 2);
     extract(mount, "again", 0, 1);

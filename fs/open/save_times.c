@@ -1,0 +1,58 @@
+#include "fs/open/save_times.h"
+
+#include "fs/open/handles.h"
+
+/* Files with times of both clocks lie side by side, so make(1) can misjudge their order by this. */
+#define CLOCK_OFFSET_MAX_NS (5 * NS_PER_S)
+
+/* Returns true if the save makes the very version whose times were shown. */
+static bool saves_shown_version(const struct image *image)
+{
+    const struct save *save = &image->save;
+    bool is_merged = image->staging.frozen.kind != STAGING_REPLACE &&
+                     save->newest.mod_revision != image->file.mod_revision;
+    return save->puts_content && save->scope == SAVE_ALL && image->shown_time == image->touched &&
+           !is_merged && !staging_is_live(&image->staging);
+}
+
+/* The record must not make a save fail: by the quota, or by one more compare after lost races. */
+static bool can_afford_record(const struct image *image)
+{
+    const struct save *save = &image->save;
+    uint64_t size = save->value.size + (save->meta.xattr_count ? XATTR_SIZE_MAX : 0);
+    return save->puts_meta ||
+           (save->basis != SAVE_ON_LIFE &&
+            fs_has_room(image->handles->fs, buf_bytes(&image->place), size, true));
+}
+
+bool save_times_keep(struct image *image)
+{
+    struct meta *meta = &image->save.meta;
+    image->save.submit_time = image_now();
+    if (image->handles->is_clock_off || !saves_shown_version(image) || !can_afford_record(image))
+        return false;
+    if (!meta->has_mtime)
+        meta->mtime = image->touched;
+    if (!meta->has_atime)
+        meta->atime = layout_time(image->file.attr.st_atim);
+    meta->has_mtime = meta->has_atime = true;
+    meta->write_time = image->touched;
+    return true;
+}
+
+bool save_times_correct(struct image *image, kv_time leader_time)
+{
+    const struct save *save = &image->save;
+    if (!save->puts_content)
+        return false;
+    image->handles->is_clock_off = leader_time < save->submit_time - CLOCK_OFFSET_MAX_NS ||
+                                   leader_time > image_now() + CLOCK_OFFSET_MAX_NS;
+    if (!image->handles->is_clock_off || !save->meta.write_time || staging_is_live(&image->staging))
+        return false;
+    const struct staged_attributes *requested = &image->staging.frozen.attributes;
+    struct staged_attributes *staged = &image->staging.live.attributes;
+    staged->mtime = requested->has_mtime ? save->meta.mtime : leader_time;
+    staged->atime = requested->has_atime ? save->meta.atime : leader_time;
+    staged->has_mtime = staged->has_atime = true;
+    return true;
+}

@@ -1,0 +1,52 @@
+#!/bin/sh
+# close keeps the times that fstat has shown the writer, unless its host's clock is far off.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/three.sh
+. "$(dirname "$0")/three.sh"
+need_command python3 faketime
+
+write() { # FILE MODE: prints what fstat shows before the close
+    python3 -Sc 'import os, sys
+with open(sys.argv[1], sys.argv[2], 0) as file:
+    file.write(sys.argv[3].encode())
+    s = os.fstat(file.fileno())
+    print(s.st_atime_ns, s.st_mtime_ns, s.st_ctime_ns)' "$1" "$2" "${3-text}"
+}
+times_of() { stat -c "${2-%.9X %.9Y %.9Z}" "$1" | tr -d .; }
+keeps() { # NAME MODE [TEXT]
+    shown=$(write "$(at c)/$1" "$2" "${3-text}")
+    for host in c a; do is "the times on $host after $*" "$(times_of "$(at $host)/$1")" "$shown"; done
+}
+restart_with_clock() { # OFFSET
+    kill_hosts c
+    until_serves a "$(now_ms)" # so c will follow
+    library=$(faketime -f +0 printenv LD_PRELOAD)
+    LD_PRELOAD=$library FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 ASAN_OPTIONS=verify_asan_link_order=0 start c
+    until_true "c serves" cat "$(at c)/serves"
+}
+
+form
+restart_with_clock +2
+keeps new wb
+keeps empty wb ""
+for mode in xb wb ab r+b; do keeps file $mode; done
+
+modified=$(times_of "$(at a)/file" %.9Y) changed=$(times_of "$(at a)/file" %.9Z)
+mv "$(at a)/file" "$(at a)/moved"
+is "mtime after a rename" "$(times_of "$(at a)/moved" %.9Y)" "$modified"
+silent "a rename changes ctime" test "$(times_of "$(at a)/moved" %.9Z)" != "$changed"
+changed=$(times_of "$(at a)/new" %.9Z)
+chmod 600 "$(at a)/new"
+silent "chmod changes ctime" test "$(times_of "$(at a)/new" %.9Z)" != "$changed"
+
+restart_with_clock +1d
+for revisions in 2 1; do
+    before=$(cat "$(at c)/.fs/revision")
+    write "$(at c)/new" wb >/dev/null
+    is "revisions of a save with a wrong clock" $(($(cat "$(at c)/.fs/revision") - before)) $revisions
+    for time in $(times_of "$(at a)/new" '%X %Y %Z') $(times_of "$(at c)/new" '%X %Y %Z'); do
+        silent "the leader's time" test "$time" -lt $(($(date +%s) + 60))
+    done
+done
+finish
