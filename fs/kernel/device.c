@@ -185,6 +185,12 @@ int device_invalidate(int fd, uint64_t node, bool with_pages)
     return notify(fd, NOTIFY_INVAL_INODE, range, ARRAY_COUNT(range));
 }
 
+int device_invalidate_page(int fd, uint64_t node, uint64_t offset)
+{
+    const int64_t range[] = {(int64_t)node, (int64_t)offset, 1};
+    return notify(fd, NOTIFY_INVAL_INODE, range, ARRAY_COUNT(range));
+}
+
 int device_expire(int fd, uint64_t parent, struct bytes name)
 {
     struct {

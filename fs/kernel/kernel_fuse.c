@@ -591,6 +591,9 @@ static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
     case KERNEL_NOTE_PAGES:
         error = device_invalidate(fd, note->node, true);
         break;
+    case KERNEL_NOTE_PAGE:
+        error = device_invalidate_page(fd, note->node, note->offset);
+        break;
     case KERNEL_NOTE_POLL:
         error = device_wake_poll(fd, note->node);
         break;

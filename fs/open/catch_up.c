@@ -129,13 +129,15 @@ static void finish(struct fs_op *op)
         answer(op, ERR_OK);
 }
 
-/* GETATTR does not tell the readers of a process apart, so they take an extension together. */
+/* The readers at a node share its size and pages, so they take an extension together. */
 static void move_fellow_readers(const struct handle *handle, struct image *newest)
 {
-    for (struct handle *own = NULL;
-         (own = handle_next_own(handle->node, handle->opener, own)) != NULL;)
-        if (own != handle && own->image == handle->image && !own->writable && !own->is_joined)
-            handle_show(own, newest);
+    LIST_FOR_EACH(link, &handle->node->handles) {
+        struct handle *other = container_of(link, struct handle, of_node);
+        if (other != handle && other->image == handle->image && !other->writable &&
+            !other->is_joined)
+            handle_show(other, newest);
+    }
 }
 
 static void move(struct fs_op *op, enum err_code code)

@@ -3,7 +3,7 @@
  * (coherence.h), it moves in two cases, and its size, times and content then move together:
  *
  *   - It asks for more, and the newest version extends its own. It asks by a READ at the end, or by
- *     a GETATTR of its process.
+ *     a GETATTR of its process. The other readers of its version and node move with it.
  *   - It follows the file, and reads from offset 0. It follows once it has read to the end and has
  *     kept asking for FOLLOWS_MS.
  *

@@ -1,6 +1,7 @@
 /* ESTALE makes the kernel walk a path again, exactly once. So a thread gets it once, and what it
  * gets is remembered until it has opened something. */
 #include "fs/open/handles.h"
+#include "proto/base/check.h"
 
 #define ESTALE_FORGET_MS 1000 /* a thread that was sent to walk again does so at once */
 
@@ -15,6 +16,19 @@ static struct estale *estale_find(struct handles *handles, pid_t thread)
 bool estale_is_walking(struct handles *handles, pid_t thread)
 {
     return estale_find(handles, thread) != NULL;
+}
+
+void estale_set_apart(struct handles *handles, pid_t thread, uint64_t ino)
+{
+    struct estale *found = estale_find(handles, thread);
+    CHECK(found);
+    found->avoids_ino = ino;
+}
+
+bool estale_is_apart(struct handles *handles, pid_t thread, uint64_t ino)
+{
+    const struct estale *found = estale_find(handles, thread);
+    return found && found->avoids_ino == ino;
 }
 
 void estale_forget(struct handles *handles, pid_t thread)
@@ -45,7 +59,8 @@ bool estale_may_answer(struct handles *handles, pid_t thread)
         estale_sweep(handles, now);
     if (handles->estale_count == ESTALE_THREADS_MAX)
         return false;
-    handles->estale[handles->estale_count++] = (struct estale){thread, now, handles->fs->requests};
+    handles->estale[handles->estale_count++] =
+        (struct estale){.thread = thread, .at_ms = now, .request = handles->fs->requests};
     record_touch(&handles->estale_record);
     return true;
 }

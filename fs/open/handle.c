@@ -198,7 +198,7 @@ struct handle *handle_new(struct node *node, struct image *image, int flags,
     struct handle *handle = mem_xzalloc(sizeof(*handle));
     handle->id = ids_add(&handles->ids, handle);
     handle->caller = *caller;
-    handle->checked_ms = fs_now_ms();
+    handle->checked_ms = handle->paging_ms = fs_now_ms();
     handle->flags = flags;
     handle->number = ++handles->opened;
     handle->opener = process_of(handles->processes, caller->thread);

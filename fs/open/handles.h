@@ -56,7 +56,8 @@ struct content {
 struct estale {
     pid_t thread;
     int64_t at_ms;
-    uint64_t request; /* fs->requests at that answer */
+    uint64_t request;    /* fs->requests at that answer */
+    uint64_t avoids_ino; /* its LOOKUP of this file gets a node of its own; 0: none does */
 };
 
 /* more than are made between an answer of the kv and the step that it runs */
@@ -161,6 +162,7 @@ struct handle {
     uint64_t write_end; /* the file position after its last WRITE */
     bool is_displaced;  /* others have appended there, so a WRITE at write_end goes to the end */
 
+    int64_t paging_ms; /* of its OPEN or last page READ; 0: it uses read(2) (readers.h) */
     enum handle_reading reading;
     int64_t asks_since_ms;
     bool may_only_open; /* ASKING: each request may have been the GETATTR of an open(2) */
@@ -224,6 +226,9 @@ bool estale_may_answer(struct handles *handles, pid_t thread);
 bool estale_walked_since(struct handles *handles, pid_t thread, const struct node *node);
 /* Whether this thread got ESTALE, and has not arrived yet. */
 bool estale_is_walking(struct handles *handles, pid_t thread);
+/* Gives the thread, which has just got ESTALE, a node of its own for the file ino (readers.h). */
+void estale_set_apart(struct handles *handles, pid_t thread, uint64_t ino);
+bool estale_is_apart(struct handles *handles, pid_t thread, uint64_t ino);
 void estale_forget(struct handles *handles, pid_t thread);
 
 /* ---- content.c ---- */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fs/open/coherence.h"
+#include "fs/open/readers.h"
 #include "fs/staging/fetch.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
@@ -152,9 +153,18 @@ static bool depends_on_size(const struct node *node, const struct image *owner)
     return false;
 }
 
-/* Applies N1. The kernel passes a response to stat(2), but does not store it, if the attributes
- * were invalidated while the request was in flight. */
-static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
+static bool is_discardable(const struct fs_op *op)
+{
+    return op->request.kind == KERNEL_GETATTR || op->request.kind == KERNEL_LOOKUP;
+}
+
+static bool has_new_access(const struct node *node)
+{
+    return node->told.changed_ms && fs_now_ms() - node->told.changed_ms < ACCESS_CHANGE_MS;
+}
+
+/* Applies N1. Returns true if the response has to be discarded. */
+static bool protect_owner(struct fs_op *op, struct node *node, struct stat *attr)
 {
     const struct image *owner = inode_owner(node);
     struct stat owned = {.st_size = (off_t)node->inode.size};
@@ -169,11 +179,35 @@ static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
         attr->st_size = owned.st_size;
         return false;
     }
-    bool can_discard = op->request.kind == KERNEL_GETATTR || op->request.kind == KERNEL_LOOKUP;
-    int64_t changed_ms = node->told.changed_ms;
-    if (!can_discard || (changed_ms && fs_now_ms() - changed_ms < ACCESS_CHANGE_MS)) {
-        if (owner && (!can_discard || depends_on_size(node, owner)))
-            attr->st_size = owned.st_size;
+    if (is_discardable(op) && !has_new_access(node))
+        return true;
+    if (owner && (!is_discardable(op) || depends_on_size(node, owner)))
+        attr->st_size = owned.st_size;
+    return false;
+}
+
+/* The same for R2 of readers.h. Dirty pages and file positions that come from the inode's size take
+ * precedence: they decide what is written. */
+static bool protect_readers(const struct fs_op *op, const struct node *node, struct stat *attr)
+{
+    const struct image *owner = inode_owner(node);
+    uint64_t size = readers_limit_size(node, (uint64_t)attr->st_size, owner || node->inode.mappers);
+    bool seeks_end = op->request.kind == KERNEL_GETATTR && op->request.has_handle;
+    bool may_append = owner && !node->inode.mappers && !inode_has_pages(node);
+    if (size == (uint64_t)attr->st_size || seeks_end || may_append || dirtier(node))
+        return false;
+    if (is_discardable(op))
+        return !has_new_access(node) || inode_has_pages(node);
+    attr->st_size = (off_t)size;
+    return false;
+}
+
+/* The kernel passes a response to stat(2), but does not store it, if the attributes were
+ * invalidated while the request was in flight. */
+static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
+{
+    if (!protect_owner(op, node, attr) && !protect_readers(op, node, attr)) {
+        readers_protect_sent_page(op->task.fs, node, (uint64_t)attr->st_size);
         return false;
     }
     cache_forget_attr(op->task.fs, node);
@@ -231,6 +265,8 @@ void inode_on_closed(const struct handle *handle)
     node->inode.mappers -= is_mapper(handle);
     if (!node->inode.mappers)
         twin_free(node);
+    if (handle->fills == node->inode.fills)
+        node->inode.paged_size = 0; /* by its OPEN */
     if (!list_is_empty(&node->handles))
         return;
     node->inode.dropped = node->inode.fills; /* by the next OPEN */
@@ -324,8 +360,13 @@ static bool has_other_version(const struct handle *handle)
     const struct image *image = handle->image;
     LIST_FOR_EACH(link, &handle->node->handles) {
         const struct handle *other = container_of(link, struct handle, of_node);
-        if (other->readable && !other->image->was_changed &&
-            other->image->file.mod_revision != image->file.mod_revision)
+        if (!other->readable || other->image->was_changed ||
+            other->image->file.mod_revision == image->file.mod_revision)
+            continue;
+        /* It may be about to truncate. If it reads pages instead, its own READ fails. */
+        bool gives_way = !handle->writable && other->writable && other->state == HANDLE_OPENING &&
+                         other->image != handle->node->inode.source;
+        if (!gives_way)
             return true;
     }
     return false;
@@ -360,6 +401,9 @@ void inode_on_page_read(struct fs_op *op, struct image *image, const struct rope
     }
     inode->source = image;
     inode->fills++;
+    node->open->was_paged = true;
+    if (inode->paged_size < content->size)
+        inode->paged_size = content->size;
     if (offset + op->request.size > content->size && inode->size > content->size)
         inode->is_size_certain = false; /* a short read may shrink the inode */
     if (offset + op->request.size > content->size)

@@ -12,6 +12,7 @@
 
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
+#include "fs/open/readers.h"
 #include "fs/open/shown.h"
 #include "fs/special/control.h"
 #include "fs/special/past_access.h"
@@ -44,10 +45,16 @@ static void answer_virtual(struct fs_op *op)
         op_answer_errno(op, ENOENT);
 }
 
+static void getattr_on_prepared(struct fs_op *op, enum err_code code)
+{
+    if (!readers_refresh(op, getattr_start))
+        getattr_start(op, code);
+}
+
 static void getattr_live(struct fs_op *op)
 {
-    if (!shown_prepare(op, getattr_start))
-        getattr_start(op, ERR_OK);
+    if (!shown_prepare(op, getattr_on_prepared))
+        getattr_on_prepared(op, ERR_OK);
 }
 
 /* Updates the count of links of an open file: its other names come and go without its node. */

@@ -10,6 +10,7 @@
 #include "fs/open/inode.h"
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
+#include "fs/open/readers.h"
 #include "fs/open/refusal.h"
 #include "fs/open/rewrite.h"
 #include "fs/open/shown.h"
@@ -46,6 +47,7 @@ static void read_answer(struct fs_op *op, const struct rope *whole, uint64_t end
     if (handle && image_is_dirty(handle->image))
         handle->saw_unsaved = handle->image->clean_saves + 1;
     if (handle) {
+        readers_on_read(op, handle);
         catch_up_note_read(handle, offset, size, end < whole->size ? end : whole->size);
         ahead_on_read(&handle->ahead, op->task.fs, whole, offset, op->request.size);
     }
@@ -206,7 +208,8 @@ static void write_start(struct fs_op *op, enum err_code code)
     if (code == ERR_OK && (order_await_earlier(op, image, write_start) || image_begin(op, image, false, write_start, &code)))
         return;
     uint64_t offset = code == ERR_OK ? write_offset(&op->request, handle) : 0, size = op->request.data.size;
-    if (code == ERR_OK && (image_await_room(op, image, offset + size, size, write_start) ||
+    if (code == ERR_OK && (readers_await(op, image, offset + size, write_start) ||
+                           image_await_room(op, image, offset + size, size, write_start) ||
                            image_prepare(op, image, offset, write_start)))
         return;
     if (code == ERR_OK && op->request.is_page && inode_prepare_pages(op, image, write_start))
@@ -453,7 +456,8 @@ static void fallocate_start(struct fs_op *op, enum err_code code)
         (order_await_earlier(op, image, fallocate_start) || image_begin(op, image, false, fallocate_start, &code)))
         return;
     uint64_t offset = (uint64_t)op->request.offset, length = (uint64_t)op->request.length;
-    if (code == ERR_OK && (image_await_room(op, image, offset + length, length, fallocate_start) ||
+    if (code == ERR_OK && (readers_await(op, image, offset + length, fallocate_start) ||
+                           image_await_room(op, image, offset + length, length, fallocate_start) ||
                            image_prepare(op, image, offset, fallocate_start)))
         return;
     if (code == ERR_OK)

@@ -108,6 +108,7 @@ static struct node *keep_apart(struct fs_op *op, struct node *node)
     bool is_recent = node->moved_ms && fs_now_ms() - node->moved_ms < RENAME_MAX_MS;
     bool is_taken = (op->request.pid == 0 || estale_is_walking(fs->handles, op->request.pid)) &&
                     inode_is_taken(node, (uint64_t)op->task.file.attr.st_size);
+    is_taken = is_taken || estale_is_apart(fs->handles, op->request.pid, op->task.file.attr.st_ino);
     if (!is_taken && (!is_recent || node_has_links(node) || !callers_is_renaming(op, node)))
         return node;
     struct node *twin = node_twin(&fs->nodes, node);

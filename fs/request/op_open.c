@@ -7,6 +7,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
+#include "fs/open/readers.h"
 #include "fs/open/rewrite.h"
 #include "fs/open/save_times.h"
 #include "fs/open/states.h"
@@ -213,10 +214,11 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     bool differs = code == ERR_NOT_FOUND;
     bool is_shared = code == ERR_OK && node->open->shared &&
                      node->open->shared->file.mod_revision == op->task.file.mod_revision;
+    struct fs_file compared = op->task.file;
     if (is_shared) /* its size changes with each write */
-        node->told.attr.st_size = op->task.file.attr.st_size;
+        compared.attr.st_size = node->told.attr.st_size;
     if (code == ERR_OK)
-        differs = cache_differs(node, &op->task.file) ||
+        differs = cache_differs(node, &compared) ||
                   (node->pinned_revision && node->pinned_revision != op->task.file.mod_revision);
     differs = differs ||
               (!op->task.is_replay && op->call.kind != CALL_OPEN_TRUNCATING && code == ERR_OK &&
@@ -225,10 +227,15 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     /* After coherence_before_open: the kernel has kept the size of the pages that it had. */
     differs =
         differs || (op->coherence && node->inode.size != (uint64_t)op->task.file.attr.st_size);
-    if (!differs || node->kind != NODE_LIVE)
+    bool needs_own_node = code == ERR_OK && readers_need_own_node(op);
+    if (!(differs || needs_own_node) || node->kind != NODE_LIVE)
         return false;
     cache_forget_attr(fs, node);
-    return estale_may_answer(fs->handles, op->request.pid);
+    if (!estale_may_answer(fs->handles, op->request.pid))
+        return false;
+    if (needs_own_node)
+        estale_set_apart(fs->handles, op->request.pid, op->task.file.attr.st_ino);
+    return true;
 }
 
 static void open_on_updated(struct fs_op *op, enum err_code code)
@@ -258,11 +265,32 @@ static struct image *image_walked_to(const struct fs_op *op)
     return NULL;
 }
 
+/* The same for a reader with a node of its own, which has the size of that version. Returns a new
+ * image, or NULL if the newest version fits. */
+static struct image *image_of_own_node(struct fs_op *op)
+{
+    struct handles *handles = op->task.fs->handles;
+    struct node *node = op->node;
+    struct fs_file file = op->task.file;
+    bool is_rewritten = file.create_revision == node->told.create_revision &&
+                        file.generation > node->told.mod_revision;
+    if (wants_writing(op) || !is_rewritten || node->current || !list_is_empty(&node->handles) ||
+        !estale_walked_since(handles, op->request.pid, node))
+        return NULL;
+    file.attr = node->told.attr;
+    file.mod_revision = file.origin = file.generation = node->told.mod_revision;
+    struct image *image =
+        image_new(handles, node, &file, task_key(&op->task, node), file.mod_revision);
+    handle_follow_since(image, op->task.kv.revision);
+    return image;
+}
+
 static void open_permitted(struct fs_op *op)
 {
     struct image *own = image_to_join(op);
     own = own ? own : image_walked_to(op);
-    struct handle *handle = own ? open_image(op, op->node, image_ref(own))
+    own = own ? image_ref(own) : image_of_own_node(op);
+    struct handle *handle = own ? open_image(op, op->node, own)
                                 : open_found(op, op->node, task_key(&op->task, op->node));
     op->keep.file.handle = handle;
     if (handle) {
@@ -274,7 +302,7 @@ static void open_permitted(struct fs_op *op)
         open_answer(op, handle);
 }
 
-static void open_on_stat(struct fs_op *op, enum err_code code)
+static void open_decide(struct fs_op *op, enum err_code code)
 {
     if (code != ERR_OK && code != ERR_NOT_FOUND) {
         open_fail(op, code);
@@ -308,6 +336,18 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
     image_overlay(op->task.fs, op->node, &shown);
     if (permits_open(op, op->node, &shown))
         open_permitted(op);
+}
+
+/* After a failure the size stays in doubt, which open_sends_back handles. */
+static void open_on_size_confirmed(struct fs_op *op, enum err_code code)
+{
+    open_decide(op, code == ERR_CANCELED ? code : ERR_OK);
+}
+
+static void open_on_stat(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK || !readers_confirm_size(op, open_on_size_confirmed))
+        open_decide(op, code);
 }
 
 /* ---- CREATE ---- */

@@ -74,7 +74,7 @@ struct stored_handle {
     X(told.directory_create_revision) X(told.directory_mod_revision) X(told.is_linked) \
     X(told.changed_ms) X(told.request) X(inode.size) X(inode.has_discarded) X(inode.fills) \
     X(inode.dropped) X(inode.outdated) X(inode.is_mixed) X(has_lost_pages) X(lost_revision) \
-    X(lost_ms)
+    X(lost_ms) X(inode.has_lost_handles)
 #define IMAGE_HEAD_FIELDS(X) \
     X(number) X(node) X(is_unsaved) X(is_gone) X(is_coherent) X(own_first) X(own_last)
 #define IMAGE_FIELDS(X) \

@@ -167,6 +167,7 @@ static void finish_node(struct loading *loading, const struct stored *stored)
     const struct stored *source = find(loading, RECORD_IMAGE, place.source);
     if (node->told.known && S_ISREG(node->told.attr.st_mode))
         node_share(&loading->fs->nodes, node, node->told.attr.st_ino, false);
+    node->inode.paged_size = node->inode.fills ? node->inode.size : 0;
     if (list_is_empty(&node->handles)) {
         node->inode.dropped = node->inode.fills;
         return;
@@ -287,9 +288,11 @@ static void load_handle(struct loading *loading, struct stored *stored)
             image->orphans.have_outlived = true;
         image->written_handles += handle.users.writers != WRITERS_NONE;
         adopt(stored, &handle_restore(node, image, &handle)->record);
-    } else if ((handle.flags & O_ACCMODE) == O_RDWR && inode_has_pages(node)) {
-        lost_add_pages(&loading->losses, node);
+        return;
     }
+    lost_note_handle(node, handle.flags);
+    if ((handle.flags & O_ACCMODE) == O_RDWR && inode_has_pages(node))
+        lost_add_pages(&loading->losses, node);
 }
 
 static void load_locks(struct loading *loading, struct stored *stored)

@@ -104,6 +104,12 @@ static void refuse(struct handle *handle)
     record_touch(&handle->record);
 }
 
+void lost_note_handle(struct node *node, int flags)
+{
+    node->inode.has_lost_handles |= (flags & O_ACCMODE) != O_WRONLY;
+    record_touch(&node->record);
+}
+
 void lost_pages(struct fs *fs, struct node *node)
 {
     node->has_lost_pages = true;
@@ -136,6 +142,7 @@ static void lose_database(struct fs *fs, struct locked *file)
             continue;
         if (inode_may_be_dirty(handle->node))
             lost_pages(fs, handle->node);
+        lost_note_handle(handle->node, handle->flags);
         handle_close(handle);
     }
 }

@@ -47,6 +47,8 @@ void lost_add_pages(struct losses *losses, struct node *node);
 /* Closes the handles that depend on these, logs the files, and frees losses. is_damaged: there may
  * be more losses than are known. No request is in flight. */
 void lost_apply(struct losses *losses, bool is_damaged);
+/* Notes that the kernel keeps a handle at node, opened with flags, that this daemon lacks. */
+void lost_note_handle(struct node *node, int flags);
 /* Gives up the pages of node, at any time. */
 void lost_pages(struct fs *fs, struct node *node);
 

@@ -114,6 +114,8 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     }
     if (fs_needs_lookups(fs) && !fs->options.read_only && !S_ISDIR(node->told.attr.st_mode))
         return 0;
+    if (!node->current && S_ISREG(node->told.attr.st_mode))
+        return 0; /* it is for this caller only */
     if (fs->kernel->drops_names && node->told.has_own_value)
         return 0; /* see cache_spares_name */
     /* A pending name goes when its content is refused, and no note would be in time. Nor is the

@@ -118,12 +118,13 @@ enum kernel_note_kind {
     KERNEL_NOTE_ENTRY, /* forget the name below node; may block */
     KERNEL_NOTE_ATTR,  /* forget node's attributes, never its data; does not block */
     KERNEL_NOTE_PAGES, /* write back and drop node's pages; may block */
+    KERNEL_NOTE_PAGE,  /* the same for the page at offset; blocks only while that is in use */
     KERNEL_NOTE_POLL   /* wake who waits in a POLL of an earlier daemon; node is its poll_id */
 };
 
 struct kernel_note {
     enum kernel_note_kind kind;
-    uint64_t node;
+    uint64_t node, offset;
     struct bytes name;
 };
 

@@ -63,6 +63,7 @@ struct open_file {
     struct image *coherent;         /* while this host has a lock on the file (coherence.h); else NULL */
     struct locked *locked;          /* fs/lock: its locks, even if its inode number changes */
     struct image *saver;            /* whose save runs; the others wait */
+    bool was_paged;                 /* a node has had a page READ */
     uint32_t commits;               /* begun by RELEASE and not yet answered */
     uint64_t closes;                /* FLUSHes of handles that can write (fs/open/users.h) */
     kv_rev own_first, own_last;     /* every version after own_first up to own_last was written here */
@@ -81,6 +82,8 @@ struct kernel_inode {
     uint32_t mappers;               /* handles that are open for reading and writing */
     uint32_t dropping;              /* jobs that are dropping its pages (pager.h) */
     uint64_t fills;                 /* page READs so far */
+    uint64_t paged_size;            /* its pages have no data beyond this */
+    bool has_lost_handles;          /* the kernel may use handles that the daemon has lost in a crash */
     uint64_t dropped, outdated;     /* the pages of so many of them are gone; may differ from the image */
     struct image *source;           /* of the last page READ; NULL: none since the last OPEN */
     bool is_mixed;                  /* it also has pages of another image */

@@ -244,14 +244,19 @@ static struct kernel_request request_on(enum kernel_kind kind, const struct sim_
     return request;
 }
 
-int sim_lookup(struct sim_mount *mount, uint64_t parent, const char *name, uint64_t *ret_node)
+static int lookup_as(struct sim_mount *mount, uint64_t parent, const char *name, pid_t pid, uint64_t *ret_node)
 {
-    struct kernel_request request = request_of(KERNEL_LOOKUP, parent, P1);
+    struct kernel_request request = request_of(KERNEL_LOOKUP, parent, pid);
     request.name = bytes_of_text(name);
     struct sim_call *call = sim_mount_send(mount, &request);
     wait_for(mount, call);
     *ret_node = call->answer.entry.node;
     return sim_mount_wait(mount, call);
+}
+
+int sim_lookup(struct sim_mount *mount, uint64_t parent, const char *name, uint64_t *ret_node)
+{
+    return lookup_as(mount, parent, name, P1, ret_node);
 }
 
 int sim_open(struct sim_mount *mount, uint64_t node, int flags, pid_t pid, struct sim_file *ret)
@@ -400,6 +405,8 @@ int sim_open_path(struct sim_mount *mount, const char *name, int flags, pid_t pi
         return -EEXIST;
     if (result == 0)
         result = sim_open(mount, node, flags, pid, ret);
+    if (result == -ESTALE && (result = lookup_as(mount, NODE_ROOT, name, pid, &node)) == 0)
+        result = sim_open(mount, node, flags, pid, ret);        /* the kernel retries once */
     if (result == 0 && (flags & O_TRUNC))
         result = sim_truncate(mount, node, NULL, 0, pid);
     return result;

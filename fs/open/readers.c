@@ -1,0 +1,239 @@
+#include "fs/open/readers.h"
+
+#include <unistd.h>
+
+#include "fs/kernel/pager.h"
+#include "fs/open/inode.h"
+#include "fs/open/permits.h"
+
+#define BUSY_MS 250      /* a reader is busy for so long after its OPEN, and after a page READ */
+#define WAIT_MAX_MS 1000 /* of one request for readers */
+#define POLL_MS 1
+#define DOUBT_MS 1000 /* a size that is reported for so long has reached the inode */
+
+static const struct handle *handle_at(const struct list *link)
+{
+    return container_of(link, struct handle, of_node);
+}
+
+static uint64_t size_of(const struct image *image)
+{
+    struct stat attr;
+    image_attr(image, &attr);
+    return (uint64_t)attr.st_size;
+}
+
+static bool is_unlocked_live(const struct node *node)
+{
+    return node->kind == NODE_LIVE && !node->open->coherent;
+}
+
+/* ---- R1 ---- */
+
+/* Returns true for the OPEN of a reader that shares no pages with a writer. */
+static bool opens_saved_version(const struct fs_op *op)
+{
+    const struct node *node = op->node;
+    const struct image *shared = node->open->shared;
+    bool shares_changes = shared && shared->writers && shared->was_changed;
+    return (op->request.flags & O_ACCMODE) == O_RDONLY && !op->task.is_replay &&
+           is_unlocked_live(node) && !shares_changes;
+}
+
+/* The kernel discards a size that races with another request. Only files that have been read
+ * through pages pay for finding that out. */
+static bool has_doubtful_size(const struct fs_op *op)
+{
+    const struct node *node = op->node;
+    return op->task.fs->pager && node->open->was_paged && !node->inode.is_size_certain &&
+           fs_now_ms() - node->inode.resized_ms < DOUBT_MS;
+}
+
+/* A thread stays with its own rewrite, which it reads once it has removed the file. */
+static bool is_others_rewrite(const struct fs_op *op, const struct image *image)
+{
+    if (!image_is_rewrite(image) || !image_is_dirty(image) || !inode_shows(op->node, image))
+        return false;
+    for (const struct handle *own = NULL;
+         (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
+        if (own->image == image && own->caller.thread == op->request.pid)
+            return false;
+    return true;
+}
+
+static bool has_other_content(const struct fs_op *op)
+{
+    const struct node *node = op->node;
+    const struct fs_file *file = &op->task.file;
+    LIST_FOR_EACH(link, &node->open->images)
+        if (is_others_rewrite(op, container_of(link, struct image, of_file)))
+            return true;
+    return node->inode.size != (uint64_t)file->attr.st_size ||
+           node->told.attr.st_size != file->attr.st_size ||
+           inode_is_taken(node, (uint64_t)file->attr.st_size) ||
+           (node->pinned_revision && node->pinned_revision != file->mod_revision);
+}
+
+static unsigned choose_size(const struct fs_op *op, const struct node *node)
+{
+    return node == op->node ? PAGER_SIZE : 0;
+}
+
+bool readers_confirm_size(struct fs_op *op, op_step step)
+{
+    return has_doubtful_size(op) && opens_saved_version(op) && !has_other_content(op) &&
+           pager_run(op, op->node->open, choose_size, step);
+}
+
+/* A program at a node of its own would find itself "(deleted)" in /proc/self/exe. */
+bool readers_need_own_node(const struct fs_op *op)
+{
+    return opens_saved_version(op) && permits_mask(op->request.flags) != X_OK &&
+           (has_other_content(op) || has_doubtful_size(op));
+}
+
+/* ---- R2 ---- */
+
+static bool has_reader_at(const struct image *image, const struct node *node)
+{
+    LIST_FOR_EACH(link, &image->shown_by) {
+        const struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->node == node && !handle->writable)
+            return true;
+    }
+    return false;
+}
+
+/* Finds the largest size that a reader at node has. Returns false if there is no reader. */
+static bool find_size(const struct node *node, uint64_t *ret)
+{
+    bool has_reader = false;
+    *ret = 0;
+    LIST_FOR_EACH(link, &node->open->images) {
+        const struct image *image = container_of(link, struct image, of_file);
+        if (!has_reader_at(image, node))
+            continue;
+        has_reader = true;
+        *ret = size_of(image) > *ret ? size_of(image) : *ret;
+    }
+    return has_reader;
+}
+
+uint64_t readers_limit_size(const struct node *node, uint64_t size, bool may_grow)
+{
+    uint64_t wanted;
+    if (!is_unlocked_live(node) || size == node->inode.size || !find_size(node, &wanted))
+        return size;
+    if (!may_grow && inode_is_outdated(node) && wanted > node->inode.size)
+        return node->inode.size; /* R5 */
+    return size < wanted || (size > node->inode.size && !may_grow) ? wanted : size;
+}
+
+/* ---- R3 ---- */
+
+struct wait {
+    struct fs_timer timer;
+    struct fs_op *op;
+};
+
+void readers_on_read(const struct fs_op *op, struct handle *handle)
+{
+    handle->paging_ms = inode_is_page_read(op) ? op->received_ns / NS_PER_MS : 0;
+}
+
+/* A reader in the writer's own thread cannot continue while that waits. Nor, in general, can one of
+ * the shell that has redirected the writer's input and output. */
+static bool passes_busy_reader(const struct fs_op *op, const struct image *image, uint64_t end)
+{
+    const struct handle *writer = handle_of(op);
+    LIST_FOR_EACH(link, &op->node->handles) {
+        const struct handle *reader = handle_at(link);
+        if (reader->writable || reader->image == image ||
+            (reader->opener > 0 && reader->caller.thread == writer->caller.thread))
+            continue;
+        uint64_t size = size_of(reader->image);
+        bool is_busy = reader->paging_ms && fs_now_ms() - reader->paging_ms < BUSY_MS;
+        if (is_busy && op->node->inode.size <= size && size < end)
+            return true;
+    }
+    return false;
+}
+
+static void on_waited(struct fs_timer *timer)
+{
+    struct fs_op *op = container_of(timer, struct wait, timer)->op;
+    op->step(op, ERR_OK);
+}
+
+bool readers_await(struct fs_op *op, const struct image *image, uint64_t end, op_step step)
+{
+    struct fs *fs = op->task.fs;
+    if (!image_is_apart(image) || op->request.is_page || !is_unlocked_live(op->node) ||
+        fs->stopping || !passes_busy_reader(op, image, end) ||
+        fs_now_ns() - op->received_ns > WAIT_MAX_MS * NS_PER_MS)
+        return false;
+    struct wait *wait = ARENA_NEW(&op->task.arena, struct wait);
+    wait->op = op;
+    op->step = step;
+    op_keep_data(op);
+    fs_timer_init(&wait->timer, on_waited);
+    fs_timer_set(fs, &wait->timer, POLL_MS);
+    return true;
+}
+
+/* ---- R4 ---- */
+
+/* Such a READ keeps its page locked, so the loop would wait for itself. The kernel may still use
+ * handles that were lost in a crash (fs/restart/lost.h). */
+static bool may_be_filling(const struct node *node)
+{
+    LIST_FOR_EACH(link, &node->handles)
+        if (handle_at(link)->readable)
+            return true;
+    return node->inode.has_lost_handles;
+}
+
+void readers_protect_sent_page(struct fs *fs, const struct node *node, uint64_t size)
+{
+    if (size >= node->inode.paged_size || size == node->inode.size || may_be_filling(node))
+        return;
+    struct kernel_note note = {.kind = KERNEL_NOTE_PAGE, .node = node->id, .offset = size};
+    (void)fs->kernel->ops->note(fs->kernel, &note);
+}
+
+/* ---- R5 ---- */
+
+static bool has_to_grow(const struct node *node, uint64_t *ret_size)
+{
+    return is_unlocked_live(node) && !inode_owner(node) && find_size(node, ret_size) &&
+           *ret_size > node->inode.size;
+}
+
+static unsigned choose_drop(const struct fs_op *op, const struct node *node)
+{
+    return node == op->node ? PAGER_DROP : 0;
+}
+
+/* The job has made the kernel discard the response to op, so another one sets the size. */
+static void on_dropped(struct fs_op *op, enum err_code code)
+{
+    struct node *node = op->node;
+    op_step step = op->keep.shown;
+    uint64_t size;
+    if (code == ERR_OK && !inode_is_outdated(node) && has_to_grow(node, &size)) {
+        node->inode.size = size;
+        node->inode.is_size_certain = false;
+        if (pager_run(op, node->open, choose_size, step))
+            return;
+    }
+    step(op, code);
+}
+
+bool readers_refresh(struct fs_op *op, op_step step)
+{
+    uint64_t size;
+    if (!inode_is_outdated(op->node) || op->task.is_replay || !has_to_grow(op->node, &size))
+        return false;
+    op->keep.shown = step;
+    return pager_run(op, op->node->open, choose_drop, on_dropped);
+}
