@@ -435,10 +435,10 @@ enum err_code proposer_repeat(struct proposer *proposer, struct raft *raft, int6
         struct proposal *proposal = slot(proposer, number);
         if (!proposal->payload || !is_due(proposal, leads, before_ns))
             continue;
-        proposal->sent_ns = now_ns;
         proposal->refused = false;
         if ((leads || before_ns) && is_held(proposer, raft, proposal->payload))
             continue;
+        proposal->sent_ns = now_ns;
         code = proposer_propose_again(proposer, raft, proposal->payload, wall_ns);
         proposal->refused = dropped(code);
         proposal->repeated |= !proposal->refused;

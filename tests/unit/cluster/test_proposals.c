@@ -134,6 +134,20 @@ static void missed_heartbeats_repeat_no_proposal(void **state)
     expect_sent_once(host);
 }
 
+/* The proposal is overdue, but it is in the log, and is not sent again. */
+static void a_slow_proposal_admits_few_large_ones(void **state)
+{
+    (void)state;
+    struct node *node = follower(1)->node;
+    token_take(&node->applier.token);
+    begin_put(&own, follower(1), "/own", LARGE_BYTES);
+    run_for(20 * BULK_QUEUE_NS);
+    token_give(&node->applier.token);
+    AWAIT(own.is_done, NS_PER_S);
+    assert_in_range(proposer_bulk_bytes(&node->proposer, common_now(&node->common)), BULK_BYTES_MIN,
+                    BULK_BYTES_MIN + LARGE_BYTES / 5);
+}
+
 /* ---- repeats after a snapshot ---- */
 
 static void a_compacted_response_does_not_end_the_session(void **state)
@@ -168,6 +182,7 @@ int main(void)
                                         teardown),
         CLUSTER_TEST(a_slow_proposal_is_not_repeated),
         CLUSTER_TEST(missed_heartbeats_repeat_no_proposal),
+        CLUSTER_TEST(a_slow_proposal_admits_few_large_ones),
         CLUSTER_TEST(a_compacted_response_does_not_end_the_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
