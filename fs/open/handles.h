@@ -167,8 +167,6 @@ struct handle {
     int64_t asks_since_ms;
     bool may_only_open; /* ASKING: each request may have been the GETATTR of an open(2) */
     int descriptor;     /* of a follower whose process has other readers (shown.h); -1: unknown */
-    bool has_just_read; /* at the end, and its process has not called fstat(2) since */
-    uint32_t polls;     /* such reads that an fstat(2) has followed, since it last read content */
     struct rewritten rewritten;
     struct ahead ahead;
 };

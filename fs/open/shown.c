@@ -7,9 +7,6 @@
 #include "fs/open/save_times.h"
 #include "proto/base/check.h"
 
-#define INFERRED_DESCRIPTORS (1 << 30) /* from here on, numbers stand for hidden descriptors */
-#define POLLS_MIN 3
-
 /* ---- the handles of a process ---- */
 
 static int rank(const struct image *image)
@@ -124,28 +121,30 @@ static bool has_fellow_reader(const struct handle *handle)
 
 bool shown_note_reader(struct fs_op *op, struct handle *handle, op_step step)
 {
-    handle->has_just_read = handle->reading >= READING_ASKING;
-    handle->polls = handle->has_just_read ? handle->polls : 0;
     if (handle->reading < READING_ASKING || handle->descriptor >= 0 || inode_is_page_read(op) ||
         !has_fellow_reader(handle))
         return false;
     if (callers_await_call(op, step))
         return true;
-    handle->descriptor = op->call.kind == CALL_UNKNOWN && fs_needs_lookups(op->task.fs)
-                             ? INFERRED_DESCRIPTORS + (int)(handle->number % INFERRED_DESCRIPTORS)
-                             : op->call.descriptor;
+    handle->descriptor = op->call.descriptor;
     return false;
 }
 
-/* Where /proc hides the call, a follower is recognized by reading and calling fstat(2) in turn. */
-static void infer_descriptor(struct fs_op *op)
+/* Maps and locks work best with one node, and their users do not follow a file. */
+bool shown_needs_own_node(const struct fs_op *op)
 {
-    for (struct handle *own = NULL;
-         (own = handle_next_own(op->node, op->request.pid, own)) != NULL;) {
-        if (own->has_just_read && ++own->polls >= POLLS_MIN)
-            op->call.descriptor = own->descriptor;
-        own->has_just_read = false;
-    }
+    const struct fs *fs = op->task.fs;
+    const struct node *node = op->node;
+    bool can_be_sent_back = op->walk.node == node->id && !fs->options.read_only;
+    CHECK(op->request.kind == KERNEL_OPEN);
+    if (fs->sight == FS_SIGHT_FULL || !can_be_sent_back || inode_has_pages(node) ||
+        node->open->locked)
+        return false;
+    for (const struct handle *own = NULL;
+         (own = handle_next_own(node, op->request.pid, own)) != NULL;)
+        if (!own->writable || image_is_apart(own->image))
+            return true;
+    return false;
 }
 
 /* Notes that the open(2) calls of the thread have returned; see find_fresh in handle_attr.c. Most
@@ -288,8 +287,6 @@ bool shown_prepare(struct fs_op *op, op_step step)
         return true;
     if (is_by_name(op) && handle_await_commits(op, op->node, on_call_known))
         return true;
-    if (op->call.kind == CALL_STAT_DESCRIPTOR)
-        infer_descriptor(op);
     struct handle *handle = choose(op).handle;
     if (!handle)
         return false;

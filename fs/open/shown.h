@@ -11,8 +11,8 @@
  * by name reach only nodes of the newest version (fs/kernel/invisible.h), so they get the image
  * that owns the node (inode.h), or else the version that its readers have.
  *
- * If /proc hides the call, fs/tree/walks.h tells whether it is by name, and the descriptor is
- * guessed.
+ * If /proc hides the call, fs/tree/walks.h tells whether it is by name. A further reader of a
+ * process then gets a node of its own. Only between a reader and a later rewrite is there a guess.
  *
  * Loop thread only.
  */
@@ -27,6 +27,9 @@ bool shown_prepare(struct fs_op *op, op_step step);
 /* Finds out the descriptor of the READ op, if handle will have to be told from others. Returns true
  * if step follows, which must then call this again. */
 bool shown_note_reader(struct fs_op *op, struct handle *handle, op_step step);
+/* Returns true if GETATTR could not tell the reader that op opens from another handle of the
+ * caller. */
+bool shown_needs_own_node(const struct fs_op *op);
 /* Returns true, with the attributes, if the GETATTR op describes an image. */
 bool shown_attr(struct fs_op *op, struct stat *ret);
 /* Lays the attributes that the caller has staged with a rewrite over those of the newest version.

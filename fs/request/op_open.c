@@ -10,6 +10,7 @@
 #include "fs/open/readers.h"
 #include "fs/open/rewrite.h"
 #include "fs/open/save_times.h"
+#include "fs/open/shown.h"
 #include "fs/open/states.h"
 #include "fs/request/make.h"
 #include "fs/request/requests.h"
@@ -227,7 +228,8 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     /* After coherence_before_open: the kernel has kept the size of the pages that it had. */
     differs =
         differs || (op->coherence && node->inode.size != (uint64_t)op->task.file.attr.st_size);
-    bool needs_own_node = code == ERR_OK && readers_need_own_node(op);
+    bool needs_own_node = code == ERR_OK && (readers_need_own_node(op) ||
+                                             (!wants_writing(op) && shown_needs_own_node(op)));
     if (!(differs || needs_own_node) || node->kind != NODE_LIVE)
         return false;
     cache_forget_attr(fs, node);
