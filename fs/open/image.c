@@ -31,7 +31,10 @@ void meta_copy(struct meta *to, const struct meta *from, struct arena *arena)
 
 bool image_is_unfinished(const struct image *image)
 {
-    if (image->removed || image_is_new(image) || image->staging.live.kind != STAGING_REPLACE)
+    enum staging_kind kind = image->staging.live.kind;
+    bool is_late_output = image->orphans.have_outlived && image_is_rewrite(image) &&
+                          kind != STAGING_NONE && !image->appends;
+    if (image->removed || image_is_new(image) || (kind != STAGING_REPLACE && !is_late_output))
         return false;
     LIST_FOR_EACH(link, &image->shown_by)
         if (container_of(link, struct handle, of_image)->state == HANDLE_REWRITER)

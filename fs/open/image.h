@@ -163,7 +163,8 @@ static inline bool image_yields(const struct image *image)
     return image->truncation == TRUNCATION_YIELDS || image->truncation == TRUNCATION_REPLACED;
 }
 
-/* Returns true if a handle that was opened with O_TRUNC is replacing a saved version. */
+/* Returns true if a handle that was opened with O_TRUNC is replacing a saved version, or
+ * continues after the save for its orphans. */
 bool image_is_unfinished(const struct image *image);
 /* Ends the state IMAGE_PROVISIONAL. */
 void image_confirm(struct image *image);

@@ -99,20 +99,33 @@ static struct user *orphan_above(const struct image *image, pid_t process)
     return NULL;
 }
 
+/* Returns true if user, or its parent, is about to exit, as after `kill $!`. The next command may
+ * be faster than that FLUSH. */
+static bool is_being_ended(struct process_door *door, const struct user *user)
+{
+    return door->is_ending(door, user->process) == PROC_YES ||
+           door->is_ending(door, door->parent_of(door, user->process)) == PROC_YES;
+}
+
 /* An exiting process is still the parent of its children. */
 static void orphan_descendants(struct handle *handle, const struct fs_op *op, pid_t process,
                                enum closer closer)
 {
     struct handles *handles = handle->image->handles;
     struct process_door *door = handles->processes;
-    for (uint32_t i = 0; image_is_rewrite(handle->image) && i < handle->users.count; i++) {
+    bool has_others = handle->users.count > users_include(&handle->users, process);
+    if (!has_others || !image_is_rewrite(handle->image))
+        return;
+    bool has_finished =
+        closer == CLOSER_EXITS ||
+        (closer != CLOSER_MAY_REDIRECT && door->has_output(door, op->request.pid) == PROC_NO);
+    for (uint32_t i = 0; i < handle->users.count; i++) {
         struct user *user = &handle->users.items[i];
-        if (user->role != USER_SILENT || user->process == process ||
-            user->process == handle->opener || !callers_descend(handles, user->process, process))
-            continue;
-        if (closer != CLOSER_EXITS && door->has_output(door, op->request.pid) != PROC_NO)
-            return;
-        user->role = USER_ORPHAN;
+        bool is_silent_descendant = user->role == USER_SILENT && user->process != process &&
+                                    user->process != handle->opener &&
+                                    callers_descend(handles, user->process, process);
+        if (is_silent_descendant && (has_finished || is_being_ended(door, user)))
+            user->role = USER_ORPHAN;
     }
 }
 
@@ -260,11 +273,9 @@ static enum users_verdict flush_whole(struct handle *handle, struct fs_op *op, p
     if (closer != CLOSER_STAYS) {
         user_search_review(handle->image);
         user_search_descendants(handle, process);
-    }
-    bool leaves = closer == CLOSER_LEAVES || closer == CLOSER_EXITS;
-    if (leaves || closer == CLOSER_MAY_STAY)
         orphan_descendants(handle, op, process, closer);
-    if (!leaves)
+    }
+    if (closer != CLOSER_LEAVES && closer != CLOSER_EXITS)
         return is_pid_file(handle, process) ? USERS_SAVE : USERS_WAIT;
     (void)users_drop(users, process);
     bool is_last = !is_in_use(handle);

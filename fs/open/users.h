@@ -17,7 +17,8 @@
  * processes that /proc does not show completely.
  *
  * When a process leaves by exiting or by closing its standard output, its descendants among the
- * users become orphans, unless they have written. So do their later children. Orphans delay a
+ * users become orphans, unless they have written. So do their later children, and the jobs that a
+ * leaving shell has just ended. Orphans delay a
  * written rewrite only briefly (orphans.h), and their death does not interrupt it.
  *
  * An unfinished rewrite is interrupted if a process is killed that has opened it, is its last user

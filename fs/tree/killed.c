@@ -22,7 +22,8 @@ static bool has_ordinary_signal(const struct proc_status *status)
                         proc_signal_bit(SIGHUP) | proc_signal_bit(SIGPIPE) |
                         proc_signal_bit(SIGALRM) | proc_signal_bit(SIGUSR1) |
                         proc_signal_bit(SIGUSR2);
-    return (status->pending | status->shared_pending) & ordinary & ~status->caught;
+    return (status->pending | status->shared_pending) & ordinary &
+           ~(status->caught | status->blocked);
 }
 
 /* own describes a thread that a signal is ending. Threads that have ended already still count in
@@ -55,4 +56,14 @@ enum proc_answer thread_is_killed(pid_t thread)
         return proc_answer_of(WIFSIGNALED(own.wait_status) &&
                               is_forcible(WTERMSIG(own.wait_status)));
     return infer_from_flags(&status, &own);
+}
+
+enum proc_answer thread_is_ending(pid_t thread)
+{
+    struct proc_status status;
+    enum proc_answer answer = proc_read_status(thread, &status);
+    if (answer != PROC_YES)
+        return answer;
+    return proc_answer_of(status.is_exiting || has_ordinary_signal(&status) ||
+                          (status.pending | status.shared_pending) & proc_signal_bit(SIGKILL));
 }

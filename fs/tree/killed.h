@@ -10,5 +10,7 @@
  * identified counts too. The answer is UNKNOWN if the signal may be the one with which exit(3)
  * ends the other threads. Never waits for the process (descriptors.h, D1). */
 enum proc_answer thread_is_killed(pid_t thread);
+/* Checks whether thread is exiting, or has been sent a signal that ends it. */
+enum proc_answer thread_is_ending(pid_t thread);
 
 #endif

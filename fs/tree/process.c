@@ -242,6 +242,12 @@ static enum proc_answer system_is_killed(struct process_door *door, pid_t thread
     return thread_is_killed(thread);
 }
 
+static enum proc_answer system_is_ending(struct process_door *door, pid_t thread)
+{
+    (void)door;
+    return thread_is_ending(thread);
+}
+
 static enum proc_answer system_has_output(struct process_door *door, pid_t thread)
 {
     struct stat link;
@@ -315,7 +321,8 @@ struct process_door *process_system(void)
         .group_of = system_group_of, .is_member = system_is_member, .is_renaming = system_is_renaming,
         .call_of = system_call_of, .parent_of = system_parent_of, .is_fork = system_is_fork,
         .descriptors_of = descriptors_find, .children_of = descriptors_children,
-        .last_process = descriptors_last_process, .is_killed = system_is_killed, .has_output = system_has_output};
+        .last_process = descriptors_last_process, .is_killed = system_is_killed, .is_ending = system_is_ending,
+        .has_output = system_has_output};
     return &door;
 }
 

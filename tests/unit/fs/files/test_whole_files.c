@@ -470,6 +470,29 @@ static void output_whose_save_fails_is_kept_and_spares_a_correction(void **state
     assert_int_equal(conflicts_count(mount->fs), 1);
 }
 
+static void late_output_of_a_killed_writer_is_a_conflict(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = leave_orphan(mount, "a");
+    pass_time(mount);
+    assert_int_equal(sim_write(mount, &file, 1, "half"), 0);
+    sim_process(mount, P2)->is_killed = true;
+    exit_process(mount, &file, P2);
+    assert_value(mount, "/f", "a");
+    assert_int_equal(conflicts_count(mount->fs), 1);
+}
+
+static void a_job_that_its_shell_has_ended_is_an_orphan(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "a");
+    *sim_process(mount, P2) =
+        (struct sim_process){.parent = P1, .descriptors = 1, .number = 1, .is_ending = true};
+    assert_after_flush(mount, &file, P1, "old");
+    pass_time(mount);
+    assert_value(mount, "/f", "a");
+}
+
 static void a_stop_saves_what_only_orphans_delay(void **state)
 {
     struct sim_mount *mount = *state;
@@ -525,6 +548,8 @@ int main(void)
         WITH_FILES(the_orphan_of_a_killed_writer_saves_nothing),
         WITH_FILES(late_output_follows_an_append_and_spares_a_rewrite),
         WITH_FILES(output_whose_save_fails_is_kept_and_spares_a_correction),
+        WITH_FILES(late_output_of_a_killed_writer_is_a_conflict),
+        WITH_FILES(a_job_that_its_shell_has_ended_is_an_orphan),
         WITH_FILES(a_stop_saves_what_only_orphans_delay),
         WITH_FILES(a_new_descriptor_of_an_unknown_file_delays_the_save),
     };
