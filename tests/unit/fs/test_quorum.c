@@ -77,7 +77,7 @@ static size_t ask_all(struct sim_mount *mount, const struct places *places,
     struct kernel_request open_to_write = request_of(KERNEL_OPEN, places->other);
     open_to_write.flags = O_WRONLY;
     open_to_write.pid = P3;
-    struct kernel_request open = request_of(KERNEL_OPEN, places->file);
+    struct kernel_request open = request_of(KERNEL_OPEN, places->other);
     open.pid = P3;
     struct kernel_request attr = request_of(KERNEL_GETATTR, places->folder);
     struct kernel_request link = request_of(KERNEL_READLINK, places->link);
@@ -118,7 +118,7 @@ static void test_an_election_is_a_pause(void **state)
     sim_mount_settle(mount);
     for (size_t i = 0; i < count; i++) {
         assert_true(calls[i]->answered);
-        give_back(mount, calls[i], i == 3 ? places.folder : i == 4 ? places.file : places.other,
+        give_back(mount, calls[i], i == 3 ? places.folder : places.other,
                   i == 3 ? KERNEL_RELEASEDIR : KERNEL_RELEASE);
         if (sim_mount_wait(mount, calls[i]) != 0)
             fail_msg("request %zu", i);
@@ -304,7 +304,7 @@ static void test_local_reads_go_on(void **state)
     assert_int_equal(sim_lookup(mount, NODE_ROOT, "f", &node), 0);
     assert_int_equal(sim_lookup(mount, NODE_ROOT, "none", &node), -ENOENT);
     assert_int_equal(sim_getattr(mount, places.folder, P3), 0);
-    assert_int_equal(sim_open(mount, places.file, O_RDONLY, P3, &file), 0);
+    assert_int_equal(sim_open_path(mount, "f", O_RDONLY, P3, &file), 0);
     assert_reads(mount, &file, "old");
     sim_release(mount, &file);
     assert_int_equal(ask(mount, &link), 0);
