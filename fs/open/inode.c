@@ -194,7 +194,8 @@ static bool protect_readers(const struct fs_op *op, const struct node *node, str
     uint64_t size = readers_limit_size(node, (uint64_t)attr->st_size, owner || node->inode.mappers);
     bool seeks_end = op->request.kind == KERNEL_GETATTR && op->request.has_handle;
     bool may_append = owner && !node->inode.mappers && !inode_has_pages(node);
-    if (size == (uint64_t)attr->st_size || seeks_end || may_append || dirtier(node))
+    bool resizes_dirty_pages = dirtier(node) && node->inode.source->was_changed;
+    if (size == (uint64_t)attr->st_size || seeks_end || may_append || resizes_dirty_pages)
         return false;
     if (is_discardable(op))
         return !has_new_access(node) || inode_has_pages(node);

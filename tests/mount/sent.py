@@ -45,6 +45,14 @@ def extend(path: Path, data: bytes) -> None:
         file.write(data[file.tell():])
 
 
+def rewrite_beside_opener(path: Path, data: bytes) -> None:
+    with path.open("r+b"):
+        with path.open("wb") as file, path.open("rb") as reader:
+            by_sendfile(reader.fileno())
+            file.truncate(len(data))
+            file.write(data)
+
+
 def replace(path: Path, data: bytes) -> None:
     new = path.with_suffix(f".{os.getpid()}")
     new.write_bytes(data)
@@ -160,7 +168,8 @@ def check_beside_writers(changes: list[Change], seconds: float) -> None:
 
 
 def main(seconds: float) -> None:
-    changes: list[Change] = [rewrite, rewrite_readable, rewrite_sized, replace]
+    changes: list[Change] = [rewrite, rewrite_readable, rewrite_sized, replace,
+                             rewrite_beside_opener]
     for change, data, stays_open in itertools.product(changes, (SHORT, LONG), (False, True)):
         check_sent(change, data, stays_open)
     for seeks in (False, True):
