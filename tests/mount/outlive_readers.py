@@ -209,6 +209,10 @@ def start(loads: Loads, root: Path, bind: Path, locks_reach_source: bool) -> Non
 
     is_watching = PROCESSES.Event()
     loads.start(watch, is_watching)
+    loads.start(follow, ["cat", str(root / ".fs/watch")], has_all_events)
+    is_watching.wait()
+    loads.start(change)
+    wait_until("the first changes", lambda: loads.done.value >= EARLY_CHANGES)
     loads.start(read_paths)
     loads.start(read_below, bind, "d1")
     loads.start(read_below, mount / "d2", "d2")
@@ -216,10 +220,6 @@ def start(loads: Loads, root: Path, bind: Path, locks_reach_source: bool) -> Non
     loads.start(read_open_files, large, mount / ".snapshot" / revision)
     loads.start(list_slowly, many)
     loads.start(follow, ["tail", "-n", "+1", "-s", "0.1", "-f", str(mount / "log")], has_all_lines)
-    loads.start(follow, ["cat", str(root / ".fs/watch")], has_all_events)
     loads.start(hold_lock, fcntl.flock, locks_reach_source)
     if locks_reach_source:
         loads.start(hold_lock, fcntl.lockf, True)
-    is_watching.wait()
-    loads.start(change)
-    wait_until("the first changes", lambda: loads.done.value >= EARLY_CHANGES)
