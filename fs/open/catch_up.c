@@ -129,13 +129,14 @@ static void finish(struct fs_op *op)
         answer(op, ERR_OK);
 }
 
-/* The readers at a node share its size and pages, so they take an extension together. */
+/* The readers at a node share its size and pages, so they take an extension together. So does a
+ * handle that could map them for writing, if it is unused: it might as well have opened later. */
 static void move_fellow_readers(const struct handle *handle, struct image *newest)
 {
     LIST_FOR_EACH(link, &handle->node->handles) {
         struct handle *other = container_of(link, struct handle, of_node);
-        if (other != handle && other->image == handle->image && !other->writable &&
-            !other->is_joined)
+        bool only_reads = !other->writable || (other->readable && other->state == HANDLE_OPENING);
+        if (other != handle && other->image == handle->image && only_reads && !other->is_joined)
             handle_show(other, newest);
     }
 }

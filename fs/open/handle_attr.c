@@ -9,6 +9,7 @@
 #include "fs/open/inode.h"
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
+#include "fs/open/readers.h"
 #include "fs/open/refusal.h"
 #include "fs/open/rewrite.h"
 #include "fs/open/shown.h"
@@ -137,6 +138,8 @@ static void resize_start(struct fs_op *op)
     if (order_await_earlier(op, image, resize_on_begun) || image_begin(op, image, size == 0, resize_on_begun, &code))
         return;
     bool grows = code == ERR_OK && size > staging_view(&image->staging)->size;
+    if (grows && handle_of(op) && readers_await(op, image, size, resize_on_begun))
+        return;
     if (grows && image_await_room(op, image, size, 0, resize_on_begun))
         return;
     if (grows && !image_has_room(image, size, 0))
