@@ -22,7 +22,7 @@ for rights in $modes; do
             wrong "the programs in tests/writers/programs, $rights"
     elif [ "$rights" = no-ptrace ]; then
         recorded=$SRCDIR/tests/writers/programs
-        writers --rights "$rights" "$@" "$recorded"/*-beside-*.txt "$recorded/new-file-joined.txt" ||
+        writers "$@" --rights "$rights" "$recorded"/*-beside-*.txt "$recorded/new-file-joined.txt" ||
             wrong "the recorded programs that depend on /proc, $rights"
     fi
     writers --rights "$rights" --seed "$seed" --programs "$count" --shrink 1 "$@" ||
