@@ -5,13 +5,14 @@
  *
  * Rules
  *   R1  A reader does not open at a node that has another size or version, or an unsaved rewrite.
- * It is sent back, and gets a node of its own. R2  No response takes the size of an inode away from
- * that of its readers. R3  A WRITE extends the inode whatever the response is. So a rewrite waits,
- * for a limited time, before it passes the end of a reader that is busy. After that, the reader's
- * short READ corrects the size, unless it races with another request. R4  A page that closed
- * readers have left is dropped before a response cuts it. R5  When the readers' content grows,
- * their pages are dropped before the inode grows: the last one has zeros where the new bytes
- * belong.
+ *       It is sent back, and gets a node of its own.
+ *   R2  No response takes the size of an inode away from that of its readers.
+ *   R3  A WRITE extends the inode whatever the response is. So a rewrite waits, for a limited time,
+ *       before it passes the end of a reader that is busy. After that, the reader's short READ
+ *       corrects the size, unless it races with another request.
+ *   R4  A page that closed readers have left is dropped before a response cuts it.
+ *   R5  When the readers' content grows, their pages are dropped before the inode grows: the last
+ *       one has zeros where the new bytes belong.
  *
  * The inodes of a locked file follow coherence.h instead. Loop thread only.
  */
