@@ -361,7 +361,7 @@ static bool has_other_version(const struct handle *handle)
     const struct image *image = handle->image;
     LIST_FOR_EACH(link, &handle->node->handles) {
         const struct handle *other = container_of(link, struct handle, of_node);
-        if (!other->readable || other->image->was_changed ||
+        if (!other->readable || other->image->was_changed || image_is_rewrite(other->image) ||
             other->image->file.mod_revision == image->file.mod_revision)
             continue;
         /* It may be about to truncate. If it reads pages instead, its own READ fails. */

@@ -52,7 +52,8 @@ static bool has_doubtful_size(const struct fs_op *op)
 /* A thread stays with its own rewrite, which it reads once it has removed the file. */
 static bool is_others_rewrite(const struct fs_op *op, const struct image *image)
 {
-    if (!image_is_rewrite(image) || !image_is_dirty(image) || !inode_shows(op->node, image))
+    bool is_unsaved = image_is_dirty(image) || !image->was_changed; /* its truncation may wait */
+    if (!image_is_rewrite(image) || !is_unsaved || !inode_shows(op->node, image))
         return false;
     for (const struct handle *own = NULL;
          (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
