@@ -153,6 +153,13 @@ bool rewrite_has_relative(const struct image *image, pid_t process)
     return false;
 }
 
+void rewrite_review_relatives(const struct fs_op *op)
+{
+    LIST_FOR_EACH(link, &op->node->open->images)
+        if (image_at(link)->state != IMAGE_SHARED)
+            user_search_review(image_at(link));
+}
+
 struct image *rewrite_of_relative(const struct fs_op *op)
 {
     const struct open_file *file = op->node->open;

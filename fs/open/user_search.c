@@ -74,6 +74,8 @@ static void count_earlier_descriptors(struct handle *handle)
     unsigned known = count_unclosed(handle, handle->opener);
     handle->users.others = found.count > known ? found.count - known : 0;
     handle->users.refused_at_open = found.refused;
+    if (found.refused & descriptors_bit(STDOUT_FILENO) && found.refused != UINT64_MAX)
+        handle->users.may_duplicate = door->is_fork(door, handle->caller.thread) != PROC_NO;
     handle->users.closes = handle->node->open->closes;
 }
 
@@ -194,11 +196,11 @@ static enum closer decide_in_doubt(struct handle *handle, const struct fs_op *op
 {
     struct users *users = &handle->users;
     uint64_t added = new_descriptors(users, found);
-    bool is_plain = users_is_only_writer(users, op, process) && !users->has_duplicated;
+    bool is_plain = users_is_only_writer(users, op, process) && !users->may_duplicate;
     CHECK(found->scan == SCAN_PARTIAL);
     if (found->refused)
         invisible_note_refusal(op->task.fs, FS_SIGHT_NO_DESCRIPTORS);
-    if (users_find(users, process) ? is_plain && !added && !found->is_in_execve : !found->refused)
+    if (users_find(users, process) ? is_plain && !added : !found->refused)
         return CLOSER_LEAVES;
     enum user_evidence evidence = EVIDENCE_DOUBTFUL;
     if (process == handle->opener && found->refused) {
@@ -206,7 +208,7 @@ static enum closer decide_in_doubt(struct handle *handle, const struct fs_op *op
         if (users->place != PLACE_OLD_DESCRIPTOR && users_count(handle->image).orphans)
             evidence = EVIDENCE_RESTORING;
     }
-    users->has_duplicated = true;
+    users->may_duplicate = true;
     (void)users_add(handle, process, evidence);
     return added >> (SHELL_DESCRIPTOR_MAX + 1) ? CLOSER_MAY_REDIRECT : CLOSER_MAY_STAY;
 }
@@ -229,7 +231,7 @@ enum closer user_search_closer(struct handle *handle, const struct fs_op *op, pi
         return decide_in_doubt(handle, op, process, &found);
     if (found.count < query.enough)
         return found.scan == SCAN_EXITING ? CLOSER_EXITS : CLOSER_LEAVES;
-    users->has_duplicated |= users->writers == WRITERS_NONE;
+    users->may_duplicate |= users->writers == WRITERS_NONE;
     users_add(handle, process, EVIDENCE_CERTAIN)->descriptor = found.number;
     if (process == handle->opener)
         note_opener_keeps(users, found.number);

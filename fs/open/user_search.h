@@ -6,8 +6,11 @@
  * did not have it at the OPEN. Of a process with many descriptors, /proc shows too much to read.
  *
  * In both cases the closer stays, as a doubtful user, unless it behaves as only plain programs do:
- * it is the only writer, this is the first close, and it has no new descriptor. All invisible
- * callers are one such user, and their lock owner identifies the writer.
+ * it is the only writer, this is the first close, and it has no new descriptor. Their close must
+ * still wait for the save and report its errors. A fork is not plain if it could make the file its
+ * standard output unnoticed, as launchers do before execve(2).
+ *
+ * All invisible callers are one doubtful user, and their lock owner identifies the writer.
  *
  * Loop thread only.
  */

@@ -84,10 +84,10 @@ struct users_census users_count(const struct image *image)
 
 /* ---- orphans ---- */
 
-/* Returns an orphan of the rewrite image that process is or descends from, or NULL. */
+/* Returns an orphan of image that process is or descends from, or NULL. */
 static struct user *orphan_above(const struct image *image, pid_t process)
 {
-    if (!image_is_rewrite(image))
+    if (image->state == IMAGE_SHARED)
         return NULL;
     LIST_FOR_EACH(link, &image->shown_by) {
         struct users *users = &container_of(link, struct handle, of_image)->users;
@@ -114,7 +114,7 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op, pi
     struct handles *handles = handle->image->handles;
     struct process_door *door = handles->processes;
     bool has_others = handle->users.count > users_include(&handle->users, process);
-    if (!has_others || !image_is_rewrite(handle->image))
+    if (!has_others || handle->image->state == IMAGE_SHARED)
         return;
     bool has_finished =
         closer == CLOSER_EXITS ||

@@ -94,7 +94,7 @@ struct users {
     enum users_opener opener;
     uint64_t writer;       /* the first one: its process, or else its lock owner */
     pid_t changer;         /* the thread of the last change, while its process is a user; else 0 */
-    bool has_duplicated;   /* a closer has stayed in doubt, or before the first write */
+    bool may_duplicate;    /* the opener is no plain program (user_search.h) */
     bool is_closer_killed; /* the process of the last FLUSH */
     uint64_t refused_at_open; /* descriptors of the opener (descriptors.h) */
     enum users_place place;

@@ -73,6 +73,8 @@ void op_open(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
     catch_up_note_open(op);
+    if (wants_writing(op))
+        rewrite_review_relatives(op);
     if (wants_writing(op) &&
         fs->is_orphan(fs, op->request.pid, op->node->parent, node_name(op->node)))
         op_answer_errno(op, ESTALE);

@@ -89,7 +89,7 @@ struct stored_handle {
     X(handle->has_moved) X(asks_since_ms) X(handle->caller.uid) X(handle->caller.gid) \
     X(handle->caller.thread) X(handle->opener) X(unused) X(opener) X(unused) \
     X(handle->users.opener) X(handle->write_end) X(handle->is_displaced) \
-    X(handle->users.writers) X(handle->users.writer) X(handle->users.has_duplicated)
+    X(handle->users.writers) X(handle->users.writer) X(handle->users.may_duplicate)
 #define LOCKED_FIELDS(X) X(caught_up) X(is_lost) X(lease)
 #define LOCK_FIELDS(X) X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write)
 #define DIRECTORY_FIELDS(X) X(lists_past) X(has_own) X(last_offset)

@@ -277,7 +277,6 @@ static struct descriptors conclude(struct search *search)
     if (is_exiting(search->thread))
         return (struct descriptors){.scan = SCAN_EXITING};
     search->found.scan = SCAN_PARTIAL;
-    search->found.is_in_execve = is_in_execve(search) == PROC_YES;
     return search->found;
 }
 

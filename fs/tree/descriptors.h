@@ -60,7 +60,6 @@ struct descriptors {
     int number; /* of one that was found */
     /* The descriptors that may have the wanted access, and whose files /proc does not show. */
     uint64_t refused;
-    bool is_in_execve; /* set only beside these */
 };
 
 /* Returns the bit of a descriptor in a set. High numbers share the last one. */

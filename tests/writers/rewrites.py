@@ -111,6 +111,8 @@ class Rewrite:
         if step.words[0] in CRASH_SIGNALS:
             self.is_abandoned = self.orphans.alone == Orphaned.NO
             self.may_be_abandoned = self.orphans.alone == Orphaned.MAYBE
+        elif step.words[0] == "INT" and self.writer.op == "shell":
+            self.may_be_abandoned = self.subject.has_doubts
         launch.kill(step)
 
     def on_pause(self, pause: Step, launch: Launch) -> None:

@@ -77,6 +77,7 @@ class Subject:
         with open(self.path(host), "ab" if op == "append" else "wb", buffering=0) as file:
             file.write(data if op == "append" else content)
         self.note_save(content)
+        self.await_late_save(host)
 
     def look(self, kind: str, host: str, style: str, *allowed: Content) -> None:
         if style == "stat" and None not in allowed:

@@ -50,7 +50,7 @@ static struct descriptors sim_descriptors_of(struct process_door *door, pid_t th
     const struct sim_process *process = sim_process(of_processes(door), thread);
     unsigned count = query->scope != SCOPE_ALL && !process->number ? 0 : process->descriptors;
     return (struct descriptors){process->scan, count < query->enough ? count : query->enough,
-                                process->number ? process->number : 3, process->refused, false};
+                                process->number ? process->number : 3, process->refused};
 }
 
 static struct children sim_children_of(struct process_door *door, pid_t group, pid_t *ret, size_t max)
