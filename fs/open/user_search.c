@@ -282,8 +282,9 @@ void user_search_review(struct image *image)
 {
     LIST_FOR_EACH(link, &image->shown_by) {
         struct handle *handle = container_of(link, struct handle, of_image);
-        for (uint32_t i = handle->users.count; i-- > 0;)
-            if (has_left(handle, &handle->users.items[i]))
-                (void)users_drop(&handle->users, handle->users.items[i].process);
+        struct users *users = &handle->users;
+        for (uint32_t i = users->count; i-- > 0;)
+            if (has_left(handle, &users->items[i]))
+                users->has_left_unnoticed = users_drop(users, users->items[i].process);
     }
 }

@@ -43,6 +43,7 @@ void users_clear(struct users *users)
     free(users->items);
     users->items = NULL;
     users->count = users->capacity = 0;
+    users->has_left_unnoticed = false;
     users->changer = 0;
 }
 
@@ -299,12 +300,27 @@ static enum users_verdict flush_plain(struct handle *handle, const struct fs_op 
     return has_changed || is_openers ? USERS_SAVE : USERS_WAIT;
 }
 
+/* The thread of op has returned from its open(2) calls, so no O_TRUNC follows them. */
+static void confirm_relatives(const struct image *image, const struct fs_op *op)
+{
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct handle *other = container_of(link, struct handle, of_image);
+        if (other->state != HANDLE_OPENING || !other->may_be_relative || other->refused ||
+            other->caller.thread != op->request.pid)
+            continue;
+        handle_note_use(other);
+        (void)users_add(other, other->opener, EVIDENCE_CERTAIN);
+    }
+}
+
 static enum users_verdict flush_writer(struct handle *handle, struct fs_op *op)
 {
     struct users *users = &handle->users;
     pid_t process = callers_process(op);
     bool is_whole = handle_is_output(handle) || handle->state == HANDLE_RELATIVE ||
                     (image_is_rewrite(handle->image) && users->count);
+    if (is_whole)
+        confirm_relatives(handle->image, op);
     handle->node->open->closes++;
     users->closes++;
     if (process > 0)
@@ -343,7 +359,7 @@ enum users_verdict users_on_flush(struct handle *handle, struct fs_op *op, bool 
 enum users_verdict users_on_release(struct handle *handle)
 {
     struct image *image = handle->image;
-    bool was_in_use = handle->users.count > 0;
+    bool was_in_use = handle->users.count > 0 || handle->users.has_left_unnoticed;
     users_clear(&handle->users);
     /* The remaining users did not have the file, so the killed one was the last. */
     if (was_in_use && handle->users.is_closer_killed && !is_in_use(handle))

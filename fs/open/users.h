@@ -92,10 +92,11 @@ struct users {
     uint32_t count, capacity;
     enum users_writers writers;
     enum users_opener opener;
-    uint64_t writer;       /* the first one: its process, or else its lock owner */
-    pid_t changer;         /* the thread of the last change, while its process is a user; else 0 */
-    bool may_duplicate;    /* the opener is no plain program (user_search.h) */
-    bool is_closer_killed; /* the process of the last FLUSH */
+    uint64_t writer;    /* the first one: its process, or else its lock owner */
+    pid_t changer;      /* the thread of the last change, while its process is a user; else 0 */
+    bool may_duplicate; /* the opener is no plain program (user_search.h) */
+    bool has_left_unnoticed;  /* a user has, so RELEASE takes the place of its FLUSH */
+    bool is_closer_killed;    /* the process of the last FLUSH */
     uint64_t refused_at_open; /* descriptors of the opener (descriptors.h) */
     enum users_place place;
     /* No process with an id up to last_process has inherited the handle, until ids are reused. */
