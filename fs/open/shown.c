@@ -241,9 +241,28 @@ static struct choice choose_for_invisible(const struct fs_op *op)
     return choice_of(find_own(op->node, 0, -1, is_pinned));
 }
 
+/* Returns the last reader that the calling thread has opened, if it has opened no writer. */
+static struct handle *find_reader_of_thread(const struct fs_op *op)
+{
+    struct handle *last = NULL;
+    for (struct handle *own = NULL;
+         (own = handle_next_own(op->node, op->request.pid, own)) != NULL;) {
+        if (own->caller.thread != op->request.pid)
+            continue;
+        if (own->writable)
+            return NULL;
+        last = last && last->number > own->number ? last : own;
+    }
+    return last;
+}
+
 static struct choice choose_for_process(const struct fs_op *op)
 {
     struct image *coherent = op->node->open->coherent;
+    bool is_guess = op->call.kind == CALL_STAT_DESCRIPTOR && !coherent;
+    struct handle *reader = is_guess ? find_reader_of_thread(op) : NULL;
+    if (reader)
+        return choice_of(reader);
     int descriptor = op->call.kind == CALL_UNASKED ? -1 : op->call.descriptor;
     struct handle *rewriter = find_own(op->node, op->request.pid, -1, is_rewriting);
     struct handle *other = find_own(op->node, op->request.pid, descriptor, is_not_rewriting);
