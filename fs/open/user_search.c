@@ -191,6 +191,14 @@ static void guess_opener_keeps(struct users *users, uint64_t added)
     note_opener_keeps(users, named ? __builtin_ctzll(named) : STDOUT_FILENO);
 }
 
+static bool has_other_orphan(const struct users *users, pid_t process)
+{
+    for (uint32_t i = 0; i < users->count; i++)
+        if (users->items[i].role == USER_ORPHAN && users->items[i].process != process)
+            return true;
+    return false;
+}
+
 static enum closer decide_in_doubt(struct handle *handle, const struct fs_op *op, pid_t process,
                                    const struct descriptors *found)
 {
@@ -205,7 +213,7 @@ static enum closer decide_in_doubt(struct handle *handle, const struct fs_op *op
     enum user_evidence evidence = EVIDENCE_DOUBTFUL;
     if (process == handle->opener && found->refused) {
         guess_opener_keeps(users, added);
-        if (users->place != PLACE_OLD_DESCRIPTOR && users_count(handle->image).orphans)
+        if (users->place != PLACE_OLD_DESCRIPTOR && has_other_orphan(users, process))
             evidence = EVIDENCE_RESTORING;
     }
     users->may_duplicate = true;
@@ -224,7 +232,7 @@ enum closer user_search_closer(struct handle *handle, const struct fs_op *op, pi
         query.holder = user ? HOLDER_CLOSING : HOLDER_ANY;
         query.hint = user ? user->descriptor : query.hint;
         query.enough += count_others(handle, process);
-        query.is_thorough = users_count(handle->image).orphans; /* RELEASE may be far off */
+        query.is_thorough = has_other_orphan(users, process); /* RELEASE may be far off */
         found = door_of(handle)->descriptors_of(door_of(handle), op->request.pid, &query);
     }
     if (found.count < query.enough && found.scan == SCAN_PARTIAL)
