@@ -9,10 +9,17 @@
 static bool saves_shown_version(const struct image *image)
 {
     const struct save *save = &image->save;
-    bool is_merged = image->staging.frozen.kind != STAGING_REPLACE &&
-                     save->newest.mod_revision != image->file.mod_revision;
     return save->puts_content && save->scope == SAVE_ALL && image->shown_time == image->touched &&
-           !is_merged && !staging_is_live(&image->staging);
+           !staging_is_live(&image->staging);
+}
+
+/* make(1) and incremental backups take a file for unchanged if its times precede their last run.
+ * They may have read another save since the last write, or for a long time the old version. */
+static bool would_hide_change(const struct image *image)
+{
+    const struct save *save = &image->save;
+    return save->newest.mod_revision != image->file.mod_revision ||
+           (!image_is_new(image) && save->submit_time - image->touched > CLOCK_OFFSET_MAX_NS);
 }
 
 /* The record must not make a save fail: by the quota, or by one more compare after lost races. */
@@ -29,7 +36,8 @@ bool save_times_keep(struct image *image)
 {
     struct meta *meta = &image->save.meta;
     image->save.submit_time = image_now();
-    if (image->handles->is_clock_off || !saves_shown_version(image) || !can_afford_record(image))
+    if (image->handles->is_clock_off || !saves_shown_version(image) || would_hide_change(image) ||
+        !can_afford_record(image))
         return false;
     if (!meta->has_mtime)
         meta->mtime = image->touched;

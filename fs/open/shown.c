@@ -320,7 +320,9 @@ bool shown_attr(struct fs_op *op, struct stat *ret)
     if (!choice.image)
         return false;
     image_attr(choice.image, ret);
-    if (!op->request.has_handle && (!choice.handle || choice.handle->writable))
+    bool is_writer = choice.handle ? choice.handle->writable
+                                   : users_has_writer(choice.image, callers_process(op));
+    if (!op->request.has_handle && is_writer)
         save_times_on_shown(choice.image);
     bool is_altered = choice.handle && catch_up_alter_attr(choice.handle, ret);
     bool is_private =

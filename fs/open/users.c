@@ -58,6 +58,17 @@ bool users_include(const struct users *users, pid_t process)
     return users_find(users, process) != NULL;
 }
 
+bool users_has_writer(const struct image *image, pid_t process)
+{
+    LIST_FOR_EACH(link, &image->shown_by) {
+        const struct user *user =
+            users_find(&container_of(link, struct handle, of_image)->users, process);
+        if (user && user->role == USER_WRITER)
+            return true;
+    }
+    return false;
+}
+
 const struct user *users_of_image(const struct image *image)
 {
     LIST_FOR_EACH(link, &image->shown_by) {

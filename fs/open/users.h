@@ -126,6 +126,8 @@ void users_clear(struct users *users);
 void users_restore(struct users *users, pid_t process);
 
 bool users_include(const struct users *users, pid_t process);
+/* Returns true if process is a user of any handle of image, and has written. */
+bool users_has_writer(const struct image *image, pid_t process);
 /* Returns a user of any handle of image, or NULL. */
 const struct user *users_of_image(const struct image *image);
 

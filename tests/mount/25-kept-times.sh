@@ -27,6 +27,18 @@ restart_with_clock() { # OFFSET
 }
 
 form
+# Otherwise make would not notice the new content.
+echo old | tee "$(at a)/target" >"$(at a)/source"
+{ echo new; cat /dev/null; echo built >"$(at a)/target"; } >"$(at a)/source"
+is "the newer file after an fstat by a bystander" "$(find "$(at a)/source" -newer "$(at a)/target" -printf %f)" source
+python3 -Sc 'import os, pathlib, sys
+with open(sys.argv[1], "wb", 0) as file:
+    file.write(b"last")
+    os.fstat(file.fileno())
+    for path in sys.argv[2:]:
+        pathlib.Path(path).write_text("earlier")' "$(at a)/source" "$(at b)/source" "$(at b)/target"
+is "the newer file after an overtaken rewrite" "$(find "$(at a)/source" -newer "$(at a)/target" -printf %f)" source
+
 restart_with_clock +2
 keeps new wb
 keeps empty wb ""
