@@ -24,6 +24,8 @@ restart_with_clock() { # OFFSET
     library=$(faketime -f +0 printenv LD_PRELOAD)
     LD_PRELOAD=$library FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 ASAN_OPTIONS=verify_asan_link_order=0 start c
     until_true "c serves" cat "$(at c)/serves"
+    # A kill would leave these behind, and faketime then fails in the next process with that id.
+    rm -f "/dev/shm/faketime_shm_$(pid_of c)" "/dev/shm/sem.faketime_sem_$(pid_of c)"
 }
 
 form
