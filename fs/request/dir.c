@@ -80,6 +80,7 @@ struct fs_dir *dir_new(struct fs *fs, struct node *node, uint64_t id)
     dir->fs = fs;
     dir->name_count = UINT64_MAX;
     dir->node = node_ref(node);
+    node->open_directories++;
     dir->directory = own_copy(bytes_of(whole.data, at));
     dir->beginning = own_copy(bytes_skip(whole, at));
     dir->place = node_component_place(node);
@@ -130,6 +131,7 @@ void dir_free(struct fs *fs, struct fs_dir *dir)
     }
     free((void *)(uintptr_t)dir->directory.data);
     free((void *)(uintptr_t)dir->beginning.data);
+    dir->node->open_directories--;
     node_unref(&fs->nodes, dir->node);
     free(dir);
 }

@@ -160,7 +160,8 @@ static void getattr_root(struct fs_op *op)
  * found the old file, as it would have had it been a moment earlier. */
 static bool walks_again(const struct fs_op *op)
 {
-    return !node_is_open(op->node) && estale_may_answer(op->task.fs->handles, op->request.pid);
+    bool may_be_fstat = node_is_open(op->node) || op->node->open_directories;     /* which the kernel does not repeat */
+    return !may_be_fstat && estale_may_answer(op->task.fs->handles, op->request.pid);
 }
 
 static void getattr_on_stat(struct fs_op *op, enum err_code code)

@@ -102,6 +102,7 @@ struct node {
     bool current, removed;
     int64_t moved_ms;               /* when another host last renamed its file; 0: never */
     int64_t valued_ms;              /* a directory: when another host last changed its own value; 0: never */
+    uint32_t open_directories;      /* handles from OPENDIR */
     bool has_ended;                 /* another host removed its file, and the watches on it were told (invalidate.c) */
     bool is_unconfirmed;            /* a directory: the kernel got its attributes without a barrier (barrier.h) */
     int control;

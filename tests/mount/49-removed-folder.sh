@@ -18,6 +18,7 @@ for host in a b; do
         rm -r "$(at $host)/${name:?}"
         [ $successor = none ] || mkdir -p "$(at $host)/$name/new"
         cat "$here/serves" >/dev/null
+        sleep 0.05 # the kernel forgets the attributes
         silent "$name: a descriptor" env -C / python3 -ISc 'import os; print(*os.listdir(3), end="")'
         for turn in first second; do silent "$name: the $turn ls" ls -A; done
         [ $successor = none ] || is "$name: its successor" "$(ls "$here/$name")" new
