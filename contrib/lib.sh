@@ -171,7 +171,8 @@ compile() { # WHAT TARGET
     # In a dry run config.h counts as changed, and "all" does not pass -o on to "all-am".
     steps=$(make -n -o config.h "$(echo "$2" | sed 's/^all$/all-am/')" 2>/dev/null | grep -c '"  CC  ' || true)
     rm -f make.failed
-    { make -j"$(jobs)" "$2" 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps" "$1"
+    # sh starts faster than the bash that configure chooses, several thousand times.
+    { make -j"$(jobs)" SHELL=/bin/sh "$2" 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps" "$1"
     [ -e make.failed ] || return 0
     grep -vE '^  [A-Z]+ +[^ ]+$' make.out | tail -n 40 >&2
     die "the build failed; its output is in $PWD/make.out"

@@ -52,8 +52,11 @@ sim-leveldb: tests/sim/simulate
 	rm -rf "$$folder"; exit $$status
 # A few runs of each simulator, for a slow build such as one with a sanitizer.
 .PHONY: sim-short
-sim-short: tests/sim/simulate tests/sim/mirror/simulate
+.PHONY: sim-short-members sim-short-mirrors
+sim-short: sim-short-members sim-short-mirrors
+sim-short-members: tests/sim/simulate
 	tests/sim/simulate --seeds 2 --from 1 --no-shrink
+sim-short-mirrors: tests/sim/mirror/simulate
 	tests/sim/mirror/simulate mirrors 2 1
 	tests/sim/mirror/simulate rollouts 1 1
 sim-twice: tests/sim/simulate

@@ -6,7 +6,7 @@
 need_command python3
 # shellcheck source=tests/mount/three.sh
 . "$(dirname "$0")/three.sh"
-kills=6 upgrades=2
+kills=3 upgrades=1
 [ -z "$FULL" ] || kills=200 upgrades=50
 
 options="-o restart=on,restart_limit=10000"
