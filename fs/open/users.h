@@ -18,8 +18,8 @@
  *
  * When a process leaves by exiting or by closing its standard output, its descendants among the
  * users become orphans, unless they have written. So do their later children, and the jobs that a
- * leaving shell has just ended. Orphans delay a
- * written rewrite only briefly (orphans.h), and their death does not interrupt it.
+ * leaving shell has just ended. Orphans delay a written rewrite only briefly (orphans.h), and their
+ * death does not interrupt it.
  *
  * An unfinished rewrite is interrupted if a process is killed that has opened it, is its last user
  * or its only writer, or loses a lock on it. Unless a change follows, it is not saved.
