@@ -90,7 +90,9 @@ static bool has_floating_appends(const struct image *image)
  * the unsaved bytes, so that a program still reads what it has written. */
 bool order_await_position(struct fs_op *op, struct image *image, op_step step, uint64_t *ret_end)
 {
-    uint64_t saved = (uint64_t)image->file.attr.st_size, offset = (uint64_t)op->request.offset;
+    /* If another host has made the file too, the view does not begin with the saved bytes yet. */
+    uint64_t saved = image->staging.is_adrift ? 0 : (uint64_t)image->file.attr.st_size;
+    uint64_t offset = (uint64_t)op->request.offset;
     *ret_end = UINT64_MAX;
     if (inode_is_page_read(op) || offset + op->request.size <= saved ||
         !has_floating_appends(image) || fs_quorum_is_lost(op->task.fs) ||

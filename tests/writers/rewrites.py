@@ -73,6 +73,9 @@ class Rewrite:
         """Return what a reader on `host` may get now. An empty list allows everything."""
         if saves_each_write(self.writer):
             return []
+        is_in_place = self.saves_early and "store" in self.used
+        if is_in_place and not self.used.isdisjoint(("add", "reopen")):
+            return []  # the close of the second open saves too
         if self.saves_early and self.subject.is_same_host(host, self.host):
             return [self.subject.current, self.live]
         return [self.subject.current]

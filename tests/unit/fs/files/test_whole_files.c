@@ -343,6 +343,21 @@ static void a_write_fails_once_its_save_is_bound_to_fail(void **state)
     }
 }
 
+static void a_log_that_two_hosts_create_is_read_in_its_final_order(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    uint64_t node;
+    mount->direct.status.alone = false;
+    mount->fs->status_ms = 0;
+    assert_int_equal(sim_create(mount, "f", O_RDWR | O_APPEND, 0644, P1, &file), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "own"), 0);
+    kv_direct_other_put(&mount->direct, "/f", "other");
+    assert_int_equal(sim_lookup(mount, 1, "f", &node), 0);
+    assert_int_equal(sim_read(mount, &file, 0, 3), 0);
+    assert_bytes_equal(buf_bytes(&mount->data), bytes_of_text("oth"));
+}
+
 /* ---- orphans ---- */
 
 static void exit_process(struct sim_mount *mount, const struct sim_file *file, pid_t pid)
@@ -540,6 +555,7 @@ int main(void)
         WITH_FILES(a_read_saves_the_appends_that_it_reaches),
         WITH_FILES(output_continues_after_what_another_host_has_appended),
         WITH_FILES(a_write_fails_once_its_save_is_bound_to_fail),
+        WITH_FILES(a_log_that_two_hosts_create_is_read_in_its_final_order),
         WITH_FILES(strangers_wait_for_the_save_that_an_orphan_delays),
         WITH_FILES(a_closed_output_leaves_orphans_and_a_restored_one_does_not),
         WITH_FILES(the_orphan_of_an_unwritten_rewrite_is_awaited),
