@@ -59,8 +59,18 @@ static enum orphans_state wanted_state(const struct image *image)
     return census.orphans || state == ORPHANS_WAITING ? ORPHANS_WAITING : ORPHANS_NONE;
 }
 
+/* A rename or an fsync(2) may have saved the output. */
+static bool is_saved_beside_orphans(const struct image *image)
+{
+    if (!image_is_rewrite(image) || image_is_dirty(image))
+        return false;
+    struct users_census census = users_count(image);
+    return census.orphans && !census.certain;
+}
+
 void orphans_update(struct image *image)
 {
+    image->orphans.have_outlived |= is_saved_beside_orphans(image);
     enter(image, wanted_state(image));
 }
 
