@@ -1,7 +1,11 @@
-/* What the first local read shows after a restart. tests/sim checks the same under faults. */
+/* What a member shows first after a restart. tests/sim checks its reads under faults. */
 #include "tests/unit/cluster/cluster_fixture.h"
 
+#include "cluster/fleet/enrolment.h"
+#include "cluster/fleet/feeds.h"
+
 #define ROUNDS 5 /* a crash leaves a random part of the store */
+#define PATIENCE_NS (20 * NS_PER_S)
 
 static void on_read(struct kv_request *request, enum err_code code)
 {
@@ -40,6 +44,21 @@ static void start_others(void)
     for (size_t i = 0; i < HOSTS; i++)
         if (!hosts[i].node)
             start(&hosts[i]);
+}
+
+/* Kills host after a change and starts it, until its store lacks that change. Returns its revision.
+ */
+static kv_rev restart_behind(struct sim_host *host, kv_rev (*change)(struct sim_host *host))
+{
+    for (int attempt = 0; attempt < 100; attempt++) {
+        kv_rev revision = change(host);
+        crash(host);
+        start(host);
+        if (store_revision(node_store(host->node)) < revision)
+            return revision;
+    }
+    fail_msg("the store has survived every crash");
+    abort();
 }
 
 static const char *starting_notice(struct sim_host *host)
@@ -126,18 +145,155 @@ static void a_replay_that_lacks_space_shows_nothing(void **state)
 {
     (void)state;
     struct sim_host *host = follower(1);
-    kv_rev revision;
-    do {
-        revision = write_some(host);
-        crash(host);
-        start(host);
-    } while (store_revision(node_store(host->node)) == revision);
+    kv_rev revision = restart_behind(host, write_some);
     sim_host_fill(host, true);
     assert_int_equal(read_locally(host), 0);
     assert_non_null(strstr(starting_notice(host), "reads fail"));
     sim_host_fill(host, false);
     run_for(10 * NS_PER_S);
     assert_int_equal(read_locally(host), revision);
+}
+
+/* ---- learners and client mounts ---- */
+
+static void a_learner_loses_nothing_with_or_without_voters(void **state)
+{
+    (void)state;
+    struct sim_host *learner = &hosts[HOSTS];
+    join(RAFT_CHANGE_ADD_LEARNER, learner);
+    crash(learner);
+    kv_rev revision = write_some(await_leader());
+    start(learner);
+    assert_int_equal(read_locally(learner), revision);
+    revision = restart_behind(learner, write_some);
+    crash_all(false); /* the voters */
+    assert_int_equal(read_locally(learner), revision);
+}
+
+struct mount {
+    struct feed_subscriber subscriber;
+    kv_rev seed;
+    enum err_code code;
+};
+
+static void ignore_wake(void *context)
+{
+    (void)context;
+}
+
+static bool is_ready(struct feed_subscriber *subscriber)
+{
+    (void)subscriber;
+    return true;
+}
+
+static void on_feed(struct feed_subscriber *subscriber, struct blob *message)
+{
+    struct cursor items = cursor_of(blob_bytes(message));
+    for (struct feed_item item; feed_item_next(&items, &item);)
+        if (item.kind == FEED_SEED)
+            container_of(subscriber, struct mount, subscriber)->seed = item.point.revision;
+}
+
+static void on_feed_ended(struct feed_subscriber *subscriber, const struct err *why)
+{
+    container_of(subscriber, struct mount, subscriber)->code = why->code;
+}
+
+/* Returns the revision of the first state that a new client mount gets; 0: it gets none. */
+static kv_rev read_seed(struct sim_host *host)
+{
+    struct mount mount = {
+        .subscriber = {.is_ready = is_ready, .send = on_feed, .ended = on_feed_ended}};
+    struct feeds *feeds = feeds_new(node_kv(host->node), ignore_wake, NULL);
+    feeds_subscribe(feeds, &mount.subscriber, BYTES_LITERAL("/"), &(struct feed_position){0});
+    for (int64_t end_ns = now_ns + PATIENCE_NS; !feeds_is_idle(feeds); step(end_ns)) {
+        assert_true(now_ns < end_ns);
+        if (mount.seed || mount.code)
+            feeds_stop(feeds);
+        (void)feeds_turn(feeds, now_ns / NS_PER_MS);
+    }
+    feeds_free(feeds);
+    return mount.seed;
+}
+
+static void a_feed_has_no_older_state(void **state)
+{
+    (void)state;
+    struct sim_host *host = follower(1);
+    kv_rev revision = restart_behind(host, write_some);
+    sim_host_fill(host, true); /* stalls the replay */
+    assert_int_equal(read_seed(host), 0);
+    sim_host_fill(host, false);
+    AWAIT(!node_is_starting(host->node), PATIENCE_NS);
+    assert_int_equal(read_seed(host), revision);
+    revision = restart_behind(host, write_some);
+    assert_int_equal(read_seed(host), revision);
+}
+
+static const struct member_key mount_id = {{1}};
+static const struct host_hello mount_hello = {.name = "web1", .secret = {1}};
+
+static void on_decided(struct enrolment *enrolment, enum err_code code)
+{
+    enrolment->err.code = code;
+    enrolment->done = NULL;
+}
+
+static enum err_code connect_mount(struct sim_host *host)
+{
+    struct enrolment enrolment = {
+        .kv = node_kv(host->node), .id = mount_id, .hello = mount_hello, .done = on_decided};
+    enrolment_start(&enrolment);
+    AWAIT(!enrolment.done, PATIENCE_NS);
+    enrolment_release(&enrolment);
+    return enrolment.err.code;
+}
+
+static void commit(struct sim_host *host, struct fleet_txn *txn)
+{
+    call(host, (struct kv_request){.kind = KV_TXN, .txn = txn->txn, .privileged = true});
+    fleet_txn_release(txn);
+}
+
+/* The last checkpoint has the mount's record. */
+static kv_rev enrol_and_revoke(struct sim_host *host)
+{
+    uint8_t hash[INVITATION_HASH_SIZE];
+    key_hash(bytes_of(mount_hello.secret, sizeof mount_hello.secret), hash);
+    struct fleet_host record = {.name = "web1",
+                                .group = "web",
+                                .prefix = BYTES_LITERAL("/"),
+                                .invitation = fleet_invitation_id(hash)};
+    char space[FLEET_RECORD_KEY_SIZE];
+    struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &mount_id, space);
+    struct fleet_txn txn = {0};
+    struct buf value = {0};
+    fleet_host_encode(&record, &value);
+    fleet_txn_put(&txn, key, buf_bytes(&value));
+    buf_release(&value);
+    commit(host, &txn);
+    assert_ok(connect_mount(host));
+    checkpoint(host);
+    fleet_txn_delete(&txn, key);
+    commit(host, &txn);
+    return store_revision(node_store(host->node));
+}
+
+static void a_revoked_host_stays_revoked(void **state)
+{
+    (void)state;
+    struct sim_host *host = follower(1);
+    restart_behind(host, enrol_and_revoke);
+    sim_host_fill(host, true); /* stalls the replay */
+    assert_int_not_equal(connect_mount(host), ERR_OK);
+    sim_host_fill(host, false);
+    AWAIT(!node_is_starting(host->node), PATIENCE_NS);
+    assert_int_equal(connect_mount(host), ERR_DENIED);
+    restart_behind(host, enrol_and_revoke);
+    isolate(host);
+    enum err_code code = connect_mount(host);
+    assert_true(code == ERR_NO_LEADER || code == ERR_TIMEOUT);
 }
 
 int main(void)
@@ -149,6 +305,9 @@ int main(void)
         CLUSTER_TEST(a_loss_of_power_loses_nothing_with_a_late_quorum),
         CLUSTER_TEST(an_uncommitted_entry_is_not_shown_and_blocks_no_read),
         CLUSTER_TEST(a_replay_that_lacks_space_shows_nothing),
+        CLUSTER_TEST(a_learner_loses_nothing_with_or_without_voters),
+        CLUSTER_TEST(a_feed_has_no_older_state),
+        CLUSTER_TEST(a_revoked_host_stays_revoked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
