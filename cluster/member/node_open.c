@@ -517,9 +517,11 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
     if (code != ERR_OK)
         return code;
     node_membership_changed(node, 0);
-    if (options->lacks_store)
+    if (options->lacks_store) {
         prober_take_logged_hints(&node->prober, options->recovery->entries,
                                  options->recovery->entry_count);
+        trust_expect_logged(&node->trust, options->recovery);
+    }
     prober_take_hints(&node->prober, options->hints, options->hint_count);
     recovery_notifier_open(&node->recovery_notifier, address ? options->net : NULL);
     snapshotter_open(&node->snapshotter, options->recovery->mark.index);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/platform/net_address.h"
+#include "cluster/membership/mark.h"
 #include "cluster/membership/place.h"
 #include "proto/base/mem.h"
 
@@ -132,6 +133,17 @@ void trust_expect(const struct trust *trust, raft_id id, const struct member_key
 {
     if (common_has_peers(trust->common))
         peers_set_key(trust->common->peers, id, key);
+}
+
+void trust_expect_logged(const struct trust *trust, const struct wal_recovery *log)
+{
+    struct membership *logged = mem_xzalloc(sizeof *logged);
+    membership_mark_replay(log, logged);
+    for (size_t i = 0; i < logged->count; i++)
+        if (!membership_find(&trust->common->membership, logged->members[i].id))
+            trust_expect(trust, logged->members[i].id, &logged->members[i].key);
+    membership_release(logged);
+    free(logged);
 }
 
 /* ---- what the leader writes down ---- */

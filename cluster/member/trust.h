@@ -58,6 +58,9 @@ void trust_missing(const struct trust *trust, struct buf *ret);
 /* Accepts this key from that member until the membership changes: an operator says so, and the
  * change may need that member's vote. */
 void trust_expect(const struct trust *trust, raft_id id, const struct member_key *key);
+/* For a start without a store: accepts the keys of the members that have joined since the log's
+ * mark. Their addresses must be known (prober_take_logged_hints). */
+void trust_expect_logged(const struct trust *trust, const struct wal_recovery *log);
 /* Tells the operator that somebody was refused: once in ten minutes for each host. */
 void trust_say_refused(struct trust *trust, const char *address, const char *text);
 

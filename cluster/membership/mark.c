@@ -2,34 +2,50 @@
 
 /* The wire form is protobuf's (schema/member.proto), through proto/base/wire.h. */
 #include "proto/base/wire.h"
+#include "wal/wal.h"
 
-#define MEMBER_FIELD 100
-
-static void copy_name_and_address(struct membership_member *to,
-                                  const struct membership_member *from)
-{
-    memcpy(to->name, from->name, sizeof to->name);
-    memcpy(to->address, from->address, sizeof to->address);
-}
+#define MEMBERSHIP_FIELD 100
 
 void membership_mark_encode(const struct membership *membership, struct buf *ret)
 {
+    struct buf encoded = {0};
+    membership_encode(membership, &encoded);
     raft_conf_state_encode(&membership->configuration, ret);
-    for (size_t i = 0; i < membership->count; i++) {
-        struct membership_member record = {.id = membership->members[i].id};
-        copy_name_and_address(&record, &membership->members[i]);
-        membership_member_encode(&record, MEMBER_FIELD, ret);
-    }
+    wire_put_bytes(ret, MEMBERSHIP_FIELD, buf_bytes(&encoded));
+    buf_release(&encoded);
 }
 
-void membership_mark_complete(struct bytes configuration, struct membership_member *member)
+static bool decode(const struct snapshot_mark *mark, struct membership *ret)
 {
-    struct cursor cursor = cursor_of(configuration);
+    struct cursor cursor = cursor_of(blob_bytes(mark->configuration));
     struct wire_field field;
-    struct membership_member record;
     while (wire_next(&cursor, &field))
-        if (field.number == MEMBER_FIELD &&
-            membership_member_decode(wire_bytes(&cursor, &field), &record) &&
-            record.id == member->id)
-            copy_name_and_address(member, &record);
+        if (field.number == MEMBERSHIP_FIELD)
+            return membership_decode(wire_bytes(&cursor, &field), ret, NULL) == ERR_OK;
+    return false;
+}
+
+/* Skips other entries, and the changes that every member refuses. */
+static void replay(struct membership *membership, const struct entry *entry)
+{
+    struct raft_conf_change change;
+    struct membership_context context;
+    if (raft_conf_change_decode(entry, &change) != ERR_OK ||
+        membership_context_decode(change.context, &context) != ERR_OK ||
+        membership_check(membership, &change, &context, NULL) != ERR_OK)
+        return;
+    struct raft_conf_state configuration = membership->configuration;
+    if (raft_conf_state_apply(&configuration, &change) != ERR_OK)
+        return;
+    membership_update(membership, &change, &context);
+    membership_apply(membership, entry->index, &context, &configuration);
+}
+
+void membership_mark_replay(const struct wal_recovery *log, struct membership *ret)
+{
+    membership_release(ret);
+    if (!decode(&log->mark, ret))
+        return;
+    for (size_t i = 0; i < log->entry_count && log->entries[i].index <= log->state.commit; i++)
+        replay(ret, &log->entries[i]);
 }

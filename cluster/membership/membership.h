@@ -3,7 +3,7 @@
  *
  * Replicated state: a membership changes by configuration entries alone, in log order, on every member
  * alike, and stands in the store (row "configuration") in the same batch as the applied index. The
- * core holds the configuration part alone, and a snapshot mark also names and addresses (mark.h).
+ * core holds the configuration part alone, and a snapshot mark all of it (mark.h).
  *
  * Never: chance, clocks, the network.
  *

@@ -262,6 +262,18 @@ enum err_code tracker_apply(struct tracker *tracker, raft_index last_index,
     return tracker_simple(tracker, last_index, change->changes, change->count, err);
 }
 
+enum err_code raft_conf_state_apply(struct raft_conf_state *state,
+                                    const struct raft_conf_change *change)
+{
+    struct tracker tracker;
+    enum err_code code = tracker_restore(&tracker, 0, state, NULL);
+    if (code == ERR_OK)
+        code = tracker_apply(&tracker, 0, change, NULL);
+    if (code == ERR_OK)
+        *state = tracker.config;
+    return code;
+}
+
 static bool uses_ring(const struct tracker *tracker, const struct inflight *ring)
 {
     for (size_t i = 0; i < tracker->count; i++)

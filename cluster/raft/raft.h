@@ -351,6 +351,9 @@ enum err_code raft_propose_conf_change(struct raft *raft, const struct raft_conf
  * member refuses it; then the call is left out. */
 enum err_code raft_apply_conf_change(struct raft *raft, const struct raft_conf_change *change,
                                      struct raft_conf_state *ret_state, struct err *err) MUST_USE;
+/* The same for a configuration without a core. */
+enum err_code raft_conf_state_apply(struct raft_conf_state *state,
+                                    const struct raft_conf_change *change) MUST_USE;
 
 /* Ask for an index that, once applied, makes a read linearizable. The answer comes as a read state
  * with the same context, or never (no leader, a lost message, a new leader): repeat with a context

@@ -92,25 +92,28 @@ static enum err_code ask_old(struct home *home, const struct wal_recovery *recov
 
 /* The members of the log's mark, and where each is, as far as that is known: whoever else there is connects
  * by himself. */
-static void members_of(const struct snapshot_mark *mark, const struct raft_conf_state *configuration,
+static void members_of(const struct wal_recovery *recovery, const struct raft_conf_state *configuration,
                        const struct membership *known, struct buf *ret_encoded)
 {
     struct membership *membership = mem_xzalloc(sizeof *membership);
     struct membership_context *nobody = mem_xzalloc(sizeof *nobody);
+    struct membership *logged = mem_xzalloc(sizeof *logged);
+    membership_mark_replay(recovery, logged);
+    const struct membership *newest = logged->count && logged->index >= known->index ? logged : known;
     membership_apply(membership, 0, nobody, configuration);
     membership->level = known->level;
-    membership->encryption = known->encryption;
+    membership->encryption = newest->encryption;
     membership->invitations = known->invitations;
     for (size_t i = 0; i < membership->count; i++) {
-        const struct membership_member *one = membership_find(known, membership->members[i].id);
+        const struct membership_member *one = membership_find(newest, membership->members[i].id);
         if (one)
             membership->members[i] = *one;
-        else
-            membership_mark_complete(blob_bytes(mark->configuration), &membership->members[i]);
     }
     membership_encode(membership, ret_encoded);
     membership_release(membership);
     free(membership);
+    membership_release(logged);
+    free(logged);
     free(nobody);
 }
 
@@ -168,7 +171,7 @@ static enum err_code open_lacking(struct home *home, const struct store_options 
     enum err_code code = ask_old(home, recovery, known, err);
     if (code == ERR_OK)
         code = home_incoming_discard(home, err);
-    members_of(mark, &configuration, known, &members);
+    members_of(recovery, &configuration, known, &members);
     if (code == ERR_OK)
         code = stand_in(options, recovery, buf_bytes(&members), ret, err);
     buf_release(&members);
