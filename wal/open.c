@@ -23,6 +23,9 @@ void wal_recovery_release(struct wal_recovery *recovery)
     for (size_t i = 0; i < recovery->entry_count; i++)
         blob_unref(recovery->entries[i].payload);
     free(recovery->entries);
+    for (size_t i = 0; i < recovery->covered_count; i++)
+        blob_unref(recovery->covered[i].payload);
+    free(recovery->covered);
     blob_unref(recovery->mark.configuration);
     *recovery = (struct wal_recovery){0};
 }
@@ -207,6 +210,8 @@ static void hand_out(struct recover *recover, struct wal *wal, struct wal_recove
         .state = replay->state,
         .entries = replay->entries,
         .entry_count = replay->count,
+        .covered = replay->covered,
+        .covered_count = replay->covered_count,
         .created = recover->segment_count == 0,
         .sealed = recover->folder.sealed,
         .dropped_bytes = recover->tail_end - recover->end.offset,

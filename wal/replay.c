@@ -6,6 +6,9 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
+#define COVERED_ENTRIES_MAX 256
+#define COVERED_BYTES_ENOUGH (256 * 1024)
+
 static void drop_from(struct replay *replay, size_t keep)
 {
     for (size_t i = keep; i < replay->count; i++)
@@ -13,18 +16,44 @@ static void drop_from(struct replay *replay, size_t keep)
     replay->count = keep;
 }
 
-static void drop_front(struct replay *replay, size_t count)
+static void drop_covered(struct replay *replay, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        blob_unref(replay->entries[i].payload);
+        blob_unref(replay->covered[i].payload);
+    replay->covered_count -= count;
+    if (replay->covered_count)
+        memmove(replay->covered, replay->covered + count, replay->covered_count * sizeof *replay->covered);
+}
+
+static void require_covered_end(struct replay *replay, raft_index index)
+{
+    if (replay->covered_count && replay->covered[replay->covered_count - 1].index != index)
+        drop_covered(replay, replay->covered_count);
+}
+
+/* Moves the first count entries to the covered ones. */
+static void cover_front(struct replay *replay, size_t count)
+{
+    CHECK(count > 0 && count <= replay->count);
+    require_covered_end(replay, replay->entries[0].index - 1);
+    replay->covered = mem_xrealloc(replay->covered, (replay->covered_count + count) * sizeof *replay->covered);
+    memcpy(replay->covered + replay->covered_count, replay->entries, count * sizeof *replay->entries);
+    replay->covered_count += count;
     replay->count -= count;
     memmove(replay->entries, replay->entries + count, replay->count * sizeof *replay->entries);
+
+    size_t first = replay->covered_count - 1, bytes = 0;
+    while (first > 0 && replay->covered_count - first < COVERED_ENTRIES_MAX && bytes < COVERED_BYTES_ENOUGH)
+        bytes += blob_bytes(replay->covered[first--].payload).size;
+    drop_covered(replay, first);
 }
 
 void replay_release(struct replay *replay)
 {
     drop_from(replay, 0);
     free(replay->entries);
+    drop_covered(replay, replay->covered_count);
+    free(replay->covered);
     buf_release(&replay->note);
     blob_unref(replay->mark.configuration);
     *replay = (struct replay){0};
@@ -98,7 +127,7 @@ static const char *on_mark(struct replay *replay, const struct record *record)
     } else if (replay->count > 0 && replay->entries[0].index <= mark.index) {
         if (replay->last < mark.index)
             return "the mark lies above the log";
-        drop_front(replay, (size_t)(mark.index - replay->entries[0].index + 1));
+        cover_front(replay, (size_t)(mark.index - replay->entries[0].index + 1));
     } else if (replay->count == 0) {
         if (replay->seen_entry && mark.index > replay->last)
             return "the mark lies above the log";
@@ -106,6 +135,7 @@ static const char *on_mark(struct replay *replay, const struct record *record)
     }
     blob_unref(replay->mark.configuration);
     replay->mark = mark;
+    require_covered_end(replay, mark.index);
     if (record->kind & RECORD_MARK_CONFIGURATION)
         replay->mark.configuration = blob_copy(configuration);
     return NULL;

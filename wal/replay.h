@@ -2,7 +2,7 @@
  * entries above it. Pure.
  *
  * A later entry replaces an earlier one of the same index and all behind it. A mark drops what it
- * covers. The oldest segment of a log may begin anywhere, since released ones are gone: until the
+ * covers, but for the last few. The oldest segment of a log may begin anywhere, since released ones are gone: until the
  * end a gap between mark and first entry is allowed, then a later mark must have closed it.
  *
  * Damaged records (replay_gap) may have been anything. So whatever they could have changed is in doubt
@@ -23,6 +23,8 @@ struct replay {
     struct snapshot_mark mark;
     struct entry *entries;      /* consecutive */
     size_t count, capacity;
+    struct entry *covered;      /* consecutive, and the last is the mark's; see wal_recovery */
+    size_t covered_count;
     raft_index last;            /* of the last entry, or the mark's */
     bool seen_entry;
     struct buf note;            /* the last one */

@@ -66,6 +66,9 @@ struct wal_recovery {
     struct hard_state state;    /* the last one; zeros when there is none */
     struct entry *entries;      /* those above the mark, without a gap: mark.index + 1 and on */
     size_t entry_count;
+    struct entry *covered;      /* the last few up to the mark, without a gap; there may be none. With them a
+                                   leader needs no store for a follower that stopped a moment earlier */
+    size_t covered_count;
     bool created;               /* the log began with this call */
     bool sealed;                /* the last run stopped cleanly */
     uint64_t dropped_bytes;     /* cut from the tail; 0 is none */

@@ -479,10 +479,16 @@ static enum err_code open_core(struct node *node, const struct node_options *opt
     node->proposer.level = common->membership.level;
     raftlog_init(&common->raftlog, recovery->mark.index, recovery->mark.term, &hard_state,
                  &common->membership.configuration);
+    if (recovery->covered_count) { /* the first only gives the term that precedes the others */
+        raftlog_reset(&common->raftlog, recovery->covered->index, recovery->covered->term);
+        raftlog_append(&common->raftlog, recovery->covered + 1, recovery->covered_count - 1);
+        CHECK(raftlog_last(&common->raftlog) == recovery->mark.index);
+    }
     raftlog_append(&common->raftlog, recovery->entries, recovery->entry_count);
     common->raftlog.snapshot = snapshot_for_core;
     if (options->log_keep_entries)
         common->raftlog.keep_entries = options->log_keep_entries;
+    raftlog_compact(&common->raftlog, recovery->mark.index);
     flow_note_entries(&node->flow, recovery->entries, recovery->entry_count);
     struct raft_config config = core_config(common, options);
     code = raft_new(&config, &common->raft, err);

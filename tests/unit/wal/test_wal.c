@@ -43,6 +43,31 @@ static void crash(struct world *world)
     sim_disk_crash(world->sim, 0, 0);
 }
 
+static void expect_covered(struct world *world, raft_index mark, raft_term term, raft_index first)
+{
+    assert_ok(wal_mark(world->wal, &(struct snapshot_mark){.index = mark, .term = term}, &world->err));
+    flush_log(world);
+    crash(world);
+    open_log(world);
+    assert_int_equal(world->recovery.covered_count, mark - first + 1);
+    for (size_t i = 0; i < world->recovery.covered_count; i++)
+        assert_int_equal(world->recovery.covered[i].index, first + i);
+    assert_int_equal(world->recovery.covered[mark - first].term, term);
+}
+
+static void test_the_last_covered_entries_are_recovered(void **state)
+{
+    struct world *world = *state;
+    open_log(world);
+    append(world, 1, 1, 10, 10);
+    expect_covered(world, 4, 1, 1);
+    append(world, 7, 2, 294, 10);
+    expect_covered(world, 8, 2, 1);
+    expect_covered(world, 300, 2, 45);
+    append(world, 301, 2, 10, 60000);
+    expect_covered(world, 310, 2, 305);
+}
+
 static void test_the_last_note_outlives_its_segment(void **state)
 {
     struct world *world = *state;
@@ -752,6 +777,7 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test_setup_teardown(test_a_tail_without_a_header_is_cut_too, setup, teardown),
     cmocka_unit_test_setup_teardown(test_a_forged_record_proves_nothing, setup, teardown),
     cmocka_unit_test_setup_teardown(test_small_segments_grow_with_the_option, setup, teardown),
+    cmocka_unit_test_setup_teardown(test_the_last_covered_entries_are_recovered, setup, teardown),
     cmocka_unit_test_setup_teardown(test_the_last_note_outlives_its_segment, setup, teardown),
     cmocka_unit_test_setup_teardown(test_a_flush_without_room_is_run_again, setup, teardown),
 };
