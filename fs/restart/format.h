@@ -91,7 +91,7 @@ struct stored_handle {
     X(handle->users.opener) X(handle->write_end) X(handle->is_displaced) \
     X(handle->users.writers) X(handle->users.writer) X(handle->users.may_duplicate)
 #define LOCKED_FIELDS(X) X(caught_up) X(is_lost) X(lease)
-#define LOCK_FIELDS(X) X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write)
+#define LOCK_FIELDS(X) X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write) X(opened)
 #define DIRECTORY_FIELDS(X) X(lists_past) X(has_own) X(last_offset)
 #define ESTALE_FIELDS(X) X(thread) X(request)
 /* clang-format on */

@@ -46,6 +46,18 @@ fi
 say "deleted files that are open"
 ends 0 python3 "$SRCDIR/tests/mount/deleted.py" "$next" "$mnt"
 is "what they leave" "$(ls "$mnt")$(ls "$mnt/.fs/conflicts")$(find "$data" -name open-files)" file
+
+say "a lock still spares a rewrite that began before it"
+is "the file after the unlock" "$(python3 -c 'import fcntl, os, subprocess, sys
+program, mnt, data = sys.argv[1:]
+file = os.open(mnt + "/earlier", os.O_WRONLY | os.O_CREAT)
+os.write(file, b"old"); os.fsync(file)
+lock = os.open(mnt + "/file", os.O_RDONLY)
+fcntl.flock(lock, fcntl.LOCK_EX)
+subprocess.run([program, "upgrade", mnt], check=True, stdout=sys.stderr)
+os.write(file, b"half")
+fcntl.flock(lock, fcntl.LOCK_UN)
+subprocess.run([program, "get", "--print-value-only", "--data", data, "/earlier"])' "$program" "$mnt" "$data")" old
 stop_mount
 
 say "without a keeper"
