@@ -180,8 +180,7 @@ struct locked *table_restore(struct fs_locks_table *table, struct node *node, ui
 static void ask_cancel(struct fs_op *op)
 {
     wake(find(op->task.fs->locks, op->locking->lock.ino));
-    op_unpark(op);
-    op_answer_errno(op, EINTR);
+    op_cancel_with_eintr(op);
 }
 
 void table_ask(struct fs_op *op)

@@ -195,6 +195,14 @@ void image_overlay(struct fs *fs, struct node *node, struct fs_file *file);
 /* Makes it stand on file. */
 void image_set_file(struct image *image, const struct fs_file *file);
 void image_attr(const struct image *image, struct stat *ret);
+
+static inline uint64_t image_size(const struct image *image)
+{
+    struct stat attr;
+    image_attr(image, &attr);
+    return (uint64_t)attr.st_size;
+}
+
 /* Lays the staged mode, owner and explicit times over attr. */
 void image_lay_attributes_over(const struct image *image, struct stat *attr);
 /* Whether it has something that is not saved. */

@@ -16,13 +16,6 @@ static const struct handle *handle_at(const struct list *link)
     return container_of(link, struct handle, of_node);
 }
 
-static uint64_t size_of(const struct image *image)
-{
-    struct stat attr;
-    image_attr(image, &attr);
-    return (uint64_t)attr.st_size;
-}
-
 static bool is_unlocked_live(const struct node *node)
 {
     return node->kind == NODE_LIVE && !node->open->coherent;
@@ -115,7 +108,7 @@ static bool find_size(const struct node *node, uint64_t *ret)
         if (!has_reader_at(image, node))
             continue;
         has_reader = true;
-        *ret = size_of(image) > *ret ? size_of(image) : *ret;
+        *ret = image_size(image) > *ret ? image_size(image) : *ret;
     }
     return has_reader;
 }
@@ -152,7 +145,7 @@ static bool passes_busy_reader(const struct fs_op *op, const struct image *image
         if (reader->writable || reader->image == image ||
             (reader->opener > 0 && reader->caller.thread == writer->caller.thread))
             continue;
-        uint64_t size = size_of(reader->image);
+        uint64_t size = image_size(reader->image);
         bool is_busy = reader->paging_ms && fs_now_ms() - reader->paging_ms < BUSY_MS;
         if (is_busy && op->node->inode.size <= size && size < end)
             return true;

@@ -165,13 +165,6 @@ static void note_opened(struct fs_op *op)
     }
 }
 
-static off_t size_of(const struct image *image)
-{
-    struct stat attr;
-    image_attr(image, &attr);
-    return attr.st_size;
-}
-
 /* Guesses whether an fstat(2) is for the reader. If both are likely, the larger size is the safer
  * one: with a size that is too small, either would silently drop the end of its content. */
 static bool is_reader_likelier(const struct handle *reader, const struct handle *rewriter)
@@ -179,7 +172,7 @@ static bool is_reader_likelier(const struct handle *reader, const struct handle 
     if (reader->number > rewriter->number)
         return true;
     return (!rewriter->readable && reader->reading == READING_CONTENT) ||
-           size_of(reader->image) > size_of(rewriter->image);
+           image_size(reader->image) > image_size(rewriter->image);
 }
 
 static bool may_mean_rewrite(const struct fs_op *op, const struct handle *rewriter,

@@ -568,12 +568,6 @@ static void readdir_on_past(struct fs_op *op, enum err_code code)
     filling_answer(&filling);
 }
 
-static void readdir_cancel(struct fs_op *op)
-{
-    op_unpark(op);
-    op_answer_errno(op, EINTR);
-}
-
 static void readdir_start(struct fs_op *op)
 {
     struct fs_dir *dir = dir_of(op);
@@ -582,7 +576,7 @@ static void readdir_start(struct fs_op *op)
         return;
     }
     if (dir->busy) {
-        op_park(op, &dir->waiting, readdir_cancel);
+        op_park(op, &dir->waiting, op_cancel_with_eintr);
         return;
     }
     if (op->request.offset == 0)

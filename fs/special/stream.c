@@ -351,12 +351,6 @@ void stream_open(struct fs_op *op)
         release(stream);
 }
 
-static void read_cancel(struct fs_op *op)
-{
-    op_unpark(op);
-    op_answer_errno(op, EINTR);
-}
-
 void stream_read(struct fs_op *op)
 {
     struct stream *stream = stream_of(op);
@@ -369,7 +363,7 @@ void stream_read(struct fs_op *op)
         op_answer_errno(op, EAGAIN);
     } else {
         op->any_signal = true;                  /* as with a pipe */
-        op_park(op, &stream->readers, read_cancel);
+        op_park(op, &stream->readers, op_cancel_with_eintr);
     }
 }
 
