@@ -15,7 +15,7 @@
  * Invariants
  *   O1  No request of a relative (rewrite.h) waits for the orphans.
  *   O2  What is saved after the orphans' save never replaces a later rewrite, not even one of this
- *       host. It becomes a conflict.
+ *       host. It becomes a conflict. The same holds for children that outlive a terminated command.
  *
  * Loop thread only.
  */

@@ -119,6 +119,24 @@ static bool is_being_ended(struct process_door *door, const struct user *user)
            door->is_ending(door, door->parent_of(door, user->process)) == PROC_YES;
 }
 
+/* Returns true if no other process has written to the image, through whichever handle. */
+static bool is_sole_writer(const struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    const struct users *users = &handle->users;
+    if (users->writers == WRITERS_NONE)
+        return handle->image->written_handles == 0;
+    return handle->image->written_handles == 1 && users_is_only_writer(users, op, process);
+}
+
+/* Returns true if a signal ends the command itself, and not one of its jobs. */
+static bool is_cut_short(const struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    struct process_door *door = handle->image->handles->processes;
+    bool is_command = process == handle->opener ||
+                      (image_is_written(handle->image) && is_sole_writer(handle, op, process));
+    return is_command && door->is_terminated(door, op->request.pid) == PROC_YES;
+}
+
 /* An exiting process is still the parent of its children. */
 static void orphan_descendants(struct handle *handle, const struct fs_op *op, pid_t process,
                                enum closer closer)
@@ -128,6 +146,10 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op, pi
     bool has_others = handle->users.count > users_include(&handle->users, process);
     if (!has_others || handle->image->state == IMAGE_SHARED)
         return;
+    if (closer == CLOSER_EXITS && is_cut_short(handle, op, process)) {
+        handle->image->orphans.have_outlived = true; /* orphans.h, O2 */
+        return;
+    }
     bool has_finished =
         closer == CLOSER_EXITS ||
         (closer != CLOSER_MAY_REDIRECT && door->has_output(door, op->request.pid) == PROC_NO);
@@ -228,15 +250,6 @@ static bool is_in_use(const struct handle *handle)
             return true;
     }
     return false;
-}
-
-/* Returns true if no other process has written to the image, through whichever handle. */
-static bool is_sole_writer(const struct handle *handle, const struct fs_op *op, pid_t process)
-{
-    const struct users *users = &handle->users;
-    if (users->writers == WRITERS_NONE)
-        return handle->image->written_handles == 0;
-    return handle->image->written_handles == 1 && users_is_only_writer(users, op, process);
 }
 
 /* Each exit of a program with threads can be in doubt (killed.h), so that does not count. */

@@ -19,7 +19,8 @@
  * When a process leaves by exiting or by closing its standard output, its descendants among the
  * users become orphans, unless they have written. So do their later children, and the jobs that a
  * leaving shell has just ended. Orphans delay a written rewrite only briefly (orphans.h), and their
- * death does not interrupt it.
+ * death does not interrupt it. If a signal ends the opener or the only writer, its descendants may
+ * still be at work, and do not become orphans.
  *
  * An unfinished rewrite is interrupted if a process is killed that has opened it, is its last user
  * or its only writer, or loses a lock on it. Unless a change follows, it is not saved.

@@ -58,6 +58,19 @@ enum proc_answer thread_is_killed(pid_t thread)
     return infer_from_flags(&status, &own);
 }
 
+enum proc_answer thread_is_terminated(pid_t thread)
+{
+    struct proc_status status;
+    struct proc_stat own;
+    enum proc_answer answer = proc_read_thread_stat(thread, &own);
+    if (answer != PROC_YES)
+        return answer;
+    if (own.wait_status || !(own.flags & PROC_FLAG_SIGNALED))
+        return proc_answer_of(WIFSIGNALED(own.wait_status));
+    bool is_pending = proc_read_status(thread, &status) == PROC_YES && has_ordinary_signal(&status);
+    return is_pending ? PROC_YES : PROC_UNKNOWN;
+}
+
 enum proc_answer thread_is_ending(pid_t thread)
 {
     struct proc_status status;

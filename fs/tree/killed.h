@@ -10,6 +10,9 @@
  * identified counts too. The answer is UNKNOWN if the signal may be the one with which exit(3)
  * ends the other threads. Never waits for the process (descriptors.h, D1). */
 enum proc_answer thread_is_killed(pid_t thread);
+/* Checks whether thread is exiting because of any signal. Without the right to trace it, only a
+ * signal that is still pending counts. */
+enum proc_answer thread_is_terminated(pid_t thread);
 /* Checks whether thread is exiting, or has been sent a signal that ends it. */
 enum proc_answer thread_is_ending(pid_t thread);
 

@@ -38,6 +38,7 @@ struct process_door {
     struct children (*children_of)(struct process_door *door, pid_t group, pid_t *ret, size_t max);
     pid_t (*last_process)(struct process_door *door);
     enum proc_answer (*is_killed)(struct process_door *door, pid_t thread);     /* killed.h */
+    enum proc_answer (*is_terminated)(struct process_door *door, pid_t thread);
     enum proc_answer (*is_ending)(struct process_door *door, pid_t thread);
     /* Whether its standard output is open. */
     enum proc_answer (*has_output)(struct process_door *door, pid_t thread);

@@ -42,6 +42,15 @@ for script in 'echo start; echo fatal >/dev/stderr; echo end' 'sleep 30 & echo a
     is "the versions of $script" $(($(cat "$mnt/.fs/revision") - before)) 1
 done
 
+# A service times out: its shell gets TERM, and its worker KILL.
+echo old >"$mnt/output"
+# shellcheck disable=SC2016
+ends 143 bash -c 'exec >"$1"; echo half; sleep 30 & echo $! >"$2"; kill $$' - "$mnt/output" "$work/worker"
+is "the output of a terminated command" "$(cat "$mnt/output")" old
+kill -9 "$(cat "$work/worker")"
+until_true "its conflict" grep -rq half "$mnt/.fs/conflicts"
+is "the file after the end of its worker" "$(cat "$mnt/output")" old
+
 # A PID file is saved while its service holds the lock.
 # shellcheck disable=SC2016
 for script in 'echo $$ >&9' 'echo $$ >"$0"'; do

@@ -73,6 +73,11 @@ static enum proc_answer sim_is_killed(struct process_door *door, pid_t thread)
     return proc_answer_of(sim_process(of_processes(door), thread)->is_killed);
 }
 
+static enum proc_answer sim_is_terminated(struct process_door *door, pid_t thread)
+{
+    return proc_answer_of(sim_process(of_processes(door), thread)->is_terminated);
+}
+
 static enum proc_answer sim_is_ending(struct process_door *door, pid_t thread)
 {
     return proc_answer_of(sim_process(of_processes(door), thread)->is_ending);
@@ -133,7 +138,8 @@ void sim_mount_init(struct sim_mount *mount)
     mount->loop = (struct fs_loop){.set_alarm = sim_set_alarm, .submit = sim_submit, .say = sim_say};
     mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_is_renaming, sim_call_of,
                                              sim_parent_of, sim_is_fork, sim_descriptors_of, sim_children_of,
-                                             sim_last_process, sim_is_killed, sim_is_ending, sim_has_output};
+                                             sim_last_process, sim_is_killed, sim_is_terminated, sim_is_ending,
+                                             sim_has_output};
     open_fs(mount);
 }
 

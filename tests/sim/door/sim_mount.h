@@ -20,7 +20,7 @@ struct sim_process {
     int number;                 /* of these; 0: one above 2 */
     enum descriptors_scan scan;
     uint64_t refused;           /* with SCAN_PARTIAL */
-    bool is_killed, is_ending, has_closed_output;
+    bool is_killed, is_terminated, is_ending, has_closed_output;
     struct intent_call call;    /* CALL_UNASKED: unknown */
 };
 
