@@ -57,8 +57,10 @@ enum level {
     LEVEL_BACKUPS = LEVEL_GENERATIONS,
     /* undos; restores and publishes skip keys with a lease (proto/history.h) */
     LEVEL_UNDO = LEVEL_GENERATIONS,
+    /* the rules that protect history and backups from mistakes */
+    LEVEL_SAFEGUARDS = 6,
 
-    LEVEL_KNOWN = LEVEL_GENERATIONS /* the highest one that this program knows */
+    LEVEL_KNOWN = LEVEL_SAFEGUARDS /* the highest one that this program knows */
 };
 
 /* The field of an encoded membership that has the level (schema/member.proto). The store reads it
