@@ -36,6 +36,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_wait.c \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
+	cluster/command/ambiguity.c cluster/command/ambiguity.h \
 	cluster/command/completion.c cluster/command/completion.h \
 	cluster/command/daemon.c cluster/command/daemon.h \
 	cluster/command/host_local.c cluster/command/host_local.h \
