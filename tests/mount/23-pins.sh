@@ -2,7 +2,7 @@
 # mkdir .snapshot/NAME keeps a folder beyond the history, for root and the member's user.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
-need_command setpriv
+need_command setpriv script
 chmod 755 "$work"
 plain() { setpriv --reuid 1000 --regid 1000 --clear-groups "$@"; }
 files() { # Folders in the past have their own times.
@@ -43,6 +43,16 @@ ends 0 "$program" snapshot restore --data "$data" "$work/backup"
 start_mount -o allow_other
 assert_pin "in a restored backup"
 is "the listed pin" "$(cd "$mnt/d/.snapshot" && echo k*)" kept
+
+# Spellings of other commands ask on a terminal, and warn in scripts.
+declined() { echo n | script -qec "'$program' pin $*" /dev/null; }
+fails_with 'nothing was changed' declined kept -d "$mnt/d"
+fails_with 'nothing was changed' declined list "$mnt/d"
+is "the pins after both" "$("$program" pin --list "$mnt/d" | cut -f 1)" kept
+for option in "" -d; do
+    ends 0 "$program" pin list $option "$mnt/d" </dev/null
+    holds "pin list $option in a script" "$(cat "$work/err")" warning
+done
 
 # Not even for the owner of the folder.
 is "the listing of another user" "$(cd "$mnt/d/.snapshot" && plain sh -c 'echo k*')" 'k*'

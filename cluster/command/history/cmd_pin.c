@@ -1,6 +1,8 @@
 /* concordfs pin: creates, lists and deletes pins. */
 #include <inttypes.h>
+#include <sys/stat.h>
 
+#include "cluster/command/ambiguity.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
@@ -28,6 +30,7 @@ static const char help[] =
 struct pin_command {
     struct invocation invocation;
     bool lists, deletes, has_letter_d;
+    const char *after_letter_d; /* the next argument; may be NULL */
 };
 
 static const struct option_row options[] = {
@@ -164,8 +167,19 @@ static enum err_code check_unused(struct invocation *invocation, struct err *err
     return code;
 }
 
-static int delete_pin(struct invocation *invocation)
+/* Returns true if the line also reads as "pin NAME --data DIR". */
+static bool may_mean_data(const struct pin_command *command)
 {
+    struct stat status;
+    return command->after_letter_d && command->invocation.word_count == 2 &&
+           !command->invocation.data &&
+           (command->after_letter_d == command->invocation.words[1] ||
+            (stat(command->after_letter_d, &status) == 0 && S_ISDIR(status.st_mode)));
+}
+
+static int delete_pin(struct pin_command *command)
+{
+    struct invocation *invocation = &command->invocation;
     struct err err = {0};
     struct history_pin pin = {0};
     struct socket_response response;
@@ -178,6 +192,9 @@ static int delete_pin(struct invocation *invocation)
     enum err_code code = find_pin(invocation, &pin, &err);
     if (code == ERR_OK && rollout_pin_revision(pin.name))
         code = check_unused(invocation, &err);
+    if (code == ERR_OK && may_mean_data(command))
+        code = ambiguity_confirm("pin", &err, "-d deletes the pin \"%s\"; write --delete or --data",
+                                 invocation->words[0]);
     struct history_change change = {.action = HISTORY_UNPIN, .scope = pin.scope, .name = pin.name};
     if (code == ERR_OK)
         code = invocation_change(invocation, &change, &response, &err);
@@ -200,6 +217,17 @@ static int open_when_and_path(struct invocation *invocation, const char **ret_wh
     if (has_when)
         *ret_when = invocation->words[1];
     return invocation_open(invocation, path_count ? invocation->words[1 + has_when] : NULL);
+}
+
+/* Returns true for a word that selects an action in other commands. */
+static bool reads_as_action(const char *name)
+{
+    static const char *const actions[] = {"list",   "ls",     "show", "status", "help", "add",
+                                          "create", "delete", "del",  "remove", "rm"};
+    for (size_t i = 0; i < ARRAY_COUNT(actions); i++)
+        if (strcmp(name, actions[i]) == 0)
+            return true;
+    return false;
 }
 
 static int create_pin(struct invocation *invocation)
@@ -225,7 +253,13 @@ static int create_pin(struct invocation *invocation)
                                     .scope = invocation->location.scope,
                                     .revision = when.revision,
                                     .name = bytes_of_text(name)};
-    enum err_code code = invocation_change(invocation, &change, &response, &err);
+    enum err_code code = ERR_OK;
+    if (reads_as_action(name))
+        code = ambiguity_confirm(
+            "pin", &err,
+            "this creates a pin named \"%s\"; the other actions are --list and --delete", name);
+    if (code == ERR_OK)
+        code = invocation_change(invocation, &change, &response, &err);
     if (code == ERR_NOT_FOUND)
         err_set(&err, code, "\"%s\" is no folder%s", invocation_path(invocation),
                 when_text ? " at that revision" : "");
@@ -246,13 +280,18 @@ static int run(struct pin_command *command)
         return list_pins(invocation);
     if (invocation->word_count == 0 || !invocation->words[0][0])
         return cmd_usage("pin", "NAME is missing");
-    return command->deletes ? delete_pin(invocation) : create_pin(invocation);
+    return command->deletes ? delete_pin(command) : create_pin(invocation);
 }
 
 static int parse(void *state, struct command_line *line, int argc, char **argv)
 {
-    for (int i = 1; i < argc; i++)
-        ((struct pin_command *)state)->has_letter_d |= strcmp(argv[i], "-d") == 0;
+    struct pin_command *command = state;
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "-d") != 0)
+            continue;
+        command->has_letter_d = true;
+        command->after_letter_d = i + 1 < argc ? argv[i + 1] : NULL;
+    }
     return invocation_parse(state, line, argc, argv);
 }
 
