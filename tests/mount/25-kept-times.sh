@@ -1,5 +1,6 @@
 #!/bin/sh
-# close keeps the times that fstat has shown the writer, unless its host's clock is far off.
+# close keeps the times that fstat has shown the writer, unless its host's clock is far off. The README's backup with cp
+# works with any clock.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/three.sh
@@ -62,5 +63,30 @@ for revisions in 2 1; do
     for time in $(times_of "$(at a)/new" '%X %Y %Z') $(times_of "$(at c)/new" '%X %Y %Z'); do
         silent "the leader's time" test "$time" -lt $(($(date +%s) + 60))
     done
+done
+
+say "the recipe for a backup with cp"
+recipe_of() { sed -n '/^\$ mkdir -p ~.backups/,/[^\\]$/{s/^\$ //;p}' "$SRCDIR/$1"; }
+recipe=$(recipe_of README.md) count=20
+is "the recipe of the guide" "$(recipe_of contrib/doc/history.md)" "$recipe"
+[ -z "${FULL-}" ] || count=21000
+mkdir "$work/backups" "$(at a)/many"
+(cd "$(at a)/many" && seq "$count" | xargs -P 8 -n 500 sh -c 'for i; do echo "$i" >"$i"; done' -)
+head -c 100000 /dev/zero >"$(at a)/large"
+for host in b c; do ln -s mnt "$work/$host/cfg" && ln -s ../backups "$work/$host/backups"; done
+ends 1 env HOME="$work/c" sh -c "trap '' XFSZ; ulimit -f 8; $recipe"
+is "an interrupted copy" "$(find "$work/backups" -mindepth 1 -maxdepth 1 | sed 's/.*\.//')" part
+for offset in +1d -1d; do
+    [ $offset = +1d ] || restart_with_clock $offset
+    kill -STOP "$(pid_of c)" # so it lags
+    echo "$offset" >"$(at a)/latest"
+    HOME=$work/b sh -c "$recipe" &
+    first=$!
+    HOME=$work/c faketime -f $offset sh -c "$recipe" &
+    kill -CONT "$(pid_of c)"
+    for copier in $first $!; do ends 0 wait "$copier"; done
+    is "two copies at once" "$(cat "$work"/backups/*-??????/latest | xargs)" "$offset $offset"
+    is "their files" "$(find "$work"/backups/*-??????/many -type f -size 1 | wc -l)" $((2 * count))
+    rm -r "$work"/backups/*-??????
 done
 finish
