@@ -114,6 +114,8 @@ libcluster_a_SOURCES += \
 	cluster/member/backup/archive.c cluster/member/backup/archive.h \
 	cluster/member/backup/archive_backend.c cluster/member/backup/archive_backend.h \
 	cluster/member/backup/archive_kv.c cluster/member/backup/archive_kv.h \
+	cluster/member/backup/archive_sums.c cluster/member/backup/archive_sums.h \
+	cluster/member/backup/salvage.c cluster/member/backup/salvage.h \
 	cluster/member/backup/backups.c cluster/member/backup/backups.h
 
 # member/rollback: detection of rollbacks, clones and replaced clusters

@@ -81,7 +81,8 @@ libmvcc_a_SOURCES += \
 	mvcc/home/home_manifest.c mvcc/home/home_leveldb_check.c mvcc/home/table_check.c mvcc/home/table_check.h \
 	mvcc/home/load.c mvcc/home/load.h \
 	mvcc/home/unused_bytes.c mvcc/home/unused_bytes.h \
-	mvcc/home/preflight.c mvcc/home/preflight.h mvcc/home/restore.c mvcc/home/restore.h
+	mvcc/home/preflight.c mvcc/home/preflight.h mvcc/home/ancestry.c mvcc/home/ancestry.h \
+	mvcc/home/restore.c mvcc/home/restore.h
 
 # watch: events
 libmvcc_a_SOURCES += \

@@ -61,8 +61,10 @@ static char *path_in_scratch(const struct backup_file *file)
     return mem_xformat("%s/backup", file->scratch.path);
 }
 
-static enum err_code open_new(struct backup_file *file, struct err *err)
+enum err_code backup_file_create(struct backup_file *file, struct err *err)
 {
+    if (!file->folder)
+        return ERR_OK;
     scratch_sweep(file->folder);
     if (proc_self_exists()) {
         if (open_as(file, file->folder, O_TMPFILE | O_RDWR)) {
@@ -131,7 +133,14 @@ static void open_descriptor(struct backup_file *file)
         stat(path, &status) == 0 && is_same_file((int)fd, &status))
         file->fd = duplicate((int)fd);
     else
-        open_as(file, path, O_WRONLY | O_TRUNC);
+        open_as(file, path, O_WRONLY);
+}
+
+static bool would_overwrite(int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && !(fcntl(fd, F_GETFL) & O_APPEND) &&
+           lseek(fd, 0, SEEK_CUR) < status.st_size;
 }
 
 enum err_code backup_file_open(struct backup_file *ret, const char *path, struct err *err)
@@ -147,24 +156,25 @@ enum err_code backup_file_open(struct backup_file *ret, const char *path, struct
     else if (is_descriptor)
         open_descriptor(ret);
     else if (stat(ret->target, &status) != 0 || S_ISREG(status.st_mode))
-        return open_new(ret, err);
+        return ERR_OK;
     else
         open_as(ret, ret->target, O_WRONLY);
     if (ret->fd < 0 && errno == EISDIR)
         return err_set(err, ERR_IO, "Is a directory: \"%s\"; name a file, or add --keep N", path);
     if (ret->fd < 0)
         return fail(ret, errno, err);
+    if (would_overwrite(ret->fd))
+        return err_set(err, ERR_IO, "\"%s\" is an open file that is not empty; use its name", path);
     free(ret->folder);
     ret->folder = NULL;
     return ERR_OK;
 }
 
-enum err_code backup_file_create(struct backup_file *ret, const char *folder, struct err *err)
+void backup_file_init_in(struct backup_file *ret, const char *folder)
 {
     *ret = (struct backup_file){.name = folder, .fd = -1, .folder = mem_xstrdup(folder)};
     for (size_t size = strlen(folder); size > 1 && folder[size - 1] == '/';)
         ret->folder[--size] = '\0';
-    return open_new(ret, err);
 }
 
 bool backup_file_shares(const struct backup_file *file, int fd)
@@ -202,6 +212,11 @@ enum err_code backup_file_write(struct backup_file *file, struct bytes bytes, st
     return ERR_OK;
 }
 
+bool backup_file_rewind(struct backup_file *file)
+{
+    return file->source && ftruncate(file->fd, 0) == 0 && lseek(file->fd, 0, SEEK_SET) == 0;
+}
+
 /* EINVAL: pipes and some filesystems cannot be synced. */
 static int sync_and_close(int fd)
 {
@@ -227,6 +242,41 @@ enum err_code backup_file_read(const struct backup_file *file, FILE **ret, struc
 }
 
 /* ---- the end ---- */
+
+static int sync_folder(const struct backup_file *file)
+{
+    return sync_and_close(open(file->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+}
+
+/* A link leaves the old name in place, but not every filesystem has links. Returns an errno. */
+static int link_or_move(const char *from, const char *to)
+{
+    struct stat status;
+    if (link(from, to) == 0)
+        return 0;
+    if (lstat(to, &status) == 0)
+        return EEXIST;
+    return errno == ENOENT && rename(from, to) == 0 ? 0 : errno;
+}
+
+enum err_code backup_file_keep_old(const struct backup_file *file, char **ret, struct err *err)
+{
+    char *path = NULL;
+    int error = EEXIST;
+    for (unsigned number = 1; error == EEXIST; number++) {
+        free(path);
+        path = mem_xformat("%s.kept-%u", file->target, number);
+        error = link_or_move(file->target, path);
+    }
+    if (!error)
+        error = sync_folder(file);
+    if (error) {
+        free(path);
+        return err_wrap(err, fail(file, error, err), "keep the old file under a longer name");
+    }
+    *ret = path;
+    return ERR_OK;
+}
 
 static bool link_as(const struct backup_file *file, const char *path)
 {
@@ -262,7 +312,7 @@ enum err_code backup_file_commit(struct backup_file *file, struct err *err)
         return code;
     int error = sync_and_close(duplicate(file->fd)); /* its number of links */
     if (!error)
-        error = sync_and_close(open(file->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+        error = sync_folder(file);
     return error ? fail(file, error, err) : ERR_OK;
 }
 

@@ -1,8 +1,10 @@
 /* "concordfs snapshot save". The steps, each only after the one before has succeeded:
  *
- *     download ─▶ sync ─▶ with keep: verify ─▶ name ─▶ record in the cluster ─▶ with keep: prune
+ *     check the place ─▶ download ─▶ sync ─▶ verify ─▶ name ─▶ record ─▶ with keep: prune
  *
- * Only a durable backup is recorded. A failure to record is only a warning.
+ * It verifies only with keep, or if the name is in use. A file is replaced or pruned only if it
+ * precedes the new backup (ancestry.h).
+ * Only a durable backup outside the cluster is recorded. A failure to record is only a warning.
  * No message goes to a descriptor that carries the backup.
  */
 #ifndef CLUSTER_COMMAND_BACKUP_SAVE_H

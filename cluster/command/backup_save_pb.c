@@ -1,23 +1,30 @@
 #include "cluster/command/backup_save.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/client/remote_pb.h"
+#include "cluster/command/backup_place.h"
 #include "cluster/command/backup_series.h"
 #include "cluster/command/download.h"
 #include "cluster/command/terminal.h"
 #include "cluster/member/backup/archive_backend.h"
 #include "cluster/member/backup/backups.h"
+#include "mvcc/home/ancestry.h"
 #include "proto/base/mem.h"
 
 struct saving {
     const struct backup_save *options;
+    const struct remote_options *server;
     struct remote *remote;
     struct backup_file file;
     struct backup_name name;
-    kv_rev confirmed, revision; /* by a quorum before the download; of the verified backup */
+    kv_rev confirmed;    /* by a quorum before the download */
+    struct store *store; /* of the new backup, once it is verified */
+    bool is_inside;      /* the destination is in the cluster itself */
     struct arena arena;
     struct err err;
 };
@@ -51,7 +58,12 @@ static void check_current(struct saving *saving)
             saving->options->keep || err.code == ERR_NO_LEADER || err.code == ERR_TIMEOUT;
 }
 
-static enum err_code choose_name(struct saving *saving)
+static enum err_code connect_once(struct saving *saving)
+{
+    return saving->remote ? ERR_OK : remote_open(&saving->remote, saving->server, &saving->err);
+}
+
+static enum err_code read_cluster_id(struct saving *saving)
 {
     const Api__StatusResponse *response =
         remote_call(saving->remote, "/etcdserverpb.Maintenance/Status", NULL, REMOTE_NO_FAILOVER,
@@ -59,24 +71,87 @@ static enum err_code choose_name(struct saving *saving)
     if (!response)
         return saving->err.code;
     saving->name.cluster_id = response->header ? response->header->cluster_id : 0;
-    saving->name.time = time(NULL);
-    return backup_series_number(saving->file.folder, &saving->name, &saving->err);
+    return ERR_OK;
 }
 
-/* Reads the file back, and sets its target. */
+static enum err_code check_place(struct saving *saving)
+{
+    struct backup_place place;
+    enum err_code code = backup_place_find(&saving->file, &place, &saving->err);
+    if (code || !place.cluster_id)
+        return code;
+    code = connect_once(saving);
+    if (!code)
+        code = read_cluster_id(saving);
+    saving->is_inside = !code && saving->name.cluster_id == place.cluster_id;
+    if (!saving->is_inside || !place.group[0])
+        return code;
+    return err_set(&saving->err, ERR_DENIED,
+                   "the hosts of group \"%s\" would receive the backup, with all secrets of the "
+                   "cluster; save it outside the mount, not at \"%s\"",
+                   place.group, saving->file.name);
+}
+
+static enum err_code choose_name(struct saving *saving)
+{
+    enum err_code code = read_cluster_id(saving);
+    saving->name.time = time(NULL);
+    return code ? code : backup_series_number(saving->file.folder, &saving->name, &saving->err);
+}
+
+/* Reads the file back. */
 static enum err_code verify(struct saving *saving)
 {
     struct archive_summary summary;
-    struct store *store = NULL;
     FILE *stream = NULL;
     enum err_code code = backup_file_read(&saving->file, &stream, &saving->err);
     if (!code)
-        code = archive_open_store(stream, &store, &summary, &saving->err);
-    store_close(store);
+        code = archive_open_store(stream, &saving->store, &summary, &saving->err);
     if (code)
         return err_wrap(&saving->err, code, "the new backup was discarded, and no old one removed");
-    saving->revision = summary.state.revision;
-    saving->name.is_stale |= saving->revision < saving->confirmed; /* from another endpoint */
+    return ERR_OK;
+}
+
+static bool is_superseded(const char *path, struct store *by)
+{
+    struct archive_summary summary;
+    struct store *old = NULL;
+    FILE *stream = fopen(path, "re");
+    bool precedes = stream && archive_open_store(stream, &old, &summary, NULL) == ERR_OK &&
+                    ancestry_precedes(old, by);
+    store_close(old);
+    return precedes;
+}
+
+/* Keeps the file that has the name of the new one, unless nothing is lost with it. */
+static enum err_code protect_target(struct saving *saving)
+{
+    const struct backup_file *file = &saving->file;
+    struct stat status;
+    char *kept = NULL;
+    if (!file->folder ||
+        (lstat(file->target, &status) == 0 ? status.st_size == 0 : errno == ENOENT))
+        return ERR_OK;
+    enum err_code code = verify(saving);
+    bool is_opaque = code == ERR_INVALID || code == ERR_OUTDATED; /* of etcd, or a later version */
+    if (!is_opaque && (code || is_superseded(file->target, saving->store)))
+        return code;
+    code = backup_file_keep_old(file, &kept, &saving->err);
+    if (!code)
+        warn(saving,
+             "the old file is not known to be an earlier backup of this cluster, and is kept as ",
+             kept);
+    free(kept);
+    return code;
+}
+
+static enum err_code set_target_in_series(struct saving *saving)
+{
+    enum err_code code = verify(saving);
+    if (code)
+        return code;
+    /* It may come from another endpoint. */
+    saving->name.is_stale |= store_revision(saving->store) < saving->confirmed;
     char *name = backup_name_format(&saving->name);
     saving->file.target = mem_xformat("%s/%s", saving->file.folder, name);
     free(name);
@@ -93,8 +168,8 @@ static enum err_code store_backup(struct saving *saving)
                                &saving->err);
     if (!code)
         code = backup_file_sync(&saving->file, &saving->err);
-    if (!code && options->keep)
-        code = verify(saving);
+    if (!code)
+        code = options->keep ? set_target_in_series(saving) : protect_target(saving);
     return code ? code : backup_file_commit(&saving->file, &saving->err);
 }
 
@@ -125,7 +200,10 @@ static enum err_code finish(struct saving *saving)
 {
     const struct backup_save *options = saving->options;
     const struct backup_file *file = &saving->file;
-    if (saving->name.is_stale)
+    if (saving->is_inside)
+        warn(saving, "the file is inside the cluster, and would be lost with it; ",
+             "it does not count as a backup");
+    else if (saving->name.is_stale)
         warn(saving,
              "no quorum has confirmed that the member is current, so the backup may be stale; ",
              "if other members run, save one from them too");
@@ -140,8 +218,8 @@ static enum err_code finish(struct saving *saving)
         warn(saving, "the folder has no earlier backup of this cluster; ",
              "if it should, check that its disk is mounted");
     const struct backup_series_report report = {print_removed, print_damaged};
-    return backup_series_prune(file->folder, &saving->name, saving->revision, options->keep,
-                               &report, &saving->err);
+    return backup_series_prune(file->folder, &saving->name, saving->store, options->keep, &report,
+                               &saving->err);
 }
 
 static int save(struct saving *saving, struct flags *flags, struct command_line *line)
@@ -152,7 +230,11 @@ static int save(struct saving *saving, struct flags *flags, struct command_line 
     int status = flags_complete(flags, line);
     if (status != CMD_OK)
         return status;
-    enum err_code code = remote_open(&saving->remote, &flags->remote, &saving->err);
+    enum err_code code = check_place(saving);
+    if (!code)
+        code = backup_file_create(&saving->file, &saving->err);
+    if (!code)
+        code = connect_once(saving);
     if (!code)
         code = store_backup(saving);
     if (!code)
@@ -163,12 +245,16 @@ static int save(struct saving *saving, struct flags *flags, struct command_line 
 int backup_save_run(const struct backup_save *options, struct flags *flags,
                     struct command_line *line)
 {
-    struct saving saving = {.options = options, .name.has_history = options->has_history};
-    enum err_code code = options->keep
-                             ? backup_file_create(&saving.file, options->path, &saving.err)
-                             : backup_file_open(&saving.file, options->path, &saving.err);
+    struct saving saving = {
+        .options = options, .server = &flags->remote, .name.has_history = options->has_history};
+    enum err_code code = ERR_OK;
+    if (options->keep)
+        backup_file_init_in(&saving.file, options->path);
+    else
+        code = backup_file_open(&saving.file, options->path, &saving.err);
     int status =
         code ? cmd_fail_reading("snapshot", code, &saving.err) : save(&saving, flags, line);
+    store_close(saving.store);
     remote_close(saving.remote);
     backup_file_close(&saving.file);
     arena_release(&saving.arena);

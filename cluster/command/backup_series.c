@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/member/backup/archive.h"
+#include "cluster/member/backup/salvage.h"
+#include "mvcc/home/ancestry.h"
 #include "proto/base/mem.h"
 
 #define PREFIX "concordfs-"
@@ -132,20 +133,32 @@ static bool is_backup_up_to(const char *path, kv_rev revision,
     return is_backup && summary.revision <= revision;
 }
 
-/* Reads the whole backup from the disk. */
-static bool is_intact(const char *path, const struct backup_series_report *report)
+enum old_backup { OLD_INTACT, OLD_DAMAGED, OLD_FOREIGN };
+
+/* Reads the whole backup from the disk, and compares it with made. */
+static enum old_backup examine(const char *path, struct store *made,
+                               const struct backup_series_report *report)
 {
     struct archive_summary summary;
+    struct store *store = NULL;
     struct err err = {0};
     FILE *file = open_backup(path, report);
     if (!file)
-        return false;
+        return OLD_FOREIGN;
     (void)posix_fadvise(fileno(file), 0, 0, POSIX_FADV_DONTNEED);
-    enum err_code code = archive_read(file, NULL, &summary, &err);
-    fclose(file);
-    if (code)
+    bool is_damaged = archive_open_store(file, &store, &summary, &err) != ERR_OK;
+    if (is_damaged) {
         report->damaged(path, err.text);
-    return !code;
+        file = open_backup(path, report);
+        if (!file || salvage_open_store(file, &store, &err) != ERR_OK)
+            return OLD_FOREIGN;
+    }
+    bool precedes = ancestry_precedes(store, made);
+    store_close(store);
+    if (precedes)
+        return is_damaged ? OLD_DAMAGED : OLD_INTACT;
+    report->damaged(path, "it has another history than this cluster, and is kept");
+    return OLD_FOREIGN;
 }
 
 /* Leaves in listing the backups that made may displace, and made itself. */
@@ -178,21 +191,23 @@ static enum err_code remove_backup(const char *path, void (*removed)(const char 
 }
 
 enum err_code backup_series_prune(const char *folder, const struct backup_name *made,
-                                  kv_rev revision, uint64_t keep,
+                                  struct store *store, uint64_t keep,
                                   const struct backup_series_report *report, struct err *err)
 {
     struct listing listing;
     uint64_t kept = 0;
     CHECK(keep > 0);
     enum err_code code = list(folder, made->cluster_id, &listing, err);
-    select_series(&listing, folder, made, revision, report);
+    select_series(&listing, folder, made, store_revision(store), report);
     for (size_t i = 0; listing.count > keep && i < listing.count; i++) {
         const struct backup_name *name = &listing.names[i];
         char *path = path_of(folder, name);
         int order = newest_first(name, made);
         if (kept < keep)
-            kept += name->is_stale == made->is_stale && (order == 0 || is_intact(path, report));
-        else if (order > 0 && remove_backup(path, report->removed, err))
+            kept += name->is_stale == made->is_stale &&
+                    (order == 0 || examine(path, store, report) == OLD_INTACT);
+        else if (order > 0 && examine(path, store, report) != OLD_FOREIGN &&
+                 remove_backup(path, report->removed, err))
             code = ERR_IO;
         free(path);
     }

@@ -11,7 +11,7 @@
 
 #include <time.h>
 
-#include "proto/kv.h"
+#include "mvcc/store/store.h"
 
 struct backup_name {
     uint64_t cluster_id;
@@ -36,15 +36,16 @@ struct backup_series_report {
 };
 
 /* Removes what is older than the keep newest backups of the series of made, which is verified and
- * has that revision. Errors: IO.
+ * open as store. Errors: IO.
  *   - If there are more than keep, those that stay are verified first. A damaged one is reported
  * and does not count. It is removed when keep good ones are newer.
  *   - Stale backups do not count towards keep. If made is stale, only stale ones count and are
  *     removed.
- *   - Links, files that cannot be whole backups, and backups of a higher revision neither count nor
- *     are removed. A cluster that was founded again can have its old id. */
+ *   - Links, files that cannot be whole backups, and backups that do not precede made
+ *     (ancestry.h) neither count nor are removed. A cluster that was founded again can have its old
+ * id. */
 enum err_code backup_series_prune(const char *folder, const struct backup_name *made,
-                                  kv_rev revision, uint64_t keep,
+                                  struct store *store, uint64_t keep,
                                   const struct backup_series_report *report,
                                   struct err *err) MUST_USE;
 

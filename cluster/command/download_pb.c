@@ -2,13 +2,17 @@
 
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "cluster/client/remote_pb.h"
 #include "cluster/member/backup/archive.h"
+#include "cluster/member/backup/backups.h"
 #include "cluster/net/algorithm.h"
 #include "cluster/platform/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+
+#define RESTARTS_MAX 60 /* one a second */
 
 struct download {
     struct remote *remote;
@@ -106,7 +110,7 @@ static enum err_code receive(struct download *download)
     return code;
 }
 
-static enum err_code save(struct download download)
+static enum err_code save_once(struct download download)
 {
     enum err_code code = algorithm_require_digest("SHA256", download.err);
     if (code)
@@ -119,6 +123,19 @@ static enum err_code save(struct download download)
     return code;
 }
 
+/* The repair of a damaged table replaces the store, which ends its backups. */
+static enum err_code save(struct download download)
+{
+    for (int restarts = 0;; restarts++) {
+        enum err_code code = save_once(download);
+        if (!code || restarts == RESTARTS_MAX ||
+            !strstr(download.err->text, BACKUP_STORE_REPLACED) ||
+            !backup_file_rewind(download.file))
+            return code;
+        sleep(1);
+    }
+}
+
 /* Loads the whole backup into a store in folder, and compacts it there. The caller closes *ret. */
 static enum err_code load_present(struct download whole, const char *folder, struct backend **ret)
 {
@@ -126,7 +143,8 @@ static enum err_code load_present(struct download whole, const char *folder, str
     struct backup_file file;
     FILE *stream = NULL;
     whole.file = &file;
-    enum err_code code = backup_file_create(&file, folder, whole.err);
+    backup_file_init_in(&file, folder);
+    enum err_code code = backup_file_create(&file, whole.err);
     if (!code)
         code = save(whole);
     if (!code)

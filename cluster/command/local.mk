@@ -2,6 +2,7 @@
 libcluster_a_SOURCES += \
 	cluster/command/rpc_command_pb.c cluster/command/rpc_command_pb.h \
 	cluster/command/backup_file.c cluster/command/backup_file.h \
+	cluster/command/backup_place.c cluster/command/backup_place.h \
 	cluster/command/backup_save_pb.c cluster/command/backup_save.h \
 	cluster/command/backup_series.c cluster/command/backup_series.h \
 	cluster/command/child.c cluster/command/child.h \

@@ -7,8 +7,9 @@
 #include <unistd.h>
 
 #include "cluster/client/bounded.h"
-#include "cluster/member/backup/archive_backend.h"
+#include "cluster/command/terminal.h"
 #include "cluster/member/backup/archive_kv.h"
+#include "cluster/member/backup/salvage.h"
 #include "cluster/platform/path.h"
 #include "cluster/platform/scratch.h"
 #include "cluster/serve/socket.h"
@@ -180,9 +181,40 @@ static enum err_code take_options(struct mount_options *options, const char *tex
     return code;
 }
 
-static enum err_code open_backup(struct backup_mount *self, const char *path, struct err *err)
+enum err_code backup_mount_suggest_salvage(enum err_code code, struct err *err)
 {
-    struct archive_summary summary;
+    const struct err cause = *err;
+    return err_set(err, code, "%s; \"snapshot mount --salvage\" shows what is left", cause.text);
+}
+
+static void print_doubtful(struct bytes key)
+{
+    fputs("not verified: ", stderr);
+    terminal_write(stderr, key, TERMINAL_NAME);
+    fputc('\n', stderr);
+}
+
+static enum err_code salvage(const char *path, struct store **ret, struct err *err)
+{
+    FILE *file = fopen(path, "re");
+    if (!file)
+        return err_set(err, ERR_IO, "%s", strerror(errno));
+    enum err_code code = salvage_open_store(file, ret, err);
+    if (code)
+        return err_wrap(err, code, "the backup is too damaged for a salvage");
+    size_t count = salvage_list_doubtful(*ret, print_doubtful);
+    terminal_print_line(
+        stderr,
+        "concordfs snapshot: warning: the backup is damaged; files that may be wrong or missing: "
+        "%zu. The others in the mount are intact; .snapshot was not checked",
+        count);
+    return ERR_OK;
+}
+
+static enum err_code open_backup(struct backup_mount *self, const char *path, bool salvages,
+                                 struct err *err)
+{
+    struct archive_summary summary = {0};
     struct stat status;
     if (strcmp(path, "-") == 0 ||
         (stat(path, &status) == 0 && !S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode)))
@@ -191,6 +223,9 @@ static enum err_code open_backup(struct backup_mount *self, const char *path, st
     if (!file)
         return err_set(err, ERR_IO, "%s: \"%s\"", strerror(errno), path);
     enum err_code code = archive_open_store(file, &self->archive.store, &summary, err);
+    if (code == ERR_CORRUPT || code == ERR_IO)
+        code = salvages ? salvage(path, &self->archive.store, err)
+                        : backup_mount_suggest_salvage(code, err);
     if (code)
         return err_wrap(err, code, "mount \"%s\"", path);
     self->file = path_absolute(path);
@@ -225,7 +260,7 @@ static enum err_code prepare(struct backup_mount *self,
         code = mountpoint_prepare(arguments->directory, &self->mountpoint, err);
     self->mount.mountpoint = self->mountpoint;
     if (!code)
-        code = open_backup(self, arguments->file, err);
+        code = open_backup(self, arguments->file, arguments->salvages, err);
     return code ? code : open_folder(self, err);
 }
 

@@ -8,13 +8,18 @@
 
 #include <stdbool.h>
 
+#include "proto/base/err.h"
+
 struct backup_mount_arguments {
     const char *file, *directory;
     const char *options; /* of -o; may be NULL */
     bool foreground;
+    bool salvages; /* a damaged file is mounted too (salvage.h) */
 };
 
 /* Verifies the file, and runs the daemon. Returns the exit status. */
 int backup_mount_start(const struct backup_mount_arguments *arguments);
+/* Adds the option to err, which is about a damaged backup. Returns code. */
+enum err_code backup_mount_suggest_salvage(enum err_code code, struct err *err);
 
 #endif

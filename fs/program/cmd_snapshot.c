@@ -17,7 +17,7 @@ static const char help[] =
     "usage: concordfs snapshot save [OPTION..] FILE\n"
     "       concordfs snapshot save --keep N [OPTION..] FOLDER\n"
     "       concordfs snapshot status [--json] FILE\n"
-    "       concordfs snapshot mount [-f] [-o OPTION,...] FILE DIR\n"
+    "       concordfs snapshot mount [-f] [--salvage] [-o OPTION,...] FILE DIR\n"
     "       concordfs snapshot restore --data DIR [--name NAME] FILE\n"
     "\n"
     "save writes a backup of a running member: all files and keys with their history, settings "
@@ -56,6 +56,8 @@ static const struct option_row options[] = {
     {"foreground", 'f', NULL, "mount: stay in the foreground",
      OPTION_FLAG(struct choices, mount.foreground), .actions = "mount", .since = 4,
      .is_letter_new = true},
+    {"salvage", 0, NULL, "mount: accept a damaged backup, and name the files that may be wrong",
+     OPTION_FLAG(struct choices, mount.salvages), .actions = "mount", .since = 5},
     {"options", 'o', "OPTION,...",
      "mount: prefix=KEY/ allow_other owner=USER:GROUP uid=N gid=N fmask=022 dmask=022 noexec",
      OPTION_TEXT(struct choices, mount.options), .actions = "mount", .is_once = true, .since = 4,
@@ -101,6 +103,8 @@ static int read_backup(const char *path, const char *data, const struct choices 
     enum err_code code = data ? restoring_run(file, data, choices->name, &summary, &err)
                               : archive_read(file, NULL, &summary, &err);
     fclose(file);
+    if (code == ERR_CORRUPT)
+        backup_mount_suggest_salvage(code, &err);
     if (code)
         return cmd_fail_reading(
             "snapshot", err_wrap(&err, code, "%s \"%s\"", data ? "restore" : "check", path), &err);

@@ -138,3 +138,18 @@ void restore_count_row(struct bytes key, struct bytes value, struct restore_coun
         counts->files += is_shown && (row.has_value || name_state_of(&row).is_node);
     }
 }
+
+bool restore_row_decodes(struct bytes key, struct bytes value)
+{
+    struct name_row name;
+    struct head head;
+    struct buf user_key = {0};
+    enum err_code code = ERR_OK;
+    CHECK(key.size > 0);
+    if (key.data[0] == COLUMN_NAMES)
+        code = name_row_decode(value, &name, NULL);
+    else if (key.data[0] == COLUMN_KEY)
+        code = index_key_decode(key, value, &user_key, &head, NULL, NULL);
+    buf_release(&user_key);
+    return code == ERR_OK;
+}

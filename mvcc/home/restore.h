@@ -47,5 +47,7 @@ struct restore_counts {
 
 /* Adds one row of a backup to counts. Pure. */
 void restore_count_row(struct bytes key, struct bytes value, struct restore_counts *counts);
+/* Returns false for a malformed name or version. Other rows are not examined. Pure. */
+bool restore_row_decodes(struct bytes key, struct bytes value);
 
 #endif

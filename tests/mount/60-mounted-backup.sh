@@ -2,7 +2,8 @@
 # A mounted backup equals the snapshot of its revision, has its history, and leaves the cluster and the host alone.
 # shellcheck disable=SC2317  # until_true calls the conditions
 . "$(dirname "$0")/lib.sh"
-start_mount
+pick_port
+start_mount --listen-hosts "127.0.0.1:$port"
 old=$work/old backup=$work/backup
 mkdir "$old" "$work/temporary"
 export TMPDIR="$work/temporary"
@@ -79,13 +80,48 @@ until_true "a crash leaves nothing" is_clean
 ends 0 "$program" umount "$old"
 
 say "a damaged backup is refused"
-refused "damaged" snapshot mount "$backup" "$old"
+refused "--salvage" snapshot mount "$backup" "$old"
 head -c -1 "$work/whole" >"$backup"
 refused "cut off" snapshot mount "$backup" "$old"
 refused "not a backup" snapshot mount "$mnt/tree/large" "$old"
 refused "not a regular file" snapshot mount - "$old"
 ends 1 serves
 ends 0 is_clean
+
+say "a salvage names each file that differs"
+sums() { (cd "$1" && xargs cksum <"$work/files" 2>/dev/null | sort); }
+(cd "$mnt" && find tree -type f) >"$work/files"
+sums "$mnt" >"$work/sums"
+salvage() { # WHAT NAMED_MAX
+    ends 0 "$program" snapshot mount --salvage "$backup" "$old"
+    sed -n 's,^not verified: /,,p' "$work/err" >"$work/named"
+    is "$1: wrong files that are not named" \
+        "$(sums "$old" | comm -13 - "$work/sums" | cut -d ' ' -f 3 | grep -vxFf "$work/named")" ""
+    silent "$1: few are named" test "$(wc -l <"$work/named")" -le "$2"
+    is "$1: another file" "$(cat "$old/tree/many/99")" 99
+    ends 0 ls "$old/tree/many"
+    ends 0 "$program" umount "$old"
+}
+damage_at() { cp "$work/whole" "$backup" && printf damaged | dd of="$backup" bs=1 seek="$1" conv=notrunc status=none; }
+offset_of() { grep -aboP "$1" "$work/whole" | head -n 1 | cut -d : -f 1; }
+damage_at 1500000 && salvage "a chunk" 1
+damage_at $(($(offset_of k/tree/many/150) - 8)) && salvage "the sizes of a row" 60
+damage_at $(($(offset_of 'd/tree/many/\x00\x00150') + 15)) && salvage "a name" 60
+head -c 1500000 "$work/whole" >"$backup" && salvage "no end" 999
+
+say "a destination inside the cluster"
+mkdir "$mnt/web"
+ends 0 concordfs host invite web --prefix /web/
+ln -s "$mnt/web/new" "$work/link"
+: >"$mnt/web/redirected"
+before=$(revision) recorded=$(concordfs status --json | grep -o '"last_backup":[^,]*')
+refused "would receive" snapshot save --data "$data" "$work/link"
+refused "would receive" snapshot save --data "$data" --keep 1 "$mnt/web"
+refused "would receive" snapshot save --data "$data" /dev/fd/7 7>>"$mnt/web/redirected"
+is "the revision after the refusals" "$(revision)" "$before"
+ends 0 concordfs snapshot save "$mnt/website"
+holds "the warning" "$(cat "$work/err")" "does not count as a backup"
+holds "the last backup" "$(concordfs status --json)" "$recorded"
 
 say "a filesystem without unnamed files as the destination"
 mkdir "$mnt/to"

@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "cluster/member/backup/archive_sums.h"
 #include "cluster/net/algorithm.h"
 #include "mvcc/backend/values.h"
+#include "mvcc/index/index.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -16,7 +18,6 @@
 #define MAGIC "concordfs backup "
 #define FORMAT "1\n"
 #define SUMMARY_SIZE 32
-#define BLOCK_SIZE 512
 #define ROW_KEY_SIZE_MAX RECORD_SIZE_MAX /* no key is larger than the entry that wrote it */
 #define MAGIC_DAMAGE_MAX 4               /* wrong bytes with which MAGIC is still recognised */
 #define BATCH_ROWS 1024
@@ -33,7 +34,12 @@ static EVP_MD_CTX *digest_new(void)
 
 static size_t padding_after(uint64_t size)
 {
-    return (BLOCK_SIZE - size % BLOCK_SIZE) % BLOCK_SIZE;
+    return (ARCHIVE_BLOCK_SIZE - size % ARCHIVE_BLOCK_SIZE) % ARCHIVE_BLOCK_SIZE;
+}
+
+static bool is_sums_row(struct bytes key)
+{
+    return bytes_equal(key, BYTES_LITERAL(ARCHIVE_SUMS_KEY));
 }
 
 /* ---- writing ---- */
@@ -44,6 +50,8 @@ struct archive_writer {
     EVP_MD_CTX *digest;
     uint64_t size;        /* written so far */
     uint64_t values_left; /* estimated bytes of value files that are still to be written */
+    struct archive_sums sums;
+    struct buf damaged; /* the key of the next row, if its value could not be read */
 };
 
 struct archive_writer *archive_writer_new(struct backend *backend)
@@ -62,6 +70,8 @@ void archive_writer_free(struct archive_writer *writer)
         view_iterator_free(writer->rows);
     view_release(&writer->view);
     EVP_MD_CTX_free(writer->digest);
+    buf_release(&writer->sums.list);
+    buf_release(&writer->damaged);
     free(writer);
 }
 
@@ -82,22 +92,66 @@ static enum err_code write_head(struct archive_writer *writer, struct buf *ret, 
     return ERR_OK;
 }
 
+static void encode_row(struct bytes key, struct bytes value, struct buf *ret)
+{
+    buf_append_le32(ret, (uint32_t)key.size);
+    buf_append_le32(ret, (uint32_t)value.size);
+    buf_append(ret, key);
+    buf_append(ret, value);
+}
+
+static void write_row(struct archive_writer *writer, struct bytes key, struct bytes value,
+                      struct buf *ret)
+{
+    size_t begin = ret->size;
+    if (!restore_keeps_row(key) || is_sums_row(key))
+        return;
+    encode_row(key, value, ret);
+    archive_sums_add(&writer->sums, bytes_skip(buf_bytes(ret), begin));
+    if (value.size >= VALUES_SIZE_MIN && value.size <= writer->values_left)
+        writer->values_left -= value.size;
+}
+
+/* The snapshot keeps the damaged copy. A value row never changes, so the current one will do. */
+static enum err_code write_repaired(struct archive_writer *writer, struct buf *ret, struct err *err)
+{
+    struct backend *backend = writer->view.backend;
+    struct buf *key = &writer->damaged, value = {0};
+    enum err_code code = backend->ops->get(backend, NULL, buf_bytes(key), &value, err);
+    if (!code) {
+        write_row(writer, buf_bytes(key), buf_bytes(&value), ret);
+        buf_append_u8(key, 0);
+        view_iterator_seek(writer->rows, buf_bytes(key));
+        buf_clear(key);
+    }
+    buf_release(&value);
+    if (code == ERR_NOT_FOUND)
+        return err_set(err, ERR_BUSY, "a damaged value was compacted meanwhile; save it again");
+    return code;
+}
+
+static enum err_code write_next(struct archive_writer *writer, struct buf *ret, struct err *err)
+{
+    struct bytes key = view_iterator_key(writer->rows), value = view_iterator_value(writer->rows);
+    enum err_code code = value.size ? ERR_OK : view_iterator_status(writer->rows, err);
+    if (code && key.size == VALUE_ROW_SIZE && key.data[0] == COLUMN_VALUE) {
+        buf_assign(&writer->damaged, key);
+        return write_repaired(writer, ret, err);
+    }
+    if (!code) {
+        write_row(writer, key, value, ret);
+        view_iterator_next(writer->rows);
+    }
+    return code;
+}
+
 static enum err_code write_rows(struct archive_writer *writer, size_t until, struct buf *ret,
                                 struct err *err)
 {
-    struct view_iterator *rows = writer->rows;
-    for (; view_iterator_valid(rows) && ret->size < until; view_iterator_next(rows)) {
-        struct bytes key = view_iterator_key(rows), value = view_iterator_value(rows);
-        if (!restore_keeps_row(key))
-            continue;
-        buf_append_le32(ret, (uint32_t)key.size);
-        buf_append_le32(ret, (uint32_t)value.size);
-        buf_append(ret, key);
-        buf_append(ret, value);
-        if (value.size >= VALUES_SIZE_MIN && value.size <= writer->values_left)
-            writer->values_left -= value.size;
-    }
-    return view_iterator_status(rows, err);
+    enum err_code code = writer->damaged.size ? write_repaired(writer, ret, err) : ERR_OK;
+    while (!code && view_iterator_valid(writer->rows) && ret->size < until)
+        code = write_next(writer, ret, err);
+    return code ? code : view_iterator_status(writer->rows, err);
 }
 
 static uint64_t estimate_left(const struct archive_writer *writer)
@@ -106,8 +160,8 @@ static uint64_t estimate_left(const struct archive_writer *writer)
     if (!view_iterator_valid(writer->rows))
         return 0;
     if (!backend->ops->disk_size)
-        return BLOCK_SIZE;
-    return BLOCK_SIZE + writer->values_left +
+        return ARCHIVE_BLOCK_SIZE;
+    return ARCHIVE_BLOCK_SIZE + writer->values_left +
            backend->ops->disk_size(backend, view_iterator_key(writer->rows), BYTES_LITERAL("\xff"));
 }
 
@@ -118,18 +172,19 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
     enum err_code code = writer->rows ? ERR_OK : write_head(writer, ret, err);
     if (!code)
         code = write_rows(writer, begin + size, ret, err);
-    if (code)
-        return code;
+    *ret_left = code ? ARCHIVE_BLOCK_SIZE + writer->values_left : estimate_left(writer);
+    if (*ret_left == 0)
+        encode_row(BYTES_LITERAL(ARCHIVE_SUMS_KEY), archive_sums_finish(&writer->sums), ret);
     writer->size += ret->size - begin;
-    *ret_left = estimate_left(writer);
     if (*ret_left == 0) {
         size_t zeros = ARCHIVE_SIZES_SIZE + padding_after(writer->size + ARCHIVE_SIZES_SIZE);
         memset(buf_extend(ret, zeros), 0, zeros);
     }
-    CHECK(EVP_DigestUpdate(writer->digest, ret->data + begin, ret->size - begin));
+    if (ret->size > begin)
+        CHECK(EVP_DigestUpdate(writer->digest, ret->data + begin, ret->size - begin));
     if (*ret_left == 0)
         CHECK(EVP_DigestFinal_ex(writer->digest, buf_extend(ret, ARCHIVE_DIGEST_SIZE), NULL));
-    return ERR_OK;
+    return code;
 }
 
 /* ---- reading ---- */
@@ -171,7 +226,7 @@ static enum err_code read_hashed(struct reader *reader, uint8_t *to, size_t size
 /* Reads the rest of the file, whatever its format. Returns true if it ends with its checksum. */
 static bool has_checksum(struct reader *reader)
 {
-    uint8_t block[ARCHIVE_DIGEST_SIZE + 16 * BLOCK_SIZE], digest[ARCHIVE_DIGEST_SIZE];
+    uint8_t block[ARCHIVE_DIGEST_SIZE + 16 * ARCHIVE_BLOCK_SIZE], digest[ARCHIVE_DIGEST_SIZE];
     size_t got = fread(block, 1, ARCHIVE_DIGEST_SIZE, reader->file);
     while (got) {
         reader->size += got;
@@ -181,7 +236,7 @@ static bool has_checksum(struct reader *reader)
         memmove(block, block + got, ARCHIVE_DIGEST_SIZE);
     }
     CHECK(EVP_DigestFinal_ex(reader->digest, digest, NULL));
-    return reader->size % BLOCK_SIZE == ARCHIVE_DIGEST_SIZE &&
+    return reader->size % ARCHIVE_BLOCK_SIZE == ARCHIVE_DIGEST_SIZE &&
            memcmp(block, digest, sizeof digest) == 0;
 }
 
@@ -230,8 +285,8 @@ static enum err_code refuse_magic(struct reader *reader, struct bytes head)
             wrapper);
     bool is_device = fstat(fileno(reader->file), &status) == 0 && S_ISCHR(status.st_mode);
     if ((head.size >= sizeof MAGIC && count_magic_errors(head) <= MAGIC_DAMAGE_MAX) ||
-        (!is_device && !has_checksum(reader) && reader->size > BLOCK_SIZE &&
-         reader->size % BLOCK_SIZE == ARCHIVE_DIGEST_SIZE))
+        (!is_device && !has_checksum(reader) && reader->size > ARCHIVE_BLOCK_SIZE &&
+         reader->size % ARCHIVE_BLOCK_SIZE == ARCHIVE_DIGEST_SIZE))
         return refuse_head(reader);
     return err_set(reader->err, ERR_INVALID,
                    "not a backup of concordfs; if it is compressed or encrypted, decompress or "
@@ -309,16 +364,17 @@ static enum err_code read_batch(struct reader *reader, struct backend *backend, 
         if (code)
             return code;
         *ret_more = rows[count].key.size > 0;
-        if (*ret_more)
-            restore_count_row(rows[count].key, rows[count].value, &reader->counts);
-        count += *ret_more;
+        if (!*ret_more || is_sums_row(rows[count].key))
+            continue;
+        restore_count_row(rows[count].key, rows[count].value, &reader->counts);
+        count++;
     }
     return backend && count ? backend->ops->write(backend, rows, count, reader->err) : ERR_OK;
 }
 
 static enum err_code read_end(struct reader *reader, uint8_t ret_digest[ARCHIVE_DIGEST_SIZE])
 {
-    uint8_t block[BLOCK_SIZE];
+    uint8_t block[ARCHIVE_BLOCK_SIZE];
     struct stat status;
     enum err_code code = read_hashed(reader, block, padding_after(reader->size));
     if (!code)
@@ -362,7 +418,7 @@ bool archive_peek(FILE *file, struct restore_summary *ret)
 {
     struct stat status;
     if (fstat(fileno(file), &status) != 0 || !S_ISREG(status.st_mode) ||
-        status.st_size % BLOCK_SIZE != ARCHIVE_DIGEST_SIZE ||
+        status.st_size % ARCHIVE_BLOCK_SIZE != ARCHIVE_DIGEST_SIZE ||
         algorithm_require_digest("SHA256", NULL) != ERR_OK)
         return false;
     struct reader reader = {.file = file, .digest = digest_new()};

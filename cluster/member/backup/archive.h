@@ -3,6 +3,7 @@
  *     "concordfs backup 1\n"
  *     revision, compacted revision, time, level      8 bytes each
  *     key size (4), value size (4), key, value       for each row (mvcc/FORMAT), in key order
+ *     the same for a last row with checksums         optional; see archive_sums.h
  *     8 zero bytes, then zero padding to a multiple of 512
  *     SHA-256 of all preceding bytes
  *
@@ -25,7 +26,8 @@ struct archive_writer *archive_writer_new(struct backend *backend);
 /* Frees writer. NULL is fine. */
 void archive_writer_free(struct archive_writer *writer);
 /* Appends the next size bytes to ret, or up to one row more. *ret_left estimates how many follow;
- * it is 0 at the end and only then. Errors as restore_describe. */
+ * it is 0 at the end and only then. Errors as restore_describe. After one, ret has the rows before
+ * it, and the call may be repeated: it succeeds once a damaged value has been repaired. */
 enum err_code archive_write(struct archive_writer *writer, size_t size, struct buf *ret,
                             uint64_t *ret_left, struct err *err) MUST_USE;
 
@@ -51,6 +53,7 @@ enum err_code archive_read(FILE *file, struct backend *backend, struct archive_s
  * backup's. */
 bool archive_peek(FILE *file, struct restore_summary *ret) MUST_USE;
 
+#define ARCHIVE_BLOCK_SIZE 512 /* of the padding */
 #define ARCHIVE_ROWS_OFFSET 51 /* of the first row */
 #define ARCHIVE_SIZES_SIZE 8   /* before the key of each row */
 

@@ -15,6 +15,7 @@ struct block {
     struct bytes first_key;
     uint64_t offset, size;
     uint32_t crc;
+    enum row_trust trust;
 };
 
 struct archive_backend {
@@ -23,6 +24,7 @@ struct archive_backend {
     struct buf blocks; /* of struct block, in the order of the file */
     struct arena keys;
     struct buf last_key; /* while the index is built */
+    uint64_t doubts;
 };
 
 static struct archive_backend *archive_of(struct backend *backend)
@@ -76,11 +78,47 @@ static enum err_code index_rows(struct backend *backend, const struct backend_op
     return ERR_OK;
 }
 
+void archive_backend_add(struct backend *backend, uint64_t offset, struct bytes row,
+                         enum row_trust trust)
+{
+    struct archive_backend *archive = archive_of(backend);
+    struct bytes key = bytes_of(row.data + ARCHIVE_SIZES_SIZE, get_le32(row.data));
+    CHECK(ARCHIVE_SIZES_SIZE + key.size <= row.size);
+    struct block block = {arena_copy(&archive->keys, key), offset, row.size, crc32c(0, row), trust};
+    buf_append(&archive->blocks, bytes_of(&block, sizeof block));
+}
+
+static int compare_blocks(const void *left, const void *right)
+{
+    const struct block *a = left, *b = right;
+    int order = bytes_compare(a->first_key, b->first_key);
+    return order ? order : (int)a->trust - (int)b->trust;
+}
+
+void archive_backend_sort(struct backend *backend)
+{
+    struct archive_backend *archive = archive_of(backend);
+    size_t count = block_count(archive), kept = 1;
+    if (!count)
+        return;
+    struct block *blocks = block_at(archive, 0);
+    qsort(blocks, count, sizeof *blocks, compare_blocks);
+    for (size_t i = 1; i < count; i++)
+        if (!bytes_equal(blocks[i].first_key, blocks[kept - 1].first_key))
+            blocks[kept++] = blocks[i];
+    archive->blocks.size = kept * sizeof *blocks;
+}
+
+uint64_t archive_backend_doubts(struct backend *backend)
+{
+    return archive_of(backend)->doubts;
+}
+
 /* ---- iterators ---- */
 
 struct archive_iterator {
     struct backend_iterator iterator;
-    const struct archive_backend *archive;
+    struct archive_backend *archive;
     size_t block;          /* whose rows are loaded */
     struct buf rows;       /* empty: none are */
     size_t at, end;        /* of the current row in them */
@@ -189,6 +227,11 @@ static void iterator_seek(struct backend_iterator *iterator, struct bytes key)
         move_to(self, 0);
     while (iterator_valid(iterator) && bytes_compare(self->row.key, key) < 0)
         iterator_next(iterator);
+    if (!iterator_valid(iterator))
+        return;
+    enum row_trust trust = block_at(self->archive, self->block)->trust;
+    if (trust == ROW_DOUBTFUL || (trust == ROW_AFTER_DAMAGE && !bytes_equal(self->row.key, key)))
+        self->archive->doubts++;
 }
 
 static void iterator_seek_last(struct backend_iterator *iterator)
@@ -287,10 +330,8 @@ static void close_backend(struct backend *backend)
     free(archive);
 }
 
-enum err_code archive_open_backend(FILE *file, struct backend **ret,
-                                   struct archive_summary *ret_summary, struct err *err)
+struct backend *archive_backend_new(FILE *file)
 {
-    static const struct backend_ops indexing = {.write = index_rows};
     static const struct backend_ops reading = {.get = get,
                                                .write = refuse_write,
                                                .snapshot_new = snapshot_new,
@@ -298,13 +339,23 @@ enum err_code archive_open_backend(FILE *file, struct backend **ret,
                                                .iterator_new = iterator_new,
                                                .close = close_backend};
     struct archive_backend *archive = mem_xalloc(sizeof *archive);
-    *archive = (struct archive_backend){.backend.ops = &indexing, .file = file};
-    enum err_code code = archive_read(file, &archive->backend, ret_summary, err);
-    archive->backend.ops = &reading;
+    *archive = (struct archive_backend){.backend.ops = &reading, .file = file};
+    return &archive->backend;
+}
+
+enum err_code archive_open_backend(FILE *file, struct backend **ret,
+                                   struct archive_summary *ret_summary, struct err *err)
+{
+    static const struct backend_ops indexing = {.write = index_rows};
+    struct backend *backend = archive_backend_new(file);
+    const struct backend_ops *reading = backend->ops;
+    backend->ops = &indexing;
+    enum err_code code = archive_read(file, backend, ret_summary, err);
+    backend->ops = reading;
     if (code)
-        backend_close(&archive->backend);
+        backend_close(backend);
     else
-        *ret = &archive->backend;
+        *ret = backend;
     return code;
 }
 

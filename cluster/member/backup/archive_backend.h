@@ -15,4 +15,22 @@ enum err_code archive_open_backend(FILE *file, struct backend **ret,
 enum err_code archive_open_store(FILE *file, struct store **ret,
                                  struct archive_summary *ret_summary, struct err *err) MUST_USE;
 
+/* ---- for salvage.h, which finds the rows itself. Single-threaded ---- */
+
+enum row_trust {
+    ROW_VERIFIED,
+    ROW_AFTER_DAMAGE, /* verified, but rows just before it may be lost */
+    ROW_DOUBTFUL,
+};
+
+/* Takes file, and returns a backend without rows. */
+struct backend *archive_backend_new(FILE *file);
+/* Adds the encoded row that the file has at offset, in any order. */
+void archive_backend_add(struct backend *backend, uint64_t offset, struct bytes row,
+                         enum row_trust trust);
+/* Call it after the last row. Of rows with the same key, the most trusted one stays. */
+void archive_backend_sort(struct backend *backend);
+/* Returns the number of gets and seeks so far whose result may be wrong. */
+uint64_t archive_backend_doubts(struct backend *backend);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "cluster/member/backup/archive.h"
 #include "cluster/member/storage/space.h"
+#include "mvcc/backend/findings.h"
 #include "proto/base/mem.h"
 
 /* Large chunks save hand-offs. Small ones leave cores and disk to the writes of a member that has
@@ -15,6 +16,7 @@
  * is at most this part of what it has taken since it last needed SLOW_NS for one. */
 #define CHUNK_PARTS 8
 #define SLOW_NS (250 * NS_PER_MS)
+#define REPAIR_POLL_NS (250 * NS_PER_MS)
 
 /* What status says about a backup. */
 enum concern { CONCERN_NONE, CONCERN_STALLED, CONCERN_SPACE };
@@ -29,6 +31,8 @@ struct backup {
     int64_t waits_ns; /* since then the receiver has requested nothing */
     uint64_t quick_bytes;
     enum concern concern;
+    int64_t retry_ns; /* when the requested chunk is read, after damage; 0: none waits */
+    bool is_futile;   /* the job repeats a failed read, and no repair is pending */
     /* the job's while it is in flight */
     struct worker_job job;
     struct archive_writer *writer;
@@ -44,9 +48,8 @@ static enum err_code check_store(const struct common *common, struct err *err)
     if (common_is_ending(common))
         return err_set(err, ERR_CLOSING, "the member stops; save the backup from another member");
     if (common_store_is_held(common))
-        return err_set(
-            err, ERR_BUSY,
-            "the member replaces its store; save the backup later, or from another member");
+        return err_set(err, ERR_BUSY,
+                       BACKUP_STORE_REPLACED "; save the backup later, or from another member");
     return ERR_OK;
 }
 
@@ -99,6 +102,14 @@ static void chunk_read(struct worker_job *job)
         archive_write(backup->writer, backup->size, &backup->chunk, &backup->left, &backup->err);
 }
 
+static bool awaits_repair(const struct backup *backup)
+{
+    const struct common *common = backup->common;
+    return !common->is_alone && !common->repair.is_stuck &&
+           (!backup->is_futile || backup->chunk.size) &&
+           findings_explain(store_backend(common->store)->findings, backup->code);
+}
+
 static void on_chunk_read(struct worker_job *job)
 {
     struct backup *backup = container_of(job, struct backup, job);
@@ -107,7 +118,7 @@ static void on_chunk_read(struct worker_job *job)
     backup->quick_bytes += backup->chunk.size;
     if (!backup->receiver)
         common_wake(backup->common);
-    else if (backup->code)
+    else if (backup->code && !awaits_repair(backup))
         backup_fail(backup, &backup->err);
     else
         backup->receiver->chunk(backup->receiver, buf_bytes(&backup->chunk), backup->left);
@@ -121,10 +132,8 @@ static size_t chunk_size(const struct backup *backup, int64_t now)
     return size < CHUNK_BYTES ? (size_t)size : CHUNK_BYTES;
 }
 
-void backup_next(struct backup *backup)
+static void submit_read(struct backup *backup)
 {
-    if (backup->in_flight)
-        return;
     int64_t now = common_now(backup->common);
     raft_index applied = store_applied(backup->common->store);
     if (applied != backup->applied)
@@ -133,9 +142,23 @@ void backup_next(struct backup *backup)
     if (now >= backup->waits_ns + SLOW_NS)
         backup->quick_bytes = 0;
     backup->size = chunk_size(backup, now);
+    backup->retry_ns = 0;
+    backup->is_futile = backup->code && !backup->common->repair.is_needed;
     backup->in_flight = true;
     backup->job = (struct worker_job){.run = chunk_read, .done = on_chunk_read};
     worker_submit(backup->common->worker, WORKER_WORK, &backup->job);
+}
+
+void backup_next(struct backup *backup)
+{
+    if (backup->in_flight || backup->retry_ns)
+        return;
+    if (backup->code) {
+        backup->retry_ns = common_now(backup->common) + REPAIR_POLL_NS;
+        common_wake(backup->common);
+    } else {
+        submit_read(backup);
+    }
 }
 
 /* ---- receivers that stall ---- */
@@ -175,6 +198,8 @@ static void set_concern(struct backup *backup, enum concern concern)
 
 static void watch_receiver(const struct backups *backups, struct backup *backup)
 {
+    if (backup->retry_ns && common_now(backup->common) >= backup->retry_ns)
+        submit_read(backup);
     bool is_disk_short = space_is_short(backups->space) && !MUTANT(SPACE_BACKUP_STAYS);
     int64_t stalled_ns = backup->in_flight ? 0 : common_now(backup->common) - backup->waits_ns;
     if (stalled_ns >= (is_disk_short ? BACKUP_STALL_NS : BACKUP_STALL_MAX_NS))
@@ -195,6 +220,7 @@ static int64_t next_wake_ns(const void *part)
             continue;
         int64_t at = backup->waits_ns +
                      (backup->concern == CONCERN_STALLED ? BACKUP_STALL_MAX_NS : BACKUP_STALL_NS);
+        at = backup->retry_ns ? backup->retry_ns : at;
         next = at < next ? at : next;
     }
     return next;

@@ -5,6 +5,7 @@
  *   - A backup contains the store as of backup_open, regardless of later writes and compactions.
  *   - A backup never prevents a member from stopping or from replacing its store; the backup fails
  *     instead.
+ *   - A backup that meets damage waits while a repair is in sight, and delivers empty chunks.
  *   - An open backup keeps all deleted data on the disk. So it fails if its receiver requests
  *     nothing for BACKUP_STALL_MAX_NS, or for BACKUP_STALL_NS while the disk is short of space. A
  *     slow one goes on. The log and status name both kinds.
@@ -23,6 +24,9 @@
 
 /* The gRPC method that records a good backup. Its request is empty. */
 #define BACKUP_SAVED_PATH "/concordfs.Backups/Saved"
+
+/* In the error of a backup that can succeed when it starts over. */
+#define BACKUP_STORE_REPLACED "the member replaces its store"
 
 struct backup;
 struct space;
