@@ -2,9 +2,8 @@
 
 #include <stdlib.h>
 #include <sys/vfs.h>
-#include <unistd.h>
 
-#include "cluster/command/history/location.h"
+#include "cluster/command/location.h"
 #include "cluster/command/host_admin.h"
 #include "proto/base/mem.h"
 
@@ -68,16 +67,24 @@ static bool is_stored_in_fuse(const struct backup_file *file)
     return is_stored && filesystem.f_type == FUSE_MAGIC;
 }
 
+/* Prefixes are folders, so any name stands for a new file. Returns NULL for a deleted file. */
+static char *path_of(const struct backup_file *file)
+{
+    if (file->folder)
+        return mem_xformat("%s/backup", file->folder);
+    char *link = mem_xformat("/proc/self/fd/%d", file->fd), *path = realpath(link, NULL);
+    free(link);
+    return path;
+}
+
 enum err_code backup_place_find(const struct backup_file *file, struct backup_place *ret,
                                 struct err *err)
 {
     struct search search = {.place = ret};
     *ret = (struct backup_place){0};
-    if (!is_stored_in_fuse(file))
+    char *path = is_stored_in_fuse(file) ? path_of(file) : NULL;
+    if (!path)
         return ERR_OK;
-    /* Prefixes are folders, so any name stands for a new file. */
-    char *path = file->folder ? mem_xformat("%s/backup", file->folder)
-                              : mem_xformat("/proc/%d/fd/%d", (int)getpid(), file->fd);
     enum err_code code = location_of_path(path, &search.location, err);
     free(path);
     if (code == ERR_NOT_FOUND)

@@ -46,6 +46,7 @@ libcluster_a_SOURCES += \
 	cluster/command/flags.c cluster/command/flags.h \
 	cluster/command/host_list.c cluster/command/host_list.h \
 	cluster/command/load.c cluster/command/load.h \
+	cluster/command/location.c cluster/command/location.h \
 	cluster/command/options.c cluster/command/options.h \
 	cluster/command/pager.c cluster/command/pager.h \
 	cluster/command/probe_uv.c \

@@ -4,7 +4,7 @@
 #define CLUSTER_COMMAND_HISTORY_DESCRIBE_H
 
 #include "cluster/command/describe_json.h"
-#include "cluster/command/history/location.h"
+#include "cluster/command/location.h"
 #include "cluster/command/history/reader.h"
 
 /* Returns "created", "deleted", "modified", "renamed" or "exchanged". */

@@ -13,7 +13,7 @@
 
 #include "cluster/command/options.h"
 #include "cluster/command/revision_argument.h"
-#include "cluster/command/history/location.h"
+#include "cluster/command/location.h"
 #include "cluster/command/history/reader.h"
 
 /* --color; and --color with the options of JSON and --data. They store into a struct invocation. */

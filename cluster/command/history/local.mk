@@ -8,7 +8,6 @@ libcluster_a_SOURCES += \
 	cluster/command/history/describe.c cluster/command/history/describe.h \
 	cluster/command/history/diff_stat.c cluster/command/history/diff_stat.h \
 	cluster/command/history/hunks.c cluster/command/history/hunks.h \
-	cluster/command/history/location.c cluster/command/history/location.h \
 	cluster/command/history/operands.c cluster/command/history/operands.h \
 	cluster/command/history/log_printer.c cluster/command/history/log_printer.h \
 	cluster/command/history/merged_log.c cluster/command/history/merged_log.h \

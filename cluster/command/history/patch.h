@@ -12,7 +12,7 @@
 #ifndef CLUSTER_COMMAND_HISTORY_PATCH_H
 #define CLUSTER_COMMAND_HISTORY_PATCH_H
 
-#include "cluster/command/history/location.h"
+#include "cluster/command/location.h"
 #include "cluster/command/history/reader.h"
 #include "proto/base/limits.h"
 

@@ -9,7 +9,7 @@
 #ifndef CLUSTER_COMMAND_HISTORY_PUBLISH_PLAN_H
 #define CLUSTER_COMMAND_HISTORY_PUBLISH_PLAN_H
 
-#include "cluster/command/history/location.h"
+#include "cluster/command/location.h"
 #include "cluster/command/history/reader.h"
 #include "cluster/command/history/source_tree.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "cluster/command/history/location.h"
+#include "cluster/command/location.h"
 #include "cluster/command/history/reader.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/terminal.h"

@@ -1,4 +1,4 @@
-#include "cluster/command/history/location.h"
+#include "cluster/command/location.h"
 
 #include <limits.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
  * A path need not exist, and neither need the working directory. Symbolic links are followed,
  * except for a last component inside a mount: that link is itself a file with a history.
  */
-#ifndef CLUSTER_COMMAND_HISTORY_LOCATION_H
-#define CLUSTER_COMMAND_HISTORY_LOCATION_H
+#ifndef CLUSTER_COMMAND_LOCATION_H
+#define CLUSTER_COMMAND_LOCATION_H
 
 #include "proto/history.h"
 
