@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/flat_pb.h"
+#include "proto/hook_output.h"
 #include "proto/schema/report.pb-c.h"
 
 #define EXIT_STATUS_MAX 255
@@ -25,7 +26,7 @@ void hook_failure_format(const struct hook_status *failure, struct buf *ret)
     static const char *const beginnings[] = {[HOOK_ON_CHANGE] = "",
                                              [HOOK_PROBE] = "--probe failed: ",
                                              [HOOK_CHECK] = "rejected by --check: "};
-    buf_append_format(ret, "%sexit status %d%s%s", beginnings[failure->command],
+    buf_append_format(ret, "%s" HOOK_EXIT_STATUS "%d%s%s", beginnings[failure->command],
                       failure->exit_status, failure->message[0] ? ": " : "", failure->message);
 }
 

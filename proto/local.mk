@@ -40,6 +40,7 @@ libproto_a_SOURCES = \
 	proto/entry_put.c proto/entry_put.h \
 	proto/entry_width.c \
 	proto/feed.c proto/feed.h proto/flat_pb.c proto/flat_pb.h proto/fleet_range.h \
+	proto/hook_output.c proto/hook_output.h \
 	proto/host_report.h proto/host_report_pb.c \
 	proto/history.c proto/history.h proto/history_pb.c \
 	proto/history_edit.c proto/history_edit.h proto/revision_set.c proto/revision_set.h \

@@ -11,7 +11,7 @@
  *
  * Members limit each feed by these keys (mvcc/history/feed_window.h), and the leader advances the
  * records (cluster/fleet/rollout). Commands only add a record together with its entry in folders,
- * and change policy and request, each guarded by the mod revisions.
+ * change policy and request, and cut texts for a scrub, each guarded by the mod revisions.
  *
  * Invariants
  *   R1  No folder of the list lies in another one.

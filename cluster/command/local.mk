@@ -63,6 +63,7 @@ libcluster_a_SOURCES += \
 	cluster/command/rollout_format.c cluster/command/rollout_format.h \
 	cluster/command/rollout_view.c cluster/command/rollout_view.h \
 	cluster/command/scrub.c cluster/command/scrub.h \
+	cluster/command/scrub_output.c cluster/command/scrub_output.h \
 	cluster/command/scrub_hosts.c cluster/command/scrub_hosts.h \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \

@@ -8,6 +8,7 @@
 #include "cluster/command/repack.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/scrub_hosts.h"
+#include "cluster/command/scrub_output.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
 #include "proto/status.h"
@@ -20,6 +21,7 @@ static const char copies[] =
     "  - removed members, and hosts that were revoked, forgotten or have expired\n"
     "  - conflicts (\"concordfs conflicts\" on each host), and files that are still open\n"
     "  - data folders that rejoin or recover has set aside, and backups\n"
+    "  - the logs of hosts, if --check, --on-change or --probe has printed the secret\n"
     "  - free blocks and snapshots of the disks, swap, and copies on clients\n"
     "Backups that are being saved will fail.\n";
 
@@ -260,15 +262,26 @@ int scrub_run(struct client *client, const char *when, bool is_sure)
         return status;
     kv_rev revision = 0, newest = 0;
     size_t unpacked_count = 0;
+    bool keeps_output = false;
     enum err_code code = warn(client, found.revision, &revision, &newest, &err);
     bool is_now = strcasecmp(when, "now") == 0 || revision == newest;
     if (!code && !is_sure)
         code = confirm(&err);
+    if (!code && is_now)
+        code = scrub_output_remove(client, &revision, &err);
     if (!code)
         code = repack_files(client, is_now, &revision, &unpacked_count, &err);
+    if (!code)
+        code = scrub_output_find(client, revision, &keeps_output, &err);
     if (code)
         return cmd_fail_history("compact", code, &err);
     status = scrub(client, revision, unpacked_count, &pins);
+    if (keeps_output) {
+        fputs("concordfs compact: the output of a host's failed command was NOT erased. Scrub "
+              "again without REVISION, when no rollout runs.\n",
+              stderr);
+        status = CMD_FAILED;
+    }
     buf_release(&pins.array);
     arena_release(&pins.arena);
     return status;

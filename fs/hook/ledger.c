@@ -126,6 +126,8 @@ void ledger_end_scan(struct ledger *ledger)
 
 void ledger_end_run(struct ledger *ledger, const struct hook_status *result)
 {
+    if (ledger->has_stored_output)
+        ledger->file_bytes = 0;
     ledger->result = *result;
     ledger->is_due = false;
     ledger->has_unsaved_success = result->outcome == HOOK_SUCCEEDED;
@@ -214,6 +216,7 @@ static void encode_entry(const struct entry *entry, struct buf *ret)
 
 static void encode_payload(struct ledger *ledger, bool is_whole, struct buf *ret)
 {
+    const char *output = ledger->result.outcome == HOOK_FAILED ? ledger->result.message : "";
     buf_append_u8(ret, FORMAT);
     buf_append_u8(ret, (ledger->is_due ? FLAG_DUE : 0) |
                            (ledger->has_unsaved_success ? FLAG_CLEARS_PENDING : 0));
@@ -221,7 +224,8 @@ static void encode_payload(struct ledger *ledger, bool is_whole, struct buf *ret
     buf_append_u8(ret, (uint8_t)ledger->result.exit_status);
     buf_append_le64(ret, ledger->setup);
     buf_append_le64(ret, (uint64_t)ledger->result.first);
-    append_sized(ret, bytes_of_text(ledger->result.message));
+    append_sized(ret, bytes_of_text(output));
+    ledger->has_stored_output = output[0] || (ledger->has_stored_output && !is_whole);
     for (struct list *link; (link = list_pop_front(&ledger->unsaved));)
         if (!is_whole)
             encode_entry(container_of(link, struct entry, unsaved), ret);
@@ -279,6 +283,7 @@ static bool decode_frame(struct ledger *ledger, struct cursor *file, uint64_t *r
     ledger->result.first = (kv_rev)cursor_le64(&payload);
     char *message = bytes_to_text(take_sized(&payload));
     snprintf(ledger->result.message, sizeof ledger->result.message, "%s", message);
+    ledger->has_stored_output |= message[0] != '\0';
     free(message);
     if (flags & FLAG_CLEARS_PENDING)
         clear_pending(ledger);

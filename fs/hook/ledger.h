@@ -3,7 +3,8 @@
  *
  * Its file is a sequence of frames with checksums. A frame has the result and the entries that have
  * changed, so a save costs as much as its changes. The file is replaced when most of it is
- * obsolete.
+ * obsolete. Output may quote a secret, so only that of a failure is stored, and the result of the
+ * next run then replaces the file.
  *
  *     frame   = size (le64), crc32c (le32), payload
  *     payload = format, flags, outcome, exit status (a byte each), setup, revision (le64 each),
@@ -30,6 +31,7 @@ struct ledger {
     uint64_t scan;
     size_t live_bytes, file_bytes; /* file_bytes 0: the file has to be replaced */
     bool has_unsaved_success;
+    bool has_stored_output; /* in any frame of the file */
 };
 
 /* Reads the content of the file, which may be empty or damaged: then a run is due. setup identifies

@@ -57,8 +57,9 @@ static void write_status(void *context, const struct status_writer *to)
     status_write_number(to, "keys", status.key_count);
 }
 
-static void append_status(struct mount *mount, struct buf *ret)
+static void append_status(struct mount *mount, uid_t uid, struct buf *ret)
 {
+    (void)uid;
     write_status(mount, &(struct status_writer){.text = ret});
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cluster/command/supervisor.h"
 #include "cluster/platform/client_folder.h"
@@ -83,9 +84,8 @@ static struct gate_state state_of(const struct client_mount *self)
 
 /* ---- status and socket ---- */
 
-static void write_status(void *context, const struct status_writer *to)
+static void write_status_for(struct client_mount *self, uid_t uid, const struct status_writer *to)
 {
-    struct client_mount *self = self_of(context);
     struct gate_state state = state_of(self);
     client_status_write(
         to, &(struct client_status){.data_path = self->folder.path,
@@ -95,12 +95,19 @@ static void write_status(void *context, const struct status_writer *to)
                                     .mount_problem = mount_problem(&self->mount),
                                     .feeder = self->feeder,
                                     .hook = self->mount.hook,
+                                    .shows_output = uid == 0 || uid == geteuid(),
                                     .refusal = self->refusal.code ? self->refusal.text : NULL});
 }
 
-static void append_status(struct mount *mount, struct buf *ret)
+/* Only root and the daemon's user can use the socket. */
+static void write_status(void *context, const struct status_writer *to)
 {
-    write_status(mount, &(struct status_writer){.text = ret});
+    write_status_for(self_of(context), 0, to);
+}
+
+static void append_status(struct mount *mount, uid_t uid, struct buf *ret)
+{
+    write_status_for(self_of(mount), uid, &(struct status_writer){.text = ret});
 }
 
 static enum err_code act(void *context, const struct socket_mount *request, struct buf *ret,

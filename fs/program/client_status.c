@@ -83,6 +83,8 @@ static void write_commands(const struct status_writer *to, const struct client_s
     struct hook_status check = status->state->rejection, hook;
     check.is_running |= status->state->is_checking;
     hook_status_get(status->hook, &hook);
+    if (!status->shows_output)
+        check.message[0] = hook.message[0] = '\0';
     if (status->options->check)
         write_command(to, HOOK_CHECK, &check);
     if (status->hook && status->options->on_change)

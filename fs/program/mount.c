@@ -100,9 +100,9 @@ static void say_for_fs(struct fs_loop *loop, enum log_level level, const char *l
     mount_say(mount_of(loop), level, line);
 }
 
-static void write_status(struct fs_loop *loop, struct buf *ret)
+static void write_status(struct fs_loop *loop, uid_t uid, struct buf *ret)
 {
-    mount_of(loop)->owner->status(mount_of(loop), ret);
+    mount_of(loop)->owner->status(mount_of(loop), uid, ret);
 }
 
 static void write_more_status(struct fs_loop *loop, uid_t uid, struct buf *ret)

@@ -30,8 +30,8 @@ struct mount_owner {
     void (*stopped)(struct mount *mount);
     /* The status of --on-change, or mount_problem, has changed. */
     void (*hook_changed)(struct mount *mount);
-    /* Appends the first part of .fs/status. NULL: the status of the kv. */
-    void (*status)(struct mount *mount, struct buf *ret);
+    /* Appends the first part of .fs/status for a user. NULL: the status of the kv. */
+    void (*status)(struct mount *mount, uid_t uid, struct buf *ret);
     /* Returns true while it is handing its leadership over, before an upgrade. May be NULL. */
     bool (*resigns)(struct mount *mount);
     /* Repeats a failed --check, or returns false. May be NULL. */

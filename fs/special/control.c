@@ -45,7 +45,7 @@ static void status_text(struct fs *fs, uid_t uid, struct buf *ret)
     struct kv_status status;
     kv_status_get(fs->kv, &status);
     if (fs->loop->status)
-        fs->loop->status(fs->loop, ret);
+        fs->loop->status(fs->loop, uid, ret);
     else
         status_format(ret, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
     buf_append_format(ret, "mount: %s, reads %s, prefix \"%s\"\n", fs->options.mountpoint,

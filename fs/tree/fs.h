@@ -71,8 +71,8 @@ struct fs_loop {
     void (*post)(struct fs_loop *loop, struct fs_job *job);
     /* A line for the operator; NULL: nobody reads it. */
     void (*say)(struct fs_loop *loop, enum log_level level, const char *line);
-    /* Appends the first part of .fs/status; NULL: the status of the kv. */
-    void (*status)(struct fs_loop *loop, struct buf *ret);
+    /* Appends the first part of .fs/status for a user; NULL: the status of the kv. */
+    void (*status)(struct fs_loop *loop, uid_t uid, struct buf *ret);
     /* Appends its last part, as far as that user may know it; may be NULL. */
     void (*more_status)(struct fs_loop *loop, uid_t uid, struct buf *ret);
     /* Another host has created, removed or replaced the name at key; the kernel does not know yet.

@@ -33,7 +33,7 @@ remove() {
 
 echo kept >"$app/conf"
 join plain
-join checked --check 'echo >>"$work/runs"; test ! -e "$CONCORDFS_CANDIDATE/bad"'
+join checked --check 'echo >>"$work/runs"; ! cat "$CONCORDFS_CANDIDATE/bad"'
 join away
 
 # A host that is away is named, and cleans itself. So does one that has only stayed in history.
@@ -67,8 +67,11 @@ ends 0 concordfs host revoke away
 
 # A host keeps the state that its check has last accepted.
 leak second-secret
-touch "$app/bad"
+echo quoted >"$app/bad"
 ends 1 concordfs wait --timeout "${WAIT_S}s"
+alarm_for() { (cd "$checked" && setpriv --reuid "$1" sed -n 's/^alarm: the --check .* revision [0-9]*/failed/p' .fs/status); }
+is "the alarm for root" "$(alarm_for 0)" "failed: quoted"
+is "the alarm for another user" "$(alarm_for 33)" failed
 remove
 scrub
 says "NOT cleaned (--check keeps.*): checked$"

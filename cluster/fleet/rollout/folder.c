@@ -8,6 +8,7 @@
 #include "cluster/fleet/rollout/steps.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/hook_output.h"
 
 #define RETRY_MS 500
 #define PROGRESS_PAUSE_MS 1000
@@ -162,8 +163,12 @@ static void add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
         result->cause[0] = '\0';
     record->confirmed_total += outcome < ROLLOUT_UNDONE;
     record->failed_total += outcome >= ROLLOUT_UNDONE;
-    buf_append_format(&work->folder->announcement, "the rollout of revision %" PRId64 " %s%s",
-                      record->target, texts[outcome], result->cause);
+    /* No scrub reaches the log, so it gets no output of commands. */
+    struct bytes cause = hook_output_omit(bytes_of_text(result->cause));
+    bool lacks_undo_error = result->cause[cause.size] && work->folder->undo == UNDO_IMPOSSIBLE;
+    buf_append_format(&work->folder->announcement, "the rollout of revision %" PRId64 " %s%.*s%s",
+                      record->target, texts[outcome], (int)cause.size, result->cause,
+                      lacks_undo_error ? work->folder->undo_error : "");
 }
 
 static void enter_idle(struct work *work)

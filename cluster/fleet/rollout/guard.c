@@ -7,6 +7,7 @@
 #include "cluster/fleet/rollout/rollback.h"
 #include "cluster/fleet/rollout/task.h"
 #include "proto/base/mem.h"
+#include "proto/hook_output.h"
 #include "proto/rollout.h"
 
 #define NOT_JUDGED INT64_MIN
@@ -43,7 +44,7 @@ static struct rollout_guard *guard_of(struct list *link)
 static void announce(const struct rollout_guard *guard, const char *outcome)
 {
     struct buf line = {0};
-    buf_append(&line, buf_bytes(&guard->message));
+    buf_append(&line, hook_output_omit(buf_bytes(&guard->message)));
     buf_append_format(&line, "; %s", outcome);
     rollouts_announce(guard->options, guard->folder, buf_bytes(&line));
     buf_release(&line);

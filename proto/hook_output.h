@@ -1,0 +1,20 @@
+/* Removes the output of a host's command from a text that contains hook_failure_format
+ * (host_report.h). The output may quote a secret. Its end is not marked, so the text is cut after
+ * the first exit status that has output.
+ *
+ * Pure.
+ */
+#ifndef PROTO_HOOK_OUTPUT_H
+#define PROTO_HOOK_OUTPUT_H
+
+#include "proto/base/bytes.h"
+
+/* Precedes the number. It is part of stored texts. */
+#define HOOK_EXIT_STATUS "exit status "
+
+/* Returns the part of text before the output. */
+struct bytes hook_output_omit(struct bytes text);
+/* Shortens text to that part. Returns true if it had output. */
+bool hook_output_cut(char *text);
+
+#endif
