@@ -113,6 +113,8 @@ TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
 dist_check_SCRIPTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
 TESTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
+dist_check_SCRIPTS += tests/script/harmless-refusals
+TESTS += tests/script/harmless-refusals
 dist_check_SCRIPTS += tests/script/typed tests/script/frozen
 TESTS += tests/script/typed tests/script/frozen
 dist_check_SCRIPTS += tests/script/local-join tests/script/etcd-rules tests/script/etcd-members tests/mount/49-client-keys.sh

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cluster/command/ambiguity.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "proto/base/limits.h"
@@ -234,12 +235,21 @@ static int del_run(struct del *del)
     return cmd_finish("del", del->deleted ? CMD_OK : CMD_NOT_FOUND);
 }
 
+static int confirm_all_keys(void)
+{
+    struct err err = {0};
+    enum err_code code = ambiguity_confirm("del", &err, "an empty KEY means all keys; for all files, write --prefix /");
+    return code ? cmd_fail("del", code, &err) : CMD_OK;
+}
+
 static int del_main(void *state, struct command_line *line)
 {
     struct del *del = state;
     int status = cmd_parse_keys("del", del->keys, line->count, line->words, &del->key, &del->end);
     if (status == CMD_OK)
         status = flags_complete(&del->flags, line);
+    if (status == CMD_OK && !line->words[0][0] && (del->keys.is_prefix || del->keys.is_from_key))
+        status = confirm_all_keys();
     if (status == CMD_OK)
         status = del_run(del);
     buf_release(&del->end);

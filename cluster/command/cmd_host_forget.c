@@ -1,6 +1,8 @@
 /* concordfs host forget: removes absent hosts now, as cluster/fleet/expiry.h does after 30 days. */
+#include <inttypes.h>
 #include <stdio.h>
 
+#include "cluster/command/ambiguity.h"
 #include "cluster/command/cmd_host.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
@@ -87,6 +89,18 @@ static enum err_code forget_absent(struct host_admin *admin, const struct survey
     return ERR_OK;
 }
 
+static enum err_code confirm_unit(struct bytes absent, uint64_t least_s, struct err *err)
+{
+    uint64_t ms;
+    if (least_s == 0 || units_ms(absent, 0, &ms))
+        return ERR_OK;
+    return ambiguity_confirm(
+        "host", err,
+        "--absent lacks a unit, and means %" PRIu64
+        " seconds; a forgotten host needs an invitation to return. Write a time such as 7d or 90s",
+        least_s);
+}
+
 int cmd_host_forget(struct host_admin *admin)
 {
     struct bytes absent = admin->absent ? bytes_of_text(admin->absent) : BYTES_EMPTY;
@@ -97,7 +111,9 @@ int cmd_host_forget(struct host_admin *admin)
     if (admin->absent && (!units_whole_time(absent, 1000, &least_s) || least_s > ABSENCE_MAX_S))
         return cmd_usage("host", "--absent takes a time from 0 to 100y, such as 7d, not \"%s\"%s",
                          admin->absent, units_time_hint(absent));
-    enum err_code code = host_admin_survey(admin, &survey);
+    enum err_code code = confirm_unit(absent, least_s, &admin->err);
+    if (!code)
+        code = host_admin_survey(admin, &survey);
     if (!code)
         code = admin->word ? forget_one(admin, survey)
                            : forget_absent(admin, survey, (int64_t)least_s * 1000);

@@ -154,13 +154,19 @@ static enum err_code find_name(const struct place *place, const char *word, char
                                   : err_set(err, ERR_NOT_FOUND, "no such conflict: \"%s\"", word);
 }
 
-static enum err_code drop(const struct place *place, const char *word, struct err *err)
+/* Drops nothing unless all words name a conflict. */
+static enum err_code drop(const struct place *place, char **words, int count, struct err *err)
 {
-    char *name;
-    enum err_code code = find_name(place, word, &name, err);
-    if (code == ERR_OK)
-        code = conflict_store_remove(place->folder, name, err);
-    free(name);
+    char **names = (char **)mem_xzalloc((size_t)count * sizeof *names);
+    enum err_code code = ERR_OK;
+    for (int i = 0; i < count && code == ERR_OK; i++)
+        code = find_name(place, words[i], &names[i], err);
+    for (int i = 0; i < count; i++) {
+        if (code == ERR_OK)
+            code = conflict_store_remove(place->folder, names[i], err);
+        free(names[i]);
+    }
+    free((void *)names);
     return code;
 }
 
@@ -321,8 +327,8 @@ static int run(void *state, struct command_line *line)
         code = list(&place, &err);
     else if (code == ERR_OK && restores)
         code = restore(&place, choices->force, words[0], words[1], &err);
-    for (int i = 0; drops && code == ERR_OK && i < count; i++)
-        code = drop(&place, words[i], &err);
+    else if (code == ERR_OK && drops)
+        code = drop(&place, words, count, &err);
     if (!lists && place.data)
         tell_mount(&place);
     place_release(&place);

@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/command/ambiguity.h"
 #include "cluster/command/child.h"
+#include "cluster/command/history/path_slips.h"
 #include "cluster/platform/path.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
@@ -195,11 +197,42 @@ static enum err_code open_source(struct publish_command *command, struct err *er
 
 /* ---- publishing ---- */
 
+static bool deletes_folder_of(const struct history_difference *difference, struct bytes parent)
+{
+    struct bytes name = bytes_skip(difference->key, parent.size + 1);
+    return difference->is_directory && !difference->after.exists && name.size &&
+           !memchr(name.data, '/', name.size);
+}
+
+/* With an empty variable, "/app/$SITE" or "build/$SITE/" names the parent of the intended folder.
+ * Such spellings are common, so they count only if a whole folder of DIR would be deleted. */
+static enum err_code confirm_names(struct publish_command *command, struct err *err)
+{
+    const struct invocation *invocation = &command->invocation;
+    const struct change_list *changes = &command->plan.changes;
+    const char *source = invocation->words[0], *target = invocation->words[1];
+    bool may_lack_name =
+        strstr(source, "//") || strstr(target, "//") || target[strlen(target) - 1] == '/';
+    size_t count = 0;
+    if (!may_lack_name || command->is_dry_run || command->is_forced)
+        return ERR_OK;
+    for (size_t i = 0; i < changes->count; i++)
+        count += deletes_folder_of(&changes->items[i].difference, invocation->location.scope.key);
+    if (count == 0)
+        return ERR_OK;
+    return ambiguity_confirm("publish", err,
+                             "this deletes %zu folder%s of \"%s\", and a name may be missing after "
+                             "a slash; if not, omit that slash or use --force",
+                             count, count == 1 ? "" : "s", target);
+}
+
 static enum err_code attempt(struct publish_command *command, bool *ret_may_repeat, struct err *err)
 {
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    if (!code)
+        code = confirm_names(command, err);
     if (!code)
         code = publish_policy_check(&command->invocation, &command->policy, plan,
                                     command->wait.rolls_back, err);
@@ -343,6 +376,8 @@ static int run(struct publish_command *command)
     int status = check_usage(command);
     if (status == CMD_OK)
         status = invocation_open(invocation, invocation->words[1]);
+    if (status == CMD_OK)
+        status = path_slips_check_key(invocation);
     if (status != CMD_OK)
         return status;
     if (invocation->data)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "cluster/command/history/path_slips.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/change_log.h"
 #include "cluster/command/history/commands.h"
@@ -359,6 +360,8 @@ static int run(struct restore_command *command)
         status = check_order(command);
     if (status == CMD_OK)
         status = revision_argument_check("restore", "WHEN", invocation->words[0], 1);
+    if (status == CMD_OK && !command->is_dry_run)
+        status = path_slips_confirm(invocation, invocation->words + 1, count);
     if (status == CMD_OK)
         status = operands_reduce_paths(invocation, invocation->words + 1, &count);
     return status == CMD_OK ? restore_paths(command, invocation->words + 1, count) : status;

@@ -3,6 +3,7 @@
 
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
+#include "cluster/command/history/path_slips.h"
 #include "cluster/command/publisher_join.h"
 #include "cluster/command/history/rollout_admin.h"
 #include "cluster/command/rollout_format.h"
@@ -231,6 +232,8 @@ static int run(struct rollout_command *command, const struct action *action)
         return cmd_usage("rollout", "DIR is missing");
     int result = invocation->word_count ? invocation_open(invocation, invocation->words[0])
                                         : invocation_open_anywhere(invocation);
+    if (result == CMD_OK && action->run == set)
+        result = path_slips_check_key(invocation);
     if (result != CMD_OK)
         return result;
     rollout_folder_of_scope(&invocation->location.scope, &command->folder);

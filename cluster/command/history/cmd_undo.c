@@ -8,6 +8,7 @@
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
+#include "cluster/command/history/path_slips.h"
 #include "cluster/command/history/restore_risks.h"
 #include "cluster/command/history/undo.h"
 #include "cluster/command/history/undo_advice.h"
@@ -138,6 +139,8 @@ static int open_arguments(struct undo_command *command)
     int first = 0, status = read_revisions(command, &first);
     int count = invocation->word_count - first;
     char **paths = invocation->words + first;
+    if (status == CMD_OK && !command->is_dry_run)
+        status = path_slips_confirm(invocation, paths, count);
     if (status == CMD_OK)
         status = operands_reduce_paths(invocation, paths, &count);
     if (status != CMD_OK)

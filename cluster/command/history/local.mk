@@ -22,6 +22,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/undo_notices.c cluster/command/history/undo_notices.h \
 	cluster/command/history/source_tree.c cluster/command/history/source_tree.h \
 	cluster/command/history/publish_policy.c cluster/command/history/publish_policy.h \
+	cluster/command/history/path_slips.c cluster/command/history/path_slips.h \
 	cluster/command/history/publish_plan.c cluster/command/history/publish_plan.h \
 	cluster/command/history/publish_rollback.c cluster/command/history/publish_rollback.h \
 	cluster/command/history/publish_successors.c cluster/command/history/publish_successors.h \

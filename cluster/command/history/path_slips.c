@@ -1,0 +1,66 @@
+#include "cluster/command/history/path_slips.h"
+
+#include "cluster/command/ambiguity.h"
+
+int path_slips_confirm(const struct invocation *invocation, char *const *paths, int count)
+{
+    bool are_keys = invocation->data || invocation->join;
+    struct err err = {0};
+    enum err_code code = ERR_OK;
+    for (int i = 0; i < count && !code; i++) {
+        if (are_keys && !paths[i][0])
+            code = ambiguity_confirm(invocation->command, &err,
+                                     "an empty PATH means all keys; for all files, write \"/\"");
+        else if (!are_keys && strstr(paths[i], "//"))
+            code = ambiguity_confirm(invocation->command, &err,
+                                     "a name may be missing in \"%s\"; if not, write one slash",
+                                     paths[i]);
+    }
+    return code ? cmd_fail(invocation->command, code, &err) : CMD_OK;
+}
+
+/* Returns key up to the end of its last component that is empty, "." or "..", or else nothing. */
+static struct bytes find_odd_folder(struct bytes key)
+{
+    struct bytes folder = BYTES_EMPTY;
+    for (size_t start = 0, end = 0; end <= key.size; end++) {
+        if (end < key.size && key.data[end] != '/')
+            continue;
+        if (end && bytes_starts_with(BYTES_LITERAL(".."), bytes_of(key.data + start, end - start)))
+            folder = bytes_of(key.data, end);
+        start = end + 1;
+    }
+    return folder;
+}
+
+/* A publishing credential may list a scope, but not use reader_exists. */
+static enum err_code has_entries(struct client *client, struct history_scope scope, bool *ret,
+                                 struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_DIFF, .scope = scope, .limit = 1};
+    enum err_code code = client_query_history(client, &query, &result, err);
+    if (!code)
+        *ret = result.count || result.more;
+    return code;
+}
+
+int path_slips_check_key(struct invocation *invocation)
+{
+    const struct location *location = &invocation->location;
+    struct history_scope odd = {HISTORY_TREE, find_odd_folder(location->scope.key)};
+    struct err err = {0};
+    bool exists = false;
+    if (location->path || !odd.key.size)
+        return CMD_OK;
+    enum err_code code = has_entries(&invocation->client, odd, &exists, &err);
+    if (code == ERR_DENIED) /* the folder is above the prefix of the credential */
+        code = has_entries(&invocation->client, location->scope, &exists, &err);
+    if (code)
+        return cmd_fail_reading(invocation->command, code, &err);
+    invocation_warn(invocation, buf_bytes(&location->key),
+                    exists ? "is a key, in which \"//\", \".\" and \"..\" are folders of their own"
+                           : "is a key, in which \"//\", \".\" or \"..\" would make a folder of "
+                             "its own; write it without them");
+    return exists ? CMD_OK : CMD_FAILED;
+}
