@@ -163,6 +163,7 @@ libcluster_a_SOURCES += \
 	cluster/member/node_open.c \
 	cluster/member/node_turn.c \
 	cluster/member/removal.c cluster/member/removal.h \
+	cluster/member/level_pin.c cluster/member/level_pin.h \
 	cluster/member/ticks.c cluster/member/ticks.h \
 	cluster/member/trust.c cluster/member/trust.h \
 	cluster/member/upgrade.c cluster/member/upgrade.h

@@ -172,6 +172,7 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS)
 	@for old in $(OLD_CONCORDFS); do \
 	  echo "== upgrade from $$old"; \
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $$old && \
+	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/downgrade $$old && \
 	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
 	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old || exit 1; \
 	done

@@ -1,5 +1,6 @@
 /* What others ask of a member: see node.h. */
 #include "cluster/member/node_internal.h"
+#include "cluster/member/level_pin.h"
 #include "cluster/membership/mark.h"
 
 /* ---- looking in ---- */
@@ -73,12 +74,25 @@ void node_transfer_leader(struct node *node, raft_id to)
     common_wake(common);
 }
 
+/* A recovered store still has its old membership, and its level may be pinned. A restored one has none. */
+static unsigned first_level(struct store *store)
+{
+    struct membership old = {0};
+    struct buf encoded = {0};
+    unsigned level = store_applied(store) ? LEVEL_KNOWN : LEVEL_FIRST;
+    store_configuration(store, &encoded);
+    if (membership_decode(buf_bytes(&encoded), &old, NULL) == ERR_OK && old.level >= LEVEL_MOUNTS)
+        level = level_pin_limit(store, old.level, LEVEL_KNOWN);
+    membership_release(&old);
+    buf_release(&encoded);
+    return level;
+}
+
 static void first_membership(const struct membership_member *members, size_t count, raft_index index,
-                             enum encryption encryption, struct membership *ret)
+                             unsigned level, enum encryption encryption, struct membership *ret)
 {
     struct raft_conf_state configuration = {0};
-    struct membership_context context = {.count = count, .level = index > 1 ? LEVEL_KNOWN : LEVEL_FIRST,
-                                         .encryption = encryption};
+    struct membership_context context = {.count = count, .level = level, .encryption = encryption};
     for (size_t i = 0; i < count; i++) {
         context.members[i] = members[i];
         CHECK(raft_id_set_add(&configuration.voters, members[i].id));
@@ -94,7 +108,7 @@ enum err_code node_bootstrap(struct store *store, struct wal *wal,
     struct buf encoded = {0};
     struct entry entry = {
         .term = store_applied_term(store) + 1, .index = store_applied(store) + 1, .type = ENTRY_CONF_CHANGE_V2};
-    first_membership(members, count, entry.index, encryption, &membership);
+    first_membership(members, count, entry.index, first_level(store), encryption, &membership);
     membership_encode(&membership, &encoded);
     store_begin(store);
     enum err_code code = store_apply_configuration(store, &entry, buf_bytes(&encoded), err);

@@ -1,5 +1,6 @@
 #include "cluster/member/upgrade.h"
 
+#include "cluster/member/level_pin.h"
 #include "proto/level.h"
 
 #define RAISE_AGAIN_NS (500 * NS_PER_MS)
@@ -24,19 +25,42 @@ static unsigned told_by_all(const struct common *common)
     return lowest;
 }
 
-static bool is_to_raise(const struct common *common)
+/* The store has the current setting once it has applied an entry of this leader's term. */
+static bool has_current_store(const struct common *common)
 {
-    return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) &&
-           !common->stopping && common->membership.level < common->level &&
-           told_by_all(common) > common->membership.level;
+    return !common_store_is_held(common) &&
+           store_applied_term(common->store) == raft_current_term(common->raft);
 }
 
-/* Proposes an update of this member that changes nothing but the level. */
+static bool is_to_raise(const struct upgrade *upgrade)
+{
+    const struct common *common = upgrade->common;
+    bool may_raise = raft_role(common->raft) == RAFT_LEADER && !common->stopping &&
+                     common->membership.level < common->level &&
+                     told_by_all(common) > common->membership.level;
+    return may_raise && has_current_store(common) &&
+           store_revision(common->store) != upgrade->pinned_at;
+}
+
+/* Proposes an update of this member that changes nothing but the level, unless that is pinned. */
 static void raise_level(struct upgrade *upgrade)
 {
     struct common *common = upgrade->common;
-    struct membership_context context = {.level = told_by_all(common)};
-    common_update_membership(common, common->identity.member_id, &context);
+    unsigned current = common->membership.level, supported = told_by_all(common);
+    kv_rev revision = store_revision(common->store);
+    if (supported <= current) /* a member has just become silent */
+        return;
+    struct membership_context context = {.level =
+                                             level_pin_limit(common->store, current, supported)};
+    bool is_pinned = context.level == current;
+    if (!is_pinned)
+        common_update_membership(common, common->identity.member_id, &context);
+    else if (!upgrade->pinned_at)
+        common_say(common, LOG_LEVEL_NOTICE,
+                   "the feature level is pinned at %u; \"concordfs del " LEVEL_PIN_KEY
+                   "\" lets it rise to %u",
+                   current, supported);
+    upgrade->pinned_at = is_pinned ? revision : 0;
     upgrade->again_ns = common_now(common) + RAISE_AGAIN_NS;
 }
 
@@ -98,7 +122,7 @@ static bool end(void *part)
 {
     struct upgrade *upgrade = part;
     struct common *common = upgrade->common;
-    if (common->phase_ns >= upgrade->again_ns && is_to_raise(common))
+    if (common->phase_ns >= upgrade->again_ns && is_to_raise(upgrade))
         raise_level(upgrade);
     if (is_to_keep(upgrade))
         keep_level(upgrade);
@@ -108,7 +132,7 @@ static bool end(void *part)
 static int64_t next_wake_ns(const void *part)
 {
     const struct upgrade *upgrade = part;
-    int64_t next = is_to_raise(upgrade->common) ? upgrade->again_ns : INT64_MAX;
+    int64_t next = is_to_raise(upgrade) ? upgrade->again_ns : INT64_MAX;
     return upgrade->proposer->awaits_level && upgrade->await_end_ns < next ? upgrade->await_end_ns
                                                                            : next;
 }

@@ -4,7 +4,8 @@
  * therefore reports its new level, and a downgraded member its old one. The leader proposes the
  * lowest reported level as a membership change, which takes effect only if the membership is still
  * the one that it was based on. An unreachable member prevents the increase. A reserved slot does
- * not, because the data folder that fills it is checked when it joins.
+ * not, because the data folder that fills it is checked when it joins. The operator can set
+ * a limit (level_pin.h).
  *
  * This member makes the level durable in its tables before it uses the new rules in its own
  * entries. The first release reads the tables at startup and rejects them, whereas it would skip
@@ -27,6 +28,7 @@ struct upgrade {
     struct proposer *proposer; /* gets the level when it is durable */
 
     int64_t again_ns;      /* the change is proposed again then: it may be lost, or refused */
+    kv_rev pinned_at;      /* the revision at which the setting prevented a rise; 0: it did not */
     int64_t await_end_ns;  /* 0: reads have not waited for the first level */
     struct worker_job job; /* a checkpoint */
     bool in_flight;

@@ -1,6 +1,7 @@
 /* One member whose program is replaced by a newer one, and the times of files while its clock is
  * corrected. What several members of different versions do is in test_forming.c,
  * tests/script/upgrade and the simulator. */
+#include "cluster/member/level_pin.h"
 #include "proto/level.h"
 #include "tests/unit/cluster/node_fixture.h"
 
@@ -45,6 +46,40 @@ static void a_member_that_is_alone_raises_its_level_at_once(void **state)
     assert_value(fixture, "/a", "1");
     kill_and_start(fixture, LEVEL_KNOWN);
     assert_int_equal(level_of(fixture), LEVEL_KNOWN);
+}
+
+static void pin_level(struct fixture *fixture, const char *value)
+{
+    struct kv_op put = {
+        .kind = KV_OP_PUT,
+        .put = {.key = BYTES_LITERAL(LEVEL_PIN_KEY), .value = bytes_of_text(value)}};
+    struct call call = {.request = {.kind = KV_TXN, .privileged = true, .done = on_done}};
+    call.request.txn = (struct kv_txn){.success = &put, .success_count = 1};
+    kv_submit(node_kv(fixture->node), &call.request);
+    settle(fixture);
+    assert_ok(call.code);
+    kv_request_release(&call.request);
+}
+
+/* After each kill, the setting is only in the log. */
+static void the_level_rises_only_up_to_its_pin(void **state)
+{
+    static const struct {
+        const char *value;
+        unsigned level;
+    } steps[] = {{"0", 0},
+                 {"4\n", 4},
+                 {"five", 4},
+                 {"", 4},
+                 {"2", 4},
+                 {"5", 5},
+                 {"4294967296", LEVEL_KNOWN}};
+    struct fixture *fixture = *state;
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
+        pin_level(fixture, steps[i].value);
+        kill_and_start(fixture, LEVEL_KNOWN);
+        assert_int_equal(level_of(fixture), steps[i].level);
+    }
 }
 
 /* The level is in the tables before an entry uses it: what is lost by a kill does not bring the old
@@ -110,6 +145,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         MEMBER(a_member_that_is_alone_raises_its_level_at_once),
+        MEMBER(the_level_rises_only_up_to_its_pin),
         MEMBER(a_program_that_is_too_old_is_refused),
         MEMBER(files_have_the_right_time_once_the_clock_has),
         MEMBER(times_grow_while_clocks_are_nearly_right),

@@ -1,0 +1,19 @@
+/* The setting that limits the feature level, so that an upgrade can be tried and taken back.
+ *
+ * Its key is not below KV_CONFIG_PREFIX, because it must be stored before the upgrade: every
+ * release refuses a setting that it does not know, but accepts this key. For the same reason, the
+ * value is not validated when it is written. The setting affects only what a leader proposes, and
+ * never how an entry is applied.
+ */
+#ifndef CLUSTER_LEVEL_PIN_H
+#define CLUSTER_LEVEL_PIN_H
+
+#include "mvcc/store/store.h"
+
+#define LEVEL_PIN_KEY KV_PIN_PREFIX "level"
+
+/* Returns the highest level from current to wanted that the setting in store allows. If the setting
+ * cannot be read or is not a number, that is current, because a rise cannot be undone. */
+unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted);
+
+#endif
