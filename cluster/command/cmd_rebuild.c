@@ -5,7 +5,9 @@
 #include "cluster/command/options.h"
 #include "cluster/command/repair.h"
 #include "cluster/command/terminal.h"
+#include "cluster/membership/mark.h"
 #include "mvcc/home/home.h"
+#include "wal/recover.h"
 
 static const char help[] =
     "usage: concordfs rebuild [--keep] [--data DIR]\n"
@@ -17,7 +19,7 @@ static const char help[] =
     "\n"
     OPTIONS_HELP
     "\n"
-    "A cluster of one member has no other copy: its next start reports this and keeps the old store.\n"
+    "It is refused if the log is damaged, or if the cluster has no other member.\n"
     "\n"
     "Examples:\n"
     "  concordfs rebuild --data /var/lib/concordfs && concordfs mount /cfg\n"
@@ -35,6 +37,22 @@ static const struct option_row options[] = {
     OPTION_DATA(struct choices, data, "the member's data folder"),
     {0},
 };
+
+/* Checks that the next start can fetch a store. */
+static enum err_code check_log(const struct datadir *folder, struct err *err)
+{
+    struct recover read;
+    enum err_code code = recover_read_any(&read, folder->disk, DATADIR_WAL, err);
+    if (code != ERR_OK)
+        return err_wrap(err, ERR_INVALID, "the store is kept, because the log cannot be read (see \"concordfs rejoin\")");
+    const struct wal_recovery log = {.mark = read.replay.mark, .state = read.replay.state,
+                                     .entries = read.replay.entries, .entry_count = read.replay.count};
+    if (!membership_mark_has_peers(&log, folder->identity.member_id))
+        code = err_set(err, ERR_INVALID, "only \"%s\" has this data: there is nobody to fetch it from, and the store is kept",
+                       folder->identity.name);
+    recover_release(&read);
+    return code;
+}
 
 static enum err_code judge(const struct datadir *folder, enum home_verdict verdict,
                            struct err *err)
@@ -66,6 +84,8 @@ static int run(void *state, struct command_line *line)
     enum err_code code = repair_open(choices->data, &folder, &err);
     if (code == ERR_OK)
         code = repair_become_owner(&folder, &err);
+    if (code == ERR_OK && verdict == HOME_TO_FETCH)
+        code = check_log(&folder, &err);
     if (code == ERR_OK)
         code = judge(&folder, verdict, &err);
     if (code == ERR_OK)

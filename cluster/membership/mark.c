@@ -1,5 +1,8 @@
 #include "cluster/membership/mark.h"
 
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
 /* The wire form is protobuf's (schema/member.proto), through proto/base/wire.h. */
 #include "proto/base/wire.h"
 #include "wal/wal.h"
@@ -48,4 +51,27 @@ void membership_mark_replay(const struct wal_recovery *log, struct membership *r
         return;
     for (size_t i = 0; i < log->entry_count && log->entries[i].index <= log->state.commit; i++)
         replay(ret, &log->entries[i]);
+}
+
+bool membership_mark_configuration(const struct wal_recovery *log, struct raft_conf_state *ret)
+{
+    struct membership *logged = mem_xzalloc(sizeof *logged);
+    membership_mark_replay(log, logged);
+    *ret = logged->configuration;
+    bool is_known = logged->count || !log->mark.index ||
+                    raft_conf_state_decode(blob_bytes(log->mark.configuration), ret) == ERR_OK;
+    membership_release(logged);
+    free(logged);
+    return is_known;
+}
+
+bool membership_mark_has_peers(const struct wal_recovery *log, raft_id self)
+{
+    struct raft_conf_state configuration;
+    if (!membership_mark_configuration(log, &configuration))
+        return false;
+    bool is_member = raft_id_set_contains(&configuration.voters, self) ||
+                     raft_id_set_contains(&configuration.learners, self);
+    return !log->mark.index ||
+           configuration.voters.count + configuration.learners.count > (size_t)is_member;
 }

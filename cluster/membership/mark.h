@@ -16,5 +16,11 @@ void membership_mark_encode(const struct membership *membership, struct buf *ret
 /* Computes the membership at the log's commit index, from its mark and the changes after that.
  * ret is released first, and stays empty if the mark has no membership. */
 void membership_mark_replay(const struct wal_recovery *log, struct membership *ret);
+/* Computes the voters and learners at the log's commit index, or at the mark if that has no
+ * membership. Returns false if the mark cannot be decoded. */
+bool membership_mark_configuration(const struct wal_recovery *log, struct raft_conf_state *ret);
+/* Returns true if that configuration has a member other than self, or if the log has no mark yet,
+ * as that of a joining member. */
+bool membership_mark_has_peers(const struct wal_recovery *log, raft_id self);
 
 #endif

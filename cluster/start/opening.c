@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/member/storage/transfer.h"
+#include "cluster/membership/mark.h"
 #include "mvcc/home/restore.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -117,10 +118,8 @@ int64_t opening_next_wake_ns(const struct opening *opening)
 /* With a log that knows of others a store is not the only one. */
 static bool may_be_fetched(const struct opening *opening, const struct wal_recovery *recovery)
 {
-    struct raft_conf_state configuration;
-    return recovery && recovery->mark.configuration &&
-           raft_conf_state_decode(blob_bytes(recovery->mark.configuration), &configuration) == ERR_OK &&
-           configuration.voters.count + configuration.learners.count > 1 && opening->start.listen[0];
+    return recovery && opening->start.listen[0] &&
+           membership_mark_has_peers(recovery, opening->options.folder->identity.member_id);
 }
 
 struct store_options opening_store_options(const struct opening *opening, const struct identity *identity)

@@ -716,17 +716,9 @@ static enum err_code is_folder(const struct leveldb_home *self, uint64_t number,
 
 static enum err_code current_load(struct leveldb_home *self, struct err *err)
 {
-    uint64_t number = 0, id;
-    bool is_there = true;
-    enum err_code code = pointed(self, CURRENT, &number, &id, err);
-    if (code)
-        return code == ERR_NOT_FOUND ? ERR_OK : code;
-    code = is_folder(self, number, &is_there, err);
-    if (!code && !is_there)
-        code = err_set_path(err, ERR_CORRUPT, "'%s/" CURRENT "' names the folder store-%" PRIu64
-                            ", which is gone", self->path, number);
-    self->current = number;
-    return code;
+    uint64_t id;
+    enum err_code code = pointed(self, CURRENT, &self->current, &id, err);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
 /* One that has become the current store is no arrival any more. */
@@ -764,16 +756,18 @@ static enum err_code verdict_load(struct leveldb_home *self, struct err *err)
     return ERR_OK;
 }
 
-/* Refuses to sweep away the only store because the file that named it is lost. Without "current" there is a folder "store",
- * unless a rebuild is replacing one that is gone. */
+/* Refuses to sweep away a store while the current one is missing, unless a rebuild is replacing that: it may be the only one. */
 static enum err_code check_unnamed(const struct leveldb_home *self, const char *name, struct err *err)
 {
     bool has_store = true;
-    if (strncmp(name, "store-", 6) != 0 || self->verdict == HOME_TO_FETCH)
+    if (strncmp(name, "store", 5) != 0 || self->verdict == HOME_TO_FETCH)
         return ERR_OK;
     enum err_code code = is_folder(self, self->current, &has_store, err);
     if (code || has_store)
         return code;
+    if (self->current)
+        return err_set_path(err, ERR_CORRUPT, "'%s/" CURRENT "' names the folder store-%" PRIu64 ", which is gone: put it "
+                            "back, or move %s away and run \"concordfs rebuild\"", self->path, self->current, name);
     return err_set_path(err, ERR_CORRUPT, "'%s/" CURRENT "' is missing and the only store is in %s: put the file back, or "
                         "rename that folder to \"store\"; or move it away and run \"concordfs rebuild\"", self->path, name);
 }

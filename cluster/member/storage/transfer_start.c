@@ -90,7 +90,7 @@ static enum err_code ask_old(struct home *home, const struct wal_recovery *recov
                    applied, last_of(recovery));
 }
 
-/* The members of the log's mark, and where each is, as far as that is known: whoever else there is connects
+/* The members of configuration, and where each is, as far as that is known: whoever else there is connects
  * by himself. */
 static void members_of(const struct wal_recovery *recovery, const struct raft_conf_state *configuration,
                        const struct membership *known, struct buf *ret_encoded)
@@ -141,24 +141,14 @@ static enum err_code stand_in(const struct store_options *options,
     return code;
 }
 
-static bool has_others(const struct raft_conf_state *configuration, raft_id self)
-{
-    size_t ids = configuration->voters.count + configuration->learners.count;
-    size_t own = raft_id_set_contains(&configuration->voters, self) +
-                 (size_t)raft_id_set_contains(&configuration->learners, self);
-    return ids > own;
-}
-
 static enum err_code open_lacking(struct home *home, const struct store_options *options,
                                   const struct wal_recovery *recovery, struct store **ret,
                                   struct err *err)
 {
     struct raft_conf_state configuration = {0};
-    const struct snapshot_mark *mark = &recovery->mark;
-    if (mark->index &&
-        raft_conf_state_decode(blob_bytes(mark->configuration), &configuration) != ERR_OK)
+    if (!membership_mark_configuration(recovery, &configuration))
         return err_set(err, ERR_CORRUPT, "the members in the log's mark cannot be read");
-    if (mark->index && !has_others(&configuration, options->member_id)) {
+    if (!membership_mark_has_peers(recovery, options->member_id)) {
         enum err_code code = home_judge(home, HOME_SOUND, err);
         return code != ERR_OK
                    ? code
@@ -213,14 +203,6 @@ enum err_code transfer_open_store(struct home *home, const struct store_options 
 
 /* ---- a store that is too damaged to start from ---- */
 
-static bool has_peers(const struct wal_recovery *recovery, raft_id self)
-{
-    struct raft_conf_state configuration = {0};
-    return !recovery->mark.index ||
-           (raft_conf_state_decode(blob_bytes(recovery->mark.configuration), &configuration) == ERR_OK &&
-            has_others(&configuration, self));
-}
-
 /* A store of another member or in an unknown format is CORRUPT too, and must be kept. */
 static bool fails_checksums(struct home *home)
 {
@@ -248,7 +230,7 @@ enum err_code transfer_open_or_replace_store(struct home *home, const struct sto
 {
     struct store *store = NULL;
     enum err_code code = transfer_open_store(home, options, recovery, &store, ret_lacks, err);
-    bool may_replace = home_verdict(home) == HOME_SOUND && has_peers(recovery, options->member_id);
+    bool may_replace = home_verdict(home) == HOME_SOUND && membership_mark_has_peers(recovery, options->member_id);
     if (code == ERR_OK && *ret_lacks)
         err_set(err, ERR_CORRUPT, "\"concordfs rebuild\" has given it up");
     else if (code == ERR_OK && may_replace && (code = try_leases(store, err)) != ERR_OK)
