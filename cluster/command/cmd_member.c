@@ -1,5 +1,7 @@
 /* concordfs member: lists and changes the members of the cluster. */
+#include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "cluster/command/report.h"
 #include "cluster/command/cmd_print.h"
@@ -51,7 +53,7 @@ struct choices {
 };
 
 static const struct option_row options[] = {
-    {"replace", 0, NULL, "with invite: remove the stopped member NAME first, if there is one",
+    {"replace", 0, NULL, "with invite: remove the stopped member NAME first, or warn if there is none",
      OPTION_FLAG(struct choices, replaces), .actions = "invite", .has_own_refusal = true},
     {"force", 0, NULL,
      "remove even if the remaining voters have no quorum; the cluster then waits until enough of "
@@ -82,6 +84,36 @@ static const struct action {
     {"key", SOCKET_MEMBER_KEY, 2, true, "new key of"},
 };
 
+static const struct status_report *members_of(const struct socket_response *response, struct client *client)
+{
+    return response->report ? response->report : report_parse_members(response->status, &client->arena);
+}
+
+/* An unknown name is no error, because scripts repeat "invite --replace" after the removal. */
+static enum err_code warn_if_unknown(struct client *client, const char *word, struct err *err)
+{
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    struct socket_response response;
+    struct buf names = {0};
+    bool is_known = false;
+    enum err_code code = client_call(client, &request, &response, err);
+    if (code != ERR_OK)
+        return code;
+    for (const struct status_member *member = members_of(&response, client)->members; member; member = member->next) {
+        char id[17];
+        snprintf(id, sizeof id, "%016" PRIx64, member->id);
+        is_known |= bytes_equal(member->name, bytes_of_text(word)) || strcasecmp(id, word) == 0;
+        buf_append_u8(&names, ' ');
+        buf_append(&names, member->name);
+    }
+    buf_append_u8(&names, '\0');
+    if (!is_known)
+        terminal_print_line(stderr, "concordfs member: warning: there is no member \"%s\", so none is removed; the members are:%s",
+                            word, (const char *)names.data);
+    buf_release(&names);
+    return ERR_OK;
+}
+
 static int ask(const struct remote_options *where, const struct action *action, const struct socket_member *member,
                bool is_json)
 {
@@ -90,6 +122,8 @@ static int ask(const struct remote_options *where, const struct action *action, 
     struct err err = {0};
     struct socket_request request = {.kind = SOCKET_MEMBER, .member = *member};
     enum err_code code = client_open_at(&client, where, &err);
+    if (code == ERR_OK && action->action == SOCKET_MEMBER_INVITE && member->force)
+        code = warn_if_unknown(&client, member->target, &err);
     if (code == ERR_OK)
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_INVALID && strstr(err.text, UNKNOWN_ACTION_TEXT))
@@ -97,7 +131,7 @@ static int ask(const struct remote_options *where, const struct action *action, 
     if (code == ERR_OK && action->done && member->target[0])
         terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)
-        report_print_members(response.report ? response.report : report_parse_members(response.status, &client.arena));
+        report_print_members(members_of(&response, &client));
     else if (code == ERR_OK)
         print_bytes(response.status);
     client_close(&client);

@@ -1,4 +1,13 @@
-/* concordfs rejoin: sets the data of a stopped member aside, and joins as a new one. */
+/* concordfs rejoin: sets the data of a stopped member aside, and joins as a new one.
+ *
+ *     1. The new member's IDs and key are stored in DATA/rejoining, and it requests admission.
+ *        Until that is granted, the old member can start as before.
+ *     2. The request is stored in DATA, so that no start founds a cluster there.
+ *     3. The old data is set aside, and the new key takes the place of the old one.
+ *     4. A first start repeats the request, and creates the log, the store and the identity.
+ *
+ * After an interruption or a timeout, the same command continues with the same IDs and key.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,6 +19,8 @@
 #include "cluster/serve/loop_uv.h"
 #include "proto/base/mem.h"
 
+#define STAGING "rejoining"
+
 static const char help[] =
     "usage: concordfs rejoin [OPTION..] [FILE | HOST:PORT]\n"
     "\n"
@@ -19,7 +30,7 @@ static const char help[] =
     "DIR/aside-ID and is\n"
     "never deleted. Name, options and unsaved files (\"concordfs conflicts\") stay. The next start "
     "fetches\n"
-    "the data of the cluster.\n"
+    "the data of the cluster. Nothing moves until the cluster has admitted the new member.\n"
     "\n"
     "The invitation is read from FILE, or from standard input. HOST:PORT asks that member without "
     "one.\n"
@@ -53,7 +64,7 @@ static void say(void *context, enum log_level level, const char *line)
         terminal_print_line(stderr, "concordfs rejoin: %s", line);
 }
 
-/* Returns true if an earlier call has set the data aside, and was not let in. */
+/* Returns true if folder has the request of an earlier call, which is then in start. */
 static bool is_joining(const struct datadir *folder, struct start *start)
 {
     struct err ignored;
@@ -62,28 +73,102 @@ static bool is_joining(const struct datadir *folder, struct start *start)
            start->kind == START_JOIN;
 }
 
-/* Notes whom to ask before the identity goes: a start in between would begin a cluster of its
- * own. */
-static enum err_code leave(struct datadir *folder, struct start_options given, struct start *start,
-                           struct err *err)
+static enum err_code plan(const struct datadir *folder, struct start_options given,
+                          struct start *ret, struct err *err)
 {
     struct datadir as_new = *folder;
     struct ticket ticket;
-    char *aside = NULL;
     as_new.has_identity = false;
     if (!given.name &&
         !(ticket_parse(bytes_of_text(given.join), &ticket, NULL) == ERR_OK && ticket.name[0]))
         given.name = folder->identity.name;
-    enum err_code code = start_decide(start, &given, &as_new, err);
-    start_leave(start, &folder->identity);
+    enum err_code code = start_decide(ret, &given, &as_new, err);
+    start_leave(ret, &folder->identity);
+    return code;
+}
+
+/* Removes only the files that step 1 creates. If some remain, the next call reuses them. */
+static void remove_staging(const struct datadir *folder)
+{
+    static const char *const names[] = {STAGING "/joining", STAGING "/key", STAGING "/options",
+                                        STAGING};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        char *path = datadir_route(folder, names[i]);
+        (void)remove(path);
+        free(path);
+    }
+}
+
+/* Takes the IDs of an earlier request, which may have been granted, or else generates new ones.
+ * Returns true in the first case. */
+static bool choose_ids(const struct datadir *staging, struct start *start)
+{
+    struct start *earlier = mem_xzalloc(sizeof *earlier);
+    struct rand rand;
+    bool is_resumed = is_joining(staging, earlier);
+    start->joining.id = earlier->joining.id;
+    start->joining.generation = earlier->joining.generation;
+    free(earlier);
+    rand_init(&rand, rand_system_seed());
+    start_draw(start, &rand);
+    return is_resumed;
+}
+
+static enum err_code request_admission(const struct datadir *folder, struct start *start,
+                                       bool *ret_is_resumed, struct err *err)
+{
+    struct datadir staging = {.path = datadir_path(folder, STAGING), .lock_fd = -1};
+    char *route = datadir_route(folder, STAGING);
+    enum err_code code = disk_make_folder(folder->disk, STAGING, err);
     if (!code)
-        code = start_keep(start, folder, err);
+        code = disk_sync_folder(folder->disk, "", err);
+    if (!code)
+        code = disk_posix_new(route, &staging.disk, err);
+    *ret_is_resumed = choose_ids(&staging, start);
+    if (!code)
+        code = start_keep(start, &staging, err);
+    if (!code)
+        code = repair_request_admission(&staging, say, err);
+    datadir_close(&staging);
+    free(route);
+    bool may_be_admitted = !code || code == ERR_TIMEOUT || (*ret_is_resumed && code != ERR_DENIED);
+    if (!may_be_admitted)
+        remove_staging(folder);
+    return code;
+}
+
+/* Sets the old data aside if the cluster admits the new member. */
+static enum err_code leave(struct datadir *folder, const struct start_options *given,
+                           struct start *start, struct err *err)
+{
+    char *aside = NULL;
+    bool is_resumed = false;
+    enum err_code code = plan(folder, *given, start, err);
+    if (code)
+        return code;
+    code = request_admission(folder, start, &is_resumed, err);
+    if (code == ERR_DENIED && is_resumed) /* the member of the earlier request may be removed */
+        code = request_admission(folder, start, &is_resumed, err);
+    if (code)
+        return err_wrap(err, code, "the data stays in place");
+    code = start_keep(start, folder, err);
     if (!code)
         code = datadir_set_aside(folder, &aside, err);
     if (!code)
         terminal_print_line(stdout, "the old data is in \"%s\"", aside);
     fflush(stdout);
     free(aside);
+    return code;
+}
+
+static enum err_code install_key(const struct datadir *folder, struct err *err)
+{
+    CHECK(!folder->has_identity);
+    enum err_code code = disk_rename(folder->disk, STAGING "/key", "key", err);
+    if (!code || code == ERR_NOT_FOUND) /* an earlier call has moved it */
+        code = disk_sync_folder(folder->disk, "", err);
+    if (!code)
+        remove_staging(folder);
     return code;
 }
 
@@ -108,7 +193,9 @@ static enum err_code rejoin(const char *data, struct start_options *given, struc
     if (!code)
         code = repair_become_owner(&folder, err);
     if (!code && folder.has_identity)
-        code = leave(&folder, *given, start, err);
+        code = leave(&folder, given, start, err);
+    if (!code)
+        code = install_key(&folder, err);
     struct anchor *anchor = datadir_unlock(&folder);
     if (!code)
         code = join(anchor->route, given, err);

@@ -49,6 +49,7 @@ libcluster_a_SOURCES += \
 	cluster/command/location.c cluster/command/location.h \
 	cluster/command/options.c cluster/command/options.h \
 	cluster/command/pager.c cluster/command/pager.h \
+	cluster/command/admission_uv.c \
 	cluster/command/probe_uv.c \
 	cluster/command/repack.c cluster/command/repack.h \
 	cluster/command/repair.c cluster/command/repair.h \

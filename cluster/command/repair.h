@@ -15,5 +15,10 @@ enum err_code repair_become_owner(const struct datadir *folder, struct err *err)
  * (ADDRESS)" for each that answers. Errors: of the member's key and certificates. */
 enum err_code repair_probe(const struct opening *opening, struct buf *ret,
                            struct err *err) MUST_USE;
+/* Sends the join request that start_keep has stored in folder, and waits for the response. Creates
+ * only the folder's key. Errors: those of join.h and own_key_open; IO (cannot listen). */
+enum err_code repair_request_admission(struct datadir *folder,
+                                       void (*say)(void *, enum log_level, const char *),
+                                       struct err *err) MUST_USE;
 
 #endif

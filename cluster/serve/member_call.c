@@ -9,6 +9,7 @@
 #include "cluster/net/key_tls.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
+#include "proto/level.h"
 #include "proto/status_report.h"
 
 struct work {
@@ -95,6 +96,15 @@ static enum err_code make_encrypt(struct socket_member_call *call, struct node_a
                                      call->request.target);
 }
 
+/* Checks what the leader would refuse only after the removal. */
+static enum err_code check_invitation(const struct membership *membership, struct invitation_change invitation, struct err *err)
+{
+    if (membership->level < LEVEL_ACCESS)
+        return err_set(err, ERR_NOT_CAPABLE, "invitations need feature level %d: use \"concordfs member remove\"", LEVEL_ACCESS);
+    invitation.time_ns = (uint64_t)clock_wall_ns(clock_system());
+    return invitations_check(&membership->invitations, &invitation, err);
+}
+
 /* Asks for the removal of the member that an invitation replaces; on_done goes on with the invitation. */
 static enum err_code remove_first(struct work *work, struct socket_member_call *call)
 {
@@ -106,7 +116,7 @@ static enum err_code remove_first(struct work *work, struct socket_member_call *
         return err_set(&call->err, ERR_INVALID, "\"%s\" runs at %s: stop it first, or invite another name", old->name, old->address);
     work->ask.kind = NODE_ASK_REMOVE;
     work->ask.member.id = old->id;
-    return ERR_OK;
+    return check_invitation(node_membership(work->node), work->ask.invitation, &call->err);
 }
 
 static enum err_code make_invitation(struct work *work, struct socket_member_call *call)

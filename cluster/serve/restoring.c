@@ -38,13 +38,15 @@ static enum err_code restore(struct datadir *folder, const struct restoring_sour
                                       .level = LEVEL_KNOWN};
     struct own_key key;
     struct err ignored;
-    enum err_code code = founding_begin_restore(folder, err);
-    if (!code)
-        code = opening_begin(opening, &options, err);
+    enum err_code code = start_decide(&opening->start, &options.start, folder, err);
     if (!code && opening->start.kind != START_ALONE)
         code = err_set(err, ERR_EXISTS,
                        "\"%s\" has begun to join a cluster; name a new folder with --data",
                        folder->path);
+    if (!code)
+        code = founding_begin_restore(folder, err);
+    if (!code)
+        code = opening_begin(opening, &options, err);
     if (!code)
         code = datadir_clear_stores(folder, err);
     if (!code)
