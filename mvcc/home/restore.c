@@ -8,10 +8,11 @@
 #include "proto/base/wire.h"
 #include "proto/level.h"
 
-/* A program without generations ignores them, and drops them from the records that it changes. */
+/* A program without generations ignores them, and drops them from the records that it changes.
+ * LEVEL_SAFEGUARDS adds no stored format. */
 static unsigned level_to_read(unsigned level)
 {
-    return level == LEVEL_GENERATIONS ? LEVEL_MOUNTS : level;
+    return level == LEVEL_GENERATIONS || level == LEVEL_SAFEGUARDS ? LEVEL_MOUNTS : level;
 }
 
 enum err_code restore_describe(const struct view *view, struct restore_summary *ret,
