@@ -1,8 +1,15 @@
 #include "proto/author.h"
 
+#include <time.h>
+#include <unistd.h>
+
 #include "proto/base/proc.h"
 #include "proto/base/units.h"
 #include "proto/base/wire.h"
+
+#define KNOWN_SESSIONS 16
+#define NESTED_SESSIONS_MAX 8
+#define OUTSIDE_SESSION INT32_MAX /* above every process id */
 
 /* ---- processes ---- */
 
@@ -23,6 +30,71 @@ bool author_is_shell(struct bytes name)
     return false;
 }
 
+enum launcher {
+    LAUNCHER_NONE,
+    LAUNCHER_WRAPPER,    /* it runs commands for its own caller */
+    LAUNCHER_CONNECTION, /* it runs those of one remote client */
+};
+
+static enum launcher launcher_of(pid_t pid)
+{
+    static const struct {
+        const char *name;
+        enum launcher kind;
+    } launchers[] = {{"ansible", LAUNCHER_WRAPPER},     {"runuser", LAUNCHER_WRAPPER},
+                     {"su", LAUNCHER_WRAPPER},          {"sudo", LAUNCHER_WRAPPER},
+                     {"dropbear", LAUNCHER_CONNECTION}, {"sshd", LAUNCHER_CONNECTION}};
+    char name[AUTHOR_PROGRAM_SIZE + 1];
+    (void)proc_read(pid, "comm", name, sizeof name);
+    name[strcspn(name, "-\n")] = '\0'; /* "ansible-playbook", "sshd-session" */
+    /* Process 1 adopts the orphans of all sessions. */
+    for (size_t i = 0; i < ARRAY_COUNT(launchers) && pid > 1; i++)
+        if (strcmp(name, launchers[i].name) == 0)
+            return launchers[i].kind;
+    return LAUNCHER_NONE;
+}
+
+/* Returns -1 on failure. A session that began outside our PID namespace has no id here. */
+static pid_t read_session(pid_t pid)
+{
+    pid_t id = getsid(pid);
+    return id == 0 ? OUTSIDE_SESSION : id;
+}
+
+/* Returns the session that session counts as. Its id is that of its first process. */
+static pid_t find_outer_session(pid_t session)
+{
+    struct proc_status leader;
+    for (int i = 0; i < NESTED_SESSIONS_MAX && proc_read_status(session, &leader) == PROC_YES;
+         i++) {
+        enum launcher launcher = launcher_of(leader.parent);
+        if (launcher == LAUNCHER_CONNECTION)
+            return leader.parent;
+        pid_t outer = launcher == LAUNCHER_WRAPPER ? read_session(leader.parent) : -1;
+        if (outer < 0)
+            break;
+        session = outer;
+    }
+    return session;
+}
+
+/* Reads /proc once a second for each session: an id is not used again so soon. */
+static uint32_t session_of(pid_t pid)
+{
+    static _Thread_local struct known_session {
+        pid_t id, outer;
+        time_t second;
+    } known[KNOWN_SESSIONS];
+    pid_t id = read_session(pid);
+    if (id < 0)
+        return 0;
+    struct known_session *session = &known[id % KNOWN_SESSIONS];
+    time_t second = time(NULL);
+    if (session->id != id || session->second != second)
+        *session = (struct known_session){id, find_outer_session(id), second};
+    return (uint32_t)session->outer;
+}
+
 struct author author_of_process(pid_t pid, uid_t uid)
 {
     struct author author = {.has_uid = true, .uid = uid};
@@ -34,6 +106,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
     if (line.size)
         memcpy(author.program, line.data, line.size - 1); /* without the newline */
     author.process = (uint32_t)pid;
+    author.session = session_of(pid);
     author.role = author_is_shell(bytes_of_text(author.program)) ? AUTHOR_SHELL : AUTHOR_PROGRAM;
     line = read_process_file(pid, "loginuid", text, sizeof text);
     if (units_count(line, &login_uid) && login_uid < UINT32_MAX) {
@@ -47,7 +120,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
 
 enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN, MESSAGE };
 enum { PUBLISHER = 14, PUBLISHER_ID };
-enum { PROCESS = 20, ROLE };
+enum { PROCESS = 20, ROLE, SESSION };
 enum { RENAME_FROM = 1, RENAME_TO, RENAME_IS_EXCHANGE, RENAME_IS_LINK };
 
 static void rename_encode(const struct note_rename *rename, struct buf *ret)
@@ -74,6 +147,7 @@ void note_encode(const struct note *note, struct buf *ret)
     wire_put_some_bytes(ret, PROGRAM, bytes_of_text(author->program));
     wire_put_some_u64(ret, PROCESS, author->process);
     wire_put_some_u64(ret, ROLE, author->role);
+    wire_put_some_u64(ret, SESSION, author->session);
     wire_put_some_bytes(ret, API_USER, note->api_user);
     for (size_t i = 0; i < note->rename_count; i++)
         rename_encode(&note->renames[i], ret);
@@ -122,6 +196,9 @@ static void field_decode(struct cursor *cursor, const struct wire_field *field, 
         break;
     case ROLE:
         author->role = wire_below(cursor, field, INT32_MAX);
+        break;
+    case SESSION:
+        author->session = wire_below(cursor, field, UINT32_MAX);
         break;
     case API_USER:
         ret->api_user = wire_bytes(cursor, field);

@@ -37,6 +37,9 @@ struct author {
      * a short time. The start time would need a lock (author_of_process). */
     uint32_t process;
     enum author_role role;
+    /* Its session (getsid(2)); 0: unknown. Ansible, sudo, su and sshd start one for each command,
+     * so theirs count as that of their caller, or of the ssh connection. */
+    uint32_t session;
 };
 
 struct note_rename {

@@ -37,6 +37,7 @@ libproto_a_SOURCES = \
 	proto/acl.c proto/acl.h \
 	proto/auth.c proto/auth.h \
 	proto/author.c proto/author.h \
+	proto/job.c proto/job.h \
 	proto/entry_put.c proto/entry_put.h \
 	proto/entry_width.c \
 	proto/feed.c proto/feed.h proto/flat_pb.c proto/flat_pb.h proto/fleet_range.h \
