@@ -18,6 +18,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/proc_self.h"
+#include "proto/status.h"
 #include "proto/status_report.h"
 
 #define RECONNECT_MS 5
@@ -352,6 +353,10 @@ enum err_code client_read_level(struct client *client, unsigned *ret, struct err
     enum err_code code =
         client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
     *ret = 0;
+    if (!code && status_is_of_client(response.status))
+        return err_set(err, ERR_INVALID, "this is a client mount; run the command on a member");
+    if (!code && status_is_of_backup(response.status))
+        return err_set(err, ERR_READ_ONLY, "this is a mounted backup; run the command on a member");
     for (const struct status_field *field = !code && response.report ? response.report->fields
                                                                      : NULL;
          field; field = field->next)

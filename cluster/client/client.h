@@ -73,7 +73,8 @@ int client_connect(const char *path, int timeout_ms);
 void client_open_fd(struct client *client, int fd);
 /* Harmless when closed. */
 void client_close(struct client *client);
-/* Reads the cluster's feature level (proto/level.h). Errors: those of client_call. */
+/* Reads the cluster's feature level (proto/level.h). Errors: INVALID this is a client mount;
+ * READ_ONLY this is a mounted backup; those of client_call. */
 enum err_code client_read_level(struct client *client, unsigned *ret, struct err *err) MUST_USE;
 
 /* Sends one request and waits for its answer, which lives until the next call or the close. The

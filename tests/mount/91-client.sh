@@ -34,6 +34,10 @@ for change in "touch $web/new" "rm $web/file" "mkdir $web/new" "chmod 600 $web/f
 done
 ends 1 flock "$web/file" flock -n "$web/file" true
 ends 0 flock "$web/file" flock -n "$app/file" true
+for command in undo "rollout status" "rollout abort" "rollout set"; do
+    # shellcheck disable=SC2086
+    fails_with "run the command on a member" "$program" $command "$web"
+done
 
 # The undo of two renames keeps a working directory and an open file.
 mkdir "$app/next"

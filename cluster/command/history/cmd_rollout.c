@@ -236,6 +236,11 @@ static int run(struct rollout_command *command, const struct action *action)
         result = path_slips_check_key(invocation);
     if (result != CMD_OK)
         return result;
+    /* This refuses a client mount, in whose copy every policy would seem to be absent. */
+    enum err_code code = client_read_level(&invocation->client, &(unsigned){0}, &command->err);
+    bool reads_backup = code == ERR_READ_ONLY && action->run == status;
+    if (code && !reads_backup)
+        return cmd_fail_reading("rollout", code, &command->err);
     rollout_folder_of_scope(&invocation->location.scope, &command->folder);
     return action->run ? action->run(command) : submit(command, action->request);
 }
