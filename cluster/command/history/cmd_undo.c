@@ -49,6 +49,8 @@ static const struct option_row options[] = {
      OPTION_FLAG(struct undo_command, is_dry_run)},
     {"force", 0, NULL, "undo even if a file is locked, or the quota has no space to undo this",
      OPTION_FLAG(struct undo_command, is_forced)},
+    {"session", 0, NULL, "limit a range to the session that made its last revision",
+     OPTION_FLAG(struct undo_command, undo.is_of_session), .since = 5},
     INVOCATION_OPTIONS(struct undo_command),
     {0},
 };
@@ -108,6 +110,10 @@ static int read_revisions(struct undo_command *command, int *ret_count)
                          "\"%s\" is not the number of a revision, which \"concordfs log\" shows; "
                          "to go back to a time, use \"concordfs restore\"",
                          words[at]);
+    if (command->undo.is_of_session && !at)
+        return cmd_usage(
+            "undo",
+            "--session needs a range; \"concordfs undo --dry-run\" prints that of the last job");
     return CMD_OK;
 }
 
@@ -251,7 +257,7 @@ static void print_result(struct undo_command *command)
     if (undo->kept_count)
         terminal_print_line(stderr,
                             "concordfs undo: the range has %zu command%s of other users, hosts or "
-                            "programs, whose changes stay",
+                            "sessions, whose changes stay",
                             undo->kept_count, undo->kept_count > 1 ? "s" : "");
     if (undo->is_partial)
         fputs("concordfs undo: this is only a part of what the process has changed; \"concordfs "
@@ -271,7 +277,7 @@ static void print_result(struct undo_command *command)
     fflush(stdout);
     if (!undo->overlap_count && undo->wanted_count <= 1 &&
         (!undo->wanted_count || undo->wanted->first == undo->wanted->last))
-        advise_of_series(&command->advice);
+        advise_of_job(&command->advice);
 }
 
 /* ---- running ---- */
@@ -301,6 +307,8 @@ static int run(struct undo_command *command)
     if (!code && !undo->wanted_count && !command->is_dry_run &&
         (advise_of_rollback(&command->advice) ||
          (is_interactive && advise_of_colleague(&command->advice))))
+        return CMD_FAILED;
+    if (!code && advise_of_mixed_range(&command->advice))
         return CMD_FAILED;
     if (has_work)
         advise_of_copies(&command->advice);

@@ -26,7 +26,8 @@ static bool is_tool(const struct note *note)
 /* Returns true if the revision of note begins a command. */
 static bool is_beginning(const struct note *note)
 {
-    return note->action || note->author.role != AUTHOR_PROGRAM ||
+    bool is_api_request = !note->author.has_uid;
+    return is_api_request || note->action || note->author.role != AUTHOR_PROGRAM ||
            author_is_shell(bytes_of_text(note->author.program));
 }
 
@@ -60,7 +61,9 @@ bool command_includes(const struct command_step *step, const struct command_step
 
 size_t command_span_max(const struct note *note)
 {
-    return is_tool(note) ? TOOL_SPAN_MAX : note->host.size ? PROGRAM_SPAN_MAX : UNKNOWN_SPAN_MAX;
+    if (is_tool(note))
+        return TOOL_SPAN_MAX;
+    return note->author.program[0] ? PROGRAM_SPAN_MAX : UNKNOWN_SPAN_MAX;
 }
 
 bool command_is_editor(const struct note *note)
@@ -78,15 +81,4 @@ bool command_is_editor(const struct note *note)
 bool command_is_swap_file(const struct note *note, struct bytes key)
 {
     return history_is_swap_file(key) && !is_tool(note) && !is_beginning(note);
-}
-
-bool command_has_same_user(const struct note *left, const struct note *right)
-{
-    const struct author *a = &left->author, *b = &right->author;
-    bool is_same = a->has_login_uid && b->has_login_uid
-                       ? a->login_uid == b->login_uid
-                       : a->has_uid == b->has_uid && a->uid == b->uid;
-    return is_same && bytes_equal(left->host, right->host) &&
-           bytes_equal(left->api_user, right->api_user) &&
-           left->publisher_id == right->publisher_id;
 }

@@ -7,9 +7,10 @@
  *     any other program: an editor, a daemon        2 s
  *     a shell                                       each redirection is a command
  *     restore, undo, publish                        each is a command
+ *     a client of the etcd API, or an unknown one   each request is a command
  *
- * Notes of release 0.3 name no process, and earlier releases and anonymous etcd clients leave no
- * note. Such revisions belong together if they have the same author, within 2 s.
+ * Notes of release 0.3 name no process. Such revisions belong together if they have the same
+ * author, within 2 s.
  *
  * Pure.
  */
@@ -33,8 +34,6 @@ bool command_may_reach(const struct command_step *step, const struct command_ste
 bool command_includes(const struct command_step *step, const struct command_step *earlier);
 /* Returns how many revisions of a log, with those of others, an entry of this writer may span. */
 size_t command_span_max(const struct note *note);
-/* Returns true if the same person made both on the same host, also if one was under sudo. */
-bool command_has_same_user(const struct note *left, const struct note *right);
 /* Returns true for a program that keeps swap files. Its revisions that change nothing else are in
  * no command, so they do not join two saves. */
 bool command_is_editor(const struct note *note);

@@ -5,6 +5,7 @@
 
 #include "cluster/command/history/command_rule.h"
 #include "proto/history_edit.h"
+#include "proto/job.h"
 #include "proto/level.h"
 
 #define CAUSES_SEARCHED_MAX 64
@@ -179,7 +180,6 @@ static void take_identity(struct undo *undo, const struct command_entry *entry)
     undo->first = entry->revisions[0];
     undo->last = entry->revisions[entry->revision_count - 1];
     undo->time = entry->net.time;
-    undo->first_time = entry->first_time;
     undo->command_count = 1;
     note_encode(&entry->net.note, &note);
     undo->has_note = entry->net.has_note && note_decode(arena_copy(&undo->arena, buf_bytes(&note)),
@@ -319,36 +319,73 @@ static void add_command(struct undo *undo, const struct command_entry *entry)
     undo->command_count = command_count;
 }
 
-/* ends has the commands of the range's first and last revision. */
-static bool is_of_range(const struct undo ends[2], const struct command_entry *entry)
+/* Reads the note of revision, or else the last one before it; *ret is NULL if there is none. */
+static enum err_code read_note(struct client *client, kv_rev revision, const struct kv_item **ret,
+                               struct err *err)
 {
-    const struct note *note = &entry->net.note, *last = &ends[1].note;
-    bool is_one_program = strcmp(ends[0].note.author.program, last->author.program) == 0;
-    return command_has_same_user(note, last) &&
-           (!is_one_program || strcmp(note->author.program, last->author.program) == 0) &&
-           (ends[0].last != ends[1].last || note->author.process == last->author.process);
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = BYTES_LITERAL(KV_NOTE_KEY), .revision = revision, .serializable = true}};
+    enum err_code code = client_call(client, &request, &response, err);
+    *ret = !code && response.result.range.count ? response.result.range.items : NULL;
+    return code;
 }
 
-static enum err_code add_range(struct undo *undo, struct revision_run range, struct err *err)
+/* Finds the command at one end of a range. If it had no effect, its note still tells the user. */
+static enum err_code read_end(struct undo *end, kv_rev revision, struct err *err)
 {
-    struct undo ends[2] = {{.client = undo->client}, {.client = undo->client}};
+    const struct kv_item *note = NULL;
+    enum err_code code = read_command(end, &everything, revision, take_identity, err);
+    if (!code && !end->last)
+        code = read_note(end->client, revision, &note, err);
+    if (note && note->mod_revision == revision &&
+        note_decode(arena_copy(&end->arena, note->value), &end->arena, &end->note))
+        end->first = end->last = revision;
+    return code;
+}
+
+/* ends has the commands of the range's first and last revision. */
+static bool is_of_range(const struct undo *undo, const struct undo ends[2], const struct note *note)
+{
+    bool is_one_command = ends[0].last == ends[1].last;
+    return undo->is_of_session || is_one_command ? job_has_same_session(note, &ends[1].note)
+                                                 : job_has_same_user(note, &ends[1].note);
+}
+
+static enum err_code add_between(struct undo *undo, struct revision_run range,
+                                 const struct undo ends[2], struct err *err)
+{
+    if (undo->is_of_session)
+        range = (struct revision_run){ends[0].last ? ends[0].first : range.first, ends[1].last};
     struct command_query query = {
         .scopes = &everything, .scope_count = 1, .since = range.first - 1, .until = range.last};
     struct command_log *log = command_log_new(undo->client, &query);
     const struct command_entry *entry = NULL;
-    enum err_code code = read_command(&ends[0], &everything, range.first, take_identity, err);
-    if (!code)
-        code = read_command(&ends[1], &everything, range.last, take_identity, err);
-    if (!code && !ends[1].last)
-        code = err_set(err, ERR_NOT_FOUND, "the command of revision %" PRId64 " changed no file",
-                       range.last);
-    while (!code && !(code = command_log_next(log, &entry, err)) && entry) {
-        if (is_of_range(ends, entry))
+    enum err_code code;
+    while (!(code = command_log_next(log, &entry, err)) && entry) {
+        bool is_last = entry->net.revision == range.last;
+        if (is_last || is_of_range(undo, ends, &entry->net.note))
             add_command(undo, entry);
         else
             undo->kept_count++;
     }
     command_log_free(log);
+    return code;
+}
+
+static enum err_code add_range(struct undo *undo, struct revision_run range, struct err *err)
+{
+    struct undo ends[2] = {{.client = undo->client}, {.client = undo->client}};
+    enum err_code code = read_end(&ends[0], range.first, err);
+    if (!code)
+        code = read_end(&ends[1], range.last, err);
+    if (!code && !ends[1].last)
+        code = err_set(err, ERR_NOT_FOUND, "the command of revision %" PRId64 " changed no file",
+                       range.last);
+    if (!code)
+        code = add_between(undo, range, ends, err);
+    undo->has_mixed_ends |= ends[0].last && !job_has_same_user(&ends[0].note, &ends[1].note);
     undo_release(&ends[0]);
     undo_release(&ends[1]);
     return code;
@@ -435,15 +472,11 @@ static bool is_own(struct undo *undo, struct bytes encoded)
 /* The note of the floor is the only one that is left of the compacted revisions. */
 static enum err_code check_beginning(struct undo *undo, kv_rev floor, struct err *err)
 {
-    struct socket_response response;
-    struct socket_request request = {
-        .kind = SOCKET_RANGE,
-        .range = {.key = BYTES_LITERAL(KV_NOTE_KEY), .revision = floor, .serializable = true}};
+    const struct kv_item *note;
     if (floor <= 1 || undo->first - floor > COMMAND_GAP_MAX)
         return ERR_OK;
-    enum err_code code = client_call(undo->client, &request, &response, err);
-    undo->is_cut =
-        !code && response.result.range.count && is_own(undo, response.result.range.items[0].value);
+    enum err_code code = read_note(undo->client, floor, &note, err);
+    undo->is_cut = note && is_own(undo, note->value);
     return code;
 }
 
@@ -494,6 +527,7 @@ static enum err_code plan(struct undo *undo, kv_rev *ret_floor, struct err *err)
                         undo->first - 1);
         undo->overlap_count += history_is_overlap(found->obstacle);
     }
+    undo->planned_at = result.newest;
     *ret_floor = result.floor;
     return ERR_OK;
 }

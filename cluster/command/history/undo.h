@@ -15,22 +15,24 @@
 #include "cluster/command/history/command_log.h"
 #include "proto/revision_set.h"
 
-/* Fill in the first five fields, and zero the others. */
+/* Fill in the first six fields, and zero the others. */
 struct undo {
     struct client *client;
     const struct history_scope *scopes; /* at least one; none contains another */
     size_t scope_count;
     /* None: the last command in the scopes. One revision stands for its command. A range stands for
      * the revisions in it that the user of its last one has made on that host; if both ends are of
-     * one command or program, only for those of that command or program. */
+     * one command, as log prints it, only for those of its session. */
     const struct revision_run *wanted;
     size_t wanted_count;
+    bool is_of_session; /* each range is limited to that session, and its ends are whole commands */
 
     /* The commands, from undo_prepare on. The note is that of the last. */
     kv_rev first, last; /* of its revisions; 0: none was found */
-    kv_time first_time, time;
+    kv_time time;
     size_t command_count;
-    size_t kept_count; /* of other commands in the ranges */
+    size_t kept_count;   /* of other commands in the ranges */
+    bool has_mixed_ends; /* a range begins with another user or host than it ends with */
     bool has_note;
     struct note note;
     bool is_partial; /* its process has made further changes, which stay */
@@ -40,6 +42,7 @@ struct undo {
     struct change_list changes;   /* from the current state to the one after the undo */
     struct change_list obstacles; /* each has difference.obstacle */
     size_t overlap_count;         /* of them */
+    kv_rev planned_at;            /* the newest revision that the plan has seen */
     kv_rev revision;              /* that undo_apply has made; 0: none */
 
     /* private */

@@ -6,24 +6,30 @@
 
 #include "cluster/command/history/command_rule.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/job_search.h"
 #include "cluster/command/history/undo_notices.h"
 #include "cluster/command/terminal.h"
-#include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/job.h"
 #include "proto/status_report.h"
 #include "proto/rollout.h"
 
 #define NEAR_COMMANDS_MAX 20
-#define SERIES_PAUSE_NS (5 * (kv_time)NS_PER_S)
 #define COPIES_NAMED_MAX 5
+
+static void print_selection(const struct undo_advice *advice, const char *purpose,
+                            struct undo_selection selection)
+{
+    struct buf line = {0};
+    notice_undo_selection(advice->invocation, selection, advice->paths, advice->path_count, &line);
+    terminal_print_line(stderr, "%s: %.*s", purpose, (int)line.size, (const char *)line.data);
+    buf_release(&line);
+}
 
 static void print_command(const struct undo_advice *advice, const char *purpose,
                           struct revision_run revisions)
 {
-    struct buf line = {0};
-    notice_undo_command(advice->invocation, revisions, advice->paths, advice->path_count, &line);
-    terminal_print_line(stderr, "%s: %.*s", purpose, (int)line.size, (const char *)line.data);
-    buf_release(&line);
+    print_selection(advice, purpose, (struct undo_selection){.revisions = revisions});
 }
 
 /* ---- symbolic links ---- */
@@ -86,6 +92,14 @@ static void read_host(struct client *client, struct buf *ret)
             buf_append(ret, member->name);
 }
 
+/* Returns the note that a change by this process would get. It borrows from ret_host. */
+static struct note read_caller(struct client *client, struct buf *ret_host)
+{
+    read_host(client, ret_host);
+    return (struct note){.host = buf_bytes(ret_host),
+                         .author = author_of_process(getpid(), geteuid())};
+}
+
 static void print_own_command(const struct undo_advice *advice, const struct note *caller)
 {
     const struct undo *undo = advice->undo;
@@ -95,7 +109,7 @@ static void print_own_command(const struct undo_advice *advice, const struct not
     for (size_t i = 0; i < NEAR_COMMANDS_MAX &&
                        command_log_next(log, &entry, &(struct err){0}) == ERR_OK && entry;
          i++) {
-        if (!command_has_same_user(caller, &entry->net.note))
+        if (!job_has_same_user(caller, &entry->net.note))
             continue;
         char *purpose =
             mem_xformat("to undo your last command (%s)", entry->net.note.author.program);
@@ -125,10 +139,8 @@ bool advise_of_colleague(const struct undo_advice *advice)
 {
     const struct undo *undo = advice->undo;
     struct buf host = {0}, author = {0};
-    read_host(undo->client, &host);
-    struct note caller = {.host = buf_bytes(&host),
-                          .author = author_of_process(getpid(), geteuid())};
-    bool is_colleague = !undo->has_note || !command_has_same_user(&caller, &undo->note);
+    struct note caller = read_caller(undo->client, &host);
+    bool is_colleague = !undo->has_note || !job_has_same_user(&caller, &undo->note);
     if (is_colleague) {
         describe_author(undo->has_note ? &undo->note : NULL, &author);
         terminal_print_line(stderr,
@@ -144,55 +156,52 @@ bool advise_of_colleague(const struct undo_advice *advice)
     return is_colleague;
 }
 
-/* ---- loops ---- */
-
-/* Extends series by the earlier revisions of the program in scope, up to a pause. */
-static void find_series(const struct undo *undo, struct history_scope scope,
-                        struct revision_run *series)
-{
-    struct change_log *log = change_log_new(undo->client, scope, 0, undo->first - 1);
-    const struct log_step *step;
-    struct command_step later = {undo->first, undo->first_time, &undo->note};
-    uint32_t process = 0; /* of later */
-    change_log_skim(log);
-    while (change_log_next_step(log, &step, &(struct err){0}) == ERR_OK && step &&
-           step->time >= later.time - SERIES_PAUSE_NS &&
-           later.revision - step->revision <= COMMAND_GAP_MAX) {
-        const struct author *author = &step->note.author;
-        if (!command_has_same_user(&undo->note, &step->note))
-            continue;
-        if (step->note.action)
-            break; /* what is before it may be undone already */
-        if (author->role == AUTHOR_OPENING && author->process == process) {
-            later.revision = step->revision;
-        } else if (strcmp(author->program, undo->note.author.program) == 0) {
-            later = (struct command_step){step->revision, step->time, &undo->note};
-            process = author->process;
-            series->last = series->last > step->revision ? series->last : step->revision;
-        }
-    }
-    series->first = series->first < later.revision ? series->first : later.revision;
-    change_log_free(log);
-}
-
-void advise_of_series(const struct undo_advice *advice)
+bool advise_of_mixed_range(const struct undo_advice *advice)
 {
     const struct undo *undo = advice->undo;
-    const struct note *note = &undo->note;
-    struct command_query query = undo_query(undo);
-    struct revision_run series = {undo->first, 0};
-    if (!note->author.program[0] || note->action || command_is_editor(note))
+    struct buf host = {0};
+    if (!undo->has_mixed_ends)
+        return false;
+    struct note caller = read_caller(undo->client, &host);
+    bool is_in_doubt = !job_has_same_user(&caller, &undo->note);
+    if (is_in_doubt)
+        terminal_print_line(stderr,
+                            "concordfs undo: the range begins and ends with different users or "
+                            "hosts; nothing was changed. Take both ends from the commands of one "
+                            "user in \"concordfs log\"");
+    buf_release(&host);
+    return is_in_doubt;
+}
+
+/* ---- jobs ---- */
+
+/* The undo that was just made is selected too, or it would overlap with the job. */
+static void print_extent(const struct undo_advice *advice, const char *name,
+                         const struct job_extent *extent)
+{
+    kv_rev made = advice->undo->revision;
+    char *purpose = mem_xformat("to undo the %s%s", made ? "rest of the " : "", name);
+    print_selection(advice, purpose,
+                    (struct undo_selection){
+                        .revisions = extent->revisions, .is_of_session = true, .also = made});
+    free(purpose);
+}
+
+void advise_of_job(const struct undo_advice *advice)
+{
+    const struct note *note = &advice->undo->note;
+    struct found_job job;
+    bool is_own_job = !job_continues(note, note, 0);
+    if (is_own_job || command_is_editor(note) ||
+        job_search(advice->undo, &job, &(struct err){0}) != ERR_OK || !job.whole.has_other_commands)
         return;
-    for (size_t i = 0; i < query.scope_count; i++)
-        find_series(undo, query.scopes[i], &series);
-    if (!series.last)
-        return;
-    terminal_print_line(stderr,
-                        "concordfs undo: the same user ran %s immediately before too, as in a loop",
-                        note->author.program);
-    series.last = undo->revision ? series.last : undo->last;
-    print_command(advice, undo->revision ? "to undo the rest of the series" : "to undo the series",
-                  series);
+    terminal_print_line(stderr, "concordfs undo: the same session ran other commands around this "
+                                "one, as in a loop or script");
+    if (job.whole.revisions.first < job.series.revisions.first ||
+        job.whole.revisions.last > job.series.revisions.last)
+        print_extent(advice, "job, across its pauses", &job.whole);
+    if (job.series.has_other_commands)
+        print_extent(advice, "series", &job.series);
 }
 
 /* ---- moves that are no renames ---- */

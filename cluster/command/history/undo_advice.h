@@ -22,8 +22,11 @@ bool advise_of_link(struct invocation *invocation);
 bool advise_of_rollback(const struct undo_advice *advice);
 /* Returns true, and says so, if the command is of another user or host than the caller. */
 bool advise_of_colleague(const struct undo_advice *advice);
-/* Says so if the command's user has run the same program immediately before. */
-void advise_of_series(const struct undo_advice *advice);
+/* Returns true, and says so, if the ends of a range leave in doubt whose commands are meant, and
+ * the undo would not take the caller's. */
+bool advise_of_mixed_range(const struct undo_advice *advice);
+/* Offers to undo the job of the command, if that has other commands. */
+void advise_of_job(const struct undo_advice *advice);
 /* Names each file that the plan moves back as a new file. */
 void advise_of_copies(const struct undo_advice *advice);
 

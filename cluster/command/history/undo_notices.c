@@ -87,12 +87,24 @@ static const char *foreign_mountpoint(const struct location *location)
                : location->mountpoint;
 }
 
-void notice_undo_command(const struct invocation *invocation, struct revision_run revisions,
-                         const char *const *paths, int path_count, struct buf *ret)
+/* Returns true if the word that it appends is also the name of a file. */
+static bool append_revisions(struct revision_run revisions, struct buf *ret)
 {
-    const char *mountpoint = foreign_mountpoint(&invocation->location);
     struct buf word = {0};
     struct stat ignored;
+    if (revisions.first < revisions.last)
+        buf_append_format(&word, "%" PRId64 "..", revisions.first);
+    buf_append_format(&word, "%" PRId64 "%c", revisions.last, '\0');
+    buf_append_format(ret, " %s", (const char *)word.data);
+    bool is_file = lstat((const char *)word.data, &ignored) == 0;
+    buf_release(&word);
+    return is_file;
+}
+
+void notice_undo_selection(const struct invocation *invocation, struct undo_selection selection,
+                           const char *const *paths, int path_count, struct buf *ret)
+{
+    const char *mountpoint = foreign_mountpoint(&invocation->location);
     if (!path_count && mountpoint) {
         paths = &mountpoint;
         path_count = 1;
@@ -102,17 +114,26 @@ void notice_undo_command(const struct invocation *invocation, struct revision_ru
         terminal_shell_word("--data", ret);
         terminal_shell_word(invocation->data, ret);
     }
-    if (revisions.first < revisions.last)
-        buf_append_format(&word, "%" PRId64 "..", revisions.first);
-    buf_append_format(&word, "%" PRId64 "%c", revisions.last, '\0');
-    bool needs_dashes = lstat((const char *)word.data, &ignored) == 0;
+    if (selection.is_of_session)
+        terminal_shell_word("--session", ret);
+    bool needs_dashes = append_revisions(selection.revisions, ret);
+    if (selection.also)
+        needs_dashes |=
+            append_revisions((struct revision_run){selection.also, selection.also}, ret);
     for (int i = 0; i < path_count; i++)
         needs_dashes |= paths[i][0] == '-' || (paths[i][0] >= '0' && paths[i][0] <= '9') ||
                         strcmp(paths[i], "to") == 0;
-    buf_append_format(ret, " %s%s", (const char *)word.data, needs_dashes ? " --" : "");
+    if (needs_dashes)
+        buf_append(ret, BYTES_LITERAL(" --"));
     for (int i = 0; i < path_count; i++)
         terminal_shell_word(paths[i], ret);
-    buf_release(&word);
+}
+
+void notice_undo_command(const struct invocation *invocation, struct revision_run revisions,
+                         const char *const *paths, int path_count, struct buf *ret)
+{
+    notice_undo_selection(invocation, (struct undo_selection){.revisions = revisions}, paths,
+                          path_count, ret);
 }
 
 static void print_middle(struct invocation *invocation, kv_rev revision,

@@ -19,4 +19,14 @@ void notice_middle_of_command(struct invocation *invocation, kv_rev revision);
 void notice_undo_command(const struct invocation *invocation, struct revision_run revisions,
                          const char *const *paths, int path_count, struct buf *ret);
 
+struct undo_selection {
+    struct revision_run revisions;
+    bool is_of_session;
+    kv_rev also; /* a further revision; 0: none */
+};
+
+/* Does the same for selection. */
+void notice_undo_selection(const struct invocation *invocation, struct undo_selection selection,
+                           const char *const *paths, int path_count, struct buf *ret);
+
 #endif

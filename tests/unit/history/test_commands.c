@@ -3,6 +3,7 @@
 #include "cluster/command/history/command_rule.h"
 #include "cluster/command/history/command_summary.h"
 #include "mvcc/history/effect.h"
+#include "proto/job.h"
 #include "tests/unit/history/fixture.h"
 
 #define MS (SECOND / 1000)
@@ -50,7 +51,7 @@ static void a_command_has_one_writer(void **state)
 static void a_pause_ends_a_command(void **state)
 {
     (void)state;
-    struct note rm = note_of("rm", 7), brief[] = {note_of("vim", 7), note_of("rm", 0), none};
+    struct note rm = note_of("rm", 7), brief[] = {note_of("vim", 7), note_of("rm", 0)};
     assert_true(joins_over(rm, rm, 60 * SECOND, COMMAND_GAP_MAX));
     assert_false(joins_over(rm, rm, 61 * SECOND, 1));
     assert_false(joins_over(rm, rm, MS, COMMAND_GAP_MAX + 1));
@@ -72,6 +73,33 @@ static void each_redirection_is_a_command(void **state)
     assert_false(joins(note_of("bash", 0), note_of("bash", 0)));
     assert_true(joins(opening, note_of("curl", 7)));
     assert_false(joins(opening, note_of("curl", 8)));
+}
+
+static void each_api_request_is_a_command(void **state)
+{
+    (void)state;
+    struct note alice = {.host = B("a"), .api_user = B("alice")};
+    assert_false(joins(none, none));
+    assert_false(joins(alice, alice));
+}
+
+static void a_job_has_one_session(void **state)
+{
+    (void)state;
+    struct note sed = note_of("sed", 7), rm = note_of("rm", 8);
+    assert_false(job_continues(&sed, &sed, 0));
+    sed.author.session = rm.author.session = 5;
+    assert_true(job_continues(&sed, &rm, 15 * SECOND));
+    assert_false(job_continues(&sed, &rm, 15 * SECOND + 1));
+    struct note others[] = {rm, rm, rm, rm, none};
+    others[0].author.session = 6;
+    others[1].host = B("b");
+    others[2].author.uid = 1000;
+    others[3].action = HISTORY_UNDO;
+    for (size_t i = 0; i < ARRAY_COUNT(others); i++) {
+        assert_false(job_continues(&sed, &others[i], 0));
+        assert_false(job_continues(&others[i], &sed, 0));
+    }
 }
 
 static void swap_files_are_those_of_editors(void **state)
@@ -307,10 +335,11 @@ static void large_commands_need_few_requests(void **state)
 
 static void an_endless_writer_has_entries_of_bounded_size(void **state)
 {
-    struct tree *tree = begin(state);
+    begin(state);
     for (size_t i = 0; i < command_span_max(&none) + 2; i++) {
-        tree->clock -= SECOND - MS;
-        assert_ok(tree_put_bytes(tree, B("/f"), bytes_of(&i, sizeof i)));
+        struct kv_op op = put("/f");
+        op.put.value = bytes_of(&i, sizeof i);
+        run("", 0, op);
     }
     assert_log("/f", (struct command_query){0}, "*10000+ modified /f;*2+ created /f;");
 }
@@ -351,6 +380,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_command_has_one_writer),
+        cmocka_unit_test(each_api_request_is_a_command),
+        cmocka_unit_test(a_job_has_one_session),
         cmocka_unit_test(a_pause_ends_a_command),
         cmocka_unit_test(each_redirection_is_a_command),
         cmocka_unit_test(swap_files_are_those_of_editors),

@@ -1,0 +1,108 @@
+/* The log can only be read backwards. So the search begins some way after the command, starts a new
+ * extent at each pause until it reaches the command, and ends at the first pause before it. */
+#include "cluster/command/history/job_search.h"
+
+#include "cluster/command/history/command_rule.h"
+#include "proto/job.h"
+
+#define SERIES_PAUSE_NS (5 * (kv_time)NS_PER_S)
+
+struct search {
+    const struct undo *undo;
+    struct found_job found;
+    struct command_step later; /* the step of the session that was read last; revision 0: none */
+    struct note later_note;
+};
+
+struct source {
+    struct change_log *log;
+    const struct log_step *step; /* NULL at the end */
+};
+
+/* Adds step to extent, unless that is complete. is_joined: no pause follows step. */
+static void extend(const struct search *search, const struct log_step *step, bool is_joined,
+                   struct job_extent *extent)
+{
+    const struct undo *undo = search->undo;
+    bool is_before = step->revision<undo->first, is_after = step->revision> undo->last;
+    if (is_before && (!is_joined || extent->revisions.first != search->later.revision))
+        return;
+    bool has_command = search->later.revision && search->later.revision <= undo->last;
+    if (!is_joined && !has_command)
+        *extent = (struct job_extent){.revisions.last = step->revision};
+    extent->revisions.first = step->revision;
+    extent->has_other_commands |=
+        is_before || is_after || step->note.author.process != undo->note.author.process;
+}
+
+/* Returns false if no earlier step can belong to the job. */
+static bool take_step(struct search *search, const struct log_step *step)
+{
+    const struct command_step *later = &search->later;
+    struct command_step earlier = {step->revision, step->time, &step->note};
+    bool is_near = later->revision && later->revision - step->revision <= COMMAND_GAP_MAX;
+    kv_time pause_ns = later->time - step->time;
+    if (!job_has_same_session(&search->undo->note, &step->note))
+        return step->revision >= search->undo->first ||
+               (is_near && (pause_ns <= JOB_PAUSE_NS || command_may_reach(later, &earlier)));
+
+    bool is_one_command = is_near && command_includes(later, &earlier);
+    bool is_one_job = is_near && job_continues(&step->note, later->note, pause_ns);
+    extend(search, step, is_one_command || is_one_job, &search->found.whole);
+    extend(search, step, is_one_command || (is_one_job && pause_ns <= SERIES_PAUSE_NS),
+           &search->found.series);
+    search->later_note.author = step->note.author;
+    search->later_note.action = step->note.action;
+    search->later = (struct command_step){step->revision, step->time, &search->later_note};
+    return search->found.whole.revisions.first == step->revision;
+}
+
+/* Returns NULL if all sources have ended. */
+static struct source *newest_source(struct source *sources, size_t count)
+{
+    struct source *newest = NULL;
+    for (size_t i = 0; i < count; i++)
+        if (sources[i].step && (!newest || sources[i].step->revision > newest->step->revision))
+            newest = &sources[i];
+    return newest;
+}
+
+static enum err_code search_from(const struct undo *undo, kv_rev until, struct found_job *ret,
+                                 struct err *err)
+{
+    struct job_extent command = {.revisions = {undo->first, undo->last}};
+    struct search search = {.undo = undo, .found = {command, command}, .later_note = undo->note};
+    struct arena arena = {0};
+    struct source *sources = ARENA_NEW_ARRAY(&arena, struct source, undo->scope_count), *source;
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < undo->scope_count; i++) {
+        sources[i].log = change_log_new(undo->client, undo->scopes[i], 0, until);
+        change_log_skim(sources[i].log);
+        if (!code)
+            code = change_log_next_step(sources[i].log, &sources[i].step, err);
+    }
+    while (!code && (source = newest_source(sources, undo->scope_count))) {
+        bool is_repeated = source->step->revision == search.later.revision; /* by another scope */
+        if (!is_repeated && !take_step(&search, source->step))
+            break;
+        code = change_log_next_step(source->log, &source->step, err);
+    }
+    for (size_t i = 0; i < undo->scope_count; i++)
+        change_log_free(sources[i].log);
+    arena_release(&arena);
+    *ret = search.found;
+    return code;
+}
+
+enum err_code job_search(const struct undo *undo, struct found_job *ret, struct err *err)
+{
+    CHECK(undo->command_count == 1);
+    CHECK(undo->last <= undo->planned_at);
+    for (kv_rev distance = 2 * (kv_rev)COMMAND_GAP_MAX;; distance *= 4) {
+        bool is_all = undo->planned_at - undo->last <= distance;
+        kv_rev until = is_all ? undo->planned_at : undo->last + distance;
+        enum err_code code = search_from(undo, until, ret, err);
+        if (code || is_all || until - ret->whole.revisions.last >= COMMAND_GAP_MAX)
+            return code;
+    }
+}
