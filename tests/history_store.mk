@@ -41,12 +41,13 @@ tests_fuzz_fuzz_history_LDFLAGS = $(FUZZ_LINK_FLAGS)
 # See tests/history/README.md.
 EXTRA_DIST += tests/history/README.md tests/history/run tests/history/check.sh \
 	tests/history/__init__.py tests/history/bench.py tests/history/changes.py tests/history/day.py \
-	tests/history/commands.py
+	tests/history/commands.py tests/history/jobs.py
 TESTS += tests/history/check.sh
 
 .PHONY: history-day bench-history
 history-day: concordfs
 	@$(srcdir)/tests/history/run day concordfs $${CHANGES:+--changes $$CHANGES} \
-	  $${POINTS:+--points $$POINTS} $${UNDOS:+--undos $$UNDOS} $${SEED:+--seed $$SEED}
+	  $${POINTS:+--points $$POINTS} $${UNDOS:+--undos $$UNDOS} $${LOOPS:+--jobs $$LOOPS} \
+	  $${SEED:+--seed $$SEED}
 bench-history: concordfs
 	@$(srcdir)/tests/history/run bench concordfs $${BASELINE:+--baseline "$$BASELINE"}

@@ -3,8 +3,8 @@
 . "$(dirname "$0")/../mount/lib.sh"
 need_command patch setpriv git vi
 
-changes=150 points=5 undos=8
-[ -z "$FULL" ] || changes=400 points=20 undos=20
-"$SRCDIR/tests/history/run" day "$program" --seed 1 --changes $changes --points $points --undos $undos ||
-    wrong "the day"
+changes=150 points=5 undos=8 jobs=0
+[ -z "$FULL" ] || changes=400 points=20 undos=20 jobs=6
+"$SRCDIR/tests/history/run" day "$program" --seed 1 --changes $changes --points $points --undos $undos \
+    --jobs $jobs || wrong "the day"
 finish

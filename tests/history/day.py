@@ -21,6 +21,7 @@ from differ.program import HOSTS
 
 from .changes import Change, Generator, prepare
 from .commands import CommandDay
+from .jobs import ApiMounts, Failure, JobDay
 
 Description = dict[str, tuple[object, ...]]
 
@@ -230,24 +231,30 @@ def main() -> int:
     parser.add_argument("--changes", type=int, default=5000)
     parser.add_argument("--points", type=int, default=300)
     parser.add_argument("--undos", type=int, default=300)
+    parser.add_argument("--jobs", type=int, default=18)
     parser.add_argument("--seed", type=int, default=random.randrange(10**9))
-    parser.add_argument("--only", choices=["snapshots", "diff", "restore", "undo"], default="")
+    parser.add_argument("--only", choices=["snapshots", "diff", "restore", "undo", "jobs"],
+                        default="")
     options = parser.parse_args()
     program = os.path.abspath(options.concordfs)
     os.umask(0o022)
     with tempfile.TemporaryDirectory() as logs:
-        mounts = Mounts(program, "", logs)
+        mounts = ApiMounts(program, "", logs)
         try:
             os.chmod(mounts.folder, 0o755)
             mounts.start(["three"], 60)
             day = Day(program, mounts, options.seed)
-            if options.only != "undo":
+            if options.only not in ("undo", "jobs"):
                 run_day(day, options.changes, options.points, options.only)
             if options.only in ("", "undo"):
                 commands = CommandDay(program, mounts, options.seed)
                 commands.run(options.undos)
                 for failure in commands.failures:
                     day.fail(failure)
+            if options.only in ("", "jobs") and options.jobs:
+                JobDay(program, mounts, options.seed).run(options.jobs)
+        except Failure as error:
+            day.fail(str(error))
         finally:
             mounts.close()
     print(f"history-day: seed {options.seed}, {day.failures} failures")
