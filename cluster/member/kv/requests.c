@@ -1,7 +1,6 @@
 #include "cluster/member/kv/requests.h"
 
 #include "cluster/member/kv/large_values.h"
-#include "cluster/member/level_pin.h"
 #include "proto/level.h"
 #include "proto/when.h"
 
@@ -71,7 +70,7 @@ static enum err_code check_level(const struct requests *requests, unsigned level
     enum err_code code =
         err_set(err, ERR_NOT_CAPABLE, "this needs a newer version of concordfs on every member%s",
                 names.size > 1 ? (const char *)names.data
-                               : "; they agree on it shortly, unless " LEVEL_PIN_KEY " is set");
+                               : "; they agree on it shortly, unless the level is pinned");
     buf_release(&names);
     return code;
 }
