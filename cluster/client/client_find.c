@@ -222,6 +222,30 @@ static const struct mount_entry *first_mount(const struct mount_table *mounts, b
     return first;
 }
 
+/* Refuses a member that was started by hand beside a configured one: it may be the test of a backup. Takes folder. */
+static enum err_code accept_unnamed(char *folder, char **ret_folder, struct err *err)
+{
+    struct configured configured;
+    const char *other = NULL;
+    bool is_configured = false;
+    enum err_code code = ERR_OK;
+    configured_read(&configured);
+    for (size_t i = 0; i < configured.count && !is_configured; i++) {
+        const char *data = configured.members[i].data;
+        is_configured = path_is_same(data, folder);
+        if (!other && has_member(data))
+            other = data;
+    }
+    if (other && !is_configured && has_member(folder)) {
+        code = err_set(err, ERR_INVALID, "several members; name one with --data: \"%s\", \"%s\"", other, folder);
+        free(folder);
+    } else {
+        *ret_folder = folder;
+    }
+    configured_release(&configured);
+    return code;
+}
+
 static enum err_code find_unnamed(const struct mount_table *mounts, char **ret_folder, struct err *err)
 {
     struct stat stat_result;
@@ -236,8 +260,10 @@ static enum err_code find_unnamed(const struct mount_table *mounts, char **ret_f
     free(folder);
     bool has_others;
     const struct mount_entry *first = first_mount(mounts, &has_others);
-    if (first && !has_others)
-        return folder_of_mount(first->mountpoint, ret_folder, err);
+    if (first && !has_others) {
+        enum err_code code = folder_of_mount(first->mountpoint, &folder, err);
+        return code == ERR_OK ? accept_unnamed(folder, ret_folder, err) : code;
+    }
     if (first)
         return err_set(err, ERR_INVALID, "several mounts; name one with --data");
     return find_running(ret_folder, err);

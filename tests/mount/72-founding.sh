@@ -135,7 +135,14 @@ founds "$work/by-fstab"
 printf '%s\n' "MOUNTPOINT=$work/mnt-link" "OPTIONS=--data $work/by-unit" >/etc/concordfs/a.conf
 is_refused "/etc/concordfs/a.conf.*$work/by-unit.*systemctl start concordfs-mount@a" "$work/stray"
 founds "$work/by-unit"
-starts_again "$data"
+
+# A command without --data does not choose a mount beside the configured member.
+ends 0 "$program" mount --data "$work/by-unit" "$mnt"
+ends 0 "$program" status
+ends 0 "$program" umount "$mnt"
+silent "a later start" "$program" mount --data "$data" "$mnt"
+fails_with "name one with --data.*by-unit" "$program" snapshot save "$work/nightly"
+ends 0 "$program" umount "$mnt"
 
 # Files that concordfs did not write stay as they are, and nothing is added.
 : >/etc/concordfs/a.conf
