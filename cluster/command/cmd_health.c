@@ -109,6 +109,7 @@ static bool judge(struct bytes status, int age_max_ms, struct buf *ret_facts)
     bool has_alarm = add_fact(ret_facts, status, "alarm"),
          has_error = add_fact(ret_facts, status, "last error");
     explain_alarm(ret_facts, status_find(status, "last error"));
+    add_fact(ret_facts, status, "refused"); /* a stranger must not decide the verdict */
     return !has_alarm && !has_error &&
            bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
 }

@@ -414,6 +414,23 @@ static bool is_news(const struct connection *connection)
            !(peer && peer->incoming[connection->channel]);
 }
 
+/* A member that expects another key here ends its connection between the handshake and its hello. */
+static void report_silent_stranger(const struct connection *connection)
+{
+    const struct peers *peers = connection->peers;
+    const struct peers_handler *handler = &peers->options.handler;
+    struct member_key key;
+    if (!handler->stranger || !net_peer_key(peers->options.net, connection->stream, &key))
+        return;
+    for (size_t i = 0; i < peers->count; i++)
+        if (!member_key_is_set(&peers->table[i]->key) || member_key_equal(&peers->table[i]->key, &key))
+            return;
+    handler->stranger(handler->context, net_address(peers->options.net, connection->stream),
+                      "a member of another cluster expects another key at this address. If this host has lost its data, "
+                      "stop this member and run \"concordfs rejoin\" with an invitation from \"concordfs member invite "
+                      "--replace\"; otherwise stop that member");
+}
+
 static void on_closed(void *context, const struct err *why)
 {
     struct connection *connection = context;
@@ -423,6 +440,8 @@ static void on_closed(void *context, const struct err *why)
     enum peer_channel channel = connection->channel;
     if (connection->state != CONNECTION_ENDING) {
         struct peer *peer = connection->peer;
+        if (!connection->outgoing && connection->state == CONNECTION_HELLO)
+            report_silent_stranger(connection);
         if (connection->outgoing && (why->code == ERR_DENIED || why->code == ERR_NOT_CAPABLE))
             connection_note_mismatch(connection, why->code == ERR_DENIED ? PEER_REFUSED_KEY : PEER_REFUSED_PLAIN, false, why->text);
         connection->news = !connection->outgoing && connection->state == CONNECTION_OPEN;
