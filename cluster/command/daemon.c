@@ -371,6 +371,8 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
         if (code != ERR_OK)
             founding_note_failed_join(&folder);
     }
+    if (code == ERR_OK && folder.has_identity && options->join)
+        join_source_try_read(options, daemon->joined);
     if (code == ERR_OK)
         code = start_decide(start, options, &folder, err);
     if (code == ERR_OK && start_founds_cluster(start))

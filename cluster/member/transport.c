@@ -13,6 +13,7 @@
 #include "cluster/member/storage/transfer.h"
 #include "cluster/member/rollback/recovery_notifier.h"
 #include "cluster/member/rollback/witness.h"
+#include "cluster/net/key_tls.h"
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
 
@@ -193,10 +194,24 @@ static void refuse_other_user(struct transport *transport, const struct join_req
                       reason);
 }
 
+static void answer_inquiry(const struct common *common, const struct join_request *request)
+{
+    uint8_t hash[INVITATION_HASH_SIZE];
+    key_hash(bytes_of(request->secret, sizeof request->secret), hash);
+    bool is_foreign = request->own_cluster_id != common->identity.cluster_id &&
+                      invitations_have_unused(&common->membership.invitations, hash);
+    peers_join_answer(common->peers, request->member.id, NULL,
+                      is_foreign ? PEER_REFUSED_CLUSTER : PEER_REFUSED_JOIN,
+                      is_foreign ? "the invitation is for another cluster"
+                                 : "there is nothing to join");
+}
+
 static void on_join(void *context, const struct join_request *request)
 {
     struct transport *transport = context;
-    if (request->is_of_other_user)
+    if (request->own_cluster_id)
+        answer_inquiry(transport->common, request);
+    else if (request->is_of_other_user)
         refuse_other_user(transport, request);
     else if (forming_is_on(transport->forming))
         peers_join_answer(transport->common->peers, request->member.id, NULL,

@@ -66,6 +66,13 @@ enum err_code invitations_check(const struct invitations *invitations,
     return ERR_OK;
 }
 
+bool invitations_have_unused(const struct invitations *invitations,
+                             const uint8_t hash[INVITATION_HASH_SIZE])
+{
+    const struct invitation *invitation = find(invitations, hash);
+    return invitation && !invitation->is_used;
+}
+
 static void drop_those_over(struct invitations *invitations, uint64_t time_ns)
 {
     size_t kept = 0;

@@ -54,6 +54,9 @@ struct invitation_change {
  *   READ_ONLY  MAKE: INVITATIONS_MAX are there */
 enum err_code invitations_check(const struct invitations *invitations,
                                 const struct invitation_change *change, struct err *err) MUST_USE;
+/* Returns true if the invitation with this hash is known and unused, even if it has expired. */
+bool invitations_have_unused(const struct invitations *invitations,
+                             const uint8_t hash[INVITATION_HASH_SIZE]);
 /* Does what was checked. A new one takes the place of those that are over. */
 void invitations_apply(struct invitations *invitations, const struct invitation_change *change);
 

@@ -19,10 +19,12 @@ void join_request_encode(const struct join_request *request, struct buf *buf)
     struct frame_header header = {.kind = FRAME_JOIN, .from = request->member.id};
     size_t begin = frame_begin(buf);
     wire_put_u64(buf, 1, request->version);
-    membership_member_encode(&request->member, 2, buf);
+    if (!request->own_cluster_id)
+        membership_member_encode(&request->member, 2, buf);
     wire_put_some_u64(buf, 3, request->level);
     if (request->is_invited)
         wire_put_bytes(buf, 4, bytes_of(request->secret, sizeof request->secret));
+    wire_put_some_u64(buf, 5, request->own_cluster_id);
     frame_end(buf, begin, &header);
 }
 
@@ -30,7 +32,7 @@ void join_request_encode(const struct join_request *request, struct buf *buf)
 static enum err_code check_request(const struct join_request *request, struct err *err)
 {
     const struct membership_member *member = &request->member;
-    if (request->version != FRAME_VERSION)
+    if (request->version != FRAME_VERSION || request->own_cluster_id)
         return ERR_OK;
     if (!can_be_member(member->id) || member->generation <= MEMBER_RESERVED)
         return err_set(err, ERR_INVALID, "no member can have the id %016" PRIx64
@@ -65,9 +67,12 @@ enum err_code join_request_decode(struct bytes body, struct join_request *ret, s
             request.level = wire_below(&cursor, &field, UINT32_MAX);
         } else if (field.number == 4) {
             take_secret(&cursor, &field, &request);
+        } else if (field.number == 5) {
+            request.own_cluster_id = wire_u64(&cursor, &field);
         }
     }
-    if (cursor.failed || !has_member)
+    bool needs_member = !request.own_cluster_id;
+    if (cursor.failed || has_member != needs_member)
         return err_set(err, ERR_INVALID, "a malformed request to join");
     enum err_code code = check_request(&request, err);
     if (code == ERR_OK)

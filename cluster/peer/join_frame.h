@@ -3,6 +3,10 @@
  *
  * A joiner draws its id and generation once and keeps them before it asks, so that asking again after any
  * crash is the same request.
+ *
+ * An inquiry is a JOIN by a host that is a member already. It changes nothing and is always refused: with
+ * PEER_REFUSED_CLUSTER if its invitation is unused and for another cluster than the host's. It has no member record, so
+ * releases up to 0.4 refuse it as malformed.
  */
 #ifndef CLUSTER_JOIN_FRAME_H
 #define CLUSTER_JOIN_FRAME_H
@@ -19,6 +23,7 @@ struct join_request {
     unsigned level;                         /* the highest one that the joiner knows */
     bool is_invited;
     uint8_t secret[JOIN_SECRET_SIZE];       /* of its invitation */
+    uint64_t own_cluster_id;                /* not 0: it is an inquiry, and member is zeros */
     const char *origin;                     /* the address that it connects from; not sent. NULL: not known */
     bool is_of_other_user;                  /* uninvited, over loopback, and neither root nor this member's user; not sent */
 };

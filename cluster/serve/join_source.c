@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include "cluster/platform/net_address.h"
 
 #define INPUT_SIZE_MAX (1 * MIB) /* an invitation, and what a login shell prints around it */
+#define OPTIONAL_INPUT_MS 10000  /* for ssh to run "member invite" */
 
 /* ---- the text ---- */
 
@@ -21,10 +23,13 @@ bool join_source_is_address(const char *typed)
     return !strchr(word, '/') && net_address_parse(word, &address, NULL) == ERR_OK;
 }
 
-static enum err_code read_all(int fd, struct buf *ret, const char *name, struct err *err)
+static enum err_code read_all(int fd, int timeout_ms, struct buf *ret, const char *name,
+                              struct err *err)
 {
     ssize_t size = 1;
     while (size > 0 && ret->size <= INPUT_SIZE_MAX) {
+        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms) == 0)
+            break;
         buf_reserve(ret, TICKET_TEXT_MAX);
         size = read(fd, ret->data + ret->size, TICKET_TEXT_MAX);
         if (size < 0 && errno == EINTR)
@@ -50,19 +55,28 @@ static void drop_nuls(struct buf *text)
     text->size = kept;
 }
 
-enum err_code join_source_load(const char *name, struct buf *ret, struct err *err)
+static enum err_code load(const char *name, bool is_optional, struct buf *ret, struct err *err)
 {
     bool is_input = strcmp(name, "-") == 0;
-    int fd = is_input ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
+    int fd =
+        is_input ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC | (is_optional ? O_NONBLOCK : 0));
     if (fd < 0)
         return err_set(err, ERR_INVALID,
                        "--join: \"%s\" is no HOST:PORT, and no file with an invitation: %s", name,
                        strerror(errno));
-    enum err_code code = read_all(fd, ret, is_input ? "standard input" : name, err);
+    enum err_code code = ERR_OK;
+    if (!is_optional || !isatty(fd))
+        code = read_all(fd, is_optional ? OPTIONAL_INPUT_MS : -1, ret,
+                        is_input ? "standard input" : name, err);
     if (!is_input)
         close(fd);
     drop_nuls(ret);
     return code;
+}
+
+enum err_code join_source_load(const char *name, struct buf *ret, struct err *err)
+{
+    return load(name, false, ret, err);
 }
 
 bool join_source_invites_member(struct bytes text)
@@ -131,26 +145,44 @@ static const char *choose_listen(const struct ticket *ticket)
     return NULL;
 }
 
-enum err_code join_source_read(struct start_options *options, struct bytes loaded, struct err *err)
+/* ---- the options ---- */
+
+static enum err_code take_invitation(struct start_options *options, struct bytes loaded,
+                                     bool is_optional, struct ticket *ret, struct err *err)
 {
     static char invitation[TICKET_TEXT_MAX];
-    struct ticket ticket;
     struct buf text = {0};
+    buf_append(&text, loaded);
+    enum err_code code = text.size ? ERR_OK : load(options->join, is_optional, &text, err);
+    if (code == ERR_OK && ticket_parse(buf_bytes(&text), ret, err) != ERR_OK)
+        code = err_wrap(err, ERR_INVALID, "--join: \"%s\"", options->join);
+    buf_clear(&text);
+    if (code == ERR_OK) {
+        ticket_format(ret, &text);
+        snprintf(invitation, sizeof invitation, "%.*s", (int)text.size, (const char *)text.data);
+        options->join = invitation;
+    }
+    buf_release(&text);
+    return code;
+}
+
+enum err_code join_source_read(struct start_options *options, struct bytes loaded, struct err *err)
+{
+    struct ticket ticket = {0};
     if (ticket_is_meant(options->join))
         return join_source_refuse_secret(err);
     if (join_source_is_address(options->join))
         return ERR_OK;
-    buf_append(&text, loaded);
-    enum err_code code = text.size ? ERR_OK : join_source_load(options->join, &text, err);
-    if (code == ERR_OK && ticket_parse(buf_bytes(&text), &ticket, err) != ERR_OK)
-        code = err_wrap(err, ERR_INVALID, "--join: \"%s\"", options->join);
-    buf_clear(&text);
-    if (code == ERR_OK) {
-        ticket_format(&ticket, &text);
-        snprintf(invitation, sizeof invitation, "%.*s", (int)text.size, (const char *)text.data);
-        options->join = invitation;
+    enum err_code code = take_invitation(options, loaded, false, &ticket, err);
+    if (code == ERR_OK)
         options->listen_default = options->listen ? NULL : choose_listen(&ticket);
-    }
-    buf_release(&text);
     return code;
+}
+
+void join_source_try_read(struct start_options *options, struct bytes loaded)
+{
+    struct ticket ticket;
+    struct err ignored;
+    if (!join_source_is_address(options->join))
+        (void)take_invitation(options, loaded, true, &ticket, &ignored);
 }

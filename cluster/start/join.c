@@ -11,6 +11,7 @@
 #include "proto/base/mem.h"
 
 #define RETRY_NS (500 * NS_PER_MS)
+#define INQUIRY_NS (2 * NS_PER_S)   /* for each member: one that is down delays a start by this */
 #define SAY_NS (5 * NS_PER_S)
 
 struct join {
@@ -79,7 +80,9 @@ static void on_refused(struct join *join, struct bytes body)
         return;
     }
     err_set(&join->err, ERR_DENIED, "%s", text);
-    if (why == PEER_REFUSED_JOIN || why == PEER_REFUSED_VERSION)
+    if (why == PEER_REFUSED_CLUSTER && join->options.own_cluster_id)
+        end(join, ERR_CONFLICT);
+    else if (why == PEER_REFUSED_JOIN || why == PEER_REFUSED_VERSION)
         end(join, ERR_DENIED);
     else
         net_close(join->options.net, join->stream);
@@ -133,6 +136,10 @@ static void learn(struct join *join, enum err_code code)
         end(join, ERR_DENIED);
         return;
     }
+    if (join->options.own_cluster_id && join->door + 1 == ticket->count) {
+        end(join, ERR_TIMEOUT);
+        return;
+    }
     join->door = (join->door + 1) % ticket->count;
     free(join->address);
     join->address = mem_xstrdup(ticket->doors[join->door].address);
@@ -150,7 +157,7 @@ static void on_closed(void *context, const struct err *why)
     if (join->is_over)
         finish(join);
     else
-        join->retry_ns = now_of(join) + RETRY_NS;
+        join->retry_ns = now_of(join) + (join->options.own_cluster_id ? 0 : RETRY_NS);
 }
 
 static const struct net_events events = {
@@ -162,7 +169,8 @@ static void try(struct join *join, int64_t now)
 {
     const struct net_handler handler = {&events, join};
     struct join_request request = {
-        .version = FRAME_VERSION, .member = join->options.member, .level = join->options.level};
+        .version = FRAME_VERSION, .member = join->options.member, .level = join->options.level,
+        .own_cluster_id = join->options.own_cluster_id};
     const struct ticket *ticket = join->options.ticket;
     struct net_way way = {.is_plain = join->is_plain};
     struct buf frame = {0};
@@ -173,7 +181,7 @@ static void try(struct join *join, int64_t now)
     }
     join->reader = (struct frame_reader){.check = check_header, .context = join};
     join->retry_ns = INT64_MAX;
-    join->try_until_ns = now + (PEER_JOIN_MAX_MS + PEER_HELLO_MAX_MS) * NS_PER_MS;
+    join->try_until_ns = now + (request.own_cluster_id ? INQUIRY_NS : (PEER_JOIN_MAX_MS + PEER_HELLO_MAX_MS) * NS_PER_MS);
     if (net_connect_way(join->options.net, join->address, &way, &handler, &join->stream, &join->err) !=
         ERR_OK) {
         join->stream = NULL;

@@ -21,12 +21,14 @@ struct join_options {
     const struct ticket *ticket;            /* an invitation: its members are asked in turn, if they prove their keys.
                                              * Borrowed until done. NULL: there is none, and whoever answers is believed */
     struct membership_member member;        /* as whom */
+    uint64_t own_cluster_id;                /* not 0: an inquiry (join_frame.h), which tries each member of the ticket once */
     unsigned level;                         /* the highest one that the joiner knows (proto/level.h) */
     /* A line on who does not answer and why; NULL: nothing is said. */
     void (*say)(void *context, const char *line);
     /* Once, from the net or from join_turn; join is freed after it. Errors:
      *   DENIED   refused, for good: the sentence is that of the asked member; or no member of the ticket has its key
      *   TIMEOUT  no answer within JOIN_PATIENCE_MS; asking again is the same request
+     *   CONFLICT of an inquiry: the invitation is unused, and for another cluster
      *   INVALID  not an address */
     void (*done)(void *context, enum err_code code, const struct join_answer *answer,
                  const struct err *err);

@@ -37,6 +37,11 @@ bool opening_is_first(const struct opening *opening)
     return !opening->options.folder->has_identity;
 }
 
+static bool needs_inquiry(const struct start *start)
+{
+    return start->kind == START_AGAIN && start->joining.ticket.count && start->listen[0];
+}
+
 enum err_code opening_begin(struct opening *opening, const struct opening_options *options,
                             struct err *err)
 {
@@ -51,7 +56,7 @@ enum err_code opening_begin(struct opening *opening, const struct opening_option
     if (code != ERR_OK)
         return code;
     start_draw(&opening->start, &opening->rand);
-    return start_keep(&opening->start, folder, err);
+    return needs_inquiry(&opening->start) ? ERR_OK : start_keep(&opening->start, folder, err);
 }
 
 /* ---- joining ---- */
@@ -77,9 +82,33 @@ static void join_say(void *context, const char *line)
         opening->options.progress(opening->options.context, line);
 }
 
+static void begin_inquiry(struct opening *opening, struct net *net)
+{
+    const struct ticket *ticket = &opening->start.joining.ticket;
+    opening->join = join_new(&(struct join_options){.net = net,
+                                                    .clock = opening->options.clock,
+                                                    .address = ticket->doors[0].address,
+                                                    .ticket = ticket,
+                                                    .own_cluster_id = identity_of(opening)->cluster_id,
+                                                    .done = on_joined,
+                                                    .context = opening});
+}
+
+/* Without a response the member starts: a unit may keep its --join, and all members may be down. */
+static enum err_code finish_inquiry(const struct opening *opening, struct err *err)
+{
+    const struct datadir *folder = opening->options.folder;
+    if (opening->asked_code != ERR_CONFLICT)
+        return start_keep(&opening->start, folder, err);
+    return err_set(err, ERR_INVALID, "the invitation is for another cluster than the data in \"%s\": pass it to "
+                   "\"concordfs rejoin\" to join that cluster, or leave --join out to start the old one", folder->path);
+}
+
 void opening_ask(struct opening *opening, struct net *net)
 {
     const struct start *start = &opening->start;
+    if (needs_inquiry(start) && net->key_calls)
+        begin_inquiry(opening, net);
     if (start->kind != START_JOIN)
         return;
     struct join_options options = {
@@ -370,6 +399,8 @@ enum err_code opening_finish(struct opening *opening, const struct node_options 
                              struct node **ret, struct err *err)
 {
     CHECK(!opening_is_asking(opening));
+    if (needs_inquiry(&opening->start) && finish_inquiry(opening, err) != ERR_OK)
+        return err->code;
     if (former_is_unfinished(&opening->former, opening->options.folder))
         return err_set(err, ERR_INVALID, "a recovery was interrupted: run \"concordfs recover --data %s\" again",
                        opening->options.folder->path);

@@ -503,6 +503,8 @@ static enum err_code decide_again(struct start *start, const struct start_option
     if (options->join && !start->listen[0] && start->has_options)
         return err_set(err, ERR_INVALID, "\"%s\" is a cluster of its own, so --join would have no effect: join with a new "
                        "folder (--data), and copy the files that you want to keep", folder->path);
+    if (options->join && ticket_parse(bytes_of_text(options->join), &start->joining.ticket, NULL) != ERR_OK)
+        start->joining.ticket.count = 0;
     return take_addresses(start, options, err);
 }
 

@@ -77,7 +77,7 @@ struct start {
     bool has_new_address;                   /* to listen on: one that they do not have */
     struct first_members first;             /* FORM */
     struct first_members peers;             /* AGAIN: names and addresses of --peer */
-    struct {                                /* JOIN */
+    struct {                                /* JOIN; AGAIN: only the ticket, for an inquiry (join_frame.h) */
         char at[MEMBER_ADDRESS_SIZE];
         struct ticket ticket;               /* count 0: it is not invited */
         raft_id id;                         /* these two: 0 until drawn */
