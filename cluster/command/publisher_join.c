@@ -5,6 +5,8 @@
 
 #include "cluster/client/remote.h"
 #include "cluster/command/signals.h"
+#include "cluster/command/terminal.h"
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/publish_link.h"
 #include "cluster/serve/join_source.h"
 
@@ -32,6 +34,8 @@ int publisher_join(struct client *client, const char *command, const char *file,
     enum err_code code = load(file, &credential, &err);
     if (!code)
         code = publish_link_open(client, &credential, signals_are_kept, &err);
+    if (!code && publish_link_uses_copy(client))
+        terminal_print_line(stderr, "concordfs %s: warning: " CLUSTER_CHOICE_WARNING, command);
     return code ? cmd_fail_reading(command, code, &err) : CMD_OK;
 }
 

@@ -11,6 +11,7 @@
  *     PERMISSION_DENIED    the cluster refuses the host; other members would too
  *     ABORTED              another connection has the same key
  *     FAILED_PRECONDITION  it does not know this FEED_VERSION
+ *     OUT_OF_RANGE         its cluster is a restored copy (cluster_choice.h)
  *     any other status     try another member
  *
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
@@ -42,6 +43,7 @@ struct host_hello {
      * member of release 0.3 takes this for an ordinary hello. */
     bool withdraws;
     bool sends_keepalives; /* it sends a request at least every HOST_REQUEST_KEEPALIVE_MS */
+    uint64_t rank_max;     /* cluster_choice.h; 0: any */
 };
 
 struct host_request {

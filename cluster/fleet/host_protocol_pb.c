@@ -22,6 +22,7 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     message.was_displaced = hello->was_displaced;
     message.withdraws = hello->withdraws;
     message.sends_keepalives = hello->sends_keepalives;
+    message.rank_max = hello->rank_max;
     flat_encode(&message.base, ret);
     buf_release(&position);
 }
@@ -37,6 +38,7 @@ static bool hello_decode(struct bytes from, struct host_hello *ret)
     ret->was_displaced = message.was_displaced;
     ret->withdraws = message.withdraws;
     ret->sends_keepalives = message.sends_keepalives;
+    ret->rank_max = message.rank_max;
     return feed_position_decode(message_bytes(message.position), &ret->position) &&
            flat_copy_array(message.secret, ret->secret, sizeof ret->secret) &&
            flat_copy_array(message.machine, ret->machine, sizeof ret->machine) &&

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/enrolment.h"
 #include "cluster/fleet/expiry.h"
 #include "cluster/fleet/feeds.h"
@@ -366,6 +367,10 @@ static void take_hello(struct session *session, const struct host_request *reque
             "host and member have incompatible versions of concordfs: upgrade the older");
         return;
     }
+    if (registry_declines(service->registry, request->hello.rank_max)) {
+        session_end(session, CLUSTER_CHOICE_DECLINED, CLUSTER_CHOICE_DECLINED_TEXT);
+        return;
+    }
     if (session->has_displaced && request->hello.was_displaced)
         session->contested_until_ms = now_ms(service) + CONTEST_MS;
     session->sends_keepalives = request->hello.sends_keepalives;
@@ -631,7 +636,6 @@ struct host_service *host_service_new(const struct host_service_options *options
     list_init(&service->queued);
     list_init(&service->admitting);
     service->feeds = feeds_new(options->kv, wake, service);
-    service->publishers = publish_service_new(&service->options);
     service->publish_method = publish_service_method(on_publisher_begin);
     service->expiry =
         (struct expiry){.kv = options->kv, .is_connected = is_connected, .finished = on_swept};
@@ -645,6 +649,7 @@ struct host_service *host_service_new(const struct host_service_options *options
                                                 .reset = on_reset,
                                                 .wake = wake,
                                                 .context = service});
+    service->publishers = publish_service_new(&service->options, service->registry);
     wake(service);
     return service;
 }

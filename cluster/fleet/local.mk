@@ -13,6 +13,7 @@ libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.
 	cluster/fleet/enrolment.c cluster/fleet/enrolment.h cluster/fleet/expiry.c cluster/fleet/expiry.h \
 	cluster/fleet/host_protocol_pb.c cluster/fleet/host_protocol.h \
 	cluster/fleet/host_service.c cluster/fleet/host_service.h \
+	cluster/fleet/cluster_choice.c cluster/fleet/cluster_choice.h \
 	cluster/fleet/registry.c cluster/fleet/registry.h \
 	cluster/fleet/fleet_txn.c cluster/fleet/fleet_txn.h \
 	cluster/fleet/host_invitation.c cluster/fleet/host_invitation.h

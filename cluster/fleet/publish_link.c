@@ -5,6 +5,7 @@
 
 #include "cluster/client/channel.h"
 #include "cluster/client/patience.h"
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/publish_protocol.h"
 #include "cluster/net/tls_context.h"
 #include "cluster/rpc/rpc_client.h"
@@ -21,8 +22,10 @@ struct link {
     size_t address; /* the current one */
     uint64_t token;
     bool has_met_member; /* one has proved the fleet key, and knows the call */
+    struct cluster_choice choice;
 
     /* Of the current connection. */
+    enum cluster_attempt attempt;
     struct channel *channel; /* NULL: there is none */
     struct rpc_client *rpc;
     struct rpc_ask call;
@@ -52,6 +55,8 @@ static void on_ended(struct rpc_ask *call, enum grpc_status status, struct bytes
     int size = text.size < ERR_TEXT_SIZE ? (int)text.size : ERR_TEXT_SIZE;
     const char *why = size ? (const char *)text.data : "";
     link->status = status;
+    if (status == CLUSTER_CHOICE_DECLINED)
+        link->attempt = CLUSTER_DECLINED;
     if (status == GRPC_PERMISSION_DENIED)
         err_set(&link->end, ERR_DENIED, "%.*s", size, why);
     else if (status == GRPC_UNIMPLEMENTED)
@@ -131,8 +136,10 @@ static enum err_code dial(struct link *link, struct err *err)
 
 static enum err_code connect_member(struct link *link, struct err *err)
 {
-    struct publish_request hello = {.is_hello = true};
+    struct publish_request hello = {.is_hello = true,
+                                    .rank_max = cluster_choice_rank_max(&link->choice)};
     enum err_code code = dial(link, err);
+    link->attempt = code ? CLUSTER_UNREACHED : CLUSTER_REACHED;
     if (code)
         return code;
     link->rpc = rpc_client_new(address_of(link));
@@ -142,6 +149,7 @@ static enum err_code connect_member(struct link *link, struct err *err)
     memcpy(hello.secret, link->credential.secret, sizeof hello.secret);
     code = exchange(link, &hello, err);
     link->has_met_member |= link->status != GRPC_UNIMPLEMENTED;
+    link->choice.is_final |= code == ERR_OK;
     return code;
 }
 
@@ -163,9 +171,11 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
         disconnect(link);
         if (code == ERR_DENIED)
             return code;
-        link->address = (link->address + 1) % count;
+        bool falls_back = cluster_choice_note(&link->choice, link->attempt, count, &link->address);
+        if (!falls_back)
+            link->address = (link->address + 1) % count;
         until_ms = deadline_earlier(until_ms, deadline_after_ms(PUBLISH_FAILOVER_MS));
-        bool is_hopeless = !link->has_met_member || !deadline_left_ms(until_ms);
+        bool is_hopeless = !link->has_met_member || (!falls_back && !deadline_left_ms(until_ms));
         if ((failures >= count && is_hopeless) || (link->is_interrupted && link->is_interrupted()))
             return err_wrap(err, ERR_NO_LEADER, "no member of the credential is available");
         if (failures % count == 0)
@@ -227,4 +237,9 @@ enum err_code publish_link_open(struct client *client, const struct host_invitat
                           .token = rand_system_seed() | 1,
                           .response = &client->in};
     return deliver(link, NULL, err);
+}
+
+bool publish_link_uses_copy(const struct client *client)
+{
+    return container_of(client->transport, struct link, transport)->choice.restores > 0;
 }

@@ -23,5 +23,7 @@
  * NULL; when it returns true, no further member is tried. Close client in any case. */
 enum err_code publish_link_open(struct client *client, const struct host_invitation *credential,
                                 bool (*is_interrupted)(void), struct err *err) MUST_USE;
+/* Returns true if the open client has fallen back to a restored cluster (cluster_choice.h). */
+bool publish_link_uses_copy(const struct client *client);
 
 #endif

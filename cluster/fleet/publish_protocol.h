@@ -8,6 +8,7 @@
  * call with one of:
  *
  *     PERMISSION_DENIED    the cluster refuses the credential; other members would too
+ *     OUT_OF_RANGE         its cluster is a restored copy (cluster_choice.h)
  *     any other status     repeat the request with another member
  *
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
@@ -22,8 +23,9 @@
 #define PUBLISH_CALL_PATH "/concordfs.Hosts/Publish"
 
 struct publish_request {
-    bool is_hello; /* then only secret counts */
+    bool is_hello; /* then only secret and rank_max count */
     uint8_t secret[HOST_INVITATION_SECRET_SIZE];
+    uint64_t rank_max; /* cluster_choice.h; 0: any */
     struct socket_request request;
     uint64_t token; /* of a change (struct kv_publisher) */
     bool is_retry;  /* it was sent before, without a response */

@@ -16,6 +16,7 @@ void publish_request_encode(const struct publish_request *request, struct buf *r
     struct buf frame = {0};
     if (request->is_hello) {
         message.secret = flat_array(request->secret, sizeof request->secret);
+        message.rank_max = request->rank_max;
     } else {
         socket_request_encode(&request->request, &frame);
         message.request = unframed(&frame);
@@ -33,8 +34,10 @@ bool publish_request_decode(struct bytes from, struct arena *arena, struct publi
     struct err ignored;
     if (!flat_decode(from, &message.base) || message.subject.len > KEY_SIZE_MAX)
         return false;
-    *ret = (struct publish_request){
-        .is_hello = message.has_secret, .token = message.token, .is_retry = message.is_retry};
+    *ret = (struct publish_request){.is_hello = message.has_secret,
+                                    .rank_max = message.rank_max,
+                                    .token = message.token,
+                                    .is_retry = message.is_retry};
     if (ret->is_hello)
         return flat_copy_array(message.secret, ret->secret, sizeof ret->secret);
     if (socket_request_decode(message_bytes(message.request), arena, &ret->request, &ignored))

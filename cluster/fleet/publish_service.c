@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/publish_guard.h"
 #include "cluster/fleet/reports.h"
 
@@ -53,6 +54,7 @@ struct session {
 
 struct publish_service {
     const struct host_service_options *options;
+    const struct registry *registry;
     struct list sessions;
     size_t in_flight_count;
     bool is_stopping;
@@ -430,6 +432,10 @@ static void on_message(struct rpc_call *call, struct bytes message)
         serve(session);
         return;
     }
+    if (registry_declines(session->service->registry, request->rank_max)) {
+        session_end(session, CLUSTER_CHOICE_DECLINED, CLUSTER_CHOICE_DECLINED_TEXT);
+        return;
+    }
     key_hash(bytes_of(request->secret, sizeof request->secret), session->hash);
     read_record(session, PUBLISHER_PREFIX, on_authenticated);
 }
@@ -469,10 +475,12 @@ void publish_service_begin(struct publish_service *service, struct rpc_call *cal
 
 /* ---- life ---- */
 
-struct publish_service *publish_service_new(const struct host_service_options *options)
+struct publish_service *publish_service_new(const struct host_service_options *options,
+                                            const struct registry *registry)
 {
     struct publish_service *service = mem_xzalloc(sizeof *service);
     service->options = options;
+    service->registry = registry;
     list_init(&service->sessions);
     return service;
 }

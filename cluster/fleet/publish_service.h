@@ -13,11 +13,13 @@
 #define CLUSTER_FLEET_PUBLISH_SERVICE_H
 
 #include "cluster/fleet/host_service.h"
+#include "cluster/fleet/registry.h"
 
 struct publish_service;
 
-/* Borrows options. */
-struct publish_service *publish_service_new(const struct host_service_options *options);
+/* Borrows options and registry. */
+struct publish_service *publish_service_new(const struct host_service_options *options,
+                                            const struct registry *registry);
 /* Returns the method for PUBLISH_CALL_PATH. Its begin must call publish_service_begin. */
 struct rpc_method publish_service_method(void (*begin)(struct rpc_call *call));
 void publish_service_begin(struct publish_service *service, struct rpc_call *call);

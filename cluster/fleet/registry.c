@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/fleet_txn.h"
 #include "cluster/fleet/host_invitation.h"
 #include "proto/base/mem.h"
@@ -22,6 +23,7 @@ struct registry {
     /* A load is two reads. The second has the key and the members, and is kept for maintain. */
     struct kv_request adoption, members;
     struct feed_adoptions adoptions;
+    kv_rev adoption_revision, key_revision; /* of the last adoption and the first key; 0: none */
     bool has_members;
 
     struct kv_request write;
@@ -124,6 +126,7 @@ static void take_records(struct registry *registry, const struct kv_range_result
         } else if (fleet_key_decode(item->value, &key)) {
             fleet_directory_set_keys(&directory, &key);
             state->key = key.current;
+            registry->key_revision = item->create_revision;
         }
     }
     state->has_key = directory.key_count > 0;
@@ -174,6 +177,7 @@ static void on_adoption_read(struct kv_request *request, enum err_code code)
     kv_status_get(registry->options.kv, &status);
     if (!result->count || !fleet_adoption_decode(result->items->value, &adoption))
         adoption = (struct fleet_adoption){0};
+    registry->adoption_revision = result->count ? result->items->mod_revision : 0;
     registry->adoptions.known = adoption.time;
     registry->adoptions.own = adoption.cluster_id == status.cluster_id ? adoption.time : 0;
     get(registry, &registry->members,
@@ -291,6 +295,18 @@ void registry_tick(struct registry *registry)
 bool registry_is_ready(const struct registry *registry)
 {
     return registry->is_loaded && registry->told > 0;
+}
+
+bool registry_declines(const struct registry *registry, uint64_t rank_max)
+{
+    struct kv_status status;
+    if (!rank_max || registry->adoptions.own)
+        return false;
+    kv_status_get(registry->options.kv, &status);
+    kv_rev since = registry->adoption_revision > registry->key_revision
+                       ? registry->adoption_revision
+                       : registry->key_revision;
+    return cluster_rank(since, status.revision) > rank_max;
 }
 
 bool registry_confirm(struct registry *registry, kv_rev revision)

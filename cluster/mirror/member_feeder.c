@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/platform/textfile.h"
 #include "cluster/mirror/host_identity.h"
 #include "cluster/mirror/member_link.h"
@@ -118,6 +119,8 @@ static void on_feed(void *context, struct bytes message)
     const char *address = member_link_address(own->link);
     if (!own->has_fed && address)
         say(own, LOG_LEVEL_NOTICE, "connected to ", address);
+    if (!own->has_fed && member_link_uses_copy(own->link))
+        say(own, LOG_LEVEL_WARNING, CLUSTER_CHOICE_WARNING, "");
     own->has_fed = true;
     own->busy_rounds = 0;
     mirror_receive(own->context.mirror, message);

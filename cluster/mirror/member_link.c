@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/host_protocol.h"
 #include "cluster/mirror/grpc_link.h"
 #include "proto/base/mem.h"
@@ -29,9 +30,10 @@ struct member_link {
     struct fleet_directory directory; /* the cluster's addresses, then those */
     size_t current_count;             /* of the first kind */
     size_t next_address;
-    struct buf fed_addresses; /* those of the first kind when the last feed came */
-    bool has_fed;             /* since the directory was set */
-    unsigned waits;           /* streams in a row that have waited for an adoption */
+    struct cluster_choice choice; /* while the host has no copy */
+    struct buf fed_addresses;     /* those of the first kind when the last feed came */
+    bool has_fed;                 /* since the directory was set */
+    unsigned waits;               /* streams in a row that have waited for an adoption */
     struct member_key invited_keys[FLEET_KEYS_MAX]; /* has_new_invitation; otherwise zeros */
     struct err reason;                              /* the last that a server has given; OK: none */
     char reason_address[MEMBER_ADDRESS_SIZE];
@@ -48,6 +50,7 @@ struct member_link {
     bool has_report;
 
     /* Of the current connection. */
+    enum cluster_attempt attempt;
     struct host_request pending;
     bool is_send_scheduled, is_suspended;
 };
@@ -131,6 +134,7 @@ static void take_welcome(struct member_link *link, const struct host_response *r
     if (response->group[0]) {
         memcpy(link->group, response->group, sizeof link->group);
         link->hello.was_displaced = false;
+        link->choice.is_final = link->hello.rank_max != 0;
         link->reason.code = ERR_OK;
         memset(link->invited_keys, 0, sizeof link->invited_keys);
         grpc_link_establish(link->grpc);
@@ -204,6 +208,8 @@ static void on_stream_ended(void *context, enum grpc_status status, struct bytes
         link->withdrawn(link->context, NULL);
         return;
     }
+    if (status == CLUSTER_CHOICE_DECLINED)
+        link->attempt = CLUSTER_DECLINED;
     bool is_refused = status == GRPC_PERMISSION_DENIED || status == GRPC_ABORTED;
     link->has_greeted &= status != GRPC_PERMISSION_DENIED;
     link->hello.was_displaced |= status == GRPC_ABORTED;
@@ -219,6 +225,7 @@ static struct grpc_target choose(void *context, unsigned round_count)
 {
     struct member_link *link = context;
     unsigned steps = round_count < CONNECT_STEPS_MAX ? round_count : CONNECT_STEPS_MAX;
+    link->attempt = CLUSTER_UNREACHED;
     link->next_address %= link->directory.address_count;
     return (struct grpc_target){.address = link->directory.addresses[link->next_address++],
                                 .is_encrypted = true,
@@ -232,6 +239,16 @@ static bool accepts_key(const struct member_link *link, const struct member_key 
         if (member_key_is_set(key) && member_key_equal(&link->invited_keys[i], key))
             return true;
     return fleet_directory_has_key(&link->directory, key);
+}
+
+/* A host that has a copy needs no choice: only the cluster of that copy feeds it. */
+static void set_position(struct member_link *link, struct feed_position position)
+{
+    if (position.cluster_id)
+        link->choice = (struct cluster_choice){0};
+    link->hello.rank_max = position.cluster_id ? 0 : cluster_choice_rank_max(&link->choice);
+    link->pending.hello.rank_max = link->hello.rank_max;
+    link->pending.hello.position = position;
 }
 
 static void on_connected(void *context, const struct member_key *key)
@@ -252,10 +269,11 @@ static void on_connected(void *context, const struct member_key *key)
     }
     link->is_send_scheduled = link->is_suspended = false;
     link->retried = 0;
+    link->attempt = CLUSTER_REACHED;
     *next_request(link) = (struct host_request){
         .has_hello = true, .hello = link->hello, .has_report = link->has_report};
     if (!link->withdrawn)
-        link->pending.hello.position = link->events->begin(link->context);
+        set_position(link, link->events->begin(link->context));
 }
 
 /* Returns the reason that a server has given, as long as that is the last news from its address. */
@@ -272,6 +290,16 @@ static const struct err *explain(struct member_link *link, const struct grpc_los
     return link->reason.code ? &link->reason : &loss->why;
 }
 
+/* Notes a failed attempt. Returns true if the next one goes to a restored cluster. */
+static bool try_fall_back(struct member_link *link)
+{
+    size_t address = link->next_address - 1;
+    if (!cluster_choice_note(&link->choice, link->attempt, link->directory.address_count, &address))
+        return false;
+    link->next_address = address;
+    return true;
+}
+
 static void on_lost(void *context, struct grpc_loss *loss)
 {
     struct member_link *link = context;
@@ -280,6 +308,8 @@ static void on_lost(void *context, struct grpc_loss *loss)
         err_wrap(&loss->why, loss->why.code, "%s", address);
     if (loss->was_established)
         pick_first_address(link, address);
+    else if (try_fall_back(link))
+        loss->is_last = false;
     const struct err *why = explain(link, loss, address);
     if (!link->withdrawn)
         link->events->lost(link->context, why, loss->is_last);
@@ -363,6 +393,11 @@ bool member_link_has_greeted(const struct member_link *link)
     return link->has_greeted;
 }
 
+bool member_link_uses_copy(const struct member_link *link)
+{
+    return link->choice.restores > 0;
+}
+
 void member_link_report(struct member_link *link, const struct host_report *report)
 {
     struct buf encoded = {0};
@@ -406,6 +441,7 @@ void member_link_suspend(struct member_link *link, enum err_code why)
 void member_link_reconnect(struct member_link *link)
 {
     link->suspensions = 0;
+    link->choice = (struct cluster_choice){0};
     grpc_link_restart(link->grpc);
 }
 

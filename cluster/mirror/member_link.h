@@ -58,6 +58,8 @@ void member_link_withdraw(struct member_link *link,
                           void (*done)(void *context, const struct err *why));
 /* Returns true if a hello was sent and not refused, so that the host may be enrolled. */
 bool member_link_has_greeted(const struct member_link *link);
+/* Returns true if a new host has fallen back to a restored cluster (cluster_choice.h). */
+bool member_link_uses_copy(const struct member_link *link);
 
 /* Sends report if it differs from the last one, and again on each new stream. */
 void member_link_report(struct member_link *link, const struct host_report *report);

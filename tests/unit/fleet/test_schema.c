@@ -151,7 +151,7 @@ static void the_call_keeps_its_bytes(void **state)
 {
     (void)state;
     struct host_hello hello = {FEED_VERSION, full_position, {1, 2}, {3, 4}, "web1",
-                               "/etc/x",     true,          false,  false};
+                               "/etc/x",     true,          false,  false,  0};
     check_request((struct host_request){0}, "");
     check_request((struct host_request){.has_report = true}, "1200");
     check_request(

@@ -1,4 +1,5 @@
 /* The hosts' service over a store in memory, with connections whose bytes the test carries. */
+#include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/expiry.h"
 #include "cluster/fleet/host_protocol.h"
 #include "cluster/fleet/host_service.h"
@@ -633,6 +634,21 @@ static void a_host_of_another_cluster_reports_and_waits(void **state)
     assert_true(has(join(1, request), "inside"));
 }
 
+static void a_copy_is_chosen_only_without_the_original(void **state)
+{
+    (void)state;
+    struct cluster_choice choice = {0};
+    size_t copy = 0, other = 1;
+    assert_false(cluster_choice_note(&choice, CLUSTER_DECLINED, 2, &copy));
+    assert_false(cluster_choice_note(&choice, CLUSTER_REACHED, 2, &other)); /* without a quorum */
+    assert_false(cluster_choice_note(&choice, CLUSTER_DECLINED, 2, &copy));
+    assert_true(cluster_choice_note(&choice, CLUSTER_UNREACHED, 2, &other));
+    assert_int_equal(other, copy);
+    choice.is_final = true;
+    assert_false(cluster_choice_note(&choice, CLUSTER_DECLINED, 1, &copy));
+    assert_int_equal(cluster_choice_rank_max(&choice), cluster_rank(5, 5 + RESTORE_REVISION_GAP));
+}
+
 static void an_adoption_before_the_backup_is_passed_on(void **state)
 {
     struct host_request request = hello(1);
@@ -757,6 +773,7 @@ int main(void)
         TEST(a_flooding_or_stalled_host_delays_nobody),
         TEST(a_host_of_another_cluster_reports_and_waits),
         TEST(only_a_displaced_host_that_returns_is_a_clone),
+        TEST(a_copy_is_chosen_only_without_the_original),
         TEST(an_adoption_before_the_backup_is_passed_on),
         TEST(absent_hosts_expire),
         TEST(expired_credentials_go_with_their_receipts),

@@ -1,0 +1,30 @@
+#include "cluster/fleet/cluster_choice.h"
+
+#include "proto/base/limits.h"
+
+/* The skipped revisions are the only trace that the restores of all releases leave. A billion
+ * writes count as one too, but they raise the rank of later copies as well. */
+uint64_t cluster_rank(kv_rev since, kv_rev revision)
+{
+    return 1 + (revision > since ? (uint64_t)(revision - since) / RESTORE_REVISION_GAP : 0);
+}
+
+bool cluster_choice_note(struct cluster_choice *choice, enum cluster_attempt attempt,
+                         size_t address_count, size_t *address)
+{
+    struct cluster_round *round = &choice->round;
+    round->reached += attempt == CLUSTER_REACHED;
+    if (attempt == CLUSTER_DECLINED) {
+        round->declined++;
+        round->declined_address = *address;
+    }
+    if (++round->attempts < address_count)
+        return false;
+    bool falls_back = round->declined && !round->reached && !choice->is_final;
+    if (falls_back) {
+        choice->restores++;
+        *address = round->declined_address;
+    }
+    *round = (struct cluster_round){0};
+    return falls_back;
+}

@@ -1,0 +1,53 @@
+/* Chooses between a cluster and its restored copies, for a publisher or a host without a copy. All
+ * of them prove the same fleet key and know the same invitations.
+ *
+ * A cluster's rank is 1, plus the restores and recoveries since its last "host adopt". A hello
+ * names the highest rank that the caller accepts, and a member of a higher rank ends the call with
+ * CLUSTER_CHOICE_DECLINED before it reads or changes anything.
+ *
+ * The caller begins with rank 1. It accepts the next rank only after a round of all addresses in
+ * which a member has declined and no other member was reached, and never after one has served it.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_CLUSTER_CHOICE_H
+#define CLUSTER_FLEET_CLUSTER_CHOICE_H
+
+#include "proto/kv.h"
+
+#define CLUSTER_CHOICE_DECLINED GRPC_OUT_OF_RANGE
+#define CLUSTER_CHOICE_DECLINED_TEXT                                                               \
+    "this is a restored or recovered cluster; if it replaces the original, run \"concordfs host "  \
+    "adopt\" on it"
+#define CLUSTER_CHOICE_WARNING "the original cluster is unreachable: " CLUSTER_CHOICE_DECLINED_TEXT
+
+/* Returns the rank of a cluster at revision, whose rank was 1 at the revision since. */
+uint64_t cluster_rank(kv_rev since, kv_rev revision);
+
+enum cluster_attempt {
+    CLUSTER_UNREACHED, /* nothing has proved the fleet key */
+    CLUSTER_REACHED,   /* a member has, and has not declined */
+    CLUSTER_DECLINED,
+};
+
+/* Zeroed memory accepts only rank 1. */
+struct cluster_choice {
+    uint64_t restores; /* that are accepted */
+    bool is_final;     /* set by the caller when a member serves it */
+    struct cluster_round {
+        size_t attempts, reached, declined;
+        size_t declined_address;
+    } round;
+};
+
+static inline uint64_t cluster_choice_rank_max(const struct cluster_choice *choice)
+{
+    return choice->restores + 1;
+}
+
+/* Notes a failed attempt at the index *address. Returns true if the next rank is accepted from now
+ * on, and then sets *address to that of a member that has declined. */
+bool cluster_choice_note(struct cluster_choice *choice, enum cluster_attempt attempt,
+                         size_t address_count, size_t *address);
+
+#endif
