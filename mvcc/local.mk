@@ -58,6 +58,7 @@ libmvcc_a_SOURCES += \
 	mvcc/store/rollout_marks.c mvcc/store/rollout_marks.h \
 	mvcc/history/feed_window.c mvcc/history/feed_window.h \
 	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \
+	mvcc/store/busiest.c mvcc/store/busiest.h \
 	mvcc/store/holes.c mvcc/store/holes.h \
 	mvcc/store/survey.c mvcc/store/survey.h \
 	mvcc/store/history.c mvcc/store/reclaim.c \

@@ -521,6 +521,7 @@ struct kv_status {
     enum kv_history_reason history_reason;      /* of the last compaction */
     uint64_t key_count;                         /* live user keys; UINT64_MAX if unknown */
     uint64_t file_size_max;                     /* setting max_file_size */
+    uint64_t rename_keys_max, rename_bytes_max; /* settings rename_keys and rename_bytes */
     uint64_t bulk_bytes;                        /* of large writes, that are proposed at a time; 0: no limit */
     uint64_t disk_total, disk_free;             /* bytes, of the data folder's filesystem */
     bool is_disk_low;                           /* that one is nearly full */

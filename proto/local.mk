@@ -52,6 +52,7 @@ libproto_a_SOURCES = \
 	proto/level.h \
 	proto/message_pb.c proto/message_pb.h \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
+	proto/quota_room.c proto/quota_room.h \
 	proto/piece_edit.c proto/piece_edit.h \
 	proto/mount_metrics.h \
 	proto/publisher.h proto/publisher_pb.c \

@@ -6,6 +6,7 @@
 
 #include "proto/base/limits.h"
 #include "proto/level.h"
+#include "proto/quota_room.h"
 
 #define VOTERS_ADVISED_MAX 5
 
@@ -245,6 +246,7 @@ static void format_store(const struct status_writer *to, const struct kv_status 
         status_write_number(to, "keys", status->key_count);
     status_write_quota(to, status->quota_used, status->quota_limit);
     status_write_number(to, "max_file_size", status->file_size_max);
+    status_add_write_limits(to->report, status);
     buf_append_format(to->text, "disk: %" PRIu64 " of %" PRIu64 " bytes free\n", status->disk_free,
                       status->disk_total);
     status_report_add_number(to->report, "disk_free", status->disk_free);
@@ -375,4 +377,13 @@ struct bytes status_find(struct bytes text, const char *name)
         text = bytes_skip(text, size + (end ? 1 : 0));
     }
     return BYTES_EMPTY;
+}
+
+void status_add_write_limits(struct status_report *report, const struct kv_status *status)
+{
+    if (!status->rename_keys_max && !status->rename_bytes_max) /* it is not a member's */
+        return;
+    status_report_add_number(report, "quota_available", quota_room_of_status(status));
+    status_report_add_number(report, "rename_keys", status->rename_keys_max);
+    status_report_add_number(report, "rename_bytes", status->rename_bytes_max);
 }

@@ -62,4 +62,7 @@ static inline bool status_is_of_backup(struct bytes text)
     return bytes_equal(status_find(text, "role"), BYTES_LITERAL(STATUS_ROLE_BACKUP));
 }
 
+/* Adds the numbers by which a client checks a large change in advance. They have no line of text. */
+void status_add_write_limits(struct status_report *report, const struct kv_status *status);
+
 #endif

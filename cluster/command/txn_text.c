@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/client/kv_fields.h"
+#include "cluster/command/ambiguity.h"
 #include "cluster/write/setting_units.h"
 #include "proto/base/check.h"
 #include "proto/base/wire.h"
@@ -364,7 +365,10 @@ static enum err_code convert_setting(struct operation *operation, struct arena *
     struct kv_put put = {.key = operation->places[0],
                          .value = operation->places[1],
                          .ignore_value = operation->place_count < 2};
+    uint64_t seconds;
     enum err_code code = setting_units_convert_put(&put, arena, err);
+    if (code == ERR_OK && setting_units_is_doubtful(&put, &seconds))
+        code = ambiguity_confirm("txn", err, SETTING_DOUBT, seconds);
     operation->places[1] = put.value;
     return code == ERR_OK ? ERR_OK : ERR_DENIED;
 }

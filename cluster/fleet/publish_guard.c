@@ -7,6 +7,7 @@
 #include "cluster/fleet/report_table.h"
 #include "proto/pieces.h"
 #include "proto/rollout.h"
+#include "proto/status.h"
 #include "proto/status_report.h"
 
 #define ID_DIGITS 12 /* as in "host list" */
@@ -405,6 +406,10 @@ void publish_guard_status(const struct publish_guard *guard, const struct kv_sta
     status_report_add_number(ret->report, "quota_used", status->quota_used);
     status_report_add_number(ret->report, "quota_limit", status->quota_limit);
     status_report_add_number(ret->report, "level", status->level);
+    status_report_add_number(ret->report, "max_file_size", status->file_size_max);
+    status_report_add_number(ret->report, "disk_free", status->disk_free);
+    status_report_add_number(ret->report, "disk_total", status->disk_total);
+    status_add_write_limits(ret->report, status);
 }
 
 /* ---- reports ---- */

@@ -4,7 +4,7 @@
  *                the request names it as the subject; whether any lock exists; the hosts, members'
  *                mounts and rollouts that overlap its prefix, without a limit
  *     query      differences and changes in its prefix, without notes; the revision of a time
- *     status     the quota and the feature level
+ *     status     the limits of a change, and the feature level
  *     member     the reports of those hosts and mounts
  *     txn, lease, change    as apply decides (mvcc/store/publishers.h)
  *

@@ -158,6 +158,8 @@ static void status(struct kv *kv, struct kv_status *ret)
         .client_floor = store_client_floor(common->store),
         .file_size_max = settings.file_size_max,
         .history_s = settings.history_s,
+        .rename_keys_max = settings.rename_keys_max,
+        .rename_bytes_max = settings.rename_bytes_max,
         .bulk_bytes = proposer_bulk_bytes(&node->proposer, common_now(common)),
         .is_alarmed = store_alarm(common->store),
         .is_quota_full = store_quota_is_full(common->store),

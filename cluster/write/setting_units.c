@@ -1,5 +1,6 @@
 #include "cluster/write/setting_units.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -28,9 +29,36 @@ static const struct {
     {KV_CONFIG_PREFIX "rename_keys", units_count},
     {KV_CONFIG_PREFIX "heartbeat", read_ms},
     {KV_CONFIG_PREFIX "election", read_ms},
-    {KV_CONFIG_PREFIX "history", setting_units_parse_time},
+    {SETTING_HISTORY, setting_units_parse_time},
     {KV_CONFIG_PREFIX "verify", setting_units_parse_time},
 };
+
+/* ---- a short history ---- */
+
+static bool is_short_history(const struct kv_put *put, uint64_t *ret_seconds)
+{
+    return bytes_equal(put->key, BYTES_LITERAL(SETTING_HISTORY)) &&
+           setting_units_parse_time(put->value, ret_seconds) &&
+           *ret_seconds < SETTING_SHORT_HISTORY_S;
+}
+
+static bool has_unit(struct bytes typed)
+{
+    for (size_t i = 0; i < typed.size; i++)
+        if (isalpha(typed.data[i]))
+            return true;
+    return false;
+}
+
+bool setting_units_is_doubtful(const struct kv_put *put, uint64_t *ret_seconds)
+{
+    return is_short_history(put, ret_seconds) && !has_unit(put->value);
+}
+
+bool setting_units_had_unit(struct bytes stored)
+{
+    return stored.size && stored.data[stored.size - 1] == '\n';
+}
 
 /* ---- in a txn ---- */
 
@@ -50,11 +78,17 @@ static bool has_setting(const struct kv_op *ops, size_t count)
     return false;
 }
 
-/* Returns the value to store. The line that echo writes stays as it is. */
-static struct bytes decimal(const struct kv_put *put, struct arena *arena)
+/* Returns the value to store. The line that echo writes stays as it is, except for a short
+ * history, which ends in unit_mark if and only if it has a unit. */
+static struct bytes decimal(const struct kv_put *put, const char *unit_mark, struct arena *arena)
 {
     char line[24];
     uint64_t number;
+    if (is_short_history(put, &number)) {
+        snprintf(line, sizeof(line), "%" PRIu64 "%s", number,
+                 has_unit(put->value) ? unit_mark : "");
+        return arena_copy(arena, bytes_of_text(line));
+    }
     for (size_t i = 0; i < ARRAY_COUNT(settings); i++) {
         if (!bytes_equal(put->key, bytes_of_text(settings[i].key)) ||
             !settings[i].read(put->value, &number))
@@ -74,7 +108,7 @@ static const struct kv_op *typed_ops(const struct kv_op *ops, size_t count, stru
     memcpy(copy, ops, count * sizeof(*ops));
     for (size_t i = 0; i < count; i++) {
         if (copy[i].kind == KV_OP_PUT && is_setting(copy[i].put.key))
-            copy[i].put.value = decimal(&copy[i].put, arena);
+            copy[i].put.value = decimal(&copy[i].put, "\n", arena);
         else if (copy[i].kind == KV_OP_TXN)
             copy[i].txn = setting_units_convert_txn(&copy[i].txn, arena);
     }
@@ -97,6 +131,6 @@ enum err_code setting_units_convert_put(struct kv_put *put, struct arena *arena,
             !settings[i].read(put->value, &number))
             return config_validate(LEVEL_KNOWN, bytes_skip(put->key, strlen(KV_CONFIG_PREFIX)),
                                    put->value, err);
-    put->value = decimal(put, arena);
+    put->value = decimal(put, "s", arena);
     return ERR_OK;
 }

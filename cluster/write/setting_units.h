@@ -4,8 +4,25 @@
 #ifndef CLUSTER_SETTING_UNITS_H
 #define CLUSTER_SETTING_UNITS_H
 
+#include <inttypes.h>
+
 #include "proto/base/arena.h"
 #include "proto/kv.h"
+
+/* A short history without a unit is doubtful: 0 may mean "no limit", and 90 may mean days. One that
+ * had a unit is stored with a final newline, which all versions accept, and a doubtful one without.
+ */
+#define SETTING_HISTORY KV_CONFIG_PREFIX "history"
+#define SETTING_SHORT_HISTORY_S 3600
+#define SETTING_GRACE_S 600
+#define SETTING_DOUBT                                                                              \
+    "the setting history has no unit, and means %" PRIu64 " seconds: older history will be "       \
+    "deleted in ten minutes; set it with a unit, such as 30s, 90d or 100y"
+
+/* Returns true if put, as it was typed, sets a doubtful history of *ret_seconds. */
+bool setting_units_is_doubtful(const struct kv_put *put, uint64_t *ret_seconds);
+/* Returns true if the stored value of a short history was typed with a unit. */
+bool setting_units_had_unit(struct bytes stored);
 
 /* Reads a time of whole seconds, as units_ms does; a number without a unit is seconds. */
 bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds);

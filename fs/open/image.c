@@ -72,6 +72,7 @@ struct image *image_new(struct handles *handles, struct node *node, const struct
     image->number = ++handles->opened;
     image->store_revision = image->checked_revision = store_revision;
     list_init(&image->shown_by);
+    list_init(&image->postponed);
     buf_assign(&image->key, key);
     buf_assign(&image->place, key);
     image_set_file(image, file);
@@ -125,6 +126,7 @@ static void image_free(struct image *image)
     fs_timer_cancel(&image->timer);
     orphans_release(image);
     list_remove(&image->all);
+    list_remove(&image->postponed);
     list_remove(&image->of_file);
     staging_release(&image->staging);
     content_unref(handles, image->content);
@@ -341,6 +343,19 @@ static uint64_t overhead_of(const struct image *image, uint64_t size)
     return LIST_BYTES + PIECE_SIZE + (saved <= FILE_SIZE_WHOLE ? saved : 0);
 }
 
+/* Returns the bytes that other large files have accepted, and will send when they are saved. */
+static uint64_t postponed_by_others(const struct image *image)
+{
+    uint64_t sum = 0;
+    LIST_FOR_EACH(link, &image->handles->uploads.postponed) {
+        const struct image *other = container_of(link, struct image, postponed);
+        uint64_t size = other->staging.view.size;
+        if (other != image && !other->removed && image_is_dirty(other))
+            sum += other->unsent < size ? other->unsent : size;
+    }
+    return sum;
+}
+
 /* What is written to a removed file is never saved. */
 static bool fits(const struct image *image, uint64_t size, uint64_t written, uint64_t in_flight)
 {
@@ -348,6 +363,7 @@ static bool fits(const struct image *image, uint64_t size, uint64_t written, uin
     if (needed > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES))
         needed = (image->unsent + written < needed ? image->unsent + written : needed) + in_flight +
                  overhead_of(image, needed);
+    needed += postponed_by_others(image);
     /* A save that extends the file writes its record again, for the generation. */
     bool extends = size > (uint64_t)image->file.attr.st_size && !image_is_rewrite(image) &&
                    fs_status(image->handles->fs)->level >= LEVEL_GENERATIONS;
@@ -459,6 +475,25 @@ bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_st
     return true;
 }
 
+#define EARLY_PARTS 3                  /* of the free space */
+#define SHARE_AHEAD_BYTES (8ULL * MIB) /* more than the writes between two decisions */
+
+/* Returns true if chunks are to be sent before the size of the file is known. Those of a file that
+ * is refused later become the newest history, which is only deleted with all the rest. So they wait
+ * here, as long as they can, unless they and the history are a small part of the free space. */
+static bool sends_early(const struct image *image)
+{
+    const struct kv_status *status = fs_status(image->handles->fs);
+    uint64_t used = status->quota_used + image->handles->uploads.queued_bytes;
+    uint64_t space = status->quota_limit > used ? status->quota_limit - used : 0;
+    uint64_t history =
+        status->quota_used > status->quota_live ? status->quota_used - status->quota_live : 0;
+    if (status->disk_total && status->disk_free < space)
+        space = status->disk_free;
+    return !status->quota_limit || history + image->appended <= space / EARLY_PARTS ||
+           !share_has_room(image->staging.share, SHARE_AHEAD_BYTES);
+}
+
 void image_on_written(struct image *image, uint64_t offset, uint64_t size)
 {
     if (offset != image->run_end)
@@ -470,6 +505,11 @@ void image_on_written(struct image *image, uint64_t offset, uint64_t size)
     if (end < image->run_start + UPLOAD_TXN_BYTES || image->run_end <= FILE_SIZE_WHOLE ||
         image->removed || !fs_has_level(image->handles->fs, LEVEL_FILES))
         return;
+    list_remove(&image->postponed);
+    if (!sends_early(image)) {
+        list_push_back(&image->handles->uploads.postponed, &image->postponed);
+        return;
+    }
     (void)upload_range(&image->handles->uploads, staging_view(&image->staging), image->run_start,
                        end);
     image->unsent -=

@@ -118,6 +118,7 @@ struct image {
     size_t appended;             /* bytes since the last save began */
     uint64_t unsent;             /* of them, about how many are not on their way to the store */
     uint64_t saving;             /* what was unsent when the running save began */
+    struct list postponed;       /* in uploads.postponed, once a run was not sent at once */
     uint64_t run_start, run_end; /* what was written last without a seek, and is not on its way */
     int64_t saved_ms;            /* when a save last ended; 0: never */
     struct fs_timer timer;
@@ -235,7 +236,7 @@ bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint
  * unless step has an error. */
 bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_step step);
 /* Notes a write. What a large file gets without a seek is sent at once, so that it takes neither
- * memory nor disk here. */
+ * memory nor disk here, unless that could cost history. */
 void image_on_written(struct image *image, uint64_t offset, uint64_t size);
 /* Lets the staging of a new image begin empty. */
 void image_begin_empty(struct image *image);

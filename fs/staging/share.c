@@ -118,6 +118,14 @@ void share_give(struct share *share, uint64_t memory, uint64_t disk)
         share->of->disk_measured = share->of->disk;
 }
 
+bool share_has_room(struct share *share, uint64_t size)
+{
+    bool is_in_memory = share_take_memory(share, size);
+    bool is_on_disk = !is_in_memory && share_spill(share) && share_take_disk(share, size);
+    share_give(share, is_in_memory ? size : 0, is_on_disk ? size : 0);
+    return is_in_memory || is_on_disk;
+}
+
 static void say(const struct shares *shares, char *given)
 {
     const struct fs *fs = shares->fs;

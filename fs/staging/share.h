@@ -58,6 +58,8 @@ void share_unref(struct share *share);
 /* Counts size more bytes of memory, or of the disk, if they are within the share. */
 bool share_take_memory(struct share *share, uint64_t size);
 bool share_take_disk(struct share *share, uint64_t size);
+/* Returns true if size more bytes are within the share, in memory or on the disk. */
+bool share_has_room(struct share *share, uint64_t size);
 void share_give(struct share *share, uint64_t memory, uint64_t disk);
 /* The file for content that does not fit into memory; NULL: there is none. */
 struct spill *share_spill(struct share *share);

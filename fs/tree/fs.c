@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "fs/tree/cache.h"
+#include "proto/quota_room.h"
 
 int64_t fs_now_ns(void)
 {
@@ -47,24 +48,14 @@ const struct kv_status *fs_status(struct fs *fs)
 
 #define NEW_RECORD_BYTES 48             /* at most, of a new file's metadata without xattrs */
 #define ROOM_NEAR (64 * MIB)            /* more than other saves take within KV_STATUS_AGE_MS */
-#define KEPT_HISTORY_BYTES (4 * KIB)    /* no compaction frees the note of the newest revision */
 #define DISK_BYTES_PER_BYTE 3           /* staging, log and store */
-
-static uint64_t quota_room_of(const struct kv_status *status)
-{
-    if (status->quota_limit == 0)       /* not known */
-        return UINT64_MAX;
-    uint64_t kept = status->quota_live + KEPT_HISTORY_BYTES;
-    uint64_t taken = status->quota_used < kept ? status->quota_used : kept;
-    return status->quota_limit > taken ? status->quota_limit - taken : 0;
-}
 
 /* A follower raises no alarm, but must store a save before it can confirm it. */
 static uint64_t room_of(const struct kv_status *status)
 {
     if (status->refuses_space)
         return 0;
-    uint64_t room = quota_room_of(status), on_disk = status->disk_free / DISK_BYTES_PER_BYTE;
+    uint64_t room = quota_room_of_status(status), on_disk = status->disk_free / DISK_BYTES_PER_BYTE;
     return status->is_disk_low && on_disk < room ? on_disk : room;
 }
 

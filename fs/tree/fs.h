@@ -228,8 +228,7 @@ const struct kv_status *fs_status(struct fs *fs);
 /* Lets fs_has_room see a disk that has just filled. It costs one system call. */
 void fs_measure_disk(struct fs *fs);
 /* Returns true if the file at key can be saved with that size: the disks have space, and so has the
- * quota beside the live data. History does not count, because it is deleted for a save
- * (cluster/member/history/retainer.h). puts_record: the save writes the file's record, too. */
+ * quota (proto/quota_room.h). puts_record: the save writes the file's record, too. */
 bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, bool puts_record);
 /* For as long as a request would wait: whoever begins to change something is told at once. */
 bool fs_quorum_is_lost(struct fs *fs);

@@ -380,14 +380,19 @@ static void drop_equal(struct plan *plan)
     plan->count = differing ? kept : 0;
 }
 
+uint64_t plan_path_bytes(struct bytes key, bool exists)
+{
+    return 2 * (key.size + KEY_PREFIX_GUESS) + (exists ? RECORD_SIZE_GUESS : 0);
+}
+
 /* Values above VALUE_INLINE_MAX are referenced, and cost nothing. */
 static uint64_t step_bytes(const struct plan_step *step)
 {
     const struct tree_side *after = &step->pair.after;
-    uint64_t bytes = 2 * (step->pair.key.size + KEY_PREFIX_GUESS);
+    uint64_t bytes = plan_path_bytes(step->pair.key, after->state.exists);
     if (!after->state.exists)
         return bytes;
-    bytes += RECORD_SIZE_GUESS + (after->has_record ? after->record.size : 0);
+    bytes += after->has_record ? after->record.size : 0;
     if (step->has_data)
         bytes += step->data.size;
     else if (after->has_value && after->value.is_inline)

@@ -47,6 +47,8 @@ enum err_code plan_pin(const struct history_source *source, const struct history
 /* Returns CONFLICT if scope is not as it was at the revision since. */
 enum err_code plan_check_unchanged(const struct history_source *source, struct history_scope scope,
                                    kv_rev since) MUST_USE;
+/* Returns what a path counts in plan.bytes, without its value and its attributes. */
+uint64_t plan_path_bytes(struct bytes key, bool exists);
 /* Returns TOO_WIDE if one change may not write so many bytes. */
 enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes) MUST_USE;
 

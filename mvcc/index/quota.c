@@ -74,9 +74,9 @@ static bool fits(uint64_t used, uint64_t limit, uint64_t bytes, bool frees)
     return used <= bound && bytes <= bound - used;
 }
 
-bool quota_fits_live(const struct quota *quota, uint64_t limit, uint64_t bytes)
+struct quota_usage quota_usage(const struct quota *quota)
 {
-    return fits(quota->live, limit, bytes, false);
+    return (struct quota_usage){.used = quota->used, .live = quota->live, .key_count = quota->keys};
 }
 
 static enum err_code exceeded(struct err *err) { return err_set(err, ERR_NO_SPACE, "mvcc: database space exceeded"); }

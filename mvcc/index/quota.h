@@ -18,6 +18,7 @@
 #define MVCC_QUOTA_H
 
 #include "mvcc/backend/batch.h"
+#include "proto/quota_room.h"
 
 struct quota;
 
@@ -38,8 +39,8 @@ enum err_code quota_overdraft_begin(struct quota *quota, uint64_t limit, uint64_
 void quota_overdraft_force(struct quota *quota, uint64_t limit, uint64_t bytes);
 void quota_overdraft_end(struct quota *quota);
 uint64_t quota_overdraft(struct quota *quota);              /* as published; any thread */
-/* Returns true if bytes more would fit below limit if there were no history. */
-bool quota_fits_live(const struct quota *quota, uint64_t limit, uint64_t bytes);
+/* Returns the writer's counters; the other fields are zero. */
+struct quota_usage quota_usage(const struct quota *quota);
 void quota_charge(struct quota *quota, int64_t bytes);      /* never below 0: stops there */
 void quota_count_keys(struct quota *quota, int64_t keys);   /* live user keys came or went */
 void quota_count_live(struct quota *quota, int64_t bytes);  /* live bytes came or went */

@@ -8,7 +8,6 @@
 #include "proto/base/limits.h"
 
 #define ALARM_SIZE 9
-#define QUOTA_FULL_PARTS 256
 
 static enum err_code client_alarms_load(struct store *store, struct err *err)
 {
@@ -65,8 +64,8 @@ enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *ala
 
 void alarm_publish(struct store *store)
 {
-    uint64_t limit = config_current(store->config)->quota_limit, part = limit / QUOTA_FULL_PARTS;
-    store->is_quota_full = quota_live(store->quota) + (part < REQUEST_SIZE_MAX ? part : REQUEST_SIZE_MAX) > limit;
+    struct quota_usage usage = history_usage(store);
+    store->is_quota_full = usage.live + quota_margin(usage.limit) > usage.limit || quota_room(&usage) < VALUE_INLINE_MAX;
     store->alarm = store->is_alarmed;
     if (!store->alarms.count && !store->alarm_count)
         return;

@@ -71,6 +71,15 @@ bool history_hinders(const struct store *store)
     return state->floor < state->revision || store->walks > 0 || store->figures > 0;
 }
 
+struct quota_usage history_usage(const struct store *store)
+{
+    struct quota_usage usage = quota_usage(store->quota);
+    usage.limit = config_current(store->config)->quota_limit;
+    usage.revision_count = (uint64_t)(store->state.revision - store->state.floor);
+    usage.is_cut_short = store->reason == KV_HISTORY_QUOTA;
+    return usage;
+}
+
 /* ---- reading; any thread ---- */
 
 static void gap_find(struct store *store, struct store_history *history)

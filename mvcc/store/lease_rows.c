@@ -149,8 +149,7 @@ static enum err_code grant_check(struct txn *txn, const struct kv_lease *request
     code = alarm_check(txn->store, true, err);
     if (code)
         return code;
-    return quota_check(txn->quota, config_current(txn->config)->quota_limit, LEASE_BYTES, false,
-                       err);
+    return txn_admit(txn, LEASE_BYTES, false, err);
 }
 
 enum err_code lease_rows_grant(struct txn *txn, const struct kv_lease *request, uint64_t owner, raft_index index,

@@ -46,9 +46,7 @@ static enum err_code check_grant(struct txn *txn, const struct kv_lease *lease, 
         lease->ttl_s > PUBLISHER_LEASE_MAX_S)
         return refuse(err, "have such a lease");
     enum err_code code = alarm_check(txn->store, true, err);
-    return code ? code
-                : quota_check(txn->quota, config_current(txn->config)->quota_limit, LEASE_BYTES,
-                              false, err);
+    return code ? code : txn_admit(txn, LEASE_BYTES, false, err);
 }
 
 static enum err_code check_lease(struct txn *txn, const struct entry_request *request,

@@ -8,14 +8,21 @@
 #include "mvcc/store/rename.h"
 #include "mvcc/store/rollback_guards.h"
 #include "mvcc/store/store_internal.h"
+#include "proto/level.h"
 
-enum err_code plan_admit(struct txn *txn, const struct plan *plan, struct err *err)
+enum err_code plan_admit(struct txn *txn, enum history_action action, const struct plan *plan,
+                         struct err *err)
 {
     enum err_code code = alarm_check(txn->store, plan->creates, err);
     if (code || !plan->creates)
         return code;
-    return quota_check(txn->quota, config_current(txn->config)->quota_limit, plan->bytes, false,
-                       err);
+    if (action == HISTORY_PUBLISH)
+        return txn_admit(txn, plan->bytes, false, err);
+    /* The others read the history, so none is deleted for them. The mistake that an undo or a
+     * restore repairs may have filled the quota. */
+    bool uses_reserve = action != HISTORY_PIN && txn->store->level >= LEVEL_SAFEGUARDS;
+    return quota_check(txn->quota, config_current(txn->config)->quota_limit, plan->bytes,
+                       uses_reserve, err);
 }
 
 /* Like plan_admit, but the quota never refuses a rollback (quota.h). */
@@ -23,7 +30,7 @@ static enum err_code admit_change(struct txn *txn, const struct history_change *
                                   const struct plan *plan, struct err *err)
 {
     if (!change->has_new_times)
-        return plan_admit(txn, plan, err);
+        return plan_admit(txn, change->action, plan, err);
     enum err_code code = alarm_check(txn->store, plan->creates, err);
     if (!code)
         quota_overdraft_force(txn->quota, config_current(txn->config)->quota_limit, plan->bytes);
@@ -194,7 +201,7 @@ static enum err_code undo_revisions(struct txn *txn, const struct history_source
     if (!code)
         code = measure_moves(txn, &plan, source->err);
     if (!code)
-        code = plan_admit(txn, &plan, source->err);
+        code = plan_admit(txn, change->action, &plan, source->err);
     if (!code)
         code = write_moves(txn, &plan, source->err);
     return code ? code : write_plan(txn, change, &plan, source->err);

@@ -512,6 +512,13 @@ static enum err_code answer(struct store_result *ret, enum err_code code, struct
     return ERR_OK;
 }
 
+/* Ends txn, whose outcome is code, and fills in the result. */
+static enum err_code answer_txn(struct txn *txn, enum err_code code, struct store_result *ret, struct err *err)
+{
+    ret->fits_compacted = code == ERR_NO_SPACE && txn->fits_compacted;
+    return answer(ret, txn_end(txn->store, txn, code, &ret->err), err);
+}
+
 static enum err_code apply_txn(struct store *store, const struct entry_request *request, bool want,
                                struct store_result *ret, struct err *err)
 {
@@ -525,14 +532,13 @@ static enum err_code apply_txn(struct store *store, const struct entry_request *
         code = publishers_admit(&txn, request, &ret->err);
     if (!code)
         code = txn_apply(&txn, &request->txn, want, arena, &ret->result.txn, &ret->err);
-    ret->fits_compacted = code == ERR_NO_SPACE && txn.fits_compacted;
     ret->is_response_lost = txn.is_response_lost;
     if (txn.is_response_lost) {
         ret->result.txn = (struct kv_txn_result){.succeeded = ret->result.txn.succeeded};
         arena_release(&ret->arena);
     }
     store->response_bytes += ret->arena.taken;
-    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
+    return answer_txn(&txn, code, ret, err);
 }
 
 static enum err_code apply_history(struct store *store, const struct entry_request *request, struct store_result *ret,
@@ -543,7 +549,7 @@ static enum err_code apply_history(struct store *store, const struct entry_reque
     if (!code)
         code = history_change_apply(&txn, &request->change, &ret->err);
     ret->result = (struct kv_op_result){.kind = KV_OP_TXN, .txn = {.succeeded = txn.sub > 0}};
-    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
+    return answer_txn(&txn, code, ret, err);
 }
 
 static enum err_code apply_lease(struct store *store, const struct entry *entry,
@@ -554,7 +560,7 @@ static enum err_code apply_lease(struct store *store, const struct entry *entry,
     const struct kv_lease *lease = &request->lease;
     enum err_code code = publishers_admit(&txn, request, &ret->err);
     if (code)
-        return answer(ret, txn_end(store, &txn, code, &ret->err), err);
+        return answer_txn(&txn, code, ret, err);
     if (request->kind == ENTRY_LEASE_GRANT)
         code = lease_rows_grant(&txn, lease, request->lease_owner, entry->index, &ret->lease, &ret->err);
     else if (request->kind == ENTRY_LEASE_RENEW)
@@ -563,7 +569,7 @@ static enum err_code apply_lease(struct store *store, const struct entry *entry,
         code = lease_rows_revoke(&txn, lease->id, request->lease_owner, &ret->lease, &ret->err);
     else
         code = lease_rows_expire(&txn, lease->id, request->lease_renewed, &ret->lease, &ret->err);
-    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
+    return answer_txn(&txn, code, ret, err);
 }
 
 static enum err_code apply_auth(struct store *store, const struct entry_request *request,
@@ -642,8 +648,7 @@ static enum err_code apply_repeated(struct store *store, const struct entry_requ
     ret->repeated = true;
     ret->revision = revision;
     ret->code = (enum err_code)(status & STATUS_CODE);
-    ret->fits_compacted = ret->code == ERR_NO_SPACE && request->kind == ENTRY_TXN &&
-                          history_hinders(store);
+    ret->fits_compacted = ret->code == ERR_NO_SPACE && history_hinders(store);
     if (status >> STATUS_REFUSAL_SHIFT)
         (void)auth_refuse((enum auth_refusal)(status >> STATUS_REFUSAL_SHIFT), &ret->err);
     else if (ret->code)

@@ -133,7 +133,7 @@ kv_time store_last_backup(struct store *store);         /* see kv_status.last_ba
 bool store_alarm(struct store *store);
 /* The alarms that clients have raised, which have the same effect. Any thread. */
 void store_client_alarms(struct store *store, struct kv_alarms *ret);
-/* Whether current data leaves less of the quota than a 256th, and less than one request may need. Any thread. */
+/* Whether current data leaves less than quota_margin, or quota_room has no space for a small value. Any thread. */
 bool store_quota_is_full(struct store *store);
 /* Where a store stands: the index applied last, and a hash of what every entry behind since did: the rows
  * that it wrote, its answer's code, revision, clock and quota. Members that began with equal stores and
@@ -315,8 +315,8 @@ struct store_history {
     uint64_t used, live, limit;         /* quota; what is used and not live is history */
     uint64_t overdraft;                 /* of used: mvcc/index/quota.h */
     bool is_alarmed;
-    uint64_t refused_bytes;             /* of the last txn that the quota refused although the live bytes leave
-                                         * room for it; 0: none since one as large fitted */
+    uint64_t refused_bytes;             /* of the last write that the quota refused, and for which history is to be
+                                         * deleted; 0: one as large has fitted since, or was refused for good */
 };
 /* Any thread. */
 void store_history_get(struct store *store, struct store_history *ret);

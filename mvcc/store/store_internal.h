@@ -253,6 +253,8 @@ void history_skip(struct store *store, kv_rev count);
 void history_cut(struct store *store, uint64_t reason);
 /* Returns true if a compaction can free something, or has and is not credited yet. */
 bool history_hinders(const struct store *store);
+/* Returns the use of the quota as the writer sees it. */
+struct quota_usage history_usage(const struct store *store);
 
 /* scrub.c */
 

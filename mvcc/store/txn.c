@@ -682,21 +682,26 @@ static enum err_code do_path(struct txn *txn, const struct path *path, bool want
     return code;
 }
 
+enum err_code txn_admit(struct txn *txn, uint64_t bytes, bool frees, struct err *err)
+{
+    struct store *store = txn->store;
+    struct quota_usage usage = history_usage(store);
+    enum err_code code = quota_check(txn->quota, usage.limit, bytes, frees, err);
+    /* Deleting must stay possible, so no history is kept from it. */
+    if (frees)
+        usage.used = usage.live;
+    txn->fits_compacted = code && history_hinders(store) && bytes <= quota_room(&usage);
+    bool ends_wait = code ? bytes <= store->refused_bytes : bytes >= store->refused_bytes;
+    if (txn->fits_compacted)
+        store->refused_bytes = bytes;
+    else if (ends_wait)
+        store->refused_bytes = 0;
+    return code;
+}
+
 static enum err_code check_quota(struct txn *txn, const struct weight *weight, struct err *err)
 {
-    if (!weight->has_put)
-        return ERR_OK;
-    uint64_t limit = config_current(txn->config)->quota_limit;
-    bool frees = weight->frees || !weight->has_content;
-    enum err_code code = quota_check(txn->quota, limit, weight->bytes, frees, err);
-    struct store *store = txn->store;
-    if (!code && weight->bytes >= store->refused_bytes)
-        store->refused_bytes = 0;
-    txn->fits_compacted = code && history_hinders(store) &&
-                          quota_fits_live(txn->quota, limit, weight->bytes);
-    if (txn->fits_compacted)
-        store->refused_bytes = weight->bytes;
-    return code;
+    return weight->has_put ? txn_admit(txn, weight->bytes, weight->frees || !weight->has_content, err) : ERR_OK;
 }
 
 enum err_code txn_overdraw(struct txn *txn, uint64_t bytes, struct err *err)

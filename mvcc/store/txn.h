@@ -82,6 +82,9 @@ enum err_code txn_delete_protected(struct txn *txn, const struct kv_delete *del,
 /* Adds the fields of note to the note of the revision. */
 void txn_note(struct txn *txn, const struct note *note);
 
+/* Checks that the quota has space for bytes more; frees is as for quota_check. NO_SPACE: it has not. If deleting
+ * history would help (proto/quota_room.h), that is requested, and fits_compacted is set. */
+enum err_code txn_admit(struct txn *txn, uint64_t bytes, bool frees, struct err *err) MUST_USE;
 /* Admits an entry that serves file locks and adds at most bytes, whatever quota and alarm say. NO_SPACE: the
  * overdraft is used up (mvcc/index/quota.h). */
 enum err_code txn_overdraw(struct txn *txn, uint64_t bytes, struct err *err) MUST_USE;

@@ -7,6 +7,37 @@ start_mount
 line() { sed -n "s/^$1: //p" "$mnt/.fs/status"; }
 
 is "the history of a new store" "$(line history)" complete
+
+# Neither refused writes nor deletions cost history.
+concordfs put .concordfs/config/quota 8M >"$work/out"
+mkdir "$mnt/app" "$mnt/many" "$work/build"
+echo good >"$mnt/app/conf"
+good=$(revision)
+echo bad >"$mnt/app/conf"
+yes | head -c 9000000 >"$work/build/dump"
+for _ in 1 2 3; do
+    ends 1 cp "$work/build/dump" "$mnt/dump"
+done
+newest=$(revision)
+ends 1 "$program" publish --dry-run "$work/build" "$mnt/app"
+ends 1 "$program" publish --force "$work/build" "$mnt/app"
+truncate -s 5000000 "$work/build/dump"
+for limit in max_file_size rename_keys rename_bytes; do
+    concordfs put ".concordfs/config/$limit" 1 >"$work/out"
+    "$program" publish "$work/build" "$mnt/app" 2>&1 | grep -q "$limit" || wrong "$limit was not checked"
+    concordfs del ".concordfs/config/$limit" >"$work/out"
+done
+is "revisions of refused publishes, with those of the settings" "$(($(revision) - newest))" 6
+cp "$work/build/dump" "$mnt/many/dump"
+cmp "$work/build/dump" "$mnt/many/dump" || wrong "a file that was sent at its close differs"
+head -c 1000000 "$work/build/dump" >"$mnt/many/second"
+rm -r "$mnt/many"
+ends 0 "$program" restore "$good" "$mnt/app"
+is "the history after refusals and a deletion" "$(line history)" complete
+# A publish that fits gets the space.
+ends 0 "$program" publish "$work/build" "$mnt/app"
+rm -r "$mnt/app"
+
 concordfs put .concordfs/config/quota 1048576 >"$work/out"
 echo kept >"$mnt/kept"
 dd if=/dev/urandom of="$work/source" bs=1000 count=100 status=none
@@ -61,5 +92,7 @@ concordfs put .concordfs/config/history "12 h" >"$work/out"
 is "12 hours" "$(concordfs get --print-value-only .concordfs/config/history)" 43200
 if concordfs put .concordfs/config/history soon >"$work/out" 2>&1; then wrong "\"soon\" was accepted"; fi
 grep -q 'for example 30d' "$work/out" || wrong "the refusal: $(cat "$work/out")"
+concordfs put .concordfs/config/history 90 2>&1 | grep -q 'warning: .* 90 seconds' || wrong "no warning for 90"
+is "a short time with a unit" "$(concordfs put .concordfs/config/history 90s 2>&1)" OK
 stop_mount
 finish

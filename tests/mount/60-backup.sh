@@ -84,7 +84,7 @@ kill_mount
 start_mount
 is "a save after the restore" "$(cat "$mnt/after")" after
 before=$(($(revision) - 1))
-ends 0 concordfs put .concordfs/config/history 1
+ends 0 concordfs put .concordfs/config/history 1s
 while [ -e "$mnt/.snapshot/$before" ]; do sleep 0.1; done
 same "$work/tree" "$mnt/tree" "the tree after a compaction"
 

@@ -70,9 +70,9 @@ is "created conflicts" "$(total concordfs_mount_conflicts_created_total)" 1
 
 # Each member warns once, however many compactions the quota needs.
 put .concordfs/config/quota 1048576
-for _ in $(seq 30); do put /large "$value"; done
+for _ in $(seq 30); do put /busy/large "$value"; done
 reaches 'concordfs_history_cut_short{reason="quota"}' 2
-warning='history is cut short to .* instead of 30 d, because the quota .* raise it'
+warning='history is cut short to .* instead of 30 d, because the quota .* raise it.* are in "/busy/"'
 for host in a b; do is "warnings of $host" "$(grep -c "$warning" "$work/$host/log")" 1; done
 
 is "a quota that history has filled" "$(total concordfs_quota_full)" 0

@@ -10,7 +10,7 @@ large() { python3 "$SRCDIR/tests/mount/large.py" "$1" "$mnt" "$work/ledger" "$mi
 
 use_lossy_disk "$work/image"
 start_mount
-ends 0 concordfs put .concordfs/config/history 1
+ends 0 concordfs put .concordfs/config/history 1s
 touch "$mnt/whole" "$mnt/paged" "$work/ledger"
 for round in $(seq "$rounds"); do
     lines=$(wc -l <"$work/ledger")

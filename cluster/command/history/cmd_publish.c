@@ -11,6 +11,7 @@
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/patch.h"
+#include "cluster/command/history/publish_limits.h"
 #include "cluster/command/history/publish_upload.h"
 #include "cluster/command/history/publish_wait.h"
 #include "cluster/command/history/publish_warnings.h"
@@ -48,6 +49,7 @@ struct publish_command {
 
     struct source_tree source;
     struct publish_plan plan;
+    struct upload *upload; /* of the plan, during the attempts */
     struct patch_writer writer;
     kv_rev revision; /* that the publish has made; 0: none */
 };
@@ -69,7 +71,8 @@ static int take_exclusion(const struct option_use *use)
 }
 
 static const struct option_row options[] = {
-    {"dry-run", 'n', NULL, "only print the diff", OPTION_FLAG(struct publish_command, is_dry_run)},
+    {"dry-run", 'n', NULL, "only check the limits and print the diff",
+     OPTION_FLAG(struct publish_command, is_dry_run)},
     {"message", 'm', "TEXT", "store TEXT for \"concordfs log\"",
      OPTION_TEXT(struct publish_command, message)},
     {"check", 0, "COMMAND", "publish only if this shell command succeeds",
@@ -226,11 +229,37 @@ static enum err_code confirm_names(struct publish_command *command, struct err *
                              count, count == 1 ? "" : "s", target);
 }
 
+static enum err_code begin_upload(struct publish_command *command, struct err *err)
+{
+    publish_upload_free(command->upload);
+    command->upload = publish_upload_new(&command->plan);
+    return publish_limits_check(&command->plan, err);
+}
+
+/* Once the data is uploaded, the quota has been accepted, and only a new lock is a risk. */
+static enum err_code print_risks(struct publish_command *command, bool is_uploaded,
+                                 size_t *ret_count, struct err *err)
+{
+    const struct change_list *changes = &command->plan.changes;
+    struct change_list locked = {0};
+    enum err_code code = ERR_OK;
+    if (is_uploaded)
+        code = restore_risks_find_locked(&command->invocation, changes, &locked, err);
+    if (!code)
+        code = restore_risks_print(&command->invocation, is_uploaded ? &locked : changes,
+                                   HISTORY_PUBLISH, ret_count, err);
+    change_list_release(&locked);
+    return code;
+}
+
 static enum err_code attempt(struct publish_command *command, bool *ret_may_repeat, struct err *err)
 {
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    bool is_uploaded = !code && command->upload && publish_upload_is_current(command->upload);
+    if (!code && plan->changes.count && !is_uploaded)
+        code = begin_upload(command, err);
     if (!code)
         code = confirm_names(command, err);
     if (!code)
@@ -240,14 +269,13 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     if (!code && !command->is_dry_run)
         code = publish_wait_check(&command->wait, err);
     if (!code && plan->changes.count && (!command->is_forced || command->is_dry_run))
-        code = restore_risks_print(&command->invocation, &plan->changes, HISTORY_PUBLISH,
-                                   &risk_count, err);
+        code = print_risks(command, is_uploaded, &risk_count, err);
     if (!code && (command->is_dry_run || plan->changes.count == 0))
         code = source_tree_verify(&command->source, err);
     else if (!code && risk_count)
         code = err_set(err, ERR_INVALID, "nothing was changed; --force publishes anyway");
     else if (!code)
-        code = publish_upload(&command->invocation, plan, &command->policy,
+        code = publish_upload(&command->invocation, command->upload, &command->policy,
                               bytes_of_text(command->message), &command->wait.rollback,
                               &command->revision, err);
     *ret_may_repeat = code == ERR_CONFLICT || code == ERR_COMPACTED;
@@ -264,6 +292,8 @@ static enum err_code publish(struct publish_command *command, struct err *err)
     command->plan.source = &command->source;
     for (int i = 0; i < ATTEMPTS_MAX && may_repeat; i++)
         code = attempt(command, &may_repeat, err);
+    publish_upload_free(command->upload);
+    command->upload = NULL;
     if (may_repeat)
         return err_wrap(err, ERR_CONFLICT, "nothing was changed in %d attempts", ATTEMPTS_MAX);
     return code;

@@ -28,6 +28,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/publish_rollback.c cluster/command/history/publish_rollback.h \
 	cluster/command/history/publish_successors.c cluster/command/history/publish_successors.h \
 	cluster/command/history/publish_warnings.c cluster/command/history/publish_warnings.h \
+	cluster/command/history/publish_limits.c cluster/command/history/publish_limits.h \
 	cluster/command/history/publish_upload.c cluster/command/history/publish_upload.h \
 	cluster/command/history/publish_wait.c cluster/command/history/publish_wait.h \
 	cluster/command/history/commands.h cluster/command/history/cmd_diff.c cluster/command/history/cmd_log.c cluster/command/history/cmd_pin.c \

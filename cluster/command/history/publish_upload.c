@@ -1,7 +1,10 @@
 #include "cluster/command/history/publish_upload.h"
 
+#include <stdlib.h>
 #include <time.h>
 
+#include "mvcc/history/plan.h"
+#include "proto/base/mem.h"
 #include "proto/base/rand.h"
 #include "proto/history_edit.h"
 #include "proto/pieces.h"
@@ -16,6 +19,7 @@ struct upload {
     const struct publish_plan *plan;
     struct err *err;
     struct buf edits, content, record, list;
+    struct buf outline; /* of the changes, once all are staged; see append_outline */
 
     int64_t lease; /* 0: not granted yet */
     time_t renewed_s;
@@ -105,6 +109,45 @@ static size_t extent_size(uint64_t size, uint64_t offset)
     return size - offset < PIECE_SIZE ? size - offset : PIECE_SIZE;
 }
 
+/* ---- sizes ---- */
+
+#define EDIT_BYTES 24   /* of an edit, without key, record and data */
+#define CHUNK_BYTES 128 /* for the key of a chunk, its place in a list, and a part of a note */
+
+static bool sends_content(const struct history_difference *difference)
+{
+    return difference->after.exists && !difference->is_directory &&
+           (difference->aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT));
+}
+
+struct publish_size publish_upload_measure(const struct publish_plan *plan)
+{
+    struct publish_size size = {0};
+    struct buf record = {0};
+    uint64_t staged = 0, edits = 0;
+    bool creates = false;
+    for (size_t i = 0; i < plan->changes.count; i++) {
+        const struct history_difference *difference = &plan->changes.items[i].difference;
+        uint64_t content = sends_content(difference) ? difference->after.size : 0;
+        uint64_t inlined = content <= VALUE_INLINE_MAX ? content : 0;
+        buf_clear(&record);
+        if (difference->after.exists)
+            meta_encode(&difference->after.meta, &record);
+        creates |= difference->after.exists;
+        size.change_bytes +=
+            plan_path_bytes(difference->key, difference->after.exists) + record.size + inlined;
+        edits += EDIT_BYTES + difference->key.size + record.size + inlined;
+        staged += content > inlined ? content + (content / PIECE_SIZE + 1) * CHUNK_BYTES : 0;
+        if (content > (size.largest ? size.largest->after.size : 0))
+            size.largest = difference;
+    }
+    buf_release(&record);
+    edits += staged < INLINE_EDITS_SIZE ? staged : INLINE_EDITS_SIZE;
+    size.quota_bytes =
+        staged + (creates ? size.change_bytes : 0) + (edits > HISTORY_EDITS_SIZE_MAX ? edits : 0);
+    return size;
+}
+
 /* ---- edits ---- */
 
 static enum err_code stage_large(struct upload *upload, const struct source_entry *entry,
@@ -112,9 +155,6 @@ static enum err_code stage_large(struct upload *upload, const struct source_entr
 {
     uint64_t size = (uint64_t)entry->status.st_size, last_id = 0;
     enum err_code code = ERR_OK;
-    if (size > FILE_SIZE_LIMIT)
-        return err_set(upload->err, ERR_TOO_BIG, "\"%s\" is larger than any file in a mount can be",
-                       entry->path);
     buf_clear(&upload->list);
     for (uint64_t offset = 0; offset < size && !code; offset += PIECE_SIZE) {
         code = source_tree_read(upload->plan->source, entry, offset, extent_size(size, offset),
@@ -146,24 +186,34 @@ static enum err_code add_content(struct upload *upload, struct history_edit *edi
     return code;
 }
 
-static enum err_code add_edit(struct upload *upload, const struct history_difference *difference)
+/* The result borrows upload->record. */
+static struct history_edit edit_without_content(struct upload *upload,
+                                                const struct history_difference *difference)
 {
     struct history_edit edit = {.key = difference->key, .is_directory = difference->is_directory};
-    enum err_code code = ERR_OK;
     if (difference->after.exists) {
         buf_clear(&upload->record);
         meta_encode(&difference->after.meta, &upload->record);
         edit.kind = HISTORY_EDIT_ATTRIBUTES;
         edit.record = buf_bytes(&upload->record);
-        if (!edit.is_directory &&
-            (difference->aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT)))
-            code = add_content(upload, &edit);
     }
+    return edit;
+}
+
+static enum err_code add_edit(struct upload *upload, const struct history_difference *difference)
+{
+    struct history_edit edit = edit_without_content(upload, difference);
+    enum err_code code = sends_content(difference) ? add_content(upload, &edit) : ERR_OK;
     history_edit_append(&edit, &upload->edits);
     return code;
 }
 
-static enum err_code stage_edits(struct upload *upload, struct history_change *change)
+static bool are_edits_staged(const struct upload *upload)
+{
+    return upload->edits.size > HISTORY_EDITS_SIZE_MAX;
+}
+
+static enum err_code stage_edits(struct upload *upload)
 {
     const struct buf *edits = &upload->edits;
     uint64_t last_id = 0;
@@ -172,48 +222,92 @@ static enum err_code stage_edits(struct upload *upload, struct history_change *c
     for (size_t offset = 0; offset < edits->size && !code; offset += PIECE_SIZE)
         code = stage_extent(
             upload, bytes_of(edits->data + offset, extent_size(edits->size, offset)), &last_id);
-    change->edits = buf_bytes(&upload->list);
-    change->are_edits_staged = true;
     return code;
 }
 
-static enum err_code prepare(struct upload *upload, struct history_change *change)
+/* Appends all that the edits depend on, apart from the source. */
+static void append_outline(struct upload *upload, struct buf *ret)
+{
+    const struct change_list *changes = &upload->plan->changes;
+    for (size_t i = 0; i < changes->count; i++) {
+        struct history_edit edit = edit_without_content(upload, &changes->items[i].difference);
+        history_edit_append(&edit, ret);
+        buf_append_u8(ret, sends_content(&changes->items[i].difference));
+    }
+}
+
+static enum err_code prepare(struct upload *upload)
 {
     const struct change_list *changes = &upload->plan->changes;
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < changes->count && !code; i++)
         code = add_edit(upload, &changes->items[i].difference);
-    change->edits = buf_bytes(&upload->edits);
-    if (!code && upload->edits.size > HISTORY_EDITS_SIZE_MAX)
-        code = stage_edits(upload, change);
+    if (!code && are_edits_staged(upload))
+        code = stage_edits(upload);
     if (!code)
         code = flush_pieces(upload);
     if (!code)
-        code = source_tree_verify(upload->plan->source, upload->err);
+        append_outline(upload, &upload->outline);
     return code;
 }
 
-enum err_code publish_upload(struct invocation *invocation, const struct publish_plan *plan,
+/* ---- life ---- */
+
+struct upload *publish_upload_new(const struct publish_plan *plan)
+{
+    struct upload *upload = mem_xzalloc(sizeof *upload);
+    upload->plan = plan;
+    upload->last_piece = draw_id(plan->client);
+    return upload;
+}
+
+bool publish_upload_is_current(struct upload *upload)
+{
+    struct buf outline = {0};
+    append_outline(upload, &outline);
+    bool is_same = bytes_equal(buf_bytes(&outline), buf_bytes(&upload->outline));
+    buf_release(&outline);
+    return is_same && upload->lease &&
+           call_lease(upload, SOCKET_LEASE_RENEW, PUBLISH_LEASE_S, &(struct err){0}) == ERR_OK;
+}
+
+enum err_code publish_upload(struct invocation *invocation, struct upload *upload,
                              const struct publish_policy *policy, struct bytes message,
                              const struct publish_rollback *rollback, kv_rev *ret_revision,
                              struct err *err)
 {
-    struct upload upload = {.plan = plan, .err = err, .last_piece = draw_id(plan->client)};
-    struct history_change change = {.action = HISTORY_PUBLISH,
-                                    .scope = plan->location->scope,
-                                    .unchanged_since = plan->revision,
-                                    .message = message,
-                                    .guard = buf_bytes(&rollback->guard),
-                                    .continues_guard = rollback->continues_guard};
-    enum err_code code = prepare(&upload, &change);
+    const struct publish_plan *plan = upload->plan;
+    upload->err = err;
+    enum err_code code = upload->outline.size ? ERR_OK : prepare(upload);
+    struct history_change change = {
+        .action = HISTORY_PUBLISH,
+        .scope = plan->location->scope,
+        .unchanged_since = plan->revision,
+        .message = message,
+        .edits = buf_bytes(are_edits_staged(upload) ? &upload->list : &upload->edits),
+        .are_edits_staged = are_edits_staged(upload),
+        .guard = buf_bytes(&rollback->guard),
+        .continues_guard = rollback->continues_guard};
+    if (!code)
+        code = source_tree_verify(plan->source, err);
     if (!code)
         code = publish_policy_change(invocation, policy, &change, ret_revision, err);
-    if (upload.lease && code != ERR_TIMEOUT)
-        (void)call_lease(&upload, SOCKET_LEASE_STAGE, 0, &(struct err){0}); /* or it expires */
-    buf_release(&upload.edits);
-    buf_release(&upload.content);
-    buf_release(&upload.record);
-    buf_release(&upload.list);
-    arena_release(&upload.put_arena);
+    if (code == ERR_TIMEOUT)
+        upload->lease = 0; /* the change may still be applied; the lease expires */
     return code;
+}
+
+void publish_upload_free(struct upload *upload)
+{
+    if (!upload)
+        return;
+    if (upload->lease)
+        (void)call_lease(upload, SOCKET_LEASE_STAGE, 0, &(struct err){0}); /* or it expires */
+    buf_release(&upload->edits);
+    buf_release(&upload->content);
+    buf_release(&upload->record);
+    buf_release(&upload->list);
+    buf_release(&upload->outline);
+    arena_release(&upload->put_arena);
+    free(upload);
 }

@@ -11,6 +11,7 @@
 #include "cluster/member/history/retention.h"
 #include "proto/base/mem.h"
 #include "proto/companion.h"
+#include "proto/quota_room.h"
 #include "proto/status_report.h"
 
 struct risks {
@@ -19,6 +20,7 @@ struct risks {
     const struct location *mount; /* where unpublished locks can be seen */
     struct err *err;
     uint64_t quota_used, quota_limit;
+    uint64_t quota_available; /* 0 from an older member */
     bool has_published_locks;
     size_t count;
     struct change_list *locked; /* not NULL: locked files are collected instead of reported */
@@ -126,10 +128,12 @@ static void check_quota(struct risks *risks)
             replaced += difference->before.size;
     }
     replaced = replaced < used ? replaced : used; /* files may be sparse */
-    uint64_t room = (risks->quota_limit > used ? risks->quota_limit - used : 0) + replaced;
-    if (replaced > room / 4 * RETENTION_SHARE_NUMERATOR)
+    uint64_t unused = risks->quota_limit > used ? risks->quota_limit - used : 0;
+    uint64_t room = (unused > risks->quota_available ? unused : risks->quota_available) + replaced;
+    if (replaced > quota_margin(risks->quota_limit) &&
+        replaced > room / 4 * RETENTION_SHARE_NUMERATOR)
         report(risks, risks->invocation->location.scope.key,
-               "may lose its current state within seconds after the change, because the quota is "
+               "may lose its current state with the next writes, because the quota is "
                "nearly full; to keep it, raise the quota or use \"concordfs pin\" first");
 }
 
@@ -146,6 +150,8 @@ static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
             risks->quota_used = field->number;
         if (bytes_equal(field->name, BYTES_LITERAL("quota_limit")))
             risks->quota_limit = field->number;
+        if (bytes_equal(field->name, BYTES_LITERAL("quota_available")))
+            risks->quota_available = field->number;
     }
     if (risks->invocation->client.publisher)
         return ERR_OK; /* it has no mount to ask */

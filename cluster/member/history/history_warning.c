@@ -1,6 +1,11 @@
 #include "cluster/member/history/history_warning.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+
+#include "mvcc/store/busiest.h"
+
+#define PREFIX_SHOWN_MAX 100
 
 /* A duration in its largest unit that occurs at least twice, rounded down. */
 struct rough_time {
@@ -17,6 +22,21 @@ static struct rough_time rough_time_of(uint64_t seconds)
     return (struct rough_time){seconds, "s"};
 }
 
+/* Sets ret to a clause that names the busiest prefix, if there is one, with a final NUL. */
+static void name_writers(struct store *store, struct buf *ret)
+{
+    struct buf prefix = {0};
+    store_find_busiest(store, &prefix);
+    size_t size = prefix.size < PREFIX_SHOWN_MAX ? prefix.size : PREFIX_SHOWN_MAX;
+    for (size_t i = 0; i < size; i++)
+        prefix.data[i] = iscntrl(prefix.data[i]) ? '?' : prefix.data[i];
+    if (size)
+        buf_append_format(ret, "; most changes are in \"%.*s\"", (int)size,
+                          (const char *)prefix.data);
+    buf_append_u8(ret, 0);
+    buf_release(&prefix);
+}
+
 static void warn(const struct common *common, const struct store_history *history,
                  int64_t *quiet_ns, const char *advice)
 {
@@ -29,9 +49,13 @@ static void warn(const struct common *common, const struct store_history *histor
         return;
     *quiet_ns = now + HISTORY_WARNING_PERIOD_NS;
     struct rough_time kept = rough_time_of(age_s), wanted = rough_time_of(settings.history_s);
+    struct buf writers = {0};
+    name_writers(common->store, &writers);
     common_say(common, LOG_LEVEL_WARNING,
-               "history is cut short to %" PRIu64 " %s instead of %" PRIu64 " %s, because %s",
-               kept.count, kept.unit, wanted.count, wanted.unit, advice);
+               "history is cut short to %" PRIu64 " %s instead of %" PRIu64 " %s, because %s%s",
+               kept.count, kept.unit, wanted.count, wanted.unit, advice,
+               (const char *)writers.data);
+    buf_release(&writers);
 }
 
 void history_warning_check(struct history_warning *warning, const struct common *common,

@@ -1,8 +1,8 @@
 /* Warns when history is deleted before its configured age, for lack of quota or disk space.
  *
- * Every member logs it, with the remedy. A busy cluster shortens its history many times a minute,
- * so a warning with the same cause is repeated only after HISTORY_WARNING_PERIOD_NS. Loop thread
- * only. */
+ * Every member logs it, with the remedy and the busiest prefix. A busy cluster shortens its history
+ * many times a minute, so a warning with the same cause is repeated only after
+ * HISTORY_WARNING_PERIOD_NS. Loop thread only. */
 #ifndef CLUSTER_HISTORY_WARNING_H
 #define CLUSTER_HISTORY_WARNING_H
 

@@ -1,14 +1,46 @@
 #include "cluster/member/history/retainer.h"
 
+#include "cluster/write/setting_units.h"
 #include "mvcc/backend/findings.h"
+#include "mvcc/index/index.h"
 
 /* ---- the age of the history ---- */
+
+static enum err_code find_doubted(struct retainer *retainer)
+{
+    struct store *store = retainer->common->store;
+    retainer->doubted = 0;
+    if (retainer->history_s >= SETTING_SHORT_HISTORY_S)
+        return ERR_OK;
+    struct view view = view_open(store_backend(store));
+    struct arena arena = {0};
+    struct head head;
+    struct bytes value;
+    enum err_code code = index_get(&view, BYTES_LITERAL(SETTING_HISTORY), INT64_MAX, &arena, &head,
+                                   &value, &retainer->err);
+    if (!code && !setting_units_had_unit(value) &&
+        retainer->clock < head.mod_time + SETTING_GRACE_S * NS_PER_S)
+        retainer->doubted = head.mod.main;
+    arena_release(&arena);
+    view_release(&view);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code find_older(struct retainer *retainer, uint64_t age_s, kv_rev *ret)
+{
+    return store_revision_at(retainer->common->store, retainer->clock - (kv_time)age_s * NS_PER_S,
+                             RETENTION_STEP_MAX, ret, &retainer->err);
+}
 
 static void look(struct worker_job *job)
 {
     struct retainer *retainer = container_of(job, struct retainer, job);
-    retainer->code = store_revision_at(retainer->common->store, retainer->before,
-                                       RETENTION_STEP_MAX, &retainer->aged, &retainer->err);
+    retainer->ages = (struct retention_ages){0};
+    retainer->code = find_doubted(retainer);
+    if (!retainer->code && !retainer->doubted)
+        retainer->code = find_older(retainer, retainer->history_s, &retainer->ages.expired);
+    if (!retainer->code)
+        retainer->code = find_older(retainer, RETENTION_RECENT_S, &retainer->ages.day_old);
 }
 
 static void looked(struct worker_job *job)
@@ -18,6 +50,9 @@ static void looked(struct worker_job *job)
     if (retainer->code != ERR_OK &&
         !findings_explain(store_backend(retainer->common->store)->findings, retainer->code))
         common_fail(retainer->common, retainer->code, &retainer->err);
+    if (retainer->doubted && retainer->doubted != retainer->warned)
+        common_say(retainer->common, LOG_LEVEL_WARNING, SETTING_DOUBT, retainer->history_s);
+    retainer->warned = retainer->doubted;
     common_wake(retainer->common);
 }
 
@@ -51,7 +86,6 @@ static void look_turn(struct retainer *retainer, int64_t now)
     retainer->history_s = settings.history_s;
     retainer->look_ns = now + look_period_ns(settings.history_s);
     clock_advance(retainer, now);
-    retainer->before = retainer->clock - (kv_time)settings.history_s * NS_PER_S;
     retainer->in_flight = true;
     retainer->job = (struct worker_job){.run = look, .done = looked};
     worker_submit(common->worker, WORKER_WORK, &retainer->job);
@@ -78,7 +112,8 @@ static void shorten(struct retainer *retainer, const struct store_history *histo
     uint64_t for_disks = raft_role(common->raft) == RAFT_LEADER
                              ? disk_round_step(&retainer->round, retainer->shortage, history, now)
                              : 0;
-    struct retention_step step = retention_decide(history, retainer->aged, for_disks);
+    struct retention_step step =
+        retention_decide(history, &retainer->demand, retainer->ages, for_disks);
     struct entry_request request = {
         .kind = ENTRY_COMPACT, .number = step.reason, .compact.revision = step.revision};
     if (!step.revision || proposer_propose_own(retainer->proposer, common->raft, &request,
@@ -89,7 +124,7 @@ static void shorten(struct retainer *retainer, const struct store_history *histo
     retainer->proposed = step.revision;
     retainer->proposed_term = raft_current_term(common->raft);
     retainer->propose_again_ns = now + RETAINER_PATIENCE_NS;
-    if (step.reason == KV_HISTORY_AGE)
+    if (step.reason == KV_HISTORY_AGE || step.revision == retainer->ages.day_old)
         retainer->look_ns = now; /* there may be more than one look finds */
     common_wake(common);
 }
@@ -133,7 +168,10 @@ static void retain(struct retainer *retainer, int64_t now)
     bool leads = raft_role(common->raft) == RAFT_LEADER;
     store_history_get(common->store, &history);
     history_warning_check(&retainer->warning, common, &history);
+    retention_observe(&retainer->demand, &history);
     if (!leads) {
+        retainer->ages = (struct retention_ages){0};
+        retainer->look_ns = 0;
         retainer->clock_ns = 0;
         retainer->round = (struct disk_round){0};
     }
@@ -187,7 +225,8 @@ static enum err_code on_installed(void *part, bool fetched, struct err *err)
     struct retainer *retainer = part;
     (void)fetched;
     (void)err;
-    retainer->aged = 0;
+    retainer->ages = (struct retention_ages){0};
+    retainer->demand = (struct retention_demand){0};
     retainer->look_ns = 0;
     return ERR_OK;
 }

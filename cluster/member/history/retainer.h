@@ -13,6 +13,9 @@
  * a separate clock that starts at the store's newest timestamp and follows the wall clock at no
  * more than RETAINER_CLOCK_RATE times the rate of elapsed time.
  *
+ * A doubtful value of the setting (setting_units.h) deletes nothing for SETTING_GRACE_S after the
+ * time of its key, which every leader knows.
+ *
  * Loop thread only, except for the job's run function.
  */
 #ifndef CLUSTER_RETAINER_H
@@ -40,8 +43,8 @@ struct retainer {
 
     struct worker_job job; /* looks for the newest revision that is too old */
     bool in_flight;
-    kv_time before; /* this one and the next three belong to the job */
-    kv_rev aged;
+    struct retention_ages ages; /* these four belong to the job, which reads clock and history_s */
+    kv_rev doubted;             /* of the setting, while it is in its grace period; else 0 */
     enum err_code code;
     struct err err;
 
@@ -55,6 +58,8 @@ struct retainer {
     int64_t crowded_ns;       /* since when requests wait for room; 0: none do */
     int64_t retry_ns;         /* they are proposed again at that time, whatever was freed */
     int64_t next_ns;          /* of the next turn that is due for all this */
+    kv_rev warned;            /* the last value of doubted that was logged */
+    struct retention_demand demand;
     struct disk_round round;
     struct history_warning warning;
 };

@@ -1,5 +1,7 @@
 #include "cluster/member/history/retention.h"
 
+#define DEMAND_BYTES_MIN (4ULL * KIB) /* less may be a side effect of deleting */
+
 static kv_rev smaller(kv_rev left, kv_rev right)
 {
     return left < right ? left : right;
@@ -11,7 +13,7 @@ static uint64_t lacking(const struct store_history *history)
     uint64_t wanted = history->refused_bytes;
     bool fits = wanted <= history->limit && history->used <= history->limit - wanted;
     bool fits_live = wanted <= history->limit && history->live <= history->limit - wanted;
-    return fits || !fits_live ? 0 : history->used - (history->limit - wanted);
+    return !wanted || fits || !fits_live ? 0 : history->used - (history->limit - wanted);
 }
 
 /* Returns how many bytes of history are above its share. A little is not worth a compaction after
@@ -43,23 +45,60 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
     return smaller(span, (wanted > least ? wanted : least) + 1);
 }
 
-struct retention_step retention_decide(const struct store_history *history, kv_rev aged,
-                                       uint64_t for_disks)
+static void count_changes(struct retention_demand *demand, const struct store_history *history)
+{
+    uint64_t added = history->used > demand->used ? history->used - demand->used : 0;
+    if (history->live < demand->live) {
+        uint64_t deleted = demand->live - history->live;
+        uint64_t of_growth = deleted < demand->growth ? deleted : demand->growth;
+        demand->growth -= of_growth;
+        demand->superseded += of_growth;
+        return;
+    }
+    uint64_t grown = history->live - demand->live < added ? history->live - demand->live : added;
+    demand->growth += grown;
+    demand->superseded += added - grown;
+    if (!added || demand->level == DEMAND_STEADY ||
+        demand->growth + demand->superseded < DEMAND_BYTES_MIN)
+        return;
+    bool is_steady =
+        demand->superseded > demand->growth && history->used + demand->superseded > history->limit;
+    demand->level = is_steady ? DEMAND_STEADY : DEMAND_WRITES;
+}
+
+void retention_observe(struct retention_demand *demand, const struct store_history *history)
+{
+    bool is_above_share = excess(history) > 0;
+    if (is_above_share && demand->is_above_share)
+        count_changes(demand, history);
+    else
+        *demand = (struct retention_demand){.is_above_share = is_above_share};
+    demand->used = history->used;
+    demand->live = history->live;
+}
+
+struct retention_step retention_decide(const struct store_history *history,
+                                       const struct retention_demand *demand,
+                                       struct retention_ages ages, uint64_t for_disks)
 {
     kv_rev floor = history->floor;
     bool is_at_gap = history->gap_end && floor >= history->gap_after; /* it is passed in one step */
     kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
-    uint64_t lacks = lacking(history), above = excess(history);
+    bool has_old = ages.day_old > floor;
+    bool is_displaced = demand->level >= (has_old ? DEMAND_WRITES : DEMAND_STEADY);
+    uint64_t lacks = lacking(history), above = is_displaced ? excess(history) : 0;
     uint64_t needed = lacks > above ? lacks : above;
     bool is_for_quota = needed || (overdrawn(history) && !history->is_alarmed);
     needed = needed ? needed : overdrawn(history);
     if (history->revision <= floor)
         return (struct retention_step){0};
-    if (aged > floor)
-        return (struct retention_step){smaller(aged, furthest), KV_HISTORY_AGE};
+    if (ages.expired > floor)
+        return (struct retention_step){smaller(ages.expired, furthest), KV_HISTORY_AGE};
     needed = needed > for_disks ? needed : for_disks;
     if (!needed)
         return (struct retention_step){0};
+    if (has_old && !is_at_gap)
+        furthest = smaller(furthest, ages.day_old);
     return (struct retention_step){
         is_at_gap ? furthest : smaller(floor + step_size(history, needed), furthest),
         is_for_quota ? KV_HISTORY_QUOTA : KV_HISTORY_DISK};

@@ -6,13 +6,14 @@
  *     quota:   [ live | history ....................| free ]
  *                     |<- RETENTION_SHARE_NUMERATOR/4 of the space left by live data ->|
  *
- *   - above that share, so that a writer at full speed still has space while a step is in progress;
- *   - below that share, if a write exceeded the quota but would fit without the history;
+ *   - above that share, so that steady writers still have space while a step is in progress. A
+ *     deletion also puts the history above its share, so it takes writes (retention_demand);
+ *   - if a write exceeded the quota, but fits with less history (proto/quota_room.h);
  *   - if that helps disks that are nearly full (shortage.h);
  *   - when locks or a rollback have overdrawn RETENTION_OVERDRAFT bytes (mvcc/index/quota.h).
  *
  * If live data needs more space than deleting history can free, the write is rejected and the
- * history is kept.
+ * history is kept. No step that deletes older history reaches into the last day.
  */
 #ifndef CLUSTER_RETENTION_H
 #define CLUSTER_RETENTION_H
@@ -32,6 +33,25 @@
 /* revisions: a walk of about a second, after which the quota has its bytes */
 #define RETENTION_STEP_MAX 50000
 
+#define RETENTION_RECENT_S (24LL * 3600) /* "the last day" */
+
+/* The newest revisions that are older than a time; 0: none is known. */
+struct retention_ages {
+    kv_rev expired; /* than the setting allows */
+    kv_rev day_old; /* than RETENTION_RECENT_S */
+};
+
+/* What was written since the history exceeded its share. All zeros at the start.
+ *
+ * Any writes displace history that is older than a day. The last day only goes for steady writers:
+ * most of what they write turns into history, and that has used half of the free quota. */
+struct retention_demand {
+    bool is_above_share; /* these three: at the last observation */
+    uint64_t used, live;
+    uint64_t growth, superseded; /* bytes written: the net growth of live data, and the rest */
+    enum { DEMAND_NONE, DEMAND_WRITES, DEMAND_STEADY } level;
+};
+
 struct retention_step {
     kv_rev revision; /* to compact at; 0: nothing is due */
     enum kv_history_reason reason;
@@ -42,9 +62,12 @@ static inline uint64_t retention_history_bytes(const struct store_history *histo
     return history->used > history->live ? history->used - history->live : 0;
 }
 
-/* Decides the next step. aged: the newest revision that is older than the setting allows, or 0.
- * for_disks: the bytes that are to be freed for disks. */
-struct retention_step retention_decide(const struct store_history *history, kv_rev aged,
-                                       uint64_t for_disks);
+/* Updates demand from the change of the quota since the last call. Call it in every turn. */
+void retention_observe(struct retention_demand *demand, const struct store_history *history);
+
+/* Decides the next step. for_disks: the bytes that are to be freed for disks. */
+struct retention_step retention_decide(const struct store_history *history,
+                                       const struct retention_demand *demand,
+                                       struct retention_ages ages, uint64_t for_disks);
 
 #endif

@@ -7,6 +7,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
+#include "proto/quota_room.h"
 
 #define NUMBERS_MAX SESSION_OPEN_MAX
 #define QUOTA_SMALL MIB                 /* what clients set it to */
@@ -385,7 +386,10 @@ static enum err_code check_quota(const struct sim_model *model, const struct kv_
     }
     if (!has_put || model->used + bytes <= bound)
         return ERR_OK;
-    ret->fits_live = live_bytes(model) + bytes <= model->quota;
+    struct quota_usage usage = {.used = model->used, .live = live_bytes(model), .limit = model->quota,
+                                .key_count = model->key_count,
+                                .revision_count = (uint64_t)(model->revision - model->floor)};
+    ret->fits_live = bytes <= quota_room(&usage);
     return ERR_NO_SPACE;
 }
 

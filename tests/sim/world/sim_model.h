@@ -38,7 +38,7 @@ struct sim_effect {
     enum history_action action;     /* that made a revision; 0: none */
     bool raises_alarm;
     bool is_shortened;              /* a leader compacted the history for the quota */
-    bool fits_live;                 /* refused by the quota, and the live data leaves room for it */
+    bool fits_live;                 /* refused by the quota, although it is within quota_room */
 };
 
 struct sim_lease {

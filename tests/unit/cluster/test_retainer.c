@@ -24,6 +24,15 @@ static void set(struct fixture *fixture, const char *name, const char *value)
     free(key);
 }
 
+/* The fixture ignores requests for another turn, which each step of a compaction makes. */
+static void settle_writes(struct fixture *fixture)
+{
+    int turns_left = 1000;
+    do
+        settle(fixture);
+    while (proposer_is_waited_for(&fixture->node->proposer) && --turns_left);
+}
+
 static uint8_t large[64 * KIB];
 
 static void submit_large(struct fixture *fixture, struct call *call, const char *key, size_t size)
@@ -38,7 +47,7 @@ static enum err_code put_large(struct fixture *fixture, const char *key, size_t 
 {
     struct call call;
     submit_large(fixture, &call, key, size);
-    settle(fixture);
+    settle_writes(fixture);
     assert_true(call.ended);
     kv_request_release(&call.request);
     return call.code;
@@ -85,7 +94,7 @@ static void writers_wait_for_room(void **state)
     set(fixture, "quota", "1048576");
     for (size_t i = 0; i < ARRAY_COUNT(calls); i++)
         submit_large(fixture, &calls[i], "/a", SIZE);
-    settle(fixture);
+    settle_writes(fixture);
     for (size_t i = 0; i < ARRAY_COUNT(calls); i++) {
         assert_true(calls[i].ended);
         assert_ok(calls[i].code);
@@ -131,9 +140,53 @@ static void history_is_kept_for_its_time(void **state)
     sleep_through(fixture, 3600 * NS_PER_S);
     assert_int_equal(history_of(fixture).floor, first + 1);
     put_now(fixture, "/a", "3");
-    set(fixture, "history", "0");
+    set(fixture, "history", "0s");
     sleep_through(fixture, 2 * NS_PER_S);
     assert_int_equal(history_of(fixture).floor, store_revision(node_store(fixture->node)));
+}
+
+static void a_short_history_without_a_unit_waits_ten_minutes(void **state)
+{
+    struct fixture *fixture = *state;
+    put_now(fixture, "/a", "1");
+    set(fixture, "history", "0\n");
+    sleep_through(fixture, 300 * NS_PER_S);
+    stop_clean(fixture);
+    start(fixture); /* a new leader knows only the store */
+    sleep_through(fixture, 280 * NS_PER_S);
+    assert_int_equal(history_of(fixture).floor, 0);
+    sleep_through(fixture, 40 * NS_PER_S);
+    assert_int_equal(history_of(fixture).floor, history_of(fixture).revision);
+}
+
+static void a_little_history_is_kept_from_writes(void **state)
+{
+    struct fixture *fixture = *state;
+    char key[] = "/A";
+    set(fixture, "quota", "1048576");
+    assert_ok(put_large(fixture, "/edited", 2000));
+    assert_ok(put_large(fixture, "/edited", 2000));
+    for (size_t size = SIZE; size; size /= 2)
+        while (put_large(fixture, key, size) == ERR_OK)
+            key[1]++;
+    assert_int_equal(history_of(fixture).floor, 0);
+    assert_true(store_quota_is_full(node_store(fixture->node)));
+}
+
+static void a_lease_gets_room(void **state)
+{
+    struct fixture *fixture = *state;
+    struct call call = {
+        .request = {.kind = KV_LEASE_GRANT, .lease = {.id = 7, .ttl_s = 60}, .done = on_done}};
+    for (int i = 0; i < 20; i++)
+        assert_ok(put_large(fixture, "/a", SIZE));
+    set(fixture, "quota", "1048576");
+    assert_int_equal(history_of(fixture).floor, 0);
+    kv_submit(node_kv(fixture->node), &call.request);
+    settle_writes(fixture);
+    assert_true(call.ended);
+    assert_ok(call.code);
+    kv_request_release(&call.request);
 }
 
 /* Nobody notices for an hour that the clock is a year ahead. */
@@ -220,6 +273,9 @@ int main(void)
         MEMBER(writers_wait_for_room),
         MEMBER(waiting_writers_are_told_that_the_member_stops),
         MEMBER(history_is_kept_for_its_time),
+        MEMBER(a_short_history_without_a_unit_waits_ten_minutes),
+        MEMBER(a_little_history_is_kept_from_writes),
+        MEMBER(a_lease_gets_room),
         MEMBER(a_wrong_clock_deletes_little_history),
         MEMBER(a_compaction_says_what_it_freed),
         MEMBER(a_waiting_compaction_can_be_cancelled),

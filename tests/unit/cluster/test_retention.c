@@ -13,10 +13,13 @@ static struct store_history sample(uint64_t live, uint64_t history)
         .floor = 1000, .revision = 9000, .limit = 2 * GIB, .live = live, .used = live + history};
 }
 
+static const struct retention_demand steady = {.level = DEMAND_STEADY};
+
 static void assert_step(const struct store_history *history, kv_rev aged, uint64_t for_disks,
                         kv_rev revision, enum kv_history_reason reason)
 {
-    struct retention_step step = retention_decide(history, aged, for_disks);
+    struct retention_step step =
+        retention_decide(history, &steady, (struct retention_ages){.expired = aged}, for_disks);
     assert_int_equal(step.revision, revision);
     assert_int_equal(step.reason, revision ? reason : 0);
 }
@@ -94,6 +97,42 @@ static void a_refused_write_gets_room_if_history_has_it(void **state)
     assert_step(&history, 0, 0, 0, 0);
 }
 
+struct observed {
+    struct store_history history;
+    struct retention_demand demand;
+    struct retention_ages ages;
+};
+
+/* Writes and deletes so many MiB in one revision. Returns the revision of the next step. */
+static kv_rev change(struct observed *store, uint64_t written, uint64_t deleted)
+{
+    store->history.used += written * MIB + 100;
+    store->history.live = store->history.live + written * MIB - deleted * MIB;
+    retention_observe(&store->demand, &store->history);
+    return retention_decide(&store->history, &store->demand, store->ages, 0).revision;
+}
+
+static void only_steady_writers_displace_the_last_day(void **state)
+{
+    (void)state;
+    struct observed removed = {.history = sample(2 * GIB - 100 * MIB, 0), .ages.day_old = 1200};
+    for (int i = 0; i < 1900; i++)
+        assert_int_equal(change(&removed, 0, 1), 0);
+    struct observed old = removed;
+    assert_int_equal(change(&old, 1, 0), 1200);
+
+    removed.ages.day_old = 0;
+    struct observed grows = removed, replaces = removed, recreates = removed;
+    for (int i = 0; i < 49; i++) {
+        assert_int_equal(change(&grows, 2, 0), 0);
+        assert_int_equal(change(&replaces, 1, 1), 0);
+        assert_int_equal(change(&recreates, 1, 0), 0);
+        assert_int_equal(change(&recreates, 0, 1), 0);
+    }
+    assert_int_not_equal(change(&replaces, 3, 3), 0);
+    assert_int_not_equal(change(&recreates, 3, 0), 0);
+}
+
 static void disks_get_the_bytes_that_they_want(void **state)
 {
     (void)state;
@@ -118,7 +157,8 @@ static void steps_end_with_room(void **state)
         history.revision = history.floor + (kv_rev)rand_below(&rand, 200000);
         history.refused_bytes = rand_below(&rand, 2 * MIB);
         struct retention_step step;
-        while ((step = retention_decide(&history, 0, 0)).revision) {
+        while (
+            (step = retention_decide(&history, &steady, (struct retention_ages){0}, 0)).revision) {
             assert_true(step.revision > history.floor && step.revision <= history.revision);
             double part = (double)(step.revision - history.floor) /
                           (double)(history.revision - history.floor);
@@ -228,6 +268,7 @@ int main(void)
         cmocka_unit_test(above_its_share_the_oldest_goes),
         cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),
         cmocka_unit_test(a_refused_write_gets_room_if_history_has_it),
+        cmocka_unit_test(only_steady_writers_displace_the_last_day),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
         cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
         cmocka_unit_test(steps_end_with_room),

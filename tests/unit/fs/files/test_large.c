@@ -98,7 +98,7 @@ static int change_near_quota(struct kernel_request change)
     void *state;
     setup_files(&state);
     struct sim_mount *mount = state;
-    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "5767168");
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "33554432");
     struct sim_file file = begin(mount, O_RDWR | O_TRUNC, 2);
     sim_mount_settle(mount);
     mount->direct.hold_responses = true;
@@ -107,6 +107,7 @@ static int change_near_quota(struct kernel_request change)
     write_both(mount, &file, model.size, MIB);
     sim_mount_settle(mount);
     assert_true(history_of(mount).live > 4UL * MIB);
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "5767168");
     change.node = file.node;
     change.pid = FIRST;
     change.has_handle = true;
