@@ -43,7 +43,7 @@ struct backup_series_report {
  *     removed.
  *   - Links, files that cannot be whole backups, and backups that do not precede made
  *     (ancestry.h) neither count nor are removed. A cluster that was founded again can have its old
- * id. */
+ *     id. */
 enum err_code backup_series_prune(const char *folder, const struct backup_name *made,
                                   struct store *store, uint64_t keep,
                                   const struct backup_series_report *report,

@@ -45,6 +45,7 @@ assert_pin "in a restored backup"
 is "the listed pin" "$(cd "$mnt/d/.snapshot" && echo k*)" kept
 
 # Spellings of other commands ask on a terminal, and warn in scripts.
+# shellcheck disable=SC2317  # fails_with calls it
 declined() { echo n | script -qec "'$program' pin $*" /dev/null; }
 fails_with 'nothing was changed' declined kept -d "$mnt/d"
 fails_with 'nothing was changed' declined list "$mnt/d"

@@ -67,14 +67,15 @@ done
 
 say "the recipe for a backup with cp"
 recipe_of() { sed -n '/^\$ mkdir -p ~.backups/,/[^\\]$/{s/^\$ //;p}' "$SRCDIR/$1"; }
-recipe=$(recipe_of README.md) count=20
+recipe=$(recipe_of README.md) count=21
 is "the recipe of the guide" "$(recipe_of contrib/doc/history.md)" "$recipe"
 [ -z "${FULL-}" ] || count=21000
-mkdir "$work/backups" "$(at a)/many"
-(cd "$(at a)/many" && seq "$count" | xargs -P 8 -n 500 sh -c 'for i; do echo "$i" >"$i"; done' -)
+mkdir "$work/backups" "$work/third" "$(at a)/many"
+seq $((count / 3)) | split -l 1 -a 3 - "$work/third/"
+for part in 1 2 3; do ends 0 "$program" publish "$work/third" "$(at a)/many/$part"; done
 head -c 100000 /dev/zero >"$(at a)/large"
 for host in b c; do ln -s mnt "$work/$host/cfg" && ln -s ../backups "$work/$host/backups"; done
-ends 1 env HOME="$work/c" sh -c "trap '' XFSZ; ulimit -f 8; $recipe"
+ends 1 env HOME="$work/c" sh -c "ulimit -c 0; ulimit -f 8; $recipe || exit 1"
 is "an interrupted copy" "$(find "$work/backups" -mindepth 1 -maxdepth 1 | sed 's/.*\.//')" part
 for offset in +1d -1d; do
     [ $offset = +1d ] || restart_with_clock $offset
