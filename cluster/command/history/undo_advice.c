@@ -196,7 +196,7 @@ void advise_of_job(const struct undo_advice *advice)
         job_search(advice->undo, &job, &(struct err){0}) != ERR_OK || !job.whole.has_other_commands)
         return;
     terminal_print_line(stderr, "concordfs undo: the same session ran other commands around this "
-                                "one, as in a loop or script");
+                                "one, as in a loop or script; -n shows what these would change");
     if (job.whole.revisions.first < job.series.revisions.first ||
         job.whole.revisions.last > job.series.revisions.last)
         print_extent(advice, "job, across its pauses", &job.whole);
