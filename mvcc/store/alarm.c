@@ -65,7 +65,7 @@ enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *ala
 void alarm_publish(struct store *store)
 {
     struct quota_usage usage = history_usage(store);
-    store->is_quota_full = usage.live + quota_margin(usage.limit) > usage.limit || quota_room(&usage) < VALUE_INLINE_MAX;
+    store->is_quota_full = quota_room(&usage) < quota_margin(usage.limit);
     store->alarm = store->is_alarmed;
     if (!store->alarms.count && !store->alarm_count)
         return;

@@ -133,7 +133,7 @@ kv_time store_last_backup(struct store *store);         /* see kv_status.last_ba
 bool store_alarm(struct store *store);
 /* The alarms that clients have raised, which have the same effect. Any thread. */
 void store_client_alarms(struct store *store, struct kv_alarms *ret);
-/* Whether current data leaves less than quota_margin, or quota_room has no space for a small value. Any thread. */
+/* Whether quota_room is less than quota_margin. Any thread. */
 bool store_quota_is_full(struct store *store);
 /* Where a store stands: the index applied last, and a hash of what every entry behind since did: the rows
  * that it wrote, its answer's code, revision, clock and quota. Members that began with equal stores and

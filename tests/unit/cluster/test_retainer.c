@@ -166,9 +166,11 @@ static void a_little_history_is_kept_from_writes(void **state)
     set(fixture, "quota", "1048576");
     assert_ok(put_large(fixture, "/edited", 2000));
     assert_ok(put_large(fixture, "/edited", 2000));
-    for (size_t size = SIZE; size; size /= 2)
+    for (size_t size = SIZE; size; size /= 2) {
         while (put_large(fixture, key, size) == ERR_OK)
             key[1]++;
+        assert_true(size > 4000 || store_quota_is_full(node_store(fixture->node)));
+    }
     assert_int_equal(history_of(fixture).floor, 0);
     assert_true(store_quota_is_full(node_store(fixture->node)));
 }
