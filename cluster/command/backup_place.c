@@ -1,10 +1,13 @@
 #include "cluster/command/backup_place.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include "cluster/command/location.h"
 #include "cluster/command/host_admin.h"
+#include "cluster/platform/datadir.h"
 #include "proto/base/mem.h"
 
 #define FUSE_MAGIC 0x65735546 /* older kernel headers lack it */
@@ -77,15 +80,95 @@ static char *path_of(const struct backup_file *file)
     return path;
 }
 
+static bool has_file(const char *folder, const char *name)
+{
+    char *path = mem_xformat("%s/%s", folder, name);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
+static bool is_data_folder(const char *path)
+{
+    return has_file(path, "lock") &&
+           (has_file(path, "identity") || has_file(path, "joining") || datadir_is_of_client(path));
+}
+
+/* See datadir.h. A name that does not exist yet would be misread at the next start. */
+static bool is_reserved(const char *name)
+{
+    static const char *const patterns[] = {"lock",
+                                           "identity",
+                                           "key",
+                                           "generations",
+                                           "options",
+                                           "joining",
+                                           "restoring",
+                                           "join-failed",
+                                           "former",
+                                           "aside-*",
+                                           DATADIR_WAL,
+                                           "store",
+                                           "store-[0-9]*",
+                                           "current",
+                                           "arrival",
+                                           "verdict",
+                                           "copies",
+                                           "discarded",
+                                           "conflicts",
+                                           DATADIR_MOUNT_NOTE,
+                                           "restarted",
+                                           "sock",
+                                           "log",
+                                           DATADIR_CLIENT_MARK,
+                                           DATADIR_BACKUP_MARK};
+    for (size_t i = 0; i < ARRAY_COUNT(patterns); i++)
+        if (fnmatch(patterns[i], name, 0) == 0)
+            return true;
+    return false;
+}
+
+/* Returns NULL if the destination has no path. */
+static char *real_path_of(const struct backup_file *file)
+{
+    if (!file->folder)
+        return path_of(file);
+    const char *target = file->target ? file->target : "backup", *slash = strrchr(target, '/');
+    char *folder = realpath(file->folder, NULL);
+    char *path = folder ? mem_xformat("%s/%s", folder, slash ? slash + 1 : target) : NULL;
+    free(folder);
+    return path;
+}
+
+static enum err_code check_data_folders(const struct backup_file *file, struct backup_place *place,
+                                        struct err *err)
+{
+    enum err_code code = ERR_OK;
+    char *path = real_path_of(file);
+    for (char *slash; !code && path && (slash = strrchr(path, '/'));) {
+        *slash = '\0';
+        if (!is_data_folder(path))
+            continue;
+        place->is_in_data_folder = true;
+        if (is_reserved(slash + 1))
+            code = err_set(err, ERR_DENIED,
+                           "\"%s\" belongs to the data folder \"%s\"; save the backup outside it",
+                           slash + 1, path);
+    }
+    free(path);
+    return code;
+}
+
 enum err_code backup_place_find(const struct backup_file *file, struct backup_place *ret,
                                 struct err *err)
 {
     struct search search = {.place = ret};
     *ret = (struct backup_place){0};
-    char *path = is_stored_in_fuse(file) ? path_of(file) : NULL;
+    enum err_code code = check_data_folders(file, ret, err);
+    char *path = !code && is_stored_in_fuse(file) ? path_of(file) : NULL;
     if (!path)
-        return ERR_OK;
-    enum err_code code = location_of_path(path, &search.location, err);
+        return code;
+    code = location_of_path(path, &search.location, err);
     free(path);
     if (code == ERR_NOT_FOUND)
         return ERR_OK;

@@ -78,6 +78,9 @@ static enum err_code check_place(struct saving *saving)
 {
     struct backup_place place;
     enum err_code code = backup_place_find(&saving->file, &place, &saving->err);
+    if (!code && place.is_in_data_folder)
+        warn(saving, "the file is inside a data folder, and would be lost with it; ",
+             "keep a copy elsewhere");
     if (code || !place.cluster_id)
         return code;
     code = connect_once(saving);
@@ -118,7 +121,7 @@ static bool is_superseded(const char *path, struct store *by)
     struct store *old = NULL;
     FILE *stream = fopen(path, "re");
     bool precedes = stream && archive_open_store(stream, &old, &summary, NULL) == ERR_OK &&
-                    ancestry_precedes(old, by);
+                    ancestry_compare(old, by) == ANCESTRY_PRECEDES;
     store_close(old);
     return precedes;
 }
@@ -139,7 +142,10 @@ static enum err_code protect_target(struct saving *saving)
     code = backup_file_keep_old(file, &kept, &saving->err);
     if (!code)
         warn(saving,
-             "the old file is not known to be an earlier backup of this cluster, and is kept as ",
+             is_opaque ? "snapshots of etcd or of a later version cannot be compared; to replace "
+                         "one, save under another name and rename it. The old file is kept as "
+                       : "the old file is not known to be an earlier backup of this cluster, and "
+                         "is kept as ",
              kept);
     free(kept);
     return code;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/command/backup_file.h"
 #include "cluster/member/backup/salvage.h"
 #include "mvcc/home/ancestry.h"
 #include "proto/base/mem.h"
@@ -119,8 +120,7 @@ static FILE *open_backup(const char *path, const struct backup_series_report *re
     return file;
 }
 
-static bool is_backup_up_to(const char *path, kv_rev revision,
-                            const struct backup_series_report *report)
+static bool looks_like_backup(const char *path, const struct backup_series_report *report)
 {
     struct restore_summary summary;
     FILE *file = open_backup(path, report);
@@ -130,10 +130,10 @@ static bool is_backup_up_to(const char *path, kv_rev revision,
     fclose(file);
     if (!is_backup)
         report->damaged(path, "it is cut off, or its header is damaged");
-    return is_backup && summary.revision <= revision;
+    return is_backup;
 }
 
-enum old_backup { OLD_INTACT, OLD_DAMAGED, OLD_FOREIGN };
+enum old_backup { OLD_INTACT, OLD_DAMAGED, OLD_FOREIGN, OLD_FORKED };
 
 /* Reads the whole backup from the disk, and compares it with made. */
 static enum old_backup examine(const char *path, struct store *made,
@@ -153,18 +153,21 @@ static enum old_backup examine(const char *path, struct store *made,
         if (!file || salvage_open_store(file, &store, &err) != ERR_OK)
             return OLD_FOREIGN;
     }
-    bool precedes = ancestry_precedes(store, made);
+    enum ancestry ancestry = ancestry_compare(store, made);
+    bool is_ahead = store_revision(store) > store_revision(made);
     store_close(store);
-    if (precedes)
+    if (ancestry == ANCESTRY_FORKED && !is_damaged)
+        return OLD_FORKED;
+    if (ancestry == ANCESTRY_PRECEDES)
         return is_damaged ? OLD_DAMAGED : OLD_INTACT;
-    report->damaged(path, "it has another history than this cluster, and is kept");
+    if (!is_ahead)
+        report->damaged(path, "it has another history than this cluster, and is kept");
     return OLD_FOREIGN;
 }
 
 /* Leaves in listing the backups that made may displace, and made itself. */
 static void select_series(struct listing *listing, const char *folder,
-                          const struct backup_name *made, kv_rev revision,
-                          const struct backup_series_report *report)
+                          const struct backup_name *made, const struct backup_series_report *report)
 {
     size_t count = 0;
     for (size_t i = 0; i < listing->count; i++) {
@@ -172,7 +175,7 @@ static void select_series(struct listing *listing, const char *folder,
         if (name.has_history != made->has_history || (made->is_stale && !name.is_stale))
             continue;
         char *path = path_of(folder, &name);
-        if (is_backup_up_to(path, revision, report))
+        if (looks_like_backup(path, report))
             listing->names[count++] = name;
         free(path);
     }
@@ -190,6 +193,26 @@ static enum err_code remove_backup(const char *path, void (*removed)(const char 
     return ERR_OK;
 }
 
+/* Takes a backup out of the series, because a compaction may erase the evidence of its fork. */
+static enum err_code set_aside(const char *folder, const char *path,
+                               const struct backup_series_report *report, struct err *err)
+{
+    struct backup_file file;
+    char *kept = NULL;
+    backup_file_init_in(&file, folder);
+    file.target = mem_xstrdup(path);
+    enum err_code code = backup_file_keep_old(&file, &kept, err);
+    if (!code) {
+        (void)unlink(path); /* the new name protects it in any case */
+        report->damaged(kept, "it has another history than this cluster, and is kept by this name");
+    } else if (access(path, F_OK) != 0 && errno == ENOENT) {
+        code = ERR_OK; /* another run has done it */
+    }
+    free(kept);
+    backup_file_close(&file);
+    return code;
+}
+
 enum err_code backup_series_prune(const char *folder, const struct backup_name *made,
                                   struct store *store, uint64_t keep,
                                   const struct backup_series_report *report, struct err *err)
@@ -198,16 +221,20 @@ enum err_code backup_series_prune(const char *folder, const struct backup_name *
     uint64_t kept = 0;
     CHECK(keep > 0);
     enum err_code code = list(folder, made->cluster_id, &listing, err);
-    select_series(&listing, folder, made, store_revision(store), report);
-    for (size_t i = 0; listing.count > keep && i < listing.count; i++) {
+    select_series(&listing, folder, made, report);
+    for (size_t i = 0; i < listing.count; i++) {
         const struct backup_name *name = &listing.names[i];
         char *path = path_of(folder, name);
         int order = newest_first(name, made);
-        if (kept < keep)
-            kept += name->is_stale == made->is_stale &&
-                    (order == 0 || examine(path, store, report) == OLD_INTACT);
-        else if (order > 0 && examine(path, store, report) != OLD_FOREIGN &&
-                 remove_backup(path, report->removed, err))
+        enum old_backup old = order == 0 ? OLD_INTACT : examine(path, store, report);
+        enum err_code failure = ERR_OK;
+        if (old == OLD_FORKED)
+            failure = set_aside(folder, path, report, err);
+        else if (kept < keep)
+            kept += name->is_stale == made->is_stale && old == OLD_INTACT;
+        else if (order > 0 && old != OLD_FOREIGN)
+            failure = remove_backup(path, report->removed, err);
+        if (failure)
             code = ERR_IO;
         free(path);
     }

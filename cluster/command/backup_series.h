@@ -37,8 +37,9 @@ struct backup_series_report {
 
 /* Removes what is older than the keep newest backups of the series of made, which is verified and
  * open as store. Errors: IO.
- *   - If there are more than keep, those that stay are verified first. A damaged one is reported
- * and does not count. It is removed when keep good ones are newer.
+ *   - All are verified first. A damaged one is reported and does not count. It is removed when
+ *     keep good ones are newer.
+ *   - One of a forked history is renamed to NAME.kept-N, and so leaves the series.
  *   - Stale backups do not count towards keep. If made is stale, only stale ones count and are
  *     removed.
  *   - Links, files that cannot be whole backups, and backups that do not precede made

@@ -125,6 +125,76 @@ enum err_code restore_open_read_only(struct backend *backend, struct store **ret
     return ERR_OK;
 }
 
+static bool find_record(const struct index_cursor *keys, const char *prefix, struct bytes key,
+                        struct arena *arena, struct head *ret, struct bytes *ret_value)
+{
+    return index_get(keys->view, name_joined(arena, bytes_of_text(prefix), key), keys->at, arena,
+                     ret, ret_value, NULL) == ERR_OK;
+}
+
+/* key: the current one of keys, or a folder above it. */
+static void rebuild_name(struct batch *batch, const struct index_cursor *keys, struct bytes key)
+{
+    struct arena arena = {0};
+    struct name_row row;
+    struct head head;
+    struct bytes record;
+    bool is_folder = key.size < keys->key.size;
+    if (name_row_load(batch, key, &row, NULL) || (is_folder ? row.names > 0 : row.has_value))
+        return;
+    if (is_folder) {
+        row.names = 1;
+        if (find_record(keys, KV_DIR_PREFIX, key, &arena, &head, &record))
+            name_row_set_record(&row, &head, record);
+    } else {
+        row.has_value = true;
+        row.value = keys->head;
+        if (find_record(keys, KV_META_PREFIX, key, &arena, &head, &record))
+            name_row_set_meta(&row, &head, record);
+    }
+    name_row_store(batch, key, &row);
+    arena_release(&arena);
+}
+
+static void rebuild_names(struct store *store)
+{
+    struct view view = view_open(store->backend);
+    struct index_cursor keys;
+    index_cursor_init(&keys, &view, BYTES_LITERAL("\0"), BYTES_LITERAL("\0"),
+                      store->state.revision);
+    while (index_cursor_next(&keys, NULL) == ERR_OK && keys.found) {
+        struct bytes key = index_cursor_key(&keys);
+        if (system_is_inside(key) || !names_covers(key))
+            continue;
+        for (size_t size = 0; size <= key.size; size++)
+            if (size == key.size || key.data[size] == '/')
+                rebuild_name(store->batch, &keys, bytes_of(key.data, size));
+    }
+    index_cursor_release(&keys);
+    view_release(&view);
+}
+
+enum err_code restore_rebuild_rows(struct backend *backend, const struct restore_summary *header,
+                                   struct err *err)
+{
+    struct store *store = store_new(backend);
+    enum err_code code = store_load_state(store, err);
+    if (code == ERR_CORRUPT) {
+        store->state = (struct store_state){
+            .revision = header->revision, .floor = header->floor, .clock = header->time};
+        store_state_put(store);
+        code = store_load_state(store, err);
+    }
+    if (!code) {
+        rebuild_names(store);
+        code = batch_write(store->batch, err);
+    }
+    batch_clear(store->batch);
+    store->backend = NULL; /* borrowed */
+    store_close(store);
+    return code;
+}
+
 void restore_count_row(struct bytes key, struct bytes value, struct restore_counts *counts)
 {
     struct bytes rest = bytes_skip(key, 1);

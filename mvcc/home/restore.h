@@ -39,6 +39,10 @@ enum err_code restore_drop_history(struct backend *backend, unsigned level,
  * CORRUPT, IO. */
 enum err_code restore_open_read_only(struct backend *backend, struct store **ret,
                                      struct err *err) MUST_USE;
+/* For a damaged backup: writes, in one batch, a lost state from header, and lost names from the
+ * versions. The counts of such a folder are not exact. Errors: CORRUPT, IO. */
+enum err_code restore_rebuild_rows(struct backend *backend, const struct restore_summary *header,
+                                   struct err *err) MUST_USE;
 
 struct restore_counts {
     uint64_t files; /* below "/": all that is no folder */

@@ -98,8 +98,9 @@ salvage() { # WHAT NAMED_MAX
     is "$1: wrong files that are not named" \
         "$(sums "$old" | comm -13 - "$work/sums" | cut -d ' ' -f 3 | grep -vxFf "$work/named")" ""
     silent "$1: few are named" test "$(wc -l <"$work/named")" -le "$2"
-    is "$1: another file" "$(cat "$old/tree/many/99")" 99
+    is "$1: another file" "$(cat "$old/tree/many/50")" 50
     ends 0 ls "$old/tree/many"
+    is "$1: ESTALE" "$(cat "$old"/tree/many/15? 2>&1 | grep -a Stale)" ""
     ends 0 "$program" umount "$old"
 }
 damage_at() { cp "$work/whole" "$backup" && printf damaged | dd of="$backup" bs=1 seek="$1" conv=notrunc status=none; }
@@ -107,6 +108,10 @@ offset_of() { grep -aboP "$1" "$work/whole" | head -n 1 | cut -d : -f 1; }
 damage_at 1500000 && salvage "a chunk" 1
 damage_at $(($(offset_of k/tree/many/150) - 8)) && salvage "the sizes of a row" 60
 damage_at $(($(offset_of 'd/tree/many/\x00\x00150') + 15)) && salvage "a name" 60
+zero_sector_at() { cp "$work/whole" "$backup" && dd if=/dev/zero of="$backup" seek=$(($1 / 512)) count=1 conv=notrunc status=none; }
+zero_sector_at 0 && salvage "the first sector" 999
+zero_sector_at "$(offset_of mstate)" && salvage "the state" 999
+zero_sector_at "$(offset_of k/tree/many/155)" && salvage "versions" 120
 head -c 1500000 "$work/whole" >"$backup" && salvage "no end" 999
 
 say "a destination inside the cluster"

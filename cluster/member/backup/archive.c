@@ -92,7 +92,7 @@ static enum err_code write_head(struct archive_writer *writer, struct buf *ret, 
     return ERR_OK;
 }
 
-static void encode_row(struct bytes key, struct bytes value, struct buf *ret)
+void archive_encode_row(struct bytes key, struct bytes value, struct buf *ret)
 {
     buf_append_le32(ret, (uint32_t)key.size);
     buf_append_le32(ret, (uint32_t)value.size);
@@ -106,7 +106,7 @@ static void write_row(struct archive_writer *writer, struct bytes key, struct by
     size_t begin = ret->size;
     if (!restore_keeps_row(key) || is_sums_row(key))
         return;
-    encode_row(key, value, ret);
+    archive_encode_row(key, value, ret);
     archive_sums_add(&writer->sums, bytes_skip(buf_bytes(ret), begin));
     if (value.size >= VALUES_SIZE_MIN && value.size <= writer->values_left)
         writer->values_left -= value.size;
@@ -174,7 +174,8 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
         code = write_rows(writer, begin + size, ret, err);
     *ret_left = code ? ARCHIVE_BLOCK_SIZE + writer->values_left : estimate_left(writer);
     if (*ret_left == 0)
-        encode_row(BYTES_LITERAL(ARCHIVE_SUMS_KEY), archive_sums_finish(&writer->sums), ret);
+        archive_encode_row(BYTES_LITERAL(ARCHIVE_SUMS_KEY), archive_sums_finish(&writer->sums),
+                           ret);
     writer->size += ret->size - begin;
     if (*ret_left == 0) {
         size_t zeros = ARCHIVE_SIZES_SIZE + padding_after(writer->size + ARCHIVE_SIZES_SIZE);
@@ -417,9 +418,14 @@ enum err_code archive_read(FILE *file, struct backend *backend, struct archive_s
 bool archive_peek(FILE *file, struct restore_summary *ret)
 {
     struct stat status;
-    if (fstat(fileno(file), &status) != 0 || !S_ISREG(status.st_mode) ||
-        status.st_size % ARCHIVE_BLOCK_SIZE != ARCHIVE_DIGEST_SIZE ||
-        algorithm_require_digest("SHA256", NULL) != ERR_OK)
+    return fstat(fileno(file), &status) == 0 && S_ISREG(status.st_mode) &&
+           status.st_size % ARCHIVE_BLOCK_SIZE == ARCHIVE_DIGEST_SIZE &&
+           archive_read_header(file, ret);
+}
+
+bool archive_read_header(FILE *file, struct restore_summary *ret)
+{
+    if (algorithm_require_digest("SHA256", NULL) != ERR_OK)
         return false;
     struct reader reader = {.file = file, .digest = digest_new()};
     enum err_code code = read_head(&reader, ret);

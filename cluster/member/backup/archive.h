@@ -56,5 +56,9 @@ bool archive_peek(FILE *file, struct restore_summary *ret) MUST_USE;
 #define ARCHIVE_BLOCK_SIZE 512 /* of the padding */
 #define ARCHIVE_ROWS_OFFSET 51 /* of the first row */
 #define ARCHIVE_SIZES_SIZE 8   /* before the key of each row */
+/* Reads only the header, which is not verified. Returns false if it is not recognised. */
+bool archive_read_header(FILE *file, struct restore_summary *ret);
+/* Appends a row as the file has it. */
+void archive_encode_row(struct bytes key, struct bytes value, struct buf *ret);
 
 #endif

@@ -16,6 +16,7 @@ struct block {
     uint64_t offset, size;
     uint32_t crc;
     enum row_trust trust;
+    const uint8_t *rebuilt; /* the row, if it is ROW_REBUILT */
 };
 
 struct archive_backend {
@@ -84,7 +85,10 @@ void archive_backend_add(struct backend *backend, uint64_t offset, struct bytes 
     struct archive_backend *archive = archive_of(backend);
     struct bytes key = bytes_of(row.data + ARCHIVE_SIZES_SIZE, get_le32(row.data));
     CHECK(ARCHIVE_SIZES_SIZE + key.size <= row.size);
-    struct block block = {arena_copy(&archive->keys, key), offset, row.size, crc32c(0, row), trust};
+    struct block block = {
+        arena_copy(&archive->keys, key), offset, row.size, crc32c(0, row), trust, NULL};
+    if (trust == ROW_REBUILT)
+        block.rebuilt = arena_copy(&archive->keys, row).data;
     buf_append(&archive->blocks, bytes_of(&block, sizeof block));
 }
 
@@ -134,6 +138,8 @@ static struct archive_iterator *iterator_of(const struct backend_iterator *itera
 static enum err_code read_block(int fd, const struct block *block, struct buf *ret, struct err *err)
 {
     buf_reserve(ret, block->size);
+    if (block->rebuilt)
+        buf_append(ret, bytes_of(block->rebuilt, block->size));
     for (ssize_t got = 1; got > 0 && ret->size < block->size; ret->size += (size_t)got) {
         got = pread(fd, ret->data + ret->size, block->size - ret->size,
                     (off_t)(block->offset + ret->size));
@@ -230,7 +236,7 @@ static void iterator_seek(struct backend_iterator *iterator, struct bytes key)
     if (!iterator_valid(iterator))
         return;
     enum row_trust trust = block_at(self->archive, self->block)->trust;
-    if (trust == ROW_DOUBTFUL || (trust == ROW_AFTER_DAMAGE && !bytes_equal(self->row.key, key)))
+    if (trust >= ROW_REBUILT || (trust == ROW_AFTER_DAMAGE && !bytes_equal(self->row.key, key)))
         self->archive->doubts++;
 }
 
@@ -341,6 +347,49 @@ struct backend *archive_backend_new(FILE *file)
     struct archive_backend *archive = mem_xalloc(sizeof *archive);
     *archive = (struct archive_backend){.backend.ops = &reading, .file = file};
     return &archive->backend;
+}
+
+static bool is_in_doubt(struct backend *backend, struct bytes key)
+{
+    uint64_t doubts = archive_backend_doubts(backend);
+    struct backend_iterator *iterator = iterator_new(backend, NULL);
+    iterator_seek(iterator, key);
+    bool is_past_end = !iterator_valid(iterator);
+    iterator_free(iterator);
+    return is_past_end || archive_backend_doubts(backend) != doubts;
+}
+
+/* A name that is verified as absent stays so: its deletion may be what was lost. */
+static enum err_code add_rebuilt(struct backend *backend, const struct backend_op *rows,
+                                 size_t count, struct err *err)
+{
+    struct buf wanted = {0}, row = {0};
+    (void)err;
+    for (size_t i = 0; i < count; i++) /* while the blocks are sorted */
+        buf_append_u8(&wanted, is_in_doubt(backend, rows[i].key));
+    for (size_t i = 0; i < count; i++) {
+        if (!wanted.data[i])
+            continue;
+        buf_clear(&row);
+        archive_encode_row(rows[i].key, rows[i].value, &row);
+        archive_backend_add(backend, 0, buf_bytes(&row), ROW_REBUILT);
+    }
+    archive_backend_sort(backend);
+    buf_release(&wanted);
+    buf_release(&row);
+    return ERR_OK;
+}
+
+enum err_code archive_backend_rebuild(struct backend *backend, const struct restore_summary *header,
+                                      struct err *err)
+{
+    const struct backend_ops *reading = backend->ops;
+    struct backend_ops rebuilding = *reading;
+    rebuilding.write = add_rebuilt;
+    backend->ops = &rebuilding;
+    enum err_code code = restore_rebuild_rows(backend, header, err);
+    backend->ops = reading;
+    return code;
 }
 
 enum err_code archive_open_backend(FILE *file, struct backend **ret,

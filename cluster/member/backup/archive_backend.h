@@ -20,6 +20,7 @@ enum err_code archive_open_store(FILE *file, struct store **ret,
 enum row_trust {
     ROW_VERIFIED,
     ROW_AFTER_DAMAGE, /* verified, but rows just before it may be lost */
+    ROW_REBUILT,      /* doubtful, and not in the file */
     ROW_DOUBTFUL,
 };
 
@@ -30,6 +31,9 @@ void archive_backend_add(struct backend *backend, uint64_t offset, struct bytes 
                          enum row_trust trust);
 /* Call it after the last row. Of rows with the same key, the most trusted one stays. */
 void archive_backend_sort(struct backend *backend);
+/* After that: adds the rows of restore_rebuild_rows where the file is damaged. Same errors. */
+enum err_code archive_backend_rebuild(struct backend *backend, const struct restore_summary *header,
+                                      struct err *err) MUST_USE;
 /* Returns the number of gets and seeks so far whose result may be wrong. */
 uint64_t archive_backend_doubts(struct backend *backend);
 

@@ -1,6 +1,7 @@
 #include "cluster/member/backup/archive_kv.h"
 
 #include "config.h"
+#include "mvcc/index/names.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/history.h"
@@ -22,6 +23,28 @@ static enum err_code query_history(const struct archive_kv *archive, struct kv_r
     return store_read(archive->store, request, 0);
 }
 
+/* In a salvage, a name may outlive its version. That must not look like a concurrent change. */
+static bool is_version_lost(struct store *store, const struct kv_range *range)
+{
+    if (range->range_end.size || kv_is_pin(range->revision) || !names_covers(range->key))
+        return false;
+    struct view view = view_open(store_backend(store));
+    struct kv_lookup lookup = kv_lookup_of(range->key);
+    struct arena arena = {0};
+    struct kv_name name;
+    struct head head;
+    bool wants_newest = names_lookup(&view, &lookup, &arena, &name, NULL) == ERR_OK &&
+                        name.has_value &&
+                        (range->revision <= 0 || range->revision >= name.mod_revision);
+    bool is_lost =
+        wants_newest &&
+        (index_newest(&view, range->key, name.mod_revision, &head, NULL) != ERR_OK ||
+         head.mod.main != name.mod_revision || head.create_revision != name.create_revision);
+    arena_release(&arena);
+    view_release(&view);
+    return is_lost;
+}
+
 static enum err_code serve(const struct archive_kv *archive, struct kv_request *request)
 {
     request->revision = store_revision(archive->store);
@@ -31,6 +54,8 @@ static enum err_code serve(const struct archive_kv *archive, struct kv_request *
     case KV_RANGE:
         if (kv_validate_range(&request->range, &request->err))
             return request->err.code;
+        if (is_version_lost(archive->store, &request->range))
+            return err_set(&request->err, ERR_CORRUPT, "the backup has lost this version");
         return store_read(archive->store, request, 0);
     case KV_LOOKUP:
     case KV_LIST:

@@ -103,6 +103,8 @@ enum err_code salvage_open_store(FILE *file, struct store **ret, struct err *err
 {
     struct scan scan = {.fd = fileno(file), .backend = archive_backend_new(file)};
     struct buf sums = {0};
+    struct restore_summary header = {0};
+    (void)archive_read_header(file, &header);
     off_t end = lseek(scan.fd, 0, SEEK_END);
     uint64_t offset = ARCHIVE_ROWS_OFFSET, size = end < 0 ? 0 : (uint64_t)end;
     archive_sums_read(scan.fd, size, &sums);
@@ -115,7 +117,10 @@ enum err_code salvage_open_store(FILE *file, struct store **ret, struct err *err
     buf_release(&sums);
     buf_release(&scan.bytes);
     archive_backend_sort(scan.backend);
-    return restore_open_read_only(scan.backend, ret, err);
+    enum err_code code = archive_backend_rebuild(scan.backend, &header, err);
+    if (code)
+        backend_close(scan.backend);
+    return code ? code : restore_open_read_only(scan.backend, ret, err);
 }
 
 /* ---- naming files ---- */

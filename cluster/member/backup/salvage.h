@@ -10,7 +10,8 @@
 
 #include "cluster/member/backup/archive_backend.h"
 
-/* Takes file, which can seek. The store can only be read. Errors: CORRUPT (its state is lost), IO.
+/* Takes file, which can seek. The store can only be read. Errors: CORRUPT (its state and header are
+ * lost), IO.
  */
 enum err_code salvage_open_store(FILE *file, struct store **ret, struct err *err) MUST_USE;
 
