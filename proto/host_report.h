@@ -1,6 +1,15 @@
 /* What a mount tells the cluster about itself, for "concordfs wait" and "concordfs host list".
  * Members keep reports in memory. All text in them is untrusted.
  *
+ * The leader of a rollout requests a test by storing a new number with the admitted hosts
+ * (rollout.h). Members pass it to each host of the folder that has all the files it may have
+ * (feed.h). The host waits for its --on-change, and then runs
+ *
+ *     before its admission    --check and --probe, on the confirmed files
+ *     after it                --probe
+ *
+ * It reports the number as tested together with the results, which are then newer than the request.
+ *
  * Encoding: proto/schema/report.proto.
  *
  * Pure.
@@ -39,7 +48,8 @@ struct host_report {
     uint64_t cluster_id; /* of the revisions; 0: it has no copy yet */
     kv_rev revision;     /* is visible, and survives a power loss */
     kv_rev through;      /* its prefix is unchanged from revision up to this one */
-    /* --on-change and then --probe. It has succeeded when both have. */
+    /* --on-change and then --probe. It has succeeded when both have, unless --check has failed on
+     * these files in a test. */
     struct hook_status hook;
     char version[HOST_REPORT_VERSION_SIZE];
     char problem[HOST_REPORT_TEXT_SIZE]; /* why the copy is not updated; "": it is */
@@ -50,6 +60,9 @@ struct host_report {
     bool has_probe;       /* it has --probe */
     uint64_t retried;     /* the revision of the last "host retry" that has reached the host */
     kv_rev oldest_stored; /* its data folder has nothing that ended before this revision; or 0 */
+    bool takes_tests;     /* and sets has_stopped; false up to release 0.4 */
+    uint64_t tested;      /* the last test that it has completed since its start, or 0 */
+    bool has_stopped;     /* cleanly: this is the last report of its daemon */
 };
 
 /* Returns the newest result: the rejection if there is one, otherwise hook. */

@@ -55,10 +55,14 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.hook_exit_status = (uint64_t)report->hook.exit_status;
     message.hook_message = flat_text(text);
     message.hook_is_probe = report->hook.command == HOOK_PROBE;
+    message.hook_is_check = report->hook.command == HOOK_CHECK && !shown.size;
     message.hook_passes = report->hook.passes;
     message.retried = report->retried;
     message.oldest_stored = (uint64_t)report->oldest_stored;
     message.has_probe = report->has_probe;
+    message.takes_tests = report->takes_tests;
+    message.tested = report->tested;
+    message.has_stopped = report->has_stopped;
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
 }
@@ -100,15 +104,18 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
         message.hook_last >= KV_PIN_BASE || message.hook_outcome > HOOK_FAILED ||
         message.oldest_stored >= KV_PIN_BASE || message.hook_exit_status > EXIT_STATUS_MAX)
         return false;
-    enum hook_command command = message.shown.len       ? HOOK_CHECK
-                                : message.hook_is_probe ? HOOK_PROBE
-                                                        : HOOK_ON_CHANGE;
+    enum hook_command command = message.shown.len || message.hook_is_check ? HOOK_CHECK
+                                : message.hook_is_probe                    ? HOOK_PROBE
+                                                                           : HOOK_ON_CHANGE;
     *ret = (struct host_report){.cluster_id = message.cluster_id,
                                 .revision = (kv_rev)message.revision,
                                 .through = (kv_rev)message.through,
                                 .retried = message.retried,
                                 .oldest_stored = (kv_rev)message.oldest_stored,
                                 .has_probe = message.has_probe,
+                                .takes_tests = message.takes_tests,
+                                .tested = message.tested,
+                                .has_stopped = message.has_stopped,
                                 .hook = {.outcome = (enum hook_outcome)message.hook_outcome,
                                          .first = (kv_rev)message.hook_first,
                                          .last = (kv_rev)message.hook_last,
