@@ -145,7 +145,11 @@ static void test_ranges(void **state)
     SAYS(CMD_OK, "3\n", W("get"), W("--prefix"), W("/"), W("--count-only"));
     SAYS(CMD_OK, "0\n", W("get"), W("/none"), W("--count-only"));
     SAYS(CMD_OK, "2\n", W("del"), W("--prefix"), W("/a/"));
-    SAYS(CMD_OK, "1\n", W("del"), W("--prefix"), W(""));
+    struct said all = run_with(*state, run_table, BYTES_EMPTY, WORDS(W("del"), W("--prefix"), W("")));
+    assert_int_equal(all.status, CMD_OK);
+    assert_string_equal(all.out, "1\n");
+    assert_non_null(strstr(all.err, "warning: an empty KEY"));
+    said_free(&all);
 }
 
 /* ---- large deletes ---- */
