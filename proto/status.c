@@ -255,7 +255,11 @@ static void format_store(const struct status_writer *to, const struct kv_status 
 
 static void format_log(const struct status_writer *to, const struct kv_status *status)
 {
-    status_write_log(to, status->raft_term, status->raft_index, status->applied_index);
+    uint64_t newest = status->raft_index;
+    for (size_t i = 0; i < status->member_count; i++)
+        if (status->members[i].match_index > newest)
+            newest = status->members[i].match_index;
+    status_write_log(to, status->raft_term, status->raft_index, status->applied_index, newest);
     status_write_number(to, "flushes", status->flushes);
     status_write_number(to, "entries", status->entries);
     status_write_number(to, "log_bytes", status->log_bytes);

@@ -109,12 +109,12 @@ void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t 
 }
 
 void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,
-                      uint64_t applied)
+                      uint64_t applied, uint64_t newest)
 {
     status_write_number(to, "term", term);
     status_write_number(to, "index", index);
     status_write_number(to, "applied", applied);
-    status_write_number(to, "lag", index > applied ? index - applied : 0);
+    status_write_number(to, "lag", newest > applied ? newest - applied : 0);
 }
 
 static void append_column(struct buf *text, struct bytes value, int width)

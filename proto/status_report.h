@@ -60,8 +60,9 @@ void status_write_ids(const struct status_writer *to, uint64_t cluster_id, uint6
                       uint64_t leader_id);
 void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t limit);
 /* Four lines: term, index, applied and lag. */
+/* newest: the last entry that any member is known to have. */
 void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,
-                      uint64_t applied);
+                      uint64_t applied, uint64_t newest);
 /* A line of "member list". */
 void status_write_member(const struct status_writer *to, const struct status_member *member);
 

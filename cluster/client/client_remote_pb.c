@@ -193,7 +193,8 @@ static void write_status(const struct status_writer *to, const char *endpoint,
     status_write_flag(to, "quorum", status->leader != 0, status->leader ? "yes" : "lost");
     status_write_number(to, "revision", (uint64_t)view->header.revision);
     status_write_quota(to, (uint64_t)status->dbsize, (uint64_t)status->dbsizequota);
-    status_write_log(to, status->raftterm, status->raftindex, status->raftappliedindex);
+    status_write_log(to, status->raftterm, status->raftindex, status->raftappliedindex,
+                     status->raftindex);
     write_members(to, view, "member ");
     for (size_t i = 0; i < status->n_errors; i++)
         status_write_text(to, "last error", status->errors[i]);

@@ -13,6 +13,7 @@
 #include "proto/rollout.h"
 
 #define WATCH_COUNT 3 /* keys, their records, and the records of folders */
+#define LAG_MAX_MS 10000
 
 struct feed_read {
     struct kv_request request;
@@ -74,6 +75,8 @@ struct feeds {
     bool wants_round;
     struct feed_point newest; /* of the last round */
     int64_t next_period_ms;
+    int64_t round_began_ms;
+    int64_t shed_ms, shed_pause_ms; /* of shed_if_lagging; the pause is 0 while rounds are quick */
 };
 
 static struct feed_subscriber *subscriber_of(struct list *link)
@@ -698,8 +701,10 @@ static void end_all(struct feeds *feeds, const struct err *why)
         subscriber_end(subscriber_of(link), why);
 }
 
-static void finish_round(struct feeds *feeds)
+static void finish_round(struct feeds *feeds, int64_t now_ms)
 {
+    if (now_ms - feeds->round_began_ms < LAG_MAX_MS)
+        feeds->shed_pause_ms = 0;
     if (feeds->round.code) {
         feeds->periodic_done = 0;
         end_all(feeds, &feeds->round.request.err);
@@ -723,11 +728,28 @@ static void start_round(struct feeds *feeds, int64_t now_ms)
         return;
     feeds->wants_round = false;
     feeds->rounds_begun++;
+    feeds->round_began_ms = now_ms;
     if (is_periodic) {
         feeds->periodic_begun = feeds->rounds_begun;
         feeds->next_period_ms = now_ms + FEED_PROGRESS_MS;
     }
     read_submit(feeds, &feeds->round, (struct feed_query){.only_checks = true}, on_round_read);
+}
+
+/* A round waits as long as this member makes progress, however far it is behind. Its subscribers
+ * should then try another member. Some may reach no other, so the pauses between these requests
+ * double. Returns the time of the next one. */
+static int64_t shed_if_lagging(struct feeds *feeds, int64_t now_ms)
+{
+    int64_t due_ms = feeds->round_began_ms + LAG_MAX_MS;
+    if (due_ms < feeds->shed_ms + feeds->shed_pause_ms)
+        due_ms = feeds->shed_ms + feeds->shed_pause_ms;
+    if (now_ms < due_ms)
+        return due_ms;
+    end_all(feeds, &(struct err){ERR_NO_LEADER, "the member is behind the others"});
+    feeds->shed_ms = now_ms;
+    feeds->shed_pause_ms = feeds->shed_pause_ms ? 2 * feeds->shed_pause_ms : LAG_MAX_MS;
+    return now_ms + feeds->shed_pause_ms;
 }
 
 /* ---- the interface ---- */
@@ -745,7 +767,7 @@ static void retire_groups(struct feeds *feeds)
 int64_t feeds_turn(struct feeds *feeds, int64_t now_ms)
 {
     if (feeds->round.state == READ_DONE)
-        finish_round(feeds);
+        finish_round(feeds, now_ms);
     if (feeds->is_stopping) {
         struct err why;
         err_set(&why, ERR_CLOSING, "%s", err_text(ERR_CLOSING));
@@ -773,7 +795,7 @@ int64_t feeds_turn(struct feeds *feeds, int64_t now_ms)
     }
     if (feeds->round.state == READ_NONE)
         start_round(feeds, now_ms);
-    return feeds->round.state == READ_NONE ? feeds->next_period_ms : INT64_MAX;
+    return feeds->round.state == READ_NONE ? feeds->next_period_ms : shed_if_lagging(feeds, now_ms);
 }
 
 struct feeds *feeds_new(struct kv *kv, void (*wake)(void *context), void *context)

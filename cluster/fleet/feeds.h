@@ -33,7 +33,7 @@ struct feed_subscriber {
     void (*send)(struct feed_subscriber *subscriber, struct blob *message);
     /* The last call. Codes:
      *   CONFLICT   its copy is of another cluster or history, and waits for adoption
-     *   NO_LEADER  this member has no quorum
+     *   NO_LEADER  this member has no quorum, or is far behind
      *   CLOSING, and the other errors of a read */
     void (*ended)(struct feed_subscriber *subscriber, const struct err *why);
 

@@ -71,6 +71,9 @@ static void match_status(const struct node *node, struct kv_status *ret)
         for (size_t k = 0; k < ret->member_count; k++)
             if (ret->members[k].id == status.progress[i].id && !ret->members[k].is_self)
                 ret->members[k].match_index = status.progress[i].match;
+    for (size_t k = 0; k < ret->member_count; k++)
+        if (ret->members[k].is_leader && !ret->members[k].is_self)
+            ret->members[k].match_index = node->transport.leader_commit;
 }
 
 static void error_status(const struct node *node, struct kv_status *ret)

@@ -121,8 +121,12 @@ static void step(struct transport *transport, const struct raft_message *message
     if (code == ERR_CORRUPT && message->type == RAFT_MSG_HEARTBEAT)
         witness_fail_as_older(transport->witness, message->from);
     common_failed(common, code);
-    if (is_from_leader(transport, message))
-        transport->led_ns = common_now(common);
+    if (!is_from_leader(transport, message))
+        return;
+    transport->led_ns = common_now(common);
+    raft_index commit = message->type == RAFT_MSG_HEARTBEAT ? message->index : message->commit;
+    if (commit > transport->leader_commit)
+        transport->leader_commit = commit;
 }
 
 static void on_message(void *context, const struct raft_message *message)
@@ -338,6 +342,12 @@ enum err_code transport_open(struct transport *transport, const struct node_opti
 
 /* ---- to peers ---- */
 
+static void send_heartbeat(const struct common *common, struct raft_message heartbeat)
+{
+    heartbeat.index = raft_committed(common->raft);
+    peers_send(common->peers, &heartbeat);
+}
+
 void transport_send(struct transport *transport, const struct raft_message *message)
 {
     struct common *common = transport->common;
@@ -347,6 +357,8 @@ void transport_send(struct transport *transport, const struct raft_message *mess
     }
     if (message->type == RAFT_MSG_SNAP)
         transfer_send(transport->transfer, message);
+    else if (message->type == RAFT_MSG_HEARTBEAT)
+        send_heartbeat(common, *message);
     else
         peers_send(common->peers, message);
 }

@@ -5,6 +5,9 @@
  * that forwards a proposal does not change its timestamp. The proposer's clock is therefore never
  * used.
  *
+ * The commit index of a heartbeat is limited to what the follower has. So its field index, which
+ * the core does not use, carries the real one, and a follower knows how far it is behind.
+ *
  * A removed member is notified only once this member would still know of the removal after a
  * restart. The notification makes the removed member exit, and a member that restarted without
  * knowing of the removal might need its vote.
@@ -50,6 +53,7 @@ struct transport {
     bool removals_wait;        /* some removed members are not told yet */
     raft_index removals_since; /* until the commit of this index is durable */
     int64_t led_ns;            /* when the leader was last heard of, as such */
+    raft_index leader_commit;  /* the highest commit index that a leader has told */
 };
 
 extern const struct part_ops transport_part;

@@ -1,4 +1,5 @@
-/* What a member shows first after a restart. tests/sim checks its reads under faults. */
+/* What a member shows first after a restart, or while it is behind. tests/sim checks its reads
+ * under faults. */
 #include "tests/unit/cluster/cluster_fixture.h"
 
 #include "cluster/fleet/enrolment.h"
@@ -231,6 +232,28 @@ static void a_feed_has_no_older_state(void **state)
     assert_int_equal(read_seed(host), revision);
 }
 
+static void a_member_behind_a_narrow_link_knows_it_and_ends_its_feeds(void **state)
+{
+    (void)state;
+    static const uint8_t value[100 * KIB];
+    static struct kv_status status;
+    struct sim_host *leader = await_leader(), *host = follower(1);
+    sim_net_slow_link(net, leader->number, host->number,
+                      (struct sim_net_rate){50 * KIB, NS_PER_S / 10}, 0);
+    struct kv_op put = {
+        .kind = KV_OP_PUT,
+        .put = {.key = BYTES_LITERAL("/large"), .value = bytes_of(value, sizeof value)}};
+    for (int i = 0; i < 20; i++)
+        call(leader,
+             (struct kv_request){.kind = KV_TXN, .txn = {.success = &put, .success_count = 1}});
+    assert_int_equal(read_seed(host), 0);
+    kv_status_get(node_kv(host->node), &status);
+    assert_int_equal(status.leader_id, leader->number);
+    assert_true(status.raft_index < raft_committed(core_of(leader)));
+    assert_int_equal(status.members[leader->number - 1].match_index,
+                     raft_committed(core_of(leader)));
+}
+
 static const struct member_key mount_id = {{1}};
 static const struct host_hello mount_hello = {.name = "web1", .secret = {1}};
 
@@ -307,6 +330,7 @@ int main(void)
         CLUSTER_TEST(a_replay_that_lacks_space_shows_nothing),
         CLUSTER_TEST(a_learner_loses_nothing_with_or_without_voters),
         CLUSTER_TEST(a_feed_has_no_older_state),
+        CLUSTER_TEST(a_member_behind_a_narrow_link_knows_it_and_ends_its_feeds),
         CLUSTER_TEST(a_revoked_host_stays_revoked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
