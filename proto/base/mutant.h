@@ -197,12 +197,41 @@
     X(GATE_SHOWS_REJECTED, "a host shows a state that its check has rejected") \
     X(ROLLOUT_NEEDS_NO_SUCCESS, "a step passes without a host that has succeeded")
 
+/* These are for the simulation of services under a policy. */
+#define SERVICE_MUTANTS(X) \
+    /* returns */ \
+    X(RETURN_NOT_SENT, "hosts keep the files of an attempt that has ended unconfirmed") \
+    X(RETURN_NEEDS_MEMBER, "a host that a change has cut off does not return by itself") \
+    /* fair tests */ \
+    X(ROLLOUT_TRIES_BROKEN, "a host that fails on the confirmed files is tried like any other") \
+    X(ROLLOUT_SKIPS_ROUND_TRIP, "a host succeeds without an answer after the bake") \
+    X(ROLLOUT_BLAMES_STOPPED, "a host that has stopped cleanly fails the rollout") \
+    X(ROLLOUT_BLAMES_OUTAGE, "hosts are blamed for an outage of members") \
+    X(PROBE_HAS_NO_GRACE, "the first failure of a probe counts") \
+    /* repeats */ \
+    X(ROLLOUT_FORGETS_LOST, "a repeated change goes to new hosts although others are lost") \
+    X(ROLLOUT_REPEATS_AT_ONCE, "files that have failed twice are tried again without a delay") \
+    /* undos and withdrawals */ \
+    X(ROLLOUT_UNDOES_OTHER_JOBS, "a failure undoes the changes of several jobs") \
+    X(ROLLOUT_UNDOES_RUNNING_JOB, "an undo does not wait for the job to end") \
+    X(ROLLOUT_IGNORES_WITHDRAWAL, "an attempt continues after its change was taken back") \
+    /* commands of hosts */ \
+    X(GATE_CHECKS_APPLIED_FILES, "a check can reject the files that were last applied") \
+    X(GATE_NEVER_REPEATS, "a failed check is not repeated") \
+    X(PROBE_NEVER_REPEATS, "a probe is not repeated")
+
+/* These are for the simulation of waits and guards. */
+#define VERDICT_MUTANTS(X) \
+    X(WAIT_ACCEPTS_UNDONE, "a wait reports success for a change that was undone") \
+    X(GUARD_ROLLS_BACK_TWICE, "a guard rolls back a change that was already rolled back") \
+    X(GUARD_DISAGREES, "the leader judges a guard by other rules than the command")
+
 enum mutant {
     MUTANT_NONE,
 #define X(name, text) MUTANT_##name,
     MUTANTS(X)
         MUTANT_END,
-    MIRROR_MUTANTS(X) ROLLOUT_MUTANTS(X)
+    MIRROR_MUTANTS(X) ROLLOUT_MUTANTS(X) SERVICE_MUTANTS(X) VERDICT_MUTANTS(X)
 #undef X
 };
 
