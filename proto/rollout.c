@@ -47,7 +47,7 @@ static bool step_is_valid(const struct rollout_step *step)
 bool rollout_policy_is_valid(const struct rollout_policy *policy)
 {
     if (policy->step_count == 0 || policy->step_count > ROLLOUT_STEPS_MAX || policy->bake_ms < 0 ||
-        policy->bake_ms > ROLLOUT_BAKE_MAX_MS)
+        policy->bake_ms > ROLLOUT_BAKE_MAX_MS || policy->max_failures_percent >= 100)
         return false;
     for (size_t i = 0; i < policy->step_count; i++)
         if (!step_is_valid(&policy->steps[i]))
@@ -76,7 +76,12 @@ enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool ha
     static const enum rollout_phase of_wait[] = {[ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
                                                  [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
                                                  [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS,
-                                                 [ROLLOUT_WAIT_SPACE] = ROLLOUT_PHASE_UNDOING};
+                                                 [ROLLOUT_WAIT_SPACE] = ROLLOUT_PHASE_UNDOING,
+                                                 [ROLLOUT_WAIT_TESTS] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_OUTAGE] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_LOST] = ROLLOUT_PHASE_BLOCKED,
+                                                 [ROLLOUT_WAIT_DELAY] = ROLLOUT_PHASE_BLOCKED,
+                                                 [ROLLOUT_WAIT_JOB] = ROLLOUT_PHASE_UNDOING};
     if (record->state == ROLLOUT_RUNNING)
         return of_wait[record->progress.wait];
     if (record->state != ROLLOUT_IDLE)
@@ -92,7 +97,8 @@ const char *rollout_phase_name(enum rollout_phase phase)
         [ROLLOUT_PHASE_CONFIRMED] = "confirmed", [ROLLOUT_PHASE_PENDING] = "pending",
         [ROLLOUT_PHASE_RUNNING] = "running",     [ROLLOUT_PHASE_BAKING] = "baking",
         [ROLLOUT_PHASE_NO_HOSTS] = "no_hosts",   [ROLLOUT_PHASE_UNDOING] = "undoing",
-        [ROLLOUT_PHASE_FAILED] = "failed",       [ROLLOUT_PHASE_ENDED] = "ended"};
+        [ROLLOUT_PHASE_FAILED] = "failed",       [ROLLOUT_PHASE_BLOCKED] = "blocked",
+        [ROLLOUT_PHASE_ENDED] = "ended"};
     return names[phase];
 }
 

@@ -18,6 +18,10 @@
  *   R2  A folder is in the list if and only if it has a record that is not ENDED.
  *   R3  confirmed never decreases. Under a policy, the folder does not change after it up to base.
  *   R4  While a rollout runs, confirmed <= base < first <= target.
+ *   R5  Fields and values marked "level 6" are stored only from LEVEL_SAFEGUARDS on. Commands of
+ * 0.4 read such a value as the nearest one that they know, and drop such fields when they write.
+ *
+ * An attempt is one run of the steps for one target.
  *
  * Encoding: proto/schema/rollout.proto. Decoders return false for malformed input.
  *
@@ -48,7 +52,10 @@ static inline bool rollout_is_author(const struct author *author)
 #define ROLLOUT_FOLDERS_MAX 256
 #define ROLLOUT_STEPS_MAX 16
 #define ROLLOUT_RESULTS_MAX 8
-#define ROLLOUT_GROUP_SIZE 65 /* as FLEET_NAME_SIZE */
+#define ROLLOUT_SAMPLES_MAX 32
+#define ROLLOUT_LOSSES_MAX 4
+#define ROLLOUT_LOST_HOSTS_MAX 32 /* of one attempt */
+#define ROLLOUT_GROUP_SIZE 65     /* as FLEET_NAME_SIZE */
 #define ROLLOUT_TEXT_SIZE 400
 #define ROLLOUT_BAKE_MAX_MS (INT64_C(7) * 24 * 3600 * 1000)
 
@@ -84,6 +91,9 @@ struct rollout_policy {
     int64_t bake_ms;       /* after each step, also the last one */
     uint32_t max_failures; /* hosts that may fail */
     bool is_once;          /* it ends once all is confirmed, or after a minute without a change */
+    /* Level 6, instead of max_failures: this share of the admitted hosts, rounded down. Below 100.
+     */
+    uint32_t max_failures_percent;
 };
 
 bool rollout_policy_is_valid(const struct rollout_policy *policy);
@@ -103,6 +113,7 @@ enum rollout_request {
     ROLLOUT_REQUEST_PROMOTE, /* confirms the folder as it is, with the changes that wait */
     ROLLOUT_REQUEST_ABORT,   /* fails the rollout that runs, or else the changes that wait */
     ROLLOUT_REQUEST_UNSET,   /* PROMOTE, and the record becomes ENDED */
+    ROLLOUT_REQUEST_RETRY, /* level 6: forgets losses and delays, and tries failed changes again */
 };
 
 /* What the current step waits for. */
@@ -111,12 +122,18 @@ enum rollout_wait {
     ROLLOUT_WAIT_BAKE,
     ROLLOUT_WAIT_HOSTS, /* no connected host can give it the one success that it needs */
     ROLLOUT_WAIT_SPACE, /* only UNDOING: an alarm refuses the undo */
+    /* level 6 */
+    ROLLOUT_WAIT_TESTS,  /* hosts test the confirmed state before they are admitted */
+    ROLLOUT_WAIT_OUTAGE, /* hosts may be returning after an outage of members */
+    ROLLOUT_WAIT_LOST,   /* a lost host must succeed first, and none is connected */
+    ROLLOUT_WAIT_DELAY,  /* the same files have failed repeatedly; until progress.baked */
+    ROLLOUT_WAIT_JOB,    /* only UNDOING: the job that has failed may still be saving */
 };
 
 /* At most a second old. Only hosts that count are included. */
 struct rollout_progress {
     enum rollout_wait wait;
-    kv_time baked; /* WAIT_BAKE: when it ends, by the leader's wall clock */
+    kv_time baked; /* WAIT_BAKE, WAIT_DELAY: when it ends, by the leader's wall clock */
     uint32_t concerned, admitted, applied, failed;
     /* Hosts that do not count: absent before they were admitted, failing on the confirmed state,
      * unable to update their copy, or under two policies. */
@@ -137,6 +154,8 @@ enum rollout_outcome {
     /* It has failed or was aborted, but the folder had changed again, or could not be restored. Its
      * changes are still unconfirmed, and the next rollout includes them. */
     ROLLOUT_FAILED,
+    /* Level 6: a changed file has its confirmed content again. The next attempt has the rest. */
+    ROLLOUT_WITHDRAWN,
 };
 
 /* The end of the changes from first to target. */
@@ -148,6 +167,44 @@ struct rollout_result {
     uint32_t step; /* from 0 */
     uint32_t concerned, admitted, applied, failed, excused, outer_size;
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
+};
+
+/* One file that differs from the confirmed state, as hashes. */
+struct rollout_sample {
+    uint64_t path, content; /* content also stands for its attributes, or for its removal */
+};
+
+/* What an attempt has changed, in a bounded size. count 0: unknown. */
+struct rollout_change {
+    uint64_t count, digest;                             /* of all its files */
+    struct rollout_sample samples[ROLLOUT_SAMPLES_MAX]; /* those with the lowest path, ascending */
+    size_t sample_count;
+};
+
+/* An attempt that has ended before its last step, and its hosts that have not recovered since. */
+struct rollout_loss {
+    kv_rev target;
+    struct rollout_change change;
+    uint64_t hosts[ROLLOUT_LOST_HOSTS_MAX]; /* rollout_host_number */
+    size_t host_count;                      /* 1 or more */
+    bool has_only_stops;                    /* all its hosts have stopped cleanly */
+};
+
+/* cluster/fleet/rollout/losses.h has the rules. */
+struct rollout_losses {
+    struct rollout_loss attempts[ROLLOUT_LOSSES_MAX]; /* oldest first */
+    size_t count;
+    /* For display: the hosts that are failing or unreachable, and a few of their names. */
+    uint32_t lost;
+    char lost_hosts[ROLLOUT_TEXT_SIZE];
+    uint32_t outer_size; /* as in rollout_progress */
+};
+
+/* Failed attempts in a row that hosts have shown, and that share changes. */
+struct rollout_repeats {
+    uint32_t count;
+    kv_time until;                /* the next attempt waits so long, by the leader's wall clock */
+    struct rollout_change shared; /* by all of them */
 };
 
 struct rollout_record {
@@ -167,6 +224,11 @@ struct rollout_record {
     struct rollout_result results[ROLLOUT_RESULTS_MAX]; /* newest first */
     size_t result_count;
     uint64_t confirmed_total, failed_total; /* of results */
+    /* level 6 */
+    kv_rev returned;      /* is reserved for the return to the confirmed files; 0: none */
+    uint32_t withdrawals; /* attempts that plain saves have ended since the last confirmation */
+    struct rollout_repeats repeats;
+    struct rollout_losses losses;
 };
 
 static inline bool rollout_has_target(const struct rollout_record *record)
@@ -187,7 +249,8 @@ enum rollout_phase {
     ROLLOUT_PHASE_BAKING,
     ROLLOUT_PHASE_NO_HOSTS,
     ROLLOUT_PHASE_UNDOING,
-    ROLLOUT_PHASE_FAILED, /* the folder keeps changes that have failed */
+    ROLLOUT_PHASE_FAILED,  /* the folder keeps changes that have failed */
+    ROLLOUT_PHASE_BLOCKED, /* by lost hosts, or by a delay: "rollout retry" ends it */
     ROLLOUT_PHASE_ENDED,
 };
 
@@ -231,6 +294,9 @@ enum rollout_admission {
 struct rollout_admitted {
     kv_rev target;
     struct bytes hosts; /* each: the number, big-endian, and enum rollout_admission */
+    /* Level 6: the test that hosts are asked for (host_report.h). It rises when an attempt begins,
+     * with no hosts yet, and after each bake. */
+    uint64_t test;
 };
 
 /* id has at least 8 bytes. */

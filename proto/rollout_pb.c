@@ -4,7 +4,10 @@
 #include "proto/flat_pb.h"
 #include "proto/schema/rollout.pb-c.h"
 
-enum { FIELD_STEPS = 1, FIELD_RESULTS = 14 };
+enum { FIELD_STEPS = 1, FIELD_RESULTS = 14, FIELD_LOSSES = 24 };
+
+#define NUMBER_SIZE sizeof(uint64_t)
+#define SAMPLE_SIZE (2 * NUMBER_SIZE)
 
 /* ---- encoding ---- */
 
@@ -28,7 +31,8 @@ static void put_step(const struct rollout_step *step, struct buf *ret)
 static void put_result(const struct rollout_result *result, struct buf *ret)
 {
     Rollout__Result message = ROLLOUT__RESULT__INIT;
-    message.outcome = result->outcome;
+    message.is_withdrawn = result->outcome == ROLLOUT_WITHDRAWN;
+    message.outcome = message.is_withdrawn ? ROLLOUT_FAILED : result->outcome;
     message.first = result->first;
     message.target = result->target;
     message.undo = result->undo;
@@ -44,10 +48,43 @@ static void put_result(const struct rollout_result *result, struct buf *ret)
     put_message(&message.base, FIELD_RESULTS, ret);
 }
 
+static void encode_change(const struct rollout_change *change, struct buf *ret)
+{
+    Rollout__Change message = ROLLOUT__CHANGE__INIT;
+    uint8_t samples[ROLLOUT_SAMPLES_MAX * SAMPLE_SIZE] = {0};
+    for (size_t i = 0; i < change->sample_count; i++) {
+        put_be64(samples + i * SAMPLE_SIZE, change->samples[i].path);
+        put_be64(samples + i * SAMPLE_SIZE + NUMBER_SIZE, change->samples[i].content);
+    }
+    message.count = change->count;
+    message.digest = change->digest;
+    message.samples = flat_array(samples, change->sample_count * SAMPLE_SIZE);
+    flat_encode(&message.base, ret);
+}
+
+static void put_loss(const struct rollout_loss *loss, struct buf *ret)
+{
+    Rollout__Loss message = ROLLOUT__LOSS__INIT;
+    uint8_t hosts[ROLLOUT_LOST_HOSTS_MAX * NUMBER_SIZE] = {0};
+    struct buf change = {0};
+    for (size_t i = 0; i < loss->host_count; i++)
+        put_be64(hosts + i * NUMBER_SIZE, loss->hosts[i]);
+    encode_change(&loss->change, &change);
+    message.target = loss->target;
+    message.change = message_field(buf_bytes(&change));
+    message.hosts = flat_array(hosts, loss->host_count * NUMBER_SIZE);
+    message.has_only_stops = loss->has_only_stops;
+    put_message(&message.base, FIELD_LOSSES, ret);
+    buf_release(&change);
+}
+
 static void encode_progress(const struct rollout_progress *progress, struct buf *ret)
 {
     Rollout__Progress message = ROLLOUT__PROGRESS__INIT;
-    message.wait = progress->wait;
+    if (progress->wait <= ROLLOUT_WAIT_SPACE)
+        message.wait = progress->wait;
+    else
+        message.exact_wait = progress->wait;
     message.baked = progress->baked;
     message.concerned = progress->concerned;
     message.admitted = progress->admitted;
@@ -63,13 +100,15 @@ static void encode_progress(const struct rollout_progress *progress, struct buf 
 
 void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
 {
-    struct buf progress = {0};
+    struct buf progress = {0}, shared = {0};
     Rollout__Record message = ROLLOUT__RECORD__INIT;
     encode_progress(&record->progress, &progress);
+    encode_change(&record->repeats.shared, &shared);
     message.bake_ms = record->policy.bake_ms;
     message.max_failures = record->policy.max_failures;
     message.is_once = record->policy.is_once;
-    message.request = record->request;
+    message.wants_retry = record->request == ROLLOUT_REQUEST_RETRY;
+    message.request = message.wants_retry ? ROLLOUT_REQUEST_NONE : record->request;
     message.state = record->state;
     message.confirmed = record->confirmed;
     message.base_revision = record->base;
@@ -80,11 +119,23 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.cause = flat_text(record->cause);
     message.confirmed_total = record->confirmed_total;
     message.failed_total = record->failed_total;
+    message.max_failures_percent = record->policy.max_failures_percent;
+    message.returned = record->returned;
+    message.withdrawals = record->withdrawals;
+    message.repeat_count = record->repeats.count;
+    message.repeat_until = record->repeats.until;
+    message.repeat_shared = message_field(buf_bytes(&shared));
+    message.lost = record->losses.lost;
+    message.lost_hosts = flat_text(record->losses.lost_hosts);
+    message.lost_outer_size = record->losses.outer_size;
     flat_encode(&message.base, ret);
     for (size_t i = 0; i < record->policy.step_count; i++)
         put_step(&record->policy.steps[i], ret);
     for (size_t i = 0; i < record->result_count; i++)
         put_result(&record->results[i], ret);
+    for (size_t i = 0; i < record->losses.count; i++)
+        put_loss(&record->losses.attempts[i], ret);
+    buf_release(&shared);
     buf_release(&progress);
 }
 
@@ -93,6 +144,7 @@ void rollout_admitted_encode(const struct rollout_admitted *admitted, struct buf
     Rollout__Admitted message = ROLLOUT__ADMITTED__INIT;
     message.target = admitted->target;
     message.hosts = message_field(admitted->hosts);
+    message.test = admitted->test;
     flat_encode(&message.base, ret);
 }
 
@@ -130,6 +182,8 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
                                    .failed = narrow(message.failed),
                                    .excused = narrow(message.excused),
                                    .outer_size = narrow(message.outer_size)};
+    if (message.is_withdrawn)
+        ret->outcome = ROLLOUT_WITHDRAWN;
     return ret->first >= 0 && ret->target >= 0 && ret->undo >= 0 && ret->time >= 0 &&
            flat_copy_text(message.cause, ret->cause, sizeof ret->cause);
 }
@@ -147,10 +201,60 @@ static bool get_progress(struct bytes from, struct rollout_progress *ret)
                                      .failed = narrow(message.failed),
                                      .excused = narrow(message.excused),
                                      .outer_size = narrow(message.outer_size)};
+    if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_JOB)
+        ret->wait = (enum rollout_wait)message.exact_wait;
     return ret->baked >= 0 &&
            flat_copy_text(message.failed_hosts, ret->failed_hosts, sizeof ret->failed_hosts) &&
            flat_copy_text(message.late_hosts, ret->late_hosts, sizeof ret->late_hosts) &&
            flat_copy_text(message.excused_hosts, ret->excused_hosts, sizeof ret->excused_hosts);
+}
+
+static bool get_change(struct bytes from, struct rollout_change *ret)
+{
+    Rollout__Change message = ROLLOUT__CHANGE__INIT;
+    if (!flat_decode(from, &message.base) || message.samples.len % SAMPLE_SIZE ||
+        message.samples.len > ROLLOUT_SAMPLES_MAX * SAMPLE_SIZE)
+        return false;
+    *ret = (struct rollout_change){.count = message.count,
+                                   .digest = message.digest,
+                                   .sample_count = message.samples.len / SAMPLE_SIZE};
+    for (size_t i = 0; i < ret->sample_count; i++) {
+        const uint8_t *sample = message.samples.data + i * SAMPLE_SIZE;
+        ret->samples[i] = (struct rollout_sample){get_be64(sample), get_be64(sample + NUMBER_SIZE)};
+    }
+    return true;
+}
+
+static bool get_loss(struct bytes from, struct rollout_loss *ret)
+{
+    Rollout__Loss message = ROLLOUT__LOSS__INIT;
+    if (!flat_decode(from, &message.base) || message.hosts.len % NUMBER_SIZE ||
+        message.hosts.len > ROLLOUT_LOST_HOSTS_MAX * NUMBER_SIZE)
+        return false;
+    *ret = (struct rollout_loss){.target = message.target,
+                                 .host_count = message.hosts.len / NUMBER_SIZE,
+                                 .has_only_stops = message.has_only_stops};
+    for (size_t i = 0; i < ret->host_count; i++)
+        ret->hosts[i] = get_be64(message.hosts.data + i * NUMBER_SIZE);
+    return ret->target > 0 && ret->host_count &&
+           get_change(message_bytes(message.change), &ret->change);
+}
+
+static bool get_safeguards(const Rollout__Record *message, struct rollout_record *ret)
+{
+    if (message->wants_retry)
+        ret->request = ROLLOUT_REQUEST_RETRY;
+    ret->policy.max_failures_percent = narrow(message->max_failures_percent);
+    ret->returned = message->returned;
+    ret->withdrawals = narrow(message->withdrawals);
+    ret->repeats.count = narrow(message->repeat_count);
+    ret->repeats.until = message->repeat_until;
+    ret->losses.lost = narrow(message->lost);
+    ret->losses.outer_size = narrow(message->lost_outer_size);
+    return ret->returned >= 0 && ret->repeats.until >= 0 &&
+           get_change(message_bytes(message->repeat_shared), &ret->repeats.shared) &&
+           flat_copy_text(message->lost_hosts, ret->losses.lost_hosts,
+                          sizeof ret->losses.lost_hosts);
 }
 
 static bool get_lists(struct bytes from, struct rollout_record *ret)
@@ -165,6 +269,9 @@ static bool get_lists(struct bytes from, struct rollout_record *ret)
                        get_step(wire_bytes(&cursor, &field), &policy->steps[policy->step_count++]);
         else if (field.number == FIELD_RESULTS && ret->result_count < ROLLOUT_RESULTS_MAX)
             is_valid = get_result(wire_bytes(&cursor, &field), &ret->results[ret->result_count++]);
+        else if (field.number == FIELD_LOSSES && ret->losses.count < ROLLOUT_LOSSES_MAX)
+            is_valid =
+                get_loss(wire_bytes(&cursor, &field), &ret->losses.attempts[ret->losses.count++]);
     }
     return is_valid && !cursor.failed;
 }
@@ -198,14 +305,15 @@ bool rollout_record_decode(struct bytes from, struct rollout_record *ret)
                                    .failed_total = message.failed_total};
     return get_lists(from, ret) && get_progress(message_bytes(message.progress), &ret->progress) &&
            flat_copy_text(message.cause, ret->cause, sizeof ret->cause) &&
-           rollout_policy_is_valid(&ret->policy) && has_ordered_revisions(ret);
+           get_safeguards(&message, ret) && rollout_policy_is_valid(&ret->policy) &&
+           has_ordered_revisions(ret);
 }
 
 bool rollout_admitted_decode(struct bytes from, struct rollout_admitted *ret)
 {
     Rollout__Admitted message = ROLLOUT__ADMITTED__INIT;
     bool is_valid = flat_decode(from, &message.base);
-    *ret = (struct rollout_admitted){message.target, message_bytes(message.hosts)};
+    *ret = (struct rollout_admitted){message.target, message_bytes(message.hosts), message.test};
     is_valid &= ret->target > 0 && ret->hosts.size % ROLLOUT_ADMISSION_SIZE == 0;
     for (size_t at = 0; is_valid && at < ret->hosts.size; at += ROLLOUT_ADMISSION_SIZE) {
         const uint8_t *entry = ret->hosts.data + at;

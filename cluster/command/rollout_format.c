@@ -56,6 +56,13 @@ static void format_wait(const struct rollout_record *record, kv_time now, struct
     int64_t late = (int64_t)progress->admitted - progress->applied - progress->failed;
     if (progress->wait == ROLLOUT_WAIT_HOSTS) {
         buf_append_format(ret, "; waiting for a host to connect");
+    } else if (progress->wait == ROLLOUT_WAIT_TESTS) {
+        buf_append_format(ret, "; hosts are testing the confirmed files");
+    } else if (progress->wait == ROLLOUT_WAIT_OUTAGE) {
+        buf_append_format(ret, "; waiting for hosts to reconnect after an outage");
+    } else if (progress->wait == ROLLOUT_WAIT_LOST) {
+        buf_append_format(
+            ret, "; a lost host must succeed first: repair it, or use \"concordfs rollout retry\"");
     } else if (progress->wait == ROLLOUT_WAIT_RESULTS) {
         if (late > 0)
             buf_append_format(ret, "; waiting for %" PRId64 " host%s", late, late == 1 ? "" : "s");
@@ -197,7 +204,8 @@ void rollout_format_result_json(const struct rollout_result *result, struct buf 
     static const char *const outcomes[] = {[ROLLOUT_CONFIRMED] = "confirmed",
                                            [ROLLOUT_PROMOTED] = "promoted",
                                            [ROLLOUT_UNDONE] = "undone",
-                                           [ROLLOUT_FAILED] = "failed"};
+                                           [ROLLOUT_FAILED] = "failed",
+                                           [ROLLOUT_WITHDRAWN] = "withdrawn"};
     struct buf line = {0};
     buf_append_format(ret, "{\"outcome\":\"%s\",", outcomes[result->outcome]);
     json_rollout(result, ret);
@@ -209,10 +217,12 @@ void rollout_format_result_json(const struct rollout_result *result, struct buf 
 
 static void json_progress(const struct rollout_record *record, kv_time now, struct buf *ret)
 {
-    static const char *const waits[] = {[ROLLOUT_WAIT_RESULTS] = "results",
-                                        [ROLLOUT_WAIT_BAKE] = "bake",
-                                        [ROLLOUT_WAIT_HOSTS] = "hosts",
-                                        [ROLLOUT_WAIT_SPACE] = "space"};
+    static const char *const waits[] = {
+        [ROLLOUT_WAIT_RESULTS] = "results", [ROLLOUT_WAIT_BAKE] = "bake",
+        [ROLLOUT_WAIT_HOSTS] = "hosts",     [ROLLOUT_WAIT_SPACE] = "space",
+        [ROLLOUT_WAIT_TESTS] = "tests",     [ROLLOUT_WAIT_OUTAGE] = "outage",
+        [ROLLOUT_WAIT_LOST] = "lost_hosts", [ROLLOUT_WAIT_DELAY] = "delay",
+        [ROLLOUT_WAIT_JOB] = "job"};
     const struct rollout_progress *progress = &record->progress;
     struct rollout_result so_far = rollout_result_so_far(record);
     struct buf line = {0};

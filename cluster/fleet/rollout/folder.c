@@ -368,8 +368,9 @@ static void continue_rollout(struct work *work, const struct steps_decision *dec
 {
     struct buf value = {0};
     if (decision->hosts.size) {
-        rollout_admitted_encode(
-            &(struct rollout_admitted){work->record.target, buf_bytes(&decision->hosts)}, &value);
+        rollout_admitted_encode(&(struct rollout_admitted){.target = work->record.target,
+                                                           .hosts = buf_bytes(&decision->hosts)},
+                                &value);
         put_own(work->folder, ROLLOUT_ADMITTED_PREFIX, &value);
     }
     if (decision->hosts.size || has_advanced ||

@@ -217,7 +217,7 @@ static void a_held_host_is_not_late(void **state)
     rollout_admitted_append(rollout_host_number(bytes_of_text(hosts[0].id)), ROLLOUT_ADMITTED,
                             &admitted);
     view.folder = BYTES_LITERAL("/app/");
-    view.admitted = (struct rollout_admitted){11, buf_bytes(&admitted)};
+    view.admitted = (struct rollout_admitted){.target = 11, .hosts = buf_bytes(&admitted)};
     report_table_init(&table, 7);
     for (size_t i = 0; i < ARRAY_COUNT(hosts); i++) {
         struct report_entry *entry = add(&table, 1, hosts[i].id, 0);
