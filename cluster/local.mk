@@ -209,6 +209,7 @@ include cluster/mirror/local.mk
 include cluster/command/local.mk
 
 include cluster/command/history/local.mk
+include cluster/command/fleet/local.mk
 
 include cluster/command/web/local.mk
 

@@ -14,11 +14,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_del.c \
 	cluster/command/cmd_get.c \
 	cluster/command/cmd_health.c \
-	cluster/command/cmd_host.c cluster/command/cmd_host.h cluster/command/cmd_host_invite.c \
-	cluster/command/cmd_host_forget.c cluster/command/cmd_host_retry.c \
-	cluster/command/cmd_host_revoke.c cluster/command/cmd_host_trust.c \
 	cluster/command/host_admin.c cluster/command/host_admin.h \
-	cluster/command/host_publishers.c cluster/command/host_publishers.h \
 	cluster/command/publisher_join.c cluster/command/publisher_join.h \
 	cluster/command/cmd_lease_pb.c \
 	cluster/command/cmd_lock_pb.c \
@@ -34,17 +30,14 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_serve.c \
 	cluster/command/cmd_status.c \
 	cluster/command/cmd_txn.c \
-	cluster/command/cmd_wait.c \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
 	cluster/command/ambiguity.c cluster/command/ambiguity.h \
 	cluster/command/completion.c cluster/command/completion.h \
 	cluster/command/daemon.c cluster/command/daemon.h \
-	cluster/command/host_local.c cluster/command/host_local.h \
 	cluster/command/download_pb.c cluster/command/download.h \
 	cluster/command/file_locks.c cluster/command/file_locks.h \
 	cluster/command/flags.c cluster/command/flags.h \
-	cluster/command/host_list.c cluster/command/host_list.h \
 	cluster/command/load.c cluster/command/load.h \
 	cluster/command/location.c cluster/command/location.h \
 	cluster/command/options.c cluster/command/options.h \
@@ -57,11 +50,7 @@ libcluster_a_SOURCES += \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
-	cluster/command/host_wait.c cluster/command/host_wait.h \
 	cluster/command/describe_json.c cluster/command/describe_json.h \
-	cluster/command/policy_text.c cluster/command/policy_text.h \
-	cluster/command/rollout_follow.c cluster/command/rollout_follow.h \
-	cluster/command/rollout_format.c cluster/command/rollout_format.h \
 	cluster/command/rollout_view.c cluster/command/rollout_view.h \
 	cluster/command/scrub.c cluster/command/scrub.h \
 	cluster/command/scrub_output.c cluster/command/scrub_output.h \

@@ -1,5 +1,5 @@
 /* The steps of a policy, as --steps has them. */
-#include "cluster/command/policy_text.h"
+#include "cluster/command/fleet/policy_text.h"
 #include "proto/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

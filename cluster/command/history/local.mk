@@ -1,4 +1,4 @@
-# history: the commands log, diff, restore, revision, pin and publish
+# history: the commands log, diff, restore, undo, revision and pin
 libcluster_a_SOURCES += \
 	cluster/command/history/change_log.c cluster/command/history/change_log.h \
 	cluster/command/history/command_effect.c cluster/command/history/command_effect.h \
@@ -15,22 +15,12 @@ libcluster_a_SOURCES += \
 	cluster/command/history/output.c cluster/command/history/output.h \
 	cluster/command/history/patch.c cluster/command/history/patch.h \
 	cluster/command/history/restore_risks.c cluster/command/history/restore_risks.h \
-	cluster/command/history/rollout_admin.c cluster/command/history/rollout_admin.h cluster/command/history/cmd_rollout.c \
 	cluster/command/history/reader.c cluster/command/history/reader.h \
 	cluster/command/history/invocation.c cluster/command/history/invocation.h \
 	cluster/command/history/undo.c cluster/command/history/undo.h cluster/command/history/cmd_undo.c \
 	cluster/command/history/undo_advice.c cluster/command/history/undo_advice.h \
 	cluster/command/history/undo_notices.c cluster/command/history/undo_notices.h \
-	cluster/command/history/source_tree.c cluster/command/history/source_tree.h \
-	cluster/command/history/publish_policy.c cluster/command/history/publish_policy.h \
 	cluster/command/history/path_slips.c cluster/command/history/path_slips.h \
-	cluster/command/history/publish_plan.c cluster/command/history/publish_plan.h \
-	cluster/command/history/publish_rollback.c cluster/command/history/publish_rollback.h \
-	cluster/command/history/publish_successors.c cluster/command/history/publish_successors.h \
-	cluster/command/history/publish_warnings.c cluster/command/history/publish_warnings.h \
-	cluster/command/history/publish_limits.c cluster/command/history/publish_limits.h \
-	cluster/command/history/publish_upload.c cluster/command/history/publish_upload.h \
-	cluster/command/history/publish_wait.c cluster/command/history/publish_wait.h \
 	cluster/command/history/commands.h cluster/command/history/cmd_diff.c cluster/command/history/cmd_log.c cluster/command/history/cmd_pin.c \
-	cluster/command/history/cmd_publish.c cluster/command/history/cmd_restore.c cluster/command/history/cmd_revision.c
+	cluster/command/history/cmd_restore.c cluster/command/history/cmd_revision.c
 EXTRA_DIST += cluster/command/history/README.md

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "cluster/command/host_admin.h"
-#include "cluster/command/rollout_format.h"
-#include "cluster/command/policy_text.h"
+#include "cluster/command/fleet/rollout_format.h"
+#include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/web/call_jansson.h"

@@ -1,5 +1,5 @@
 /* The output of a wait for many hosts, whose reports have any text. */
-#include "cluster/command/host_wait.h"
+#include "cluster/command/fleet/host_wait.h"
 #include "cluster/command/survey.h"
 #include "tests/test.h"
 

@@ -1,7 +1,7 @@
 /* The rules of cluster/fleet/rollout/steps.h. tests/sim/rollout has them together with faults. */
 #include <stdio.h>
 
-#include "cluster/command/policy_text.h"
+#include "cluster/command/fleet/policy_text.h"
 #include "cluster/fleet/rollout/steps.h"
 #include "tests/test.h"
 

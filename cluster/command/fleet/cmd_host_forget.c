@@ -1,0 +1,122 @@
+/* concordfs host forget: removes absent hosts now, as cluster/fleet/expiry.h does after 30 days. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/command/ambiguity.h"
+#include "cluster/command/fleet/cmd_host.h"
+#include "cluster/command/survey_format.h"
+#include "cluster/command/terminal.h"
+#include "cluster/fleet/expiry.h"
+#include "proto/base/units.h"
+
+#define ABSENCE_MAX_S (UINT64_C(36500) * 86400)
+
+/* Returns the time for which a host that is not connected has certainly been absent. A member that
+ * has restarted or is silent may have seen it, but would have renewed its record within a day. */
+static int64_t absence_ms(const struct survey *survey, const struct survey_host *host)
+{
+    int64_t ms = INT64_MAX;
+    for (size_t i = 0; i < survey->members.source_count; i++) {
+        const struct report_source *member = &survey->members.sources[i];
+        bool is_silent = report_source_is_silent(member, survey->polled_ms);
+        int64_t known_since_ms = is_silent ? member->heard_ms : member->started_ms;
+        if (known_since_ms != REPORT_NEVER && survey->polled_ms - known_since_ms < ms)
+            ms = survey->polled_ms - known_since_ms;
+    }
+    int64_t by_record_ms = (survey->polled - host->record.seen) / NS_PER_MS -
+                           FLEET_DAY_NS / NS_PER_MS - EXPIRY_INTERVAL_MS;
+    if (by_record_ms > ms)
+        ms = by_record_ms;
+    int64_t since_seen_ms = (survey->polled - survey_last_seen(survey, host)) / NS_PER_MS;
+    ms = since_seen_ms < ms ? since_seen_ms : ms;
+    return ms > 0 ? ms : 0;
+}
+
+static bool is_in_doubt(const struct survey *survey, const struct survey_host *host)
+{
+    return presence_is_in_doubt(&host->presence, &survey->members, survey->polled_ms);
+}
+
+static enum err_code forget_one(struct host_admin *admin, const struct survey *survey)
+{
+    const struct survey_host *host;
+    char id[MEMBER_KEY_TEXT_SIZE], space[FLEET_RECORD_KEY_SIZE];
+    struct fleet_txn txn = {0};
+    enum err_code code = host_admin_find(admin, survey, &host);
+    if (code)
+        return code;
+    if (host->presence.is_connected)
+        return err_set(&admin->err, ERR_INVALID,
+                       "\"%s\" is connected: unmount it first, or use \"concordfs host revoke\"",
+                       admin->word);
+    fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &host->record.id, space));
+    code = host_admin_commit(admin, &txn);
+    survey_format_id(host, id);
+    if (!code)
+        (void)printf("forgot host %s\n", id);
+    return code;
+}
+
+static enum err_code forget_absent(struct host_admin *admin, const struct survey *survey,
+                                   int64_t least_ms)
+{
+    struct fleet_txn txn = {0};
+    size_t count = 0, doubtful = 0;
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < survey->host_count && !code; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        char space[FLEET_RECORD_KEY_SIZE];
+        if (host->member_id || host->presence.is_connected || absence_ms(survey, host) < least_ms)
+            continue;
+        if (least_ms < STANDING_RECONNECT_MS && is_in_doubt(survey, host)) {
+            doubtful++;
+            continue;
+        }
+        fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &host->record.id, space));
+        count++;
+        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 1);
+    }
+    if (!code)
+        code = host_admin_commit_above(admin, &txn, 0);
+    if (code)
+        return code;
+    (void)printf("forgot %zu host%s\n", count, host_admin_plural(count));
+    if (doubtful)
+        terminal_print_line(stderr,
+                            "concordfs host: warning: %zu more may only be reconnecting, because a "
+                            "member has just started or failed; repeat the command in %d s",
+                            doubtful, STANDING_RECONNECT_MS / 1000);
+    return ERR_OK;
+}
+
+static enum err_code confirm_unit(struct bytes absent, uint64_t least_s, struct err *err)
+{
+    uint64_t ms;
+    if (least_s == 0 || units_ms(absent, 0, &ms))
+        return ERR_OK;
+    return ambiguity_confirm(
+        "host", err,
+        "--absent lacks a unit, and means %" PRIu64
+        " seconds; a forgotten host needs an invitation to return. Write a time such as 7d or 90s",
+        least_s);
+}
+
+int cmd_host_forget(struct host_admin *admin)
+{
+    struct bytes absent = admin->absent ? bytes_of_text(admin->absent) : BYTES_EMPTY;
+    uint64_t least_s = 0;
+    struct survey *survey = NULL;
+    if ((admin->word != NULL) == (admin->absent != NULL))
+        return cmd_usage("host", "forget takes either HOST or --absent TIME");
+    if (admin->absent && (!units_whole_time(absent, 1000, &least_s) || least_s > ABSENCE_MAX_S))
+        return cmd_usage("host", "--absent takes a time from 0 to 100y, such as 7d, not \"%s\"%s",
+                         admin->absent, units_time_hint(absent));
+    enum err_code code = confirm_unit(absent, least_s, &admin->err);
+    if (!code)
+        code = host_admin_survey(admin, &survey);
+    if (!code)
+        code = admin->word ? forget_one(admin, survey)
+                           : forget_absent(admin, survey, (int64_t)least_s * 1000);
+    survey_free(survey);
+    return host_admin_finish(admin, code);
+}

@@ -1,0 +1,233 @@
+/* concordfs host invite, and host invitations. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "cluster/command/fleet/cmd_host.h"
+#include "cluster/command/fleet/host_publishers.h"
+#include "cluster/command/survey_format.h"
+#include "cluster/command/terminal.h"
+#include "cluster/fleet/host_invitation.h"
+#include "cluster/net/tls_context.h"
+#include "proto/base/units.h"
+#include "proto/publisher.h"
+#include "proto/status_report.h"
+
+#define USES_MAX 1000000
+#define TTL_MAX_S (UINT64_C(36500) * 86400)
+/* A member that has just started stores its address after the election. */
+#define ADDRESS_POLLS 20
+#define ADDRESS_POLL_MS 100
+
+static int parse_invitation(const struct host_admin *admin, struct fleet_invitation *ret)
+{
+    const char *prefix = admin->prefix, *uses = admin->uses;
+    const char *ttl = admin->ttl;
+    long long count = 1;
+    uint64_t ttl_s = FLEET_DAY_NS / NS_PER_S;
+    if (!admin->word)
+        return cmd_usage("host", "GROUP is missing");
+    if (!fleet_name_is_valid(bytes_of_text(admin->word)))
+        return cmd_usage("host", "a group has up to 64 letters, digits and \".-_\", not \"%s\"",
+                         admin->word);
+    if (strcmp(admin->word, "members") == 0)
+        return cmd_usage("host", "the group \"members\" is reserved for the mounts of members");
+    /* An unset variable of a script must not give all keys away. */
+    if (!prefix || !*prefix)
+        return cmd_usage("host", "--prefix is missing or empty; \"/\" is the whole filesystem");
+    if (!feed_prefix_is_valid(bytes_of_text(prefix)))
+        return cmd_usage("host", "--prefix must be a folder that ends in \"/\", not \"%s\"",
+                         prefix);
+    if (uses && admin->publishes)
+        return cmd_usage("host", "--publish excludes --uses; limit a credential with --ttl");
+    if (uses && cmd_parse_number(uses, 1, USES_MAX, &count) != ERR_OK)
+        return cmd_usage("host", "--uses takes a number from 1 to %d, not \"%s\"", USES_MAX, uses);
+    if (ttl && (!units_whole_time(bytes_of_text(ttl), 1000, &ttl_s) || !ttl_s || ttl_s > TTL_MAX_S))
+        return cmd_usage("host", "--ttl takes a time from 1s to 100y, such as 90d, not \"%s\"%s",
+                         ttl, units_time_hint(bytes_of_text(ttl)));
+    *ret = (struct fleet_invitation){.prefix = bytes_of_text(prefix),
+                                     .uses = count,
+                                     .expires = host_admin_now() + (kv_time)ttl_s * NS_PER_S};
+    if (admin->publishes && !ttl)
+        ret->expires = 0;
+    (void)snprintf(ret->group, sizeof ret->group, "%s", admin->word);
+    return CMD_OK;
+}
+
+struct search {
+    uint64_t members[KV_MEMBERS_MAX];
+    size_t member_count;
+    struct fleet_directory *directory;
+    bool has_open_clients;
+};
+
+static enum err_code list_members(struct host_admin *admin, struct search *search)
+{
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    enum err_code code = client_call(&admin->client, &request, &admin->response, &admin->err);
+    const struct status_report *report = code == ERR_OK ? admin->response.report : NULL;
+    search->member_count = 0;
+    for (const struct status_member *member = report ? report->members : NULL;
+         member && search->member_count < KV_MEMBERS_MAX; member = member->next)
+        search->members[search->member_count++] = member->id;
+    return code;
+}
+
+static enum err_code add_member(void *context, const struct kv_item *item)
+{
+    struct search *search = context;
+    struct fleet_member member;
+    bool is_valid = fleet_member_decode(item->value, &member);
+    for (size_t i = 0; is_valid && i < search->member_count; i++)
+        if (search->members[i] == member.id &&
+            fleet_directory_add(search->directory, member.addresses))
+            search->has_open_clients |= member.has_open_clients;
+    return ERR_OK;
+}
+
+static enum err_code read_directory(struct host_admin *admin, struct search *search)
+{
+    const struct kv_item *item;
+    struct fleet_key key;
+    enum err_code code = host_admin_get(admin, FLEET_KEY_KEY, &item);
+    if (!item || !fleet_key_decode(item->value, &key))
+        return code;
+    fleet_directory_set_keys(search->directory, &key);
+    code = list_members(admin, search);
+    return code ? code : host_admin_walk(admin, FLEET_MEMBER_PREFIX, add_member, search);
+}
+
+static enum err_code await_directory(struct host_admin *admin, struct search *search)
+{
+    for (int i = 0; i < ADDRESS_POLLS; i++) {
+        enum err_code code = read_directory(admin, search);
+        if (code != ERR_OK || search->directory->address_count > 0)
+            return code;
+        (void)nanosleep(&(struct timespec){.tv_nsec = ADDRESS_POLL_MS * NS_PER_MS}, NULL);
+    }
+    return err_set(&admin->err, ERR_NOT_CAPABLE,
+                   "no member listens for hosts: restart the members, one at a time, with "
+                   "\"--listen-hosts 0.0.0.0:2382\" (mount option listen_hosts=). All of them need "
+                   "this version of concordfs");
+}
+
+static enum err_code store_invitation(struct host_admin *admin,
+                                      const struct fleet_invitation *record)
+{
+    char space[FLEET_RECORD_KEY_SIZE];
+    struct bytes key =
+        fleet_numbered_key(FLEET_INVITATION_PREFIX, fleet_invitation_id(record->hash), space);
+    struct fleet_txn txn = {0};
+    struct buf value = {0};
+    fleet_invitation_encode(record, &value);
+    fleet_txn_require(&txn, key, KV_COMPARE_CREATE, KV_EQUAL, 0);
+    fleet_txn_put(&txn, key, buf_bytes(&value));
+    buf_release(&value);
+    return host_admin_commit(admin, &txn);
+}
+
+static void print_invitation(const struct host_invitation *invitation,
+                             const struct fleet_invitation *record, bool has_open_clients)
+{
+    struct buf line = {0};
+    char time[SURVEY_TIME_SIZE];
+    host_invitation_format(invitation, &line);
+    (void)printf("%.*s\n", (int)line.size, (const char *)line.data);
+    buf_release(&line);
+    if (invitation->is_for_publisher)
+        terminal_print_line(
+            stderr, "credential %016" PRIx64 ": can publish below %.*s until %s",
+            publisher_id(record->hash), (int)record->prefix.size, (const char *)record->prefix.data,
+            record->expires ? survey_format_time(record->expires, time) : "it is revoked");
+    else
+        terminal_print_line(
+            stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
+            fleet_invitation_id(record->hash), record->uses, record->uses == 1 ? "" : "s",
+            survey_format_time(record->expires, time));
+    if (has_open_clients)
+        terminal_print_line(stderr,
+                            "concordfs host: warning: the prefix does not limit a host that "
+                            "reaches a member's --listen-client, which is open to all: use "
+                            "\"concordfs auth enable\", --client-ca or a firewall");
+}
+
+/* A mistyped prefix would hide the local files of each host behind an empty tree. */
+static void warn_if_empty(struct host_admin *admin, struct bytes prefix)
+{
+    struct buf end = {0};
+    kv_prefix_end(&end, prefix);
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = prefix, .range_end = buf_bytes(&end), .limit = 1, .keys_only = true}};
+    if (client_call(&admin->client, &request, &admin->response, NULL) == ERR_OK &&
+        admin->response.result.range.count == 0)
+        terminal_print_line(stderr,
+                            "concordfs host: warning: no file is below \"%.*s\" yet. A prefix is a "
+                            "key, such as \"/app/\" for the folder app of a mount",
+                            (int)prefix.size, (const char *)prefix.data);
+    buf_release(&end);
+}
+
+int cmd_host_invite(struct host_admin *admin)
+{
+    struct host_invitation invitation = {.is_for_publisher = admin->publishes};
+    struct search search = {.directory = &invitation.directory};
+    struct fleet_invitation record = {0};
+    int status = parse_invitation(admin, &record);
+    if (status != CMD_OK)
+        return status;
+    enum err_code code = tls_require_own_keys(&admin->err);
+    if (code != ERR_OK)
+        return host_admin_finish(admin, code);
+    memcpy(invitation.group, record.group, sizeof record.group);
+    key_draw(invitation.secret, sizeof invitation.secret);
+    key_hash(bytes_of(invitation.secret, sizeof invitation.secret), record.hash);
+    code = await_directory(admin, &search);
+    if (code == ERR_OK)
+        code = admin->publishes ? host_publishers_store(admin, &record)
+                                : store_invitation(admin, &record);
+    if (code == ERR_OK) {
+        print_invitation(&invitation, &record, search.has_open_clients);
+        warn_if_empty(admin, record.prefix);
+    }
+    return host_admin_finish(admin, code);
+}
+
+/* A host that has returned its use may have read the prefix, so a leak must stay visible. */
+static void print_record(void *context, const struct fleet_invitation *record)
+{
+    char time[SURVEY_TIME_SIZE], refunds[64] = "";
+    (void)context;
+    if (record->refunded)
+        (void)snprintf(refunds, sizeof refunds, "  also used by %" PRId64 " failed mount%s",
+                       record->refunded, host_admin_plural((size_t)record->refunded));
+    terminal_print_line(stdout,
+                        "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s%s",
+                        fleet_invitation_id(record->hash), record->group, (int)record->prefix.size,
+                        (const char *)record->prefix.data, record->used, record->uses,
+                        record->expires > host_admin_now() ? "until" : "expired",
+                        survey_format_time(record->expires, time), refunds);
+}
+
+static enum err_code print_publisher(void *context, const struct kv_item *item)
+{
+    struct publisher record;
+    char time[SURVEY_TIME_SIZE];
+    (void)context;
+    if (publisher_decode(item->value, &record))
+        terminal_print_line(
+            stdout, "%016" PRIx64 "  %s  %.*s  publishes  %s %s", publisher_id(record.hash),
+            record.name, (int)record.prefix.size, (const char *)record.prefix.data,
+            !record.expires || record.expires > host_admin_now() ? "until" : "expired",
+            record.expires ? survey_format_time(record.expires, time) : "revoked");
+    return ERR_OK;
+}
+
+int cmd_host_invitations(struct host_admin *admin)
+{
+    enum err_code code = host_admin_walk_invitations(admin, print_record, NULL);
+    if (!code)
+        code = host_admin_walk(admin, PUBLISHER_PREFIX, print_publisher, NULL);
+    return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
+}

@@ -1,0 +1,439 @@
+/* concordfs publish: makes a folder of the cluster equal to a local one, in one revision. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/command/ambiguity.h"
+#include "cluster/command/child.h"
+#include "cluster/command/history/path_slips.h"
+#include "cluster/platform/path.h"
+#include "cluster/command/history/commands.h"
+#include "cluster/command/history/output.h"
+#include "cluster/command/history/patch.h"
+#include "cluster/command/fleet/publish_limits.h"
+#include "cluster/command/fleet/publish_upload.h"
+#include "cluster/command/fleet/publish_wait.h"
+#include "cluster/command/fleet/publish_warnings.h"
+#include "cluster/command/history/restore_risks.h"
+#include "cluster/command/publisher_join.h"
+#include "proto/base/mem.h"
+#include "proto/base/mount_table.h"
+
+#define ATTEMPTS_MAX 5 /* while others change the folder */
+
+static const char help[] =
+    "usage: concordfs publish [OPTION..] SOURCE DIR\n"
+    "\n"
+    "Makes the folder DIR of a mount equal to the local folder SOURCE, in one revision. It\n"
+    "compares content, type and execute bit, and sends only what differs. Existing files keep\n"
+    "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE,\n"
+    "and inherit a group and a default ACL as with cp. If DIR has a policy, the change reaches "
+    "the\n"
+    "hosts in steps, and --wait and --rollback follow its rollout.\n"
+    "\n" OPTIONS_HELP "\n"
+    "Examples:\n"
+    "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
+    "  concordfs publish ./conf.d /cfg/nginx --wait --rollback -m \"$(git log -1 --format=%s)\"\n"
+    "  concordfs publish --join ci.inv ./conf.d /nginx --wait\n"
+    "\n"
+    "Exit status: 0 done, 1 failed, superseded or rolled back, 2 usage.\n";
+
+struct publish_command {
+    struct invocation invocation;
+    bool is_dry_run, is_forced, waits;
+    const char *check, *message;
+    struct exclusions exclusions;
+    struct publish_wait wait;
+    struct publish_policy policy;
+
+    struct source_tree source;
+    struct publish_plan plan;
+    struct upload *upload; /* of the plan, during the attempts */
+    struct patch_writer writer;
+    kv_rev revision; /* that the publish has made; 0: none */
+};
+
+/* ---- options ---- */
+
+static int take_check(const struct option_use *use)
+{
+    if (*(const char **)use->field)
+        return cmd_usage("publish", "--check is given twice; join the commands with &&");
+    return option_take_text(use);
+}
+
+static int take_exclusion(const struct option_use *use)
+{
+    struct exclusions *exclusions = use->field;
+    exclusions->patterns[use->value[0] ? exclusions->count++ : 0] = use->value;
+    return CMD_OK;
+}
+
+static const struct option_row options[] = {
+    {"dry-run", 'n', NULL, "only check the limits and print the diff",
+     OPTION_FLAG(struct publish_command, is_dry_run)},
+    {"message", 'm', "TEXT", "store TEXT for \"concordfs log\"",
+     OPTION_TEXT(struct publish_command, message)},
+    {"check", 0, "COMMAND", "publish only if this shell command succeeds",
+     OPTION_CALL(struct publish_command, check, take_check)},
+    {"exclude", 0, "PATTERN",
+     "neither send nor delete such paths; .git is always excluded, unless a PATTERN is empty",
+     OPTION_CALL(struct publish_command, exclusions, take_exclusion)},
+    {"dereference", 'L', NULL, "follow symbolic links in SOURCE, and publish what they lead to",
+     OPTION_FLAG(struct publish_command, source.follows_links)},
+    {"preserve", 0, NULL, "also copy modes, owners, times of files, ACLs and extended attributes",
+     OPTION_FLAG(struct publish_command, plan.preserves)},
+    {"force", 0, NULL,
+     "publish even if SOURCE has no files, a file is locked, or the quota has no space to undo",
+     OPTION_FLAG(struct publish_command, is_forced)},
+    {"wait", 0, NULL, "wait until the hosts have applied the change, as \"concordfs wait\"",
+     OPTION_FLAG(struct publish_command, waits)},
+    {"rollback", 0, NULL, "wait, and restore the previous state if a host's command fails",
+     OPTION_FLAG(struct publish_command, wait.rolls_back)},
+    {"timeout", 0, "TIME", "wait at most so long (default: 2m; 0: no limit)",
+     OPTION_TIMEOUT(struct publish_command, wait.options.timeout_ms)},
+    {"group", 0, "NAME", "wait only for the hosts of this group",
+     OPTION_TEXT(struct publish_command, wait.options.group)},
+    {"ignore-absent", 0, NULL, "do not wait for hosts that were offline before",
+     OPTION_FLAG(struct publish_command, wait.options.ignores_absent)},
+    {.help = "send this change to the hosts in steps, as \"concordfs rollout set\"",
+     OPTION_GROUP(struct publish_command, policy.options, struct policy_options,
+                  policy_option_rows)},
+    {OPTION_JOIN(struct publish_command, invocation.join)},
+    {.group = invocation_color_rows,
+     OPTION_AT(struct publish_command, invocation, struct invocation)},
+    {OPTION_JSON(struct publish_command, invocation.is_json)},
+    OPTION_DATA(struct publish_command, invocation.data,
+                "use the member of this data folder; the argument DIR is then a key"),
+    {0},
+};
+
+static int parse(void *state, struct command_line *line, int argc, char **argv)
+{
+    struct exclusions *exclusions = &((struct publish_command *)state)->exclusions;
+    exclusions->patterns = ARENA_NEW_ARRAY(&line->arena, const char *, (size_t)argc + 1);
+    exclusions->patterns[exclusions->count++] = ".git";
+    return invocation_parse(state, line, argc, argv);
+}
+
+static int check_usage(const struct publish_command *command)
+{
+    const struct invocation *invocation = &command->invocation;
+    const struct host_wait_options *wait = &command->wait.options;
+    if (invocation->word_count > 2)
+        return cmd_usage("publish", "too many arguments");
+    if (invocation->word_count < 2 || !invocation->words[0][0] || !invocation->words[1][0])
+        return cmd_usage("publish", "SOURCE and DIR are needed");
+    if (strlen(command->message) > HISTORY_MESSAGE_SIZE_MAX)
+        return cmd_usage("publish", "the message has more than %d bytes", HISTORY_MESSAGE_SIZE_MAX);
+    if (command->check && !command->check[strspn(command->check, " \t\n")])
+        return cmd_usage("publish", "the command of --check is empty");
+    if (invocation->join && command->plan.preserves)
+        return cmd_usage("publish", "a credential sets no owners, so --join excludes --preserve");
+    if (invocation->join && policy_options_are_given(&command->policy.options))
+        return cmd_usage(
+            "publish",
+            "a credential sets no policy, so --join excludes --steps, --bake and --max-failures");
+    if (!command->waits && (wait->timeout_ms || wait->group || wait->ignores_absent))
+        return cmd_usage("publish", "--timeout, --group and --ignore-absent need --wait");
+    return CMD_OK;
+}
+
+/* ---- the source ---- */
+
+static bool is_same_mount(const struct location *left, const struct location *right)
+{
+    return left->whole && right->whole && strcmp(left->whole, right->whole) == 0;
+}
+
+/* A publish into its own source would delete or copy that source. A snapshot has no location. */
+static bool overlaps(const struct location *target, const char *source)
+{
+    struct location location = {0};
+    char *real = realpath(source, NULL);
+    enum err_code code = real ? location_of_path(real, &location, &(struct err){0}) : ERR_IO;
+    bool is_nested = code == ERR_NOT_FOUND && target->path && path_below(target->path, real);
+    if (code == ERR_OK && is_same_mount(&location, target))
+        is_nested = history_scope_contains(&location.scope, target->scope.key) ||
+                    history_scope_contains(&target->scope, location.scope.key);
+    location_release(&location);
+    free(real);
+    return is_nested;
+}
+
+static enum err_code run_check(const struct publish_command *command, struct err *err)
+{
+    struct child child = {0};
+    char *script = mem_xformat("exec >&2; %s", command->check);
+    char *source = path_absolute(command->source.root);
+    char *variable = mem_xformat("CONCORDFS_SOURCE=%s", source);
+    char *argv[] = {(char *)"/bin/sh", (char *)"-c", script, NULL};
+    enum err_code code = ERR_OK;
+    if (!child_start(&child, argv, (char *[]){variable, NULL}, -1))
+        code = err_set(err, ERR_IO, "cannot run the check: %s", strerror(errno));
+    child_wait(&child);
+    if (!code && child.status)
+        code = err_set(err, ERR_INVALID, "the check has failed with status %d; nothing was changed",
+                       child.status);
+    free(script);
+    free(source);
+    free(variable);
+    return code;
+}
+
+/* The scan comes before the check, so that a later change of a checked file is noticed. */
+static enum err_code open_source(struct publish_command *command, struct err *err)
+{
+    const char *root = command->invocation.words[0];
+    command->source.root = root;
+    command->source.exclusions = &command->exclusions;
+    if (overlaps(&command->invocation.location, root))
+        return err_set(err, ERR_INVALID, "\"%s\" and \"%s\" overlap; neither may contain the other",
+                       root, command->invocation.words[1]);
+    enum err_code code = source_tree_scan(&command->source, err);
+    if (!code && command->source.file_count == 0 && !command->is_forced)
+        code = err_set(err, ERR_INVALID, "\"%s\" has no files; --force deletes all files in \"%s\"",
+                       root, command->invocation.words[1]);
+    return code || !command->check ? code : run_check(command, err);
+}
+
+/* ---- publishing ---- */
+
+static bool deletes_folder_of(const struct history_difference *difference, struct bytes parent)
+{
+    struct bytes name = bytes_skip(difference->key, parent.size + 1);
+    return difference->is_directory && !difference->after.exists && name.size &&
+           !memchr(name.data, '/', name.size);
+}
+
+/* With an empty variable, "/app/$SITE" or "build/$SITE/" names the parent of the intended folder.
+ * Such spellings are common, so they count only if a whole folder of DIR would be deleted. */
+static enum err_code confirm_names(struct publish_command *command, struct err *err)
+{
+    const struct invocation *invocation = &command->invocation;
+    const struct change_list *changes = &command->plan.changes;
+    const char *source = invocation->words[0], *target = invocation->words[1];
+    bool may_lack_name =
+        strstr(source, "//") || strstr(target, "//") || target[strlen(target) - 1] == '/';
+    size_t count = 0;
+    if (!may_lack_name || command->is_dry_run || command->is_forced)
+        return ERR_OK;
+    for (size_t i = 0; i < changes->count; i++)
+        count += deletes_folder_of(&changes->items[i].difference, invocation->location.scope.key);
+    if (count == 0)
+        return ERR_OK;
+    return ambiguity_confirm("publish", err,
+                             "this deletes %zu folder%s of \"%s\", and a name may be missing after "
+                             "a slash; if not, omit that slash or use --force",
+                             count, count == 1 ? "" : "s", target);
+}
+
+static enum err_code begin_upload(struct publish_command *command, struct err *err)
+{
+    publish_upload_free(command->upload);
+    command->upload = publish_upload_new(&command->plan);
+    return publish_limits_check(&command->plan, err);
+}
+
+/* Once the data is uploaded, the quota has been accepted, and only a new lock is a risk. */
+static enum err_code print_risks(struct publish_command *command, bool is_uploaded,
+                                 size_t *ret_count, struct err *err)
+{
+    const struct change_list *changes = &command->plan.changes;
+    struct change_list locked = {0};
+    enum err_code code = ERR_OK;
+    if (is_uploaded)
+        code = restore_risks_find_locked(&command->invocation, changes, &locked, err);
+    if (!code)
+        code = restore_risks_print(&command->invocation, is_uploaded ? &locked : changes,
+                                   HISTORY_PUBLISH, ret_count, err);
+    change_list_release(&locked);
+    return code;
+}
+
+static enum err_code attempt(struct publish_command *command, bool *ret_may_repeat, struct err *err)
+{
+    struct publish_plan *plan = &command->plan;
+    size_t risk_count = 0;
+    enum err_code code = publish_plan_make(plan, err);
+    bool is_uploaded = !code && command->upload && publish_upload_is_current(command->upload);
+    if (!code && plan->changes.count && !is_uploaded)
+        code = begin_upload(command, err);
+    if (!code)
+        code = confirm_names(command, err);
+    if (!code)
+        code = publish_policy_check(&command->invocation, &command->policy, plan,
+                                    command->wait.rolls_back, err);
+    command->wait.is_staged = command->policy.is_staged;
+    if (!code && !command->is_dry_run)
+        code = publish_wait_check(&command->wait, err);
+    if (!code && plan->changes.count && (!command->is_forced || command->is_dry_run))
+        code = print_risks(command, is_uploaded, &risk_count, err);
+    if (!code && (command->is_dry_run || plan->changes.count == 0))
+        code = source_tree_verify(&command->source, err);
+    else if (!code && risk_count)
+        code = err_set(err, ERR_INVALID, "nothing was changed; --force publishes anyway");
+    else if (!code)
+        code = publish_upload(&command->invocation, command->upload, &command->policy,
+                              bytes_of_text(command->message), &command->wait.rollback,
+                              &command->revision, err);
+    *ret_may_repeat = code == ERR_CONFLICT || code == ERR_COMPACTED;
+    return code;
+}
+
+static enum err_code publish(struct publish_command *command, struct err *err)
+{
+    bool may_repeat = true;
+    enum err_code code = ERR_OK;
+    command->plan.client = &command->invocation.client;
+    command->plan.location = &command->invocation.location;
+    command->wait.plan = &command->plan;
+    command->plan.source = &command->source;
+    for (int i = 0; i < ATTEMPTS_MAX && may_repeat; i++)
+        code = attempt(command, &may_repeat, err);
+    publish_upload_free(command->upload);
+    command->upload = NULL;
+    if (may_repeat)
+        return err_wrap(err, ERR_CONFLICT, "nothing was changed in %d attempts", ATTEMPTS_MAX);
+    return code;
+}
+
+/* ---- output ---- */
+
+/* With --data, DIR is a key, which is easily taken for a path. */
+static void warn_of_key(const struct invocation *invocation)
+{
+    const char *typed = invocation->words[1];
+    struct location as_path = {0};
+    if (typed[0] != '/')
+        invocation_warn(invocation, bytes_of_text(typed),
+                        "is a key without a leading \"/\", which a mount with the default prefix "
+                        "does not show");
+    else if (location_of_path(typed, &as_path, &(struct err){0}) == ERR_OK &&
+             !history_scope_equal(&as_path.scope, &invocation->location.scope))
+        invocation_warn(invocation, bytes_of_text(typed),
+                        "is taken as a key, not as the path in a mount; for that, omit --data");
+    location_release(&as_path);
+}
+
+static enum err_code read_source(struct patch_writer *writer, struct bytes key, struct buf *ret,
+                                 struct err *err)
+{
+    struct publish_command *command = container_of(writer, struct publish_command, writer);
+    const struct source_entry *entry = publish_plan_source(&command->plan, key);
+    return source_tree_read(&command->source, entry, 0, (size_t)entry->status.st_size, ret, err);
+}
+
+/* Prints the patches of a dry run, and in JSON the changes. */
+static enum err_code print_changes(struct publish_command *command, struct err *err)
+{
+    struct invocation *invocation = &command->invocation;
+    const struct change_list *changes = &command->plan.changes;
+    struct buf patch = {0};
+    enum err_code code = ERR_OK;
+    command->writer = (struct patch_writer){.client = &invocation->client,
+                                            .location = &invocation->location,
+                                            .read_after = read_source};
+    for (size_t i = 0; i < changes->count && !code; i++) {
+        buf_clear(&patch);
+        if (command->is_dry_run)
+            code = patch_append(&command->writer, changes->items, changes->count, i, &patch, err);
+        if (!code && invocation->is_json)
+            output_change_json(invocation, &changes->items[i], command->is_dry_run ? &patch : NULL,
+                               i == 0);
+        else if (!code)
+            output_patch(invocation, buf_bytes(&patch));
+    }
+    buf_release(&patch);
+    return code;
+}
+
+/* Appends "3 files". Folders are counted only if no file changes. */
+static void format_count(const struct change_list *changes, struct buf *ret)
+{
+    size_t files = 0;
+    for (size_t i = 0; i < changes->count; i++)
+        files += !changes->items[i].difference.is_directory;
+    size_t count = files ? files : changes->count;
+    buf_append_format(ret, "%zu %s%s", count, files || !count ? "file" : "folder",
+                      count == 1 ? "" : "s");
+}
+
+static int report(struct publish_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    kv_rev revision = command->revision ? command->revision : command->plan.revision;
+    bool is_staged = command->revision && command->policy.is_staged;
+    struct buf line = {0};
+    struct err err = {0};
+    publish_warnings_print(invocation, &command->plan);
+    if (invocation->is_json)
+        printf("{\"revision\":%" PRId64 ",\"changed\":%s,\"dry_run\":%s,\"changes\":[", revision,
+               command->revision ? "true" : "false", command->is_dry_run ? "true" : "false");
+    enum err_code code = print_changes(command, &err);
+    if (code)
+        return cmd_fail_reading("publish", code, &err);
+    if (invocation->is_json)
+        putchar(']');
+    if (!command->is_dry_run)
+        buf_append_format(&line, "revision %" PRId64 ": ", revision);
+    format_count(&command->plan.changes, &line);
+    int status = CMD_OK;
+    if (command->is_dry_run) {
+        fflush(stdout);
+        fprintf(stderr, "dry run: %.*s would change\n", (int)line.size, (const char *)line.data);
+    } else if (command->waits) {
+        buf_append(&line, BYTES_LITERAL(" changed"));
+        status = publish_wait(invocation, &command->wait, revision, command->revision != 0,
+                              buf_bytes(&line));
+    } else if (!invocation->is_json) {
+        printf("%.*s changed\n", (int)line.size, (const char *)line.data);
+    }
+    if (invocation->is_json)
+        puts(is_staged ? ",\"staged\":true}" : "}");
+    else if (is_staged && !command->waits)
+        printf("it is being staged; \"concordfs wait %" PRId64 "\" follows its rollout\n",
+               revision);
+    buf_release(&line);
+    return status;
+}
+
+static int run(struct publish_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    struct err err = {0};
+    int status = check_usage(command);
+    if (status == CMD_OK)
+        status = invocation_open(invocation, invocation->words[1]);
+    if (status == CMD_OK)
+        status = path_slips_check_key(invocation);
+    if (status != CMD_OK)
+        return status;
+    if (invocation->data)
+        warn_of_key(invocation);
+    enum err_code code = open_source(command, &err);
+    if (!code)
+        code = publish(command, &err);
+    if (code == ERR_INVALID || code == ERR_IO)
+        return cmd_fail_reading("publish", code, &err);
+    return code ? invocation_fail(invocation, code, &err) : report(command);
+}
+
+static int publish_main(void *state, struct command_line *line)
+{
+    struct publish_command *command = state;
+    (void)line;
+    command->waits |= command->wait.rolls_back;
+    int status = run(command);
+    patch_writer_release(&command->writer);
+    publish_rollback_release(&command->wait.rollback);
+    publish_plan_release(&command->plan);
+    source_tree_release(&command->source);
+    return invocation_finish(&command->invocation, status);
+}
+
+COMMAND(publish, CMD_GROUP_HISTORY, "SOURCE DIR",
+        "make a folder equal to a local one, in one revision", help, options, publish_main,
+        CMD_DEFAULTS(struct publish_command, .message = ""), CMD_OPERANDS("DIR", INT_MAX),
+        .parse = parse);

@@ -1,0 +1,260 @@
+/* concordfs rollout: sets the policies of folders, and shows and steers their rollouts. */
+#include <inttypes.h>
+
+#include "cluster/command/history/commands.h"
+#include "cluster/command/history/output.h"
+#include "cluster/command/history/path_slips.h"
+#include "cluster/command/publisher_join.h"
+#include "cluster/command/fleet/rollout_admin.h"
+#include "cluster/command/fleet/rollout_format.h"
+#include "cluster/command/fleet/policy_text.h"
+#include "cluster/command/terminal.h"
+#include "cluster/platform/clock.h"
+
+#define RESULTS_SHOWN 3
+
+static const char help[] =
+    "usage: concordfs rollout set DIR [--steps STEPS] [--bake TIME] [--max-failures N]\n"
+    "       concordfs rollout status [--join FILE] [DIR]\n"
+    "       concordfs rollout promote [--force] DIR\n"
+    "       concordfs rollout abort|unset DIR\n"
+    "\n"
+    "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
+    "fail, the cluster restores the last confirmed state. Run the command on a member.\n"
+    "\n"
+    "  set                 give DIR a policy, or change the given parts of its policy\n"
+    "  status              print the progress and the last results; without DIR, of all policies\n"
+    "  promote             skip the remaining steps: send DIR as it is to all hosts\n"
+    "  abort               fail the rollout that runs, and restore the confirmed state\n"
+    "  unset               remove the policy\n"
+    "\n" OPTIONS_HELP "\n"
+    "Examples:\n"
+    "  concordfs rollout set /cfg/nginx --steps 1,10%,100% --bake 2m\n"
+    "  concordfs rollout set /cfg/app --steps canary,25% --max-failures 2\n"
+    "  concordfs rollout status\n"
+    "\n"
+    "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy.\n";
+
+struct rollout_command {
+    struct invocation invocation;
+    struct policy_options policy;
+    bool is_forced;
+    struct buf folder;
+    struct err err;
+};
+
+static const struct option_row options[] = {
+    {OPTION_GROUP(struct rollout_command, policy, struct policy_options, policy_option_rows),
+     .actions = "set"},
+    {"force", 0, NULL, "also promote a change that has failed",
+     OPTION_FLAG(struct rollout_command, is_forced), .actions = "promote", .since = 4},
+    {OPTION_JOIN(struct rollout_command, invocation.join), .actions = "status"},
+    {OPTION_JSON(struct rollout_command, invocation.is_json)},
+    OPTION_DATA(struct rollout_command, invocation.data,
+                "use the member of this data folder; the argument DIR is then a key"),
+    {0},
+};
+
+/* ---- output ---- */
+
+static void print_text(struct buf *text)
+{
+    terminal_write(stdout, buf_bytes(text), TERMINAL_TEXT);
+    buf_release(text);
+}
+
+static void print_json(struct invocation *invocation, const struct rollout_view *view,
+                       const char *after)
+{
+    struct buf json = {0};
+    rollout_format_json(view, bytes_of_text(rollout_path(invocation, view->folder)),
+                        clock_wall_ns(clock_system()), &json);
+    output_json(&json);
+    (void)fputs(after, stdout);
+}
+
+static void print_policy(struct invocation *invocation, const struct rollout_view *view)
+{
+    struct buf text = {0};
+    terminal_escape(bytes_of_text(rollout_path(invocation, view->folder)), TERMINAL_NAME, &text);
+    buf_append_format(&text, ": %s", view->record.state == ROLLOUT_ENDED ? "no policy" : "");
+    if (view->record.state != ROLLOUT_ENDED)
+        policy_format(&view->record.policy, &text);
+    buf_append_u8(&text, '\n');
+    print_text(&text);
+}
+
+static void print_status(struct invocation *invocation, const struct rollout_view *view)
+{
+    const struct rollout_record *record = &view->record;
+    char time[LOCAL_TIME_SIZE];
+    struct buf text = {0};
+    print_policy(invocation, view);
+    if (record->state != ROLLOUT_ENDED)
+        rollout_format_state(view, clock_wall_ns(clock_system()), &text);
+    for (size_t i = 0; i < record->result_count && i < RESULTS_SHOWN; i++) {
+        buf_append_format(&text, "%s  ", local_time_format(record->results[i].time, time));
+        rollout_format_result(&record->results[i], &text);
+        buf_append_u8(&text, '\n');
+    }
+    print_text(&text);
+}
+
+/* Prints the results that the order has added, and what is left. */
+static void print_order(struct invocation *invocation, const struct rollout_order *order)
+{
+    const struct rollout_record *before = &order->before.record, *after = &order->after.record;
+    uint64_t count = after->confirmed_total + after->failed_total - before->confirmed_total -
+                     before->failed_total;
+    struct buf text = {0};
+    for (size_t i = count < after->result_count ? count : after->result_count; i-- > 0;) {
+        rollout_format_result(&after->results[i], &text);
+        buf_append_u8(&text, '\n');
+    }
+    if (!order->was_needed)
+        buf_append_format(&text, "nothing to %s: ",
+                          order->request == ROLLOUT_REQUEST_ABORT ? "abort" : "promote");
+    if (after->state != ROLLOUT_ENDED && (!count || rollout_view_base(&order->after)))
+        rollout_format_state(&order->after, clock_wall_ns(clock_system()), &text);
+    print_text(&text);
+    if (order->request == ROLLOUT_REQUEST_UNSET)
+        terminal_print_line(stdout, "removed the policy of \"%s\"", invocation_path(invocation));
+}
+
+/* ---- actions ---- */
+
+static int set(struct rollout_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    struct bytes folder = buf_bytes(&command->folder);
+    struct rollout_view view;
+    enum err_code code = rollout_check(invocation, folder, &command->policy, &command->err);
+    if (!code)
+        code = rollout_set(invocation, folder, &command->policy, &view, &command->err);
+    if (code)
+        return invocation_fail(invocation, code, &command->err);
+    if (invocation->is_json)
+        print_json(invocation, &view, "\n");
+    else
+        print_policy(invocation, &view);
+    return CMD_OK;
+}
+
+static enum err_code print_folder(struct rollout_command *command, struct bytes folder,
+                                  size_t *count)
+{
+    struct invocation *invocation = &command->invocation;
+    struct rollout_view view;
+    enum err_code code = rollout_view_read(&invocation->client, folder, &view, &command->err);
+    if (code || !view.mod_revision)
+        return code;
+    if ((*count)++)
+        putchar(invocation->is_json ? ',' : '\n');
+    if (invocation->is_json)
+        print_json(invocation, &view, "");
+    else
+        print_status(invocation, &view);
+    return ERR_OK;
+}
+
+/* A folder without a policy may still have the results of an earlier one. */
+static int status(struct rollout_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    struct bytes folder = invocation->word_count ? buf_bytes(&command->folder) : BYTES_EMPTY;
+    struct rollout_list list = {0};
+    size_t count = 0;
+    enum err_code code = rollout_list_read(&invocation->client, &list, &command->err);
+    if (code)
+        return cmd_fail_reading("rollout", code, &command->err);
+    bool is_missing = invocation->word_count && !rollout_list_find(&list, folder);
+    (void)fputs(invocation->is_json ? "[" : "", stdout);
+    for (size_t i = 0; i < list.count && !code; i++)
+        if (rollout_overlaps(list.folders[i], folder))
+            code = print_folder(command, list.folders[i], &count);
+    if (is_missing)
+        code = print_folder(command, folder, &count);
+    rollout_list_release(&list);
+    if (code)
+        return cmd_fail_reading("rollout", code, &command->err);
+    if (invocation->is_json)
+        puts("]");
+    else if (!count && is_missing)
+        print_policy(invocation,
+                     &(struct rollout_view){.folder = folder, .record.state = ROLLOUT_ENDED});
+    else if (!count)
+        puts("no folder has a policy");
+    return is_missing ? CMD_NOT_FOUND : CMD_OK;
+}
+
+static int submit(struct rollout_command *command, enum rollout_request request)
+{
+    struct invocation *invocation = &command->invocation;
+    struct rollout_order order = {.request = request, .may_promote = command->is_forced};
+    enum err_code code =
+        rollout_submit(invocation, buf_bytes(&command->folder), &order, &command->err);
+    if (code)
+        return invocation_fail(invocation, code, &command->err);
+    if (invocation->is_json)
+        print_json(invocation, &order.after, "\n");
+    else
+        print_order(invocation, &order);
+    const struct rollout_record *after = &order.after.record;
+    if (request != ROLLOUT_REQUEST_ABORT || !order.was_needed ||
+        !rollout_unconfirmed_failure(after))
+        return CMD_OK;
+    (void)fflush(stdout);
+    terminal_print_line(stderr,
+                        "concordfs rollout: nothing was undone; a second abort undoes all changes "
+                        "after revision %" PRId64 ", which \"concordfs log\" shows",
+                        after->base);
+    return CMD_FAILED;
+}
+
+static const struct action {
+    const char *name;
+    int (*run)(struct rollout_command *command); /* NULL: it submits request */
+    enum rollout_request request;
+} actions[] = {
+    {"set", .run = set},
+    {"status", .run = status},
+    {"promote", .request = ROLLOUT_REQUEST_PROMOTE},
+    {"abort", .request = ROLLOUT_REQUEST_ABORT},
+    {"unset", .request = ROLLOUT_REQUEST_UNSET},
+};
+
+static int run(struct rollout_command *command, const struct action *action)
+{
+    struct invocation *invocation = &command->invocation;
+    if (invocation->word_count > 1)
+        return cmd_usage("rollout", "too many arguments");
+    if (invocation->word_count ? !invocation->words[0][0] : action->run != status)
+        return cmd_usage("rollout", "DIR is missing");
+    int result = invocation->word_count ? invocation_open(invocation, invocation->words[0])
+                                        : invocation_open_anywhere(invocation);
+    if (result == CMD_OK && action->run == set)
+        result = path_slips_check_key(invocation);
+    if (result != CMD_OK)
+        return result;
+    /* This refuses a client mount, in whose copy every policy would seem to be absent. */
+    enum err_code code = client_read_level(&invocation->client, &(unsigned){0}, &command->err);
+    bool reads_backup = code == ERR_READ_ONLY && action->run == status;
+    if (code && !reads_backup)
+        return cmd_fail_reading("rollout", code, &command->err);
+    rollout_folder_of_scope(&invocation->location.scope, &command->folder);
+    return action->run ? action->run(command) : submit(command, action->request);
+}
+
+static int rollout_main(void *state, struct command_line *line)
+{
+    struct rollout_command *command = state;
+    int result = line->action < 0 ? cmd_usage("rollout", "an action is missing")
+                                  : run(command, &actions[line->action]);
+    buf_release(&command->folder);
+    return invocation_finish(&command->invocation, result);
+}
+
+COMMAND(rollout, CMD_GROUP_HISTORY, "set|status|abort|.. [DIR]",
+        "send the changes of a folder to its hosts in steps", help, options, rollout_main,
+        CMD_STATE(struct rollout_command), CMD_ACTIONS(actions), CMD_OPERANDS("DIR", INT_MAX),
+        .parse = invocation_parse);

@@ -1,0 +1,175 @@
+#include "cluster/command/fleet/host_list.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/command/cmd.h"
+#include "cluster/command/revision_argument.h"
+#include "cluster/command/survey_format.h"
+
+#define LAG_CHANGES_MAX 100
+#define ID_DIGITS 12
+
+enum column {
+    NAME,
+    ID,
+    GROUP,
+    STATE,
+    REVISION,
+    LAG,
+    RELEASE,
+    RESULT,
+    SEEN,
+    MEMBER,
+    ADDRESS, /* from here to NOTE, only in the long form */
+    INVITATION,
+    ENROLLED,
+    MOUNTPOINT,
+    NOTE,
+    COLUMNS
+};
+
+static void format_lag(const struct survey *survey, const struct survey_host *host, struct buf *ret)
+{
+    struct survey_lag lag = survey_lag_of(survey, host);
+    if (lag.changes)
+        survey_format_age(lag.seconds, ret);
+    else if (lag.is_known)
+        buf_append_u8(ret, '0');
+}
+
+static void format_seen(const struct survey *survey, const struct survey_host *host,
+                        struct buf *ret)
+{
+    kv_time seen = survey_last_seen(survey, host);
+    if (host->presence.is_connected)
+        buf_append_format(ret, "now");
+    else if (seen)
+        survey_format_age((survey->polled - seen) / NS_PER_S, ret);
+}
+
+static void format_report(const struct host_report *report, struct buf *row)
+{
+    const struct hook_status *result = host_report_result(report);
+    if (report->cluster_id)
+        buf_append_format(&row[REVISION], "%" PRId64, report->revision);
+    survey_format_name(report->version, &row[RELEASE]);
+    if (result->is_running)
+        buf_append_format(&row[RESULT], "running");
+    else if (result->outcome == HOOK_FAILED)
+        buf_append_format(&row[RESULT], "exit=%d", result->exit_status);
+    else if (result->outcome == HOOK_SUCCEEDED)
+        buf_append_format(&row[RESULT], "ok");
+}
+
+static void format_origin(const struct survey_host *host, struct buf *row)
+{
+    char time[SURVEY_TIME_SIZE];
+    if (host->member_id)
+        return;
+    survey_format_name(survey_address_of(host), &row[ADDRESS]);
+    buf_append_format(&row[INVITATION], "%016" PRIx64, host->record.invitation);
+    buf_append_format(&row[ENROLLED], "%s", survey_format_time(host->record.enrolled, time));
+    survey_format_name(host->record.mountpoint, &row[MOUNTPOINT]);
+}
+
+static void format_row(const struct survey *survey, const struct survey_host *host, struct buf *row)
+{
+    char id[MEMBER_KEY_TEXT_SIZE];
+    survey_format_id(host, id);
+    survey_format_name(host->record.name, &row[NAME]);
+    buf_append_format(&row[ID], "%.*s", ID_DIGITS, id);
+    survey_format_name(host->record.group, &row[GROUP]);
+    buf_append_format(&row[STATE], "%s", standing_name(host->standing));
+    format_lag(survey, host, &row[LAG]);
+    format_seen(survey, host, &row[SEEN]);
+    if (host->presence.entry)
+        format_report(&host->presence.entry->report, row);
+    if (host->presence.member)
+        survey_format_name(host->presence.member->name, &row[MEMBER]);
+    format_origin(host, row);
+    survey_format_reason(host, &row[NOTE]);
+}
+
+/* Releases the cells. An empty one is "-", so that every row has the same fields. */
+static void format_cells(struct buf *cells, size_t count, bool is_long, struct buf *ret)
+{
+    size_t widths[COLUMNS] = {0};
+    for (size_t i = 0; i < count; i++) {
+        if (!cells[i].size)
+            buf_append_u8(&cells[i], '-');
+        if (cells[i].size > widths[i % COLUMNS])
+            widths[i % COLUMNS] = cells[i].size;
+    }
+    for (size_t i = 0; i < count; i++) {
+        bool is_shown = is_long || i % COLUMNS < ADDRESS || i % COLUMNS == NOTE;
+        if (is_shown)
+            buf_append(ret, buf_bytes(&cells[i]));
+        if (i % COLUMNS == NOTE)
+            buf_append_u8(ret, '\n');
+        else if (is_shown)
+            buf_append_format(ret, "%*s", (int)(widths[i % COLUMNS] - cells[i].size + 2), "");
+        buf_release(&cells[i]);
+    }
+}
+
+static void format_table(const struct survey *survey, bool is_long, struct buf *ret)
+{
+    static const char *const titles[COLUMNS] = {
+        "NAME", "ID",     "GROUP",   "STATE",      "REVISION", "LAG",        "VERSION", "RESULT",
+        "SEEN", "MEMBER", "ADDRESS", "INVITATION", "ENROLLED", "MOUNTPOINT", "PROBLEM"};
+    size_t count = (survey->host_count + 1) * COLUMNS;
+    struct buf *cells = mem_xzalloc(count * sizeof *cells);
+    for (size_t i = 0; i < COLUMNS; i++)
+        buf_assign(&cells[i], bytes_of_text(titles[i]));
+    for (size_t i = 0; i < survey->host_count; i++)
+        format_row(survey, &survey->hosts[i], &cells[(i + 1) * COLUMNS]);
+    format_cells(cells, count, is_long, ret);
+    free(cells);
+}
+
+static void print_hosts(const struct survey *survey, const struct host_list_options *options)
+{
+    struct buf text = {0}, warnings = {0};
+    if (options->is_json) {
+        buf_append_format(&text, "{\"revision\":%" PRId64 ",", survey->options.revision);
+        survey_format_json_fields(survey, &text);
+        buf_append_format(&text, "}\n");
+    } else {
+        format_table(survey, options->is_long, &text);
+        survey_format_silent_members(survey, &warnings);
+    }
+    (void)fwrite(text.data, 1, text.size, stdout);
+    (void)fflush(stdout);
+    if (warnings.size)
+        (void)fwrite(warnings.data, 1, warnings.size, stderr);
+    buf_release(&text);
+    buf_release(&warnings);
+}
+
+static void keep_invited(struct survey *survey, uint64_t invitation)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < survey->host_count; i++)
+        if (survey->hosts[i].record.invitation == invitation)
+            survey->hosts[count++] = survey->hosts[i];
+    survey->host_count = count;
+}
+
+int host_list(struct client *client, const struct host_list_options *options)
+{
+    struct survey_options wanted = {.group = options->group, .change_limit = LAG_CHANGES_MAX};
+    struct survey *survey;
+    struct err err = {0};
+    enum err_code code = survey_open(&survey, client, &wanted, &err);
+    if (!code)
+        code = survey_complete(survey, &err);
+    if (!code) {
+        if (options->invitation)
+            keep_invited(survey, options->invitation);
+        survey_sort(survey);
+        print_hosts(survey, options);
+    }
+    survey_free(survey);
+    return code ? cmd_fail_history("host", code, &err) : CMD_OK;
+}

@@ -1,0 +1,11 @@
+/* The commands of "concordfs host" that act on a mount of this host. dir is a folder of the mount,
+ * its data folder, or NULL as in client_find. They return the exit status. */
+#ifndef CLUSTER_COMMAND_FLEET_HOST_LOCAL_H
+#define CLUSTER_COMMAND_FLEET_HOST_LOCAL_H
+
+/* Lets a client mount replace its copy with the present state of its source. */
+int host_adopt_mount(const char *dir);
+/* Runs a mount's --on-change command again, if it has failed. */
+int host_retry_mount(const char *dir);
+
+#endif

@@ -1,0 +1,28 @@
+# fleet: the commands host, wait, publish and rollout
+libcluster_a_SOURCES += \
+	cluster/command/fleet/cmd_host.c cluster/command/fleet/cmd_host.h \
+	cluster/command/fleet/cmd_host_forget.c \
+	cluster/command/fleet/cmd_host_invite.c \
+	cluster/command/fleet/cmd_host_retry.c \
+	cluster/command/fleet/cmd_host_revoke.c \
+	cluster/command/fleet/cmd_host_trust.c \
+	cluster/command/fleet/cmd_publish.c \
+	cluster/command/fleet/cmd_rollout.c \
+	cluster/command/fleet/cmd_wait.c \
+	cluster/command/fleet/host_list.c cluster/command/fleet/host_list.h \
+	cluster/command/fleet/host_local.c cluster/command/fleet/host_local.h \
+	cluster/command/fleet/host_publishers.c cluster/command/fleet/host_publishers.h \
+	cluster/command/fleet/host_wait.c cluster/command/fleet/host_wait.h \
+	cluster/command/fleet/policy_text.c cluster/command/fleet/policy_text.h \
+	cluster/command/fleet/publish_limits.c cluster/command/fleet/publish_limits.h \
+	cluster/command/fleet/publish_plan.c cluster/command/fleet/publish_plan.h \
+	cluster/command/fleet/publish_policy.c cluster/command/fleet/publish_policy.h \
+	cluster/command/fleet/publish_rollback.c cluster/command/fleet/publish_rollback.h \
+	cluster/command/fleet/publish_successors.c cluster/command/fleet/publish_successors.h \
+	cluster/command/fleet/publish_upload.c cluster/command/fleet/publish_upload.h \
+	cluster/command/fleet/publish_wait.c cluster/command/fleet/publish_wait.h \
+	cluster/command/fleet/publish_warnings.c cluster/command/fleet/publish_warnings.h \
+	cluster/command/fleet/rollout_admin.c cluster/command/fleet/rollout_admin.h \
+	cluster/command/fleet/rollout_follow.c cluster/command/fleet/rollout_follow.h \
+	cluster/command/fleet/rollout_format.c cluster/command/fleet/rollout_format.h \
+	cluster/command/fleet/source_tree.c cluster/command/fleet/source_tree.h

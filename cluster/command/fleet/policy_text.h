@@ -1,0 +1,22 @@
+/* Policies as people type and read them. Pure. */
+#ifndef CLUSTER_COMMAND_FLEET_POLICY_TEXT_H
+#define CLUSTER_COMMAND_FLEET_POLICY_TEXT_H
+
+#include "proto/rollout.h"
+
+/* Replaces the steps of policy by those of text, such as "canary, 5, 10%". Commas and blanks
+ * separate them. A last step of 100% is added if it is missing, and may be written "all".
+ * INVALID: policy is unchanged. */
+enum err_code policy_parse_steps(struct bytes text, struct rollout_policy *policy,
+                                 struct err *err) MUST_USE;
+
+/* Appends "canary", "5" or "10%". */
+void policy_format_step(const struct rollout_step *step, struct buf *ret);
+/* Appends "1,10%,100%". */
+void policy_format_steps(const struct rollout_policy *policy, struct buf *ret);
+/* Appends an exact duration such as "1m30s". */
+void policy_format_time(int64_t ms, struct buf *ret);
+/* Appends "steps 1,10%,100%, bake 2m, max failures 0". */
+void policy_format(const struct rollout_policy *policy, struct buf *ret);
+
+#endif

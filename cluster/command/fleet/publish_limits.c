@@ -1,0 +1,75 @@
+#include "cluster/command/fleet/publish_limits.h"
+
+#include <inttypes.h>
+
+#include "cluster/command/fleet/publish_upload.h"
+#include "mvcc/history/plan.h"
+#include "proto/status_report.h"
+
+/* Returns the number of that name in report, which may be NULL, or else unknown. */
+static uint64_t number_of(const struct status_report *report, const char *name, uint64_t unknown)
+{
+    for (const struct status_field *field = report ? report->fields : NULL; field;
+         field = field->next)
+        if (bytes_equal(field->name, bytes_of_text(name)))
+            return field->number;
+    return unknown;
+}
+
+static enum err_code check_settings(const struct publish_plan *plan,
+                                    const struct publish_size *size,
+                                    const struct status_report *report, struct err *err)
+{
+    uint64_t file_size_max = number_of(report, "max_file_size", FILE_SIZE_LIMIT);
+    struct history_source limits = {
+        .settings = {.rename_keys_max = number_of(report, "rename_keys", UINT64_MAX),
+                     .rename_bytes_max = number_of(report, "rename_bytes", UINT64_MAX)},
+        .err = err};
+    if (size->largest && size->largest->after.size > file_size_max)
+        return err_set(err, ERR_TOO_BIG,
+                       "\"%s\" has %" PRIu64
+                       " bytes, more than the setting max_file_size, %" PRIu64,
+                       publish_plan_source(plan, size->largest->key)->path,
+                       size->largest->after.size, file_size_max);
+    if (plan->changes.count > limits.settings.rename_keys_max)
+        return plan_too_many_keys(&limits);
+    return plan_check_bytes(&limits, size->change_bytes);
+}
+
+/* Returns what the disk can take if all history is deleted. */
+static uint64_t disk_room(const struct status_report *report, uint64_t quota_room)
+{
+    if (!number_of(report, "disk_total", 0))
+        return UINT64_MAX;
+    uint64_t limit = number_of(report, "quota_limit", 0);
+    uint64_t reach = number_of(report, "quota_used", 0) + quota_room;
+    return number_of(report, "disk_free", 0) + (reach > limit ? reach - limit : 0);
+}
+
+static enum err_code check_space(const struct publish_size *size,
+                                 const struct status_report *report, struct err *err)
+{
+    uint64_t in_quota =
+        number_of(report, "quota_available", number_of(report, "quota_limit", UINT64_MAX));
+    uint64_t on_disk = disk_room(report, in_quota);
+    /* A large upload would raise the alarm, and be refused before its end. */
+    if (size->quota_bytes > FILE_SIZE_WHOLE && on_disk > SPACE_LOW)
+        on_disk -= SPACE_LOW;
+    uint64_t room = on_disk < in_quota ? on_disk : in_quota;
+    if (size->quota_bytes <= room)
+        return ERR_OK;
+    return err_set(err, ERR_NO_SPACE,
+                   "database space exceeded: this needs %" PRIu64 " bytes, and the %s has %" PRIu64,
+                   size->quota_bytes, on_disk < in_quota ? "disk" : "quota", room);
+}
+
+enum err_code publish_limits_check(const struct publish_plan *plan, struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_STATUS};
+    struct publish_size size = publish_upload_measure(plan);
+    enum err_code code = client_call(plan->client, &request, &response, err);
+    if (!code)
+        code = check_settings(plan, &size, response.report, err);
+    return code ? code : check_space(&size, response.report, err);
+}

@@ -1,0 +1,589 @@
+#include "cluster/command/fleet/publish_plan.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "proto/acl.h"
+#include "proto/layout.h"
+#include "proto/base/check.h"
+#include "proto/pieces.h"
+#include "proto/xattr.h"
+
+struct source_key {
+    struct bytes key;
+    bool is_directory;
+    const struct source_entry *entry;
+};
+
+struct key_list {
+    struct bytes *keys; /* sorted */
+    size_t count;
+};
+
+struct planner {
+    struct publish_plan *plan;
+    struct err *err;
+    struct exclusions_top top;
+    struct buf base;            /* the folder's path in the mount: empty, or with a final '/' */
+    struct change_list current; /* the cluster's files and folders, as created from nothing */
+    struct key_list all, excluded;
+    struct meta owner; /* of new files */
+    struct meta above; /* of the folder that contains a new location; else zero */
+    const struct meta *
+        *folders; /* for each folder of the source, what its new entries inherit from */
+    struct buf path, local, remote;
+};
+
+/* ---- names ---- */
+
+struct exclusions_top publish_plan_top(const struct publish_plan *plan)
+{
+    const struct location *location = plan->location;
+    struct history_scope scope = location->scope;
+    bool is_absolute = scope.kind == HISTORY_TREE && (!scope.key.size || scope.key.data[0] == '/');
+    const char *prefix = location->prefix ? location->prefix : is_absolute ? "/" : "";
+    return (struct exclusions_top){scope, bytes_of_text(prefix)};
+}
+
+static bool is_own_value(const struct source_entry *entry)
+{
+    const char *slash = strrchr(entry->path, '/');
+    return !S_ISDIR(entry->status.st_mode) &&
+           strcmp(slash ? slash + 1 : entry->path, LAYOUT_OWN_VALUE) == 0;
+}
+
+/* A name is accepted only if the mount shows its key under that name. */
+static enum err_code find_key(struct planner *planner, const struct source_entry *entry,
+                              struct source_key *ret)
+{
+    struct publish_plan *plan = planner->plan;
+    struct bytes path = bytes_of_text(entry->path);
+    *ret = (struct source_key){plan->location->scope.key, S_ISDIR(entry->status.st_mode), entry};
+    if (path.size == 0)
+        return ERR_OK;
+    buf_assign(&planner->local, buf_bytes(&planner->base));
+    buf_append(&planner->local, path);
+    buf_clear(&planner->remote);
+    bool has_key =
+        layout_key_of_path(planner->top.prefix, buf_bytes(&planner->local), &planner->remote);
+    ret->key = arena_copy(&plan->arena, buf_bytes(&planner->remote));
+    if (has_key && ret->key.size && history_scope_contains(&plan->location->scope, ret->key) &&
+        (is_own_value(entry) ||
+         bytes_equal(exclusions_path_of_key(&planner->top, ret->key, &planner->path), path)))
+        return ERR_OK;
+    return err_set(planner->err, ERR_INVALID,
+                   "\"%s\" is a reserved name in a mount; rename it, or --exclude it", entry->path);
+}
+
+static int by_key(const void *left, const void *right)
+{
+    const struct source_key *a = left, *b = right;
+    int order = bytes_compare(a->key, b->key);
+    return order ? order : a->is_directory - b->is_directory;
+}
+
+static enum err_code find_keys(struct planner *planner)
+{
+    struct publish_plan *plan = planner->plan;
+    size_t count = plan->source->count;
+    enum err_code code = ERR_OK;
+    plan->keys = ARENA_NEW_ARRAY(&plan->arena, struct source_key, count);
+    for (size_t i = 0; i < count && !code; i++)
+        code = find_key(planner, &plan->source->entries[i], &plan->keys[i]);
+    if (!code)
+        qsort(plan->keys, count, sizeof *plan->keys, by_key);
+    return code;
+}
+
+static const struct source_key *find_source(const struct publish_plan *plan, struct bytes key,
+                                            bool is_directory)
+{
+    struct source_key wanted = {.key = key, .is_directory = is_directory};
+    return bsearch(&wanted, plan->keys, plan->source->count, sizeof wanted, by_key);
+}
+
+const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key)
+{
+    const struct source_key *found = find_source(plan, key, false);
+    CHECK(found);
+    return found->entry;
+}
+
+/* ---- the cluster's folder ---- */
+
+static bool has_key_below(const struct key_list *list, struct bytes folder)
+{
+    struct buf prefix = {0};
+    size_t low = 0, high = list->count;
+    buf_append(&prefix, folder);
+    buf_append_u8(&prefix, '/');
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (bytes_compare(list->keys[middle], buf_bytes(&prefix)) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    bool is_found = low < list->count && bytes_starts_with(list->keys[low], buf_bytes(&prefix));
+    buf_release(&prefix);
+    return is_found;
+}
+
+static bool matches_exclusions(const struct publish_plan *plan,
+                               const struct history_difference *found)
+{
+    struct exclusions_top top = publish_plan_top(plan);
+    return exclusions_match(plan->source->exclusions, &top, found);
+}
+
+bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found)
+{
+    return history_ends_with_lease(found) || matches_exclusions(plan, found);
+}
+
+bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix)
+{
+    struct history_scope mounted = history_scope_of_directory(prefix);
+    for (size_t i = 0; i < plan->changes.count; i++)
+        if (history_scope_contains(&mounted, plan->changes.items[i].difference.key))
+            return true;
+    return plan->changes.count == 0;
+}
+
+static enum err_code list_current(struct planner *planner)
+{
+    struct publish_plan *plan = planner->plan;
+    struct comparison listing = {.scope = plan->location->scope};
+    enum err_code code = ERR_OK;
+    while (!code && !listing.is_done)
+        code = reader_compare_page(plan->client, &listing, &planner->current, planner->err);
+    plan->revision = listing.after;
+    comparison_release(&listing);
+    planner->all.keys = ARENA_NEW_ARRAY(&plan->arena, struct bytes, planner->current.count + 1);
+    planner->excluded.keys =
+        ARENA_NEW_ARRAY(&plan->arena, struct bytes, planner->current.count + 1);
+    for (size_t i = 0; i < planner->current.count; i++) {
+        const struct history_difference *found = &planner->current.items[i].difference;
+        planner->all.keys[planner->all.count++] = found->key;
+        if (publish_plan_excludes(planner->plan, found))
+            planner->excluded.keys[planner->excluded.count++] = found->key;
+    }
+    return code;
+}
+
+/* Replaces planner->remote by the stored value of key, which is file or one of its pieces. */
+static enum err_code read_stored(struct planner *planner, struct bytes file, struct bytes key,
+                                 bool *ret_is_list)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = key,
+                                               .revision = planner->plan->revision,
+                                               .serializable = true,
+                                               .want_lists = true},
+                                     .subject = file};
+    enum err_code code = client_call(planner->plan->client, &request, &response, planner->err);
+    bool is_found = !code && response.result.range.count;
+    buf_assign(&planner->remote, is_found ? response.result.range.items[0].value : BYTES_EMPTY);
+    *ret_is_list = is_found && response.result.range.items[0].is_in_pieces;
+    return code;
+}
+
+/* Reads the record of the folder that contains the location. A publishing credential cannot read
+ * the folder above its prefix, so the prefix's own folder inherits nothing. */
+static enum err_code read_folder_above(struct planner *planner)
+{
+    struct bytes key = planner->plan->location->scope.key;
+    const uint8_t *slash = memrchr(key.data, '/', key.size);
+    if (!slash)
+        return ERR_OK;
+    buf_clear(&planner->local);
+    meta_directory_key(&planner->local, bytes_of(key.data, (size_t)(slash - key.data)));
+    enum err_code code =
+        read_stored(planner, BYTES_EMPTY, buf_bytes(&planner->local), &(bool){false});
+    struct arena *arena = &planner->plan->arena;
+    if (meta_decode(arena_copy(arena, buf_bytes(&planner->remote)), arena, &planner->above))
+        planner->above = (struct meta){0};
+    return code == ERR_DENIED && planner->plan->client->publisher ? ERR_OK : code;
+}
+
+/* Checks that the location is a folder or missing, and finds the owner of new files. */
+static enum err_code inspect_folder(struct planner *planner)
+{
+    struct bytes key = planner->plan->location->scope.key;
+    bool is_file = planner->plan->location->scope.kind == HISTORY_FILE;
+    bool is_folder = !is_file && (planner->base.size == 0 || has_key_below(&planner->all, key));
+    for (size_t i = 0; i < planner->all.count && bytes_equal(planner->all.keys[i], key); i++) {
+        const struct history_difference *found = &planner->current.items[i].difference;
+        is_folder |= found->is_directory;
+        is_file |= !found->is_directory;
+        if (found->is_directory)
+            planner->owner = found->after.meta;
+    }
+    if (!is_folder && !planner->plan->client->publisher)
+        planner->owner = (struct meta){.has_owner = true, .uid = geteuid(), .gid = getegid()};
+    if (is_folder)
+        return ERR_OK;
+    if (!is_file)
+        return read_folder_above(planner);
+    buf_clear(&planner->path);
+    location_append_path(planner->plan->location, key, &planner->path);
+    return err_set(planner->err, ERR_INVALID, "\"%.*s\" is not a folder", (int)planner->path.size,
+                   (const char *)planner->path.data);
+}
+
+/* ---- content ---- */
+
+static bool is_zero(struct bytes data)
+{
+    return !data.size || (!data.data[0] && memcmp(data.data, data.data + 1, data.size - 1) == 0);
+}
+
+/* Compares an extent with the source's bytes at offset. planner->remote has its piece. */
+static enum err_code compare_extent(struct planner *planner, const struct source_entry *entry,
+                                    uint64_t offset, struct piece_extent extent, bool *ret_is_equal)
+{
+    enum err_code code = ERR_OK;
+    for (uint64_t done = 0; done < extent.size && !code && *ret_is_equal; done += PIECE_SIZE) {
+        size_t size = extent.size - done < PIECE_SIZE ? extent.size - done : PIECE_SIZE;
+        code = source_tree_read(planner->plan->source, entry, offset + done, size, &planner->local,
+                                planner->err);
+        struct bytes local = buf_bytes(&planner->local);
+        struct bytes stored = bytes_skip(buf_bytes(&planner->remote), extent.offset + done);
+        *ret_is_equal = !code && (extent.id ? bytes_starts_with(stored, local) : is_zero(local));
+    }
+    return code;
+}
+
+static enum err_code compare_pieces(struct planner *planner, const struct source_entry *entry,
+                                    struct bytes key, bool *ret_is_equal)
+{
+    struct arena arena = {0};
+    struct piece_cursor cursor = {.list =
+                                      cursor_of(arena_copy(&arena, buf_bytes(&planner->remote)))};
+    struct piece_extent extent;
+    uint64_t loaded_id = 0;
+    enum err_code code = ERR_OK;
+    while (!code && *ret_is_equal && piece_cursor_next(&cursor, &extent)) {
+        if (extent.id && extent.id != loaded_id) {
+            loaded_id = extent.id;
+            code = read_stored(planner, key, piece_key(extent.id, &arena), &(bool){false});
+        }
+        if (!code)
+            code = compare_extent(planner, entry, cursor.end - extent.size, extent, ret_is_equal);
+    }
+    arena_release(&arena);
+    return code;
+}
+
+static enum err_code compare_content(struct planner *planner, const struct source_entry *entry,
+                                     struct history_difference *difference)
+{
+    uint64_t size = difference->after.size;
+    bool is_equal = difference->before.size == size, is_list = false;
+    enum err_code code = ERR_OK;
+    if (is_equal && size)
+        code = read_stored(planner, difference->key, difference->key, &is_list);
+    if (!code && is_list) {
+        code = compare_pieces(planner, entry, difference->key, &is_equal);
+    } else if (!code && is_equal && size) {
+        code =
+            source_tree_read(planner->plan->source, entry, 0, size, &planner->local, planner->err);
+        is_equal = bytes_equal(buf_bytes(&planner->local), buf_bytes(&planner->remote));
+    }
+    difference->aspects |= is_equal ? 0 : HISTORY_CONTENT;
+    return code;
+}
+
+/* ---- attributes ---- */
+
+static enum meta_type type_of(const struct source_entry *entry)
+{
+    mode_t mode = entry->status.st_mode;
+    return S_ISDIR(mode) ? META_DIRECTORY : S_ISLNK(mode) ? META_SYMLINK : META_FILE;
+}
+
+static enum err_code copy_attributes(struct planner *planner, const struct source_entry *entry,
+                                     struct meta *ret)
+{
+    const struct stat *status = &entry->status;
+    if (ret->type != META_SYMLINK) {
+        ret->has_mode = true;
+        ret->mode = status->st_mode & 07777;
+    }
+    ret->has_owner = true;
+    ret->uid = status->st_uid;
+    ret->gid = status->st_gid;
+    ret->has_mtime = ret->type != META_DIRECTORY;
+    ret->mtime = layout_time(status->st_mtim);
+    return source_tree_read_xattrs(planner->plan->source, entry, &planner->plan->arena, ret,
+                                   planner->err);
+}
+
+static void inherit_group(const struct meta *folder, struct meta *meta)
+{
+    /* A record has both ids or none, so a folder and its entry must agree in that. */
+    if (!meta->has_owner || !folder->has_owner)
+        meta->uid = folder->uid;
+    meta->has_owner = folder->has_owner;
+    meta->gid = folder->gid;
+    if (meta->type == META_DIRECTORY)
+        meta->mode |= S_ISGID;
+}
+
+static struct meta new_attributes(const struct planner *planner, const struct source_entry *entry)
+{
+    const struct meta *folder = entry->path[0] ? planner->folders[entry->parent] : &planner->above;
+    struct bytes acl = xattr_get(folder, ACL_DEFAULT);
+    enum meta_type type = type_of(entry);
+    mode_t mask = type == META_DIRECTORY ? 07777 : type == META_FILE ? 0777 : 0;
+    if (planner->plan->client->publisher)
+        mask &= ~(mode_t)(S_ISUID | S_ISGID);
+    struct meta meta = {.type = type,
+                        .has_mode = type != META_SYMLINK,
+                        .mode = entry->status.st_mode & mask,
+                        .has_owner = planner->owner.has_owner,
+                        .uid = planner->owner.uid,
+                        .gid = planner->owner.gid};
+    if (folder->has_mode && (folder->mode & S_ISGID))
+        inherit_group(folder, &meta);
+    if (acl.size && type != META_SYMLINK) {
+        meta.mode &= acl_mode(acl, 07777);
+        acl_inherit(acl, &planner->plan->arena, &meta);
+    }
+    return meta;
+}
+
+static int by_found_key(const void *wanted, const void *change)
+{
+    const struct history_difference *found = &((const struct file_change *)change)->difference;
+    return by_key(wanted,
+                  &(struct source_key){.key = found->key, .is_directory = found->is_directory});
+}
+
+/* Returns true if the cluster has the folder of source even without a record. */
+static bool exists_implicitly(const struct planner *planner, const struct source_key *source)
+{
+    return (!source->entry->path[0] && planner->base.size == 0) ||
+           has_key_below(&planner->all, source->key);
+}
+
+/* Fills in planner->folders. The key of a folder sorts before those of the folders in it. */
+static void find_folders(struct planner *planner)
+{
+    struct publish_plan *plan = planner->plan;
+    const struct change_list *current = &planner->current;
+    planner->folders = ARENA_NEW_ARRAY(&plan->arena, const struct meta *, plan->source->count);
+    for (const struct source_key *key = plan->keys; key < plan->keys + plan->source->count; key++) {
+        if (!key->is_directory)
+            continue;
+        const struct file_change *found =
+            current->count
+                ? bsearch(key, current->items, current->count, sizeof *found, by_found_key)
+                : NULL;
+        struct meta *meta = ARENA_NEW(&plan->arena, struct meta);
+        *meta = found                             ? found->difference.after.meta
+                : exists_implicitly(planner, key) ? (struct meta){0}
+                                                  : new_attributes(planner, key->entry);
+        planner->folders[key->entry - plan->source->entries] = meta;
+    }
+}
+
+/* A file without a stored mode has the mount's default, which may keep it private. Returns unknown
+ * if no mount shows the file. */
+static mode_t shown_mode(struct planner *planner, struct bytes key, const struct meta *meta,
+                         mode_t unknown)
+{
+    struct stat status;
+    const struct location *location = planner->plan->location;
+    if (meta->has_mode)
+        return meta->mode;
+    buf_clear(&planner->path);
+    location_append_path(location, key, &planner->path);
+    buf_append_u8(&planner->path, '\0');
+    bool is_shown = location->path && lstat((const char *)planner->path.data, &status) == 0;
+    return is_shown ? status.st_mode & 0777 : unknown;
+}
+
+/* As in git, whoever may read an executable file may execute it. */
+static void copy_execute_bit(struct planner *planner, const struct source_entry *entry,
+                             struct bytes key, struct meta *meta)
+{
+    bool is_executable = entry->status.st_mode & S_IXUSR;
+    if (is_executable == (meta->has_mode && (meta->mode & S_IXUSR)))
+        return;
+    mode_t mode = shown_mode(planner, key, meta, 0600);
+    meta->has_mode = true;
+    meta->mode = is_executable ? mode | S_IXUSR | (mode & 0044) >> 2 : mode & ~(mode_t)0111;
+}
+
+/* ---- warnings ---- */
+
+static bool is_more_readable(mode_t mode, mode_t source_mode, bool is_directory)
+{
+    mode_t others = is_directory ? S_IROTH | S_IXOTH : S_IROTH;
+    mode_t granted = source_mode | (source_mode & others) << 3; /* others include the group */
+    return mode & ~granted & (others | others << 3);
+}
+
+/* The mode of the top folder is not compared: it is often that of a temporary folder. */
+static void find_warning(struct planner *planner, const struct source_entry *entry,
+                         const struct history_difference *difference)
+{
+    struct publish_plan *plan = planner->plan;
+    struct publish_warning warning = {.key = difference->key,
+                                      .source_mode = entry->status.st_mode & 0777};
+    bool applies = false;
+    if (S_ISLNK(entry->status.st_mode)) {
+        warning.kind = PUBLISH_LINK_LEADS_OUT;
+        applies = source_tree_link_leads_out(plan->source, entry);
+    } else if (entry->path[0] &&
+               is_more_readable(0777, warning.source_mode, difference->is_directory)) {
+        warning.kind = PUBLISH_MORE_READABLE;
+        warning.mode = 0777 & shown_mode(planner, difference->key, &difference->after.meta,
+                                         difference->is_directory ? 0755 : 0644);
+        applies = is_more_readable(warning.mode, warning.source_mode, difference->is_directory);
+    }
+    CHECK(plan->warning_count < plan->source->count);
+    if (applies)
+        plan->warnings[plan->warning_count++] = warning;
+}
+
+/* ---- changes ---- */
+
+/* Fills in difference->after and the aspects. */
+static enum err_code compare_entry(struct planner *planner, const struct source_entry *entry,
+                                   struct history_difference *difference)
+{
+    const struct history_state *before = &difference->before;
+    struct history_state *after = &difference->after;
+    bool is_kept = before->exists && before->meta.type == type_of(entry);
+    *after = (struct history_state){
+        .exists = true,
+        .meta = is_kept ? before->meta : new_attributes(planner, entry),
+        .size = difference->is_directory ? 0 : (uint64_t)entry->status.st_size};
+    enum err_code code = ERR_OK;
+    if (planner->plan->preserves)
+        code = copy_attributes(planner, entry, &after->meta);
+    else if (is_kept && after->meta.type == META_FILE)
+        copy_execute_bit(planner, entry, difference->key, &after->meta);
+    difference->aspects = history_attribute_aspects(before, after);
+    if (!code && is_kept && !difference->is_directory)
+        code = compare_content(planner, entry, difference);
+    if (!planner->plan->preserves && (difference->aspects & HISTORY_CONTENT))
+        after->meta.has_mtime = false;
+    return code;
+}
+
+static void add_change(struct planner *planner, const struct history_difference *difference)
+{
+    struct publish_plan *plan = planner->plan;
+    if (difference->before.has_lease)
+        change_list_add(&plan->leased, difference, plan->revision, 0)->difference.obstacle =
+            HISTORY_HAS_LEASE;
+    else
+        change_list_add(&plan->changes, difference, plan->revision, 0);
+}
+
+static enum err_code obstructed(struct planner *planner, const struct source_key *file)
+{
+    return err_set(planner->err, ERR_INVALID,
+                   "the file \"%s\" would replace a folder that is excluded or has excluded paths, "
+                   "or keys with a lease",
+                   file->entry->path);
+}
+
+/* found: what the cluster has at the key; may be NULL. */
+static enum err_code plan_entry(struct planner *planner, const struct source_key *source,
+                                const struct history_difference *found)
+{
+    struct history_difference difference = {.key = source->key,
+                                            .is_directory = source->is_directory};
+    bool is_root = !source->entry->path[0] && planner->base.size == 0;
+    bool is_implicit = !found && source->is_directory && exists_implicitly(planner, source);
+    if (is_root && planner->plan->location->scope.kind == HISTORY_EVERYTHING)
+        return ERR_OK;
+    if (found)
+        difference.before = found->after;
+    else if (is_implicit)
+        difference.before = (struct history_state){.exists = true, .meta.type = META_DIRECTORY};
+    bool has_excluded = has_key_below(&planner->excluded, source->key);
+    if (has_excluded && !source->is_directory && !is_own_value(source->entry))
+        return obstructed(planner, source);
+    enum err_code code = compare_entry(planner, source->entry, &difference);
+    find_warning(planner, source->entry, &difference);
+    /* A folder without a record would vanish with its last key. */
+    bool needs_record = is_implicit && !is_root && !source->entry->has_children && !has_excluded;
+    if (!code && (difference.aspects || needs_record))
+        add_change(planner, &difference);
+    return code;
+}
+
+/* Plans for a file or folder that only the cluster has. */
+static enum err_code plan_surplus(struct planner *planner, const struct history_difference *found)
+{
+    /* No mount shows a value at the key of its root. */
+    if (planner->base.size == 0 && bytes_equal(found->key, planner->plan->location->scope.key))
+        return ERR_OK;
+    if (!matches_exclusions(planner->plan, found) &&
+        !(found->is_directory && has_key_below(&planner->excluded, found->key))) {
+        add_change(planner, &(struct history_difference){.key = found->key,
+                                                         .is_directory = found->is_directory,
+                                                         .aspects = HISTORY_EXISTENCE,
+                                                         .before = found->after});
+        return ERR_OK;
+    }
+    const struct source_key *file = find_source(planner->plan, found->key, false);
+    return file ? obstructed(planner, file) : ERR_OK;
+}
+
+static enum err_code merge(struct planner *planner)
+{
+    const struct publish_plan *plan = planner->plan;
+    size_t local = 0, remote = 0;
+    enum err_code code = ERR_OK;
+    find_folders(planner);
+    while (!code && remote < planner->current.count) {
+        const struct history_difference *found = &planner->current.items[remote].difference;
+        int order = local < plan->source->count
+                        ? by_found_key(&plan->keys[local], &planner->current.items[remote])
+                        : 1;
+        code = order > 0 ? plan_surplus(planner, found)
+                         : plan_entry(planner, &plan->keys[local++], order ? NULL : found);
+        remote += order >= 0;
+    }
+    while (!code && local < plan->source->count)
+        code = plan_entry(planner, &plan->keys[local++], NULL);
+    return code;
+}
+
+enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
+{
+    struct planner planner = {.plan = plan, .err = err, .top = publish_plan_top(plan)};
+    change_list_clear(&plan->changes);
+    change_list_clear(&plan->leased);
+    arena_clear(&plan->arena);
+    plan->warnings = ARENA_NEW_ARRAY(&plan->arena, struct publish_warning, plan->source->count);
+    plan->warning_count = 0;
+    exclusions_top_path(&planner.top, &planner.base);
+    enum err_code code = list_current(&planner);
+    if (!code)
+        code = inspect_folder(&planner);
+    if (!code)
+        code = find_keys(&planner);
+    if (!code)
+        code = merge(&planner);
+    change_list_release(&planner.current);
+    buf_release(&planner.base);
+    buf_release(&planner.path);
+    buf_release(&planner.local);
+    buf_release(&planner.remote);
+    return code;
+}
+
+void publish_plan_release(struct publish_plan *plan)
+{
+    change_list_release(&plan->changes);
+    change_list_release(&plan->leased);
+    arena_release(&plan->arena);
+}

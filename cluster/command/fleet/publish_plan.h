@@ -1,0 +1,59 @@
+/* Compares a local folder with a folder of the cluster, and decides what a publish changes.
+ *
+ *   - Content, type and the owner's execute bit are compared; with preserves, all attributes.
+ *   - An existing file keeps its other attributes. A new one, or one of another type, gets the
+ *     owner of the cluster's folder and the source's mode without set-id bits. As with cp, it
+ *     inherits the group of a set-group-ID folder, and the default ACL, which may narrow its mode.
+ *   - Excluded paths and keys with a lease stay, and so do the folders that contain them.
+ */
+#ifndef CLUSTER_COMMAND_FLEET_PUBLISH_PLAN_H
+#define CLUSTER_COMMAND_FLEET_PUBLISH_PLAN_H
+
+#include "cluster/command/location.h"
+#include "cluster/command/history/reader.h"
+#include "cluster/command/fleet/source_tree.h"
+
+/* Something that is published as it was asked for, but probably not as it was meant. */
+struct publish_warning {
+    enum publish_warning_kind {
+        PUBLISH_LINK_LEADS_OUT,
+        PUBLISH_MORE_READABLE, /* it keeps a mode that lets more users read it than its source's */
+        PUBLISH_WARNING_KIND_COUNT
+    } kind;
+    struct bytes key;
+    mode_t mode, source_mode; /* MORE_READABLE */
+};
+
+/* Fill in the first four fields, and zero the others. */
+struct publish_plan {
+    struct client *client;
+    const struct location *location;
+    const struct source_tree *source;
+    bool preserves;
+
+    kv_rev revision;            /* with which the source was compared */
+    struct change_list changes; /* in the order of keys; "after" is the state that is published */
+    struct change_list leased;  /* the keys that would be changed if they had no lease */
+    struct publish_warning *warnings; /* in the order of keys, also of unchanged files */
+    size_t warning_count;
+
+    /* private */
+    struct source_key *keys; /* one for each entry of the source, sorted */
+    struct arena arena;
+};
+
+/* Compares with the newest revision; a second call replaces the result. Errors:
+ *   INVALID    a name that no key has; the location is a file; a file would replace a folder with
+ *              excluded paths
+ *   and those of source_tree.h and client_call */
+enum err_code publish_plan_make(struct publish_plan *plan, struct err *err) MUST_USE;
+/* Returns the source of the file at key, which a change creates or modifies. */
+const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key);
+/* Returns true if a file or folder of the cluster's folder is excluded, or has a lease. */
+bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found);
+struct exclusions_top publish_plan_top(const struct publish_plan *plan);
+/* Returns true if a host with this prefix has a changed path, or if the plan has no changes. */
+bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix);
+void publish_plan_release(struct publish_plan *plan);
+
+#endif

@@ -1,0 +1,28 @@
+/* What a policy (proto/rollout.h) changes about a publish, and "publish --steps", which is a policy
+ * for one change.
+ */
+#ifndef CLUSTER_COMMAND_FLEET_PUBLISH_POLICY_H
+#define CLUSTER_COMMAND_FLEET_PUBLISH_POLICY_H
+
+#include "cluster/command/fleet/publish_plan.h"
+#include "cluster/command/fleet/rollout_admin.h"
+
+struct publish_policy {
+    struct policy_options options; /* of the command line */
+    bool is_checked;
+    bool is_staged; /* a policy covers changes of the plan */
+};
+
+/* Call it before each attempt to apply plan. It sets is_staged. Errors: INVALID if rolls_back, and
+ * a policy covers only some of the changes; those of rollout_check. */
+enum err_code publish_policy_check(struct invocation *invocation, struct publish_policy *policy,
+                                   const struct publish_plan *plan, bool rolls_back,
+                                   struct err *err) MUST_USE;
+/* Sends change as invocation_change does. With options, it sets their policy just before, and
+ * removes it again if nothing was changed. */
+enum err_code publish_policy_change(struct invocation *invocation,
+                                    const struct publish_policy *policy,
+                                    const struct history_change *change, kv_rev *ret_revision,
+                                    struct err *err) MUST_USE;
+
+#endif

@@ -1,0 +1,25 @@
+/* What follows a publish with --wait or --rollback. */
+#ifndef CLUSTER_COMMAND_FLEET_PUBLISH_WAIT_H
+#define CLUSTER_COMMAND_FLEET_PUBLISH_WAIT_H
+
+#include "cluster/command/fleet/publish_rollback.h"
+
+struct publish_wait {
+    struct host_wait_options options; /* only group, timeout_ms and ignores_absent */
+    bool rolls_back;
+    bool is_staged;                   /* a policy covers the change, and undoes it if it fails */
+    struct publish_plan *plan;        /* borrowed */
+    struct publish_rollback rollback; /* the owner releases it */
+};
+
+/* Call it before the plan is applied; it prepares the rollback. Errors: INVALID if a group or a
+ * rollback is wanted, but the wait would have no host; those of host_wait. */
+enum err_code publish_wait_check(struct publish_wait *wait, struct err *err) MUST_USE;
+
+/* Waits until the hosts have the invocation's folder as of revision, and prints the result after
+ * heading; in JSON, as members of an open object. If is_new, the publish has made revision, and a
+ * failed command rolls it back. Returns an exit status. */
+int publish_wait(struct invocation *invocation, struct publish_wait *wait, kv_rev revision,
+                 bool is_new, struct bytes heading);
+
+#endif

@@ -1,0 +1,425 @@
+#include "cluster/command/fleet/rollout_admin.h"
+
+#include <inttypes.h>
+#include <poll.h>
+
+#include "cluster/client/patience.h"
+#include "cluster/command/fleet/policy_text.h"
+#include "cluster/command/survey.h"
+#include "cluster/command/terminal.h"
+#include "cluster/fleet/fleet_txn.h"
+#include "proto/base/units.h"
+#include "proto/level.h"
+
+#define PATIENCE_MS 30000 /* for the leader; it covers an election */
+#define POLL_MS 20
+
+/* ---- options ---- */
+
+static const struct rollout_policy default_policy = {
+    .steps = {{.kind = ROLLOUT_STEP_COUNT, .number = 1},
+              {.kind = ROLLOUT_STEP_PERCENT, .number = 10},
+              {.kind = ROLLOUT_STEP_PERCENT, .number = 100}},
+    .step_count = 3,
+    .bake_ms = 30000};
+
+static int take_steps(const struct option_use *use)
+{
+    struct policy_options *options = use->field;
+    struct err err = {0};
+    if (policy_parse_steps(bytes_of_text(use->value), &options->given, &err) != ERR_OK)
+        return cmd_usage(use->command, "%s: %s", use->name, err.text);
+    return CMD_OK;
+}
+
+static int take_bake(const struct option_use *use)
+{
+    struct policy_options *options = use->field;
+    struct bytes text = bytes_of_text(use->value);
+    uint64_t ms;
+    if (!units_ms(text, 1000, &ms) || ms > (uint64_t)ROLLOUT_BAKE_MAX_MS)
+        return cmd_usage(use->command, "%s is no time such as 2m, up to 7d: \"%s\"%s", use->name,
+                         use->value, units_time_hint(text));
+    options->given.bake_ms = (int64_t)ms;
+    options->has_bake = true;
+    return CMD_OK;
+}
+
+static int take_max_failures(const struct option_use *use)
+{
+    struct policy_options *options = use->field;
+    uint64_t count;
+    if (!units_count(bytes_of_text(use->value), &count) || count > UINT32_MAX)
+        return cmd_usage(use->command, "%s is no number of hosts: \"%s\"", use->name, use->value);
+    options->given.max_failures = (uint32_t)count;
+    options->has_max_failures = true;
+    return CMD_OK;
+}
+
+const struct option_row policy_option_rows[] = {
+    {"steps", 0, "STEPS",
+     "the hosts that get a change first: groups, numbers and percentages (default: 1,10%,100%)",
+     .take = take_steps, .since = 4},
+    {"bake", 0, "TIME", "watch the hosts so long after each step (default: 30s)", .take = take_bake,
+     .since = 4},
+    {"max-failures", 0, "N", "undo a change if more hosts fail (default: 0)",
+     .take = take_max_failures, .since = 4},
+    {0},
+};
+
+static void merge_options(const struct policy_options *options, struct rollout_policy *policy)
+{
+    if (options->given.step_count) {
+        memcpy(policy->steps, options->given.steps, sizeof policy->steps);
+        policy->step_count = options->given.step_count;
+    }
+    if (options->has_bake)
+        policy->bake_ms = options->given.bake_ms;
+    if (options->has_max_failures)
+        policy->max_failures = options->given.max_failures;
+    policy->is_once = options->given.is_once;
+    CHECK(rollout_policy_is_valid(policy));
+}
+
+const char *rollout_path(struct invocation *invocation, struct bytes folder)
+{
+    buf_clear(&invocation->shown_path);
+    location_append_path(&invocation->location, history_scope_of_directory(folder).key,
+                         &invocation->shown_path);
+    buf_append_u8(&invocation->shown_path, '\0');
+    return (const char *)invocation->shown_path.data;
+}
+
+/* ---- checks ---- */
+
+static enum err_code check_level(struct client *client, struct err *err)
+{
+    unsigned level;
+    enum err_code code = client_read_level(client, &level, err);
+    if (code || level >= LEVEL_ROLLOUTS)
+        return code;
+    return err_set(err, ERR_NOT_CAPABLE,
+                   "rollouts need feature level %d: upgrade every member to version 0.4 or later. "
+                   "\"concordfs status\" shows the level",
+                   LEVEL_ROLLOUTS);
+}
+
+static enum err_code check_folder(struct invocation *invocation, struct bytes folder,
+                                  struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = history_scope_of_directory(folder).key, .keys_only = true}};
+    bool is_folder =
+        invocation->location.scope.kind != HISTORY_FILE && feed_prefix_is_valid(folder);
+    if (is_folder && request.range.key.size) {
+        enum err_code code = client_call(&invocation->client, &request, &response, err);
+        if (code)
+            return code;
+        is_folder = response.result.range.count == 0;
+    }
+    return is_folder ? ERR_OK
+                     : err_set(err, ERR_INVALID, "\"%s\" is no folder that hosts can mount",
+                               invocation_path(invocation));
+}
+
+static enum err_code check_list(struct invocation *invocation, struct bytes folder,
+                                const struct policy_options *options,
+                                const struct rollout_list *list, struct err *err)
+{
+    const struct bytes *other = rollout_list_find(list, folder);
+    if (other && options->given.is_once)
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" has a policy already, which its changes follow; omit --steps, "
+                       "--bake and --max-failures",
+                       rollout_path(invocation, *other));
+    if (other && !bytes_equal(*other, folder))
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" has a policy, and policies cannot be nested; change that one, or "
+                       "unset it first",
+                       rollout_path(invocation, *other));
+    if (!other && list->count == ROLLOUT_FOLDERS_MAX)
+        return err_set(err, ERR_INVALID, "a cluster has at most %d policies", ROLLOUT_FOLDERS_MAX);
+    return ERR_OK;
+}
+
+static enum err_code check_hosts(struct invocation *invocation, struct bytes folder,
+                                 const struct rollout_list *list, const struct survey *survey,
+                                 struct err *err)
+{
+    for (size_t i = 0; i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        struct bytes prefix = host->prefix->key;
+        for (size_t k = 0; k < list->count && !host->member_id; k++)
+            if (rollout_overlaps(list->folders[k], prefix) &&
+                !bytes_equal(list->folders[k], folder))
+                return err_set(err, ERR_INVALID,
+                               "the host %s mounts \"%.*s\", so the policy of \"%s\" concerns it "
+                               "already; set one policy on a folder that contains both",
+                               host->record.name, (int)prefix.size, (const char *)prefix.data,
+                               rollout_path(invocation, list->folders[k]));
+    }
+    return ERR_OK;
+}
+
+/* group NULL: any. */
+static bool has_client_mount(const struct survey *survey, const char *group)
+{
+    for (size_t i = 0; i < survey->host_count; i++)
+        if (!survey->hosts[i].member_id &&
+            (!group || strcmp(survey->hosts[i].record.group, group) == 0))
+            return true;
+    return false;
+}
+
+static void warn_of_hosts(struct invocation *invocation, const struct rollout_policy *given,
+                          const struct survey *survey)
+{
+    const char *command = invocation->command, *path = invocation_path(invocation);
+    for (size_t i = 0; i < survey->host_count; i++)
+        if (survey->hosts[i].member_id)
+            terminal_print_line(stderr,
+                                "concordfs %s: warning: the mount of the member %s has "
+                                "--on-change, and gets every change at once",
+                                command, survey->hosts[i].record.name);
+    if (!has_client_mount(survey, NULL))
+        terminal_print_line(stderr,
+                            "concordfs %s: warning: no host mounts \"%s\" yet; its changes stay "
+                            "unconfirmed until one does",
+                            command, path);
+    for (size_t i = 0; i < given->step_count; i++)
+        if (given->steps[i].kind == ROLLOUT_STEP_GROUP &&
+            !has_client_mount(survey, given->steps[i].group))
+            terminal_print_line(stderr,
+                                "concordfs %s: warning: no host of the group \"%s\" mounts \"%s\"; "
+                                "\"concordfs host list\" shows the groups",
+                                command, given->steps[i].group, path);
+}
+
+enum err_code rollout_check(struct invocation *invocation, struct bytes folder,
+                            const struct policy_options *options, struct err *err)
+{
+    struct client *client = &invocation->client;
+    struct survey_options wanted = {.folder = &invocation->location.scope, .change_limit = 1};
+    struct survey *survey = NULL;
+    struct rollout_list list = {0};
+    enum err_code code = check_level(client, err);
+    if (!code)
+        code = check_folder(invocation, folder, err);
+    if (!code)
+        code = rollout_list_read(client, &list, err);
+    if (!code)
+        code = check_list(invocation, folder, options, &list, err);
+    if (!code)
+        code = survey_open(&survey, client, &wanted, err);
+    if (!code)
+        code = survey_complete(survey, err);
+    if (!code)
+        code = check_hosts(invocation, folder, &list, survey, err);
+    if (!code && options->given.is_once && !has_client_mount(survey, NULL))
+        code = err_set(err, ERR_INVALID, "no host mounts \"%s\", so there are no steps to take",
+                       invocation_path(invocation));
+    if (!code)
+        warn_of_hosts(invocation, &options->given, survey);
+    survey_free(survey);
+    rollout_list_release(&list);
+    return code;
+}
+
+/* ---- writing ---- */
+
+static void require_unchanged(struct fleet_txn *txn, const char *prefix, struct bytes folder,
+                              kv_rev mod_revision)
+{
+    struct buf key = {0};
+    rollout_key(prefix, folder, &key);
+    fleet_txn_require(txn, buf_bytes(&key), KV_COMPARE_MOD, KV_EQUAL, mod_revision);
+    buf_release(&key);
+}
+
+/* Adds the record of view to txn, and runs and releases that. CONFLICT: a comparison has failed. */
+static enum err_code commit(struct client *client, const struct rollout_view *view,
+                            struct fleet_txn *txn, struct err *err)
+{
+    struct socket_response response;
+    struct buf key = {0}, value = {0};
+    rollout_key(ROLLOUT_RECORD_PREFIX, view->folder, &key);
+    rollout_record_encode(&view->record, &value);
+    require_unchanged(txn, ROLLOUT_RECORD_PREFIX, view->folder, view->mod_revision);
+    fleet_txn_put(txn, buf_bytes(&key), buf_bytes(&value));
+    struct socket_request request = {.kind = SOCKET_TXN, .txn = txn->txn};
+    enum err_code code = client_call(client, &request, &response, err);
+    if (!code && !response.result.txn.succeeded)
+        code = err_set(err, ERR_CONFLICT, "the record keeps changing; try again");
+    fleet_txn_release(txn);
+    buf_release(&key);
+    buf_release(&value);
+    return code;
+}
+
+static enum err_code busy(struct err *err)
+{
+    return err_set(err, ERR_CONFLICT, "the leader has not carried out an earlier request yet");
+}
+
+/* Returns true, after a pause, if an attempt that ended with code is to be repeated. */
+static bool retries(enum err_code code, int64_t until_ms)
+{
+    if (code != ERR_CONFLICT || !deadline_left_ms(until_ms))
+        return false;
+    (void)poll(NULL, 0, POLL_MS);
+    return true;
+}
+
+static void start_afresh(struct rollout_view *view, const struct rollout_list *list,
+                         struct fleet_txn *txn)
+{
+    const struct rollout_record *old = &view->record;
+    struct rollout_record record = {.policy = default_policy,
+                                    .confirmed = view->revision > old->confirmed ? view->revision
+                                                                                 : old->confirmed,
+                                    .result_count = old->result_count,
+                                    .confirmed_total = old->confirmed_total,
+                                    .failed_total = old->failed_total};
+    struct buf folders = {0};
+    memcpy(record.results, old->results, sizeof record.results);
+    view->record = record;
+    for (size_t i = 0; i < list->count; i++)
+        if (!bytes_equal(list->folders[i], view->folder))
+            rollout_folders_append(list->folders[i], &folders);
+    rollout_folders_append(view->folder, &folders);
+    fleet_txn_put(txn, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY), buf_bytes(&folders));
+    buf_release(&folders);
+}
+
+static enum err_code try_set(struct invocation *invocation, struct bytes folder,
+                             const struct policy_options *options, struct rollout_list *list,
+                             struct rollout_view *view, struct err *err)
+{
+    struct fleet_txn txn = {0};
+    enum err_code code = rollout_list_read(&invocation->client, list, err);
+    if (!code)
+        code = rollout_view_read(&invocation->client, folder, view, err);
+    if (!code && view->record.state != ROLLOUT_ENDED &&
+        view->record.request == ROLLOUT_REQUEST_UNSET)
+        code = busy(err);
+    if (!code)
+        code = check_list(invocation, folder, options, list, err);
+    if (code)
+        return code;
+    require_unchanged(&txn, ROLLOUT_FOLDERS_KEY, BYTES_EMPTY, list->mod_revision);
+    if (view->record.state == ROLLOUT_ENDED)
+        start_afresh(view, list, &txn);
+    merge_options(options, &view->record.policy);
+    return commit(&invocation->client, view, &txn, err);
+}
+
+enum err_code rollout_set(struct invocation *invocation, struct bytes folder,
+                          const struct policy_options *options, struct rollout_view *ret,
+                          struct err *err)
+{
+    int64_t until_ms = deadline_after_ms(PATIENCE_MS);
+    struct rollout_list list = {0};
+    enum err_code code;
+    do
+        code = try_set(invocation, folder, options, &list, ret, err);
+    while (retries(code, until_ms));
+    rollout_list_release(&list);
+    return code;
+}
+
+/* ---- requests ---- */
+
+static enum err_code no_policy(struct invocation *invocation, struct bytes folder, struct err *err)
+{
+    struct rollout_list list = {0};
+    enum err_code code = rollout_list_read(&invocation->client, &list, err);
+    const struct bytes *other = rollout_list_find(&list, folder);
+    if (!code && other)
+        code = err_set(err, ERR_NOT_FOUND, "the policy is that of \"%s\"; name that folder",
+                       rollout_path(invocation, *other));
+    else if (!code)
+        code =
+            err_set(err, ERR_NOT_FOUND, "\"%s\" has no policy", rollout_path(invocation, folder));
+    rollout_list_release(&list);
+    return code;
+}
+
+/* The user may not know that a colleague's change has failed, and is still in the folder. */
+static enum err_code check_promotion(const struct rollout_view *view, struct err *err)
+{
+    const struct rollout_record *record = &view->record;
+    const struct rollout_result *failure = rollout_unconfirmed_failure(record);
+    if (record->state == ROLLOUT_UNDOING)
+        return err_set(err, ERR_INVALID,
+                       "revision %" PRId64 " has failed, and is being undone; try again afterwards",
+                       record->target);
+    if (!failure || (record->state == ROLLOUT_RUNNING && record->progress.applied))
+        return ERR_OK;
+    return err_set(err, ERR_INVALID,
+                   "revision %" PRId64 " has failed, and would reach all hosts too; correct it and "
+                   "wait for the first host, or use \"concordfs rollout abort\", or add --force",
+                   failure->target);
+}
+
+static enum err_code try_request(struct invocation *invocation, struct bytes folder,
+                                 struct rollout_order *order, struct err *err)
+{
+    struct fleet_txn txn = {0};
+    const struct rollout_view *view = &order->before;
+    enum err_code code = rollout_view_read(&invocation->client, folder, &order->before, err);
+    if (code)
+        return code;
+    if (view->record.state == ROLLOUT_ENDED)
+        return no_policy(invocation, folder, err);
+    kv_rev base = rollout_view_base(view);
+    bool is_unset = order->request == ROLLOUT_REQUEST_UNSET;
+    order->after = *view;
+    order->was_needed = base || is_unset;
+    if (!order->was_needed || view->record.request == order->request)
+        return ERR_OK;
+    if (view->record.request != ROLLOUT_REQUEST_NONE)
+        return busy(err);
+    if (order->request == ROLLOUT_REQUEST_PROMOTE && !order->may_promote &&
+        (code = check_promotion(view, err)))
+        return code;
+    if (is_unset && !order->may_promote) {
+        if (base)
+            return err_set(err, ERR_INVALID,
+                           "the changes after revision %" PRId64 " are unconfirmed, and would "
+                           "reach all hosts at once; first wait for them, or use \"concordfs "
+                           "rollout promote\" or \"concordfs rollout abort\"",
+                           base);
+        require_unchanged(&txn, ROLLOUT_CHANGED_PREFIX, folder, 0);
+    }
+    order->after.record.request = order->request;
+    return commit(&invocation->client, &order->after, &txn, err);
+}
+
+static bool is_carried_out(const struct rollout_order *order)
+{
+    const struct rollout_record *record = &order->after.record;
+    return record->request != order->request && record->state != ROLLOUT_UNDOING;
+}
+
+enum err_code rollout_submit(struct invocation *invocation, struct bytes folder,
+                             struct rollout_order *order, struct err *err)
+{
+    int64_t until_ms = deadline_after_ms(PATIENCE_MS);
+    enum err_code code;
+    do
+        code = try_request(invocation, folder, order, err);
+    while (retries(code, until_ms));
+    until_ms = deadline_after_ms(PATIENCE_MS);
+    while (!code && order->was_needed && !is_carried_out(order)) {
+        (void)poll(NULL, 0, POLL_MS);
+        code = deadline_left_ms(until_ms)
+                   ? rollout_view_read(&invocation->client, folder, &order->after, err)
+                   : err_set(err, ERR_TIMEOUT, "the leader has not carried it out yet");
+        if (code)
+            return err_wrap(err, ERR_TIMEOUT,
+                            "the request is stored; see \"concordfs rollout status\"");
+    }
+    return code;
+}

@@ -1,0 +1,54 @@
+/* Sets policies, and sends requests to the leader, for the folder of an invocation. Warnings go to
+ * standard error. Blocks.
+ */
+#ifndef CLUSTER_COMMAND_FLEET_ROLLOUT_ADMIN_H
+#define CLUSTER_COMMAND_FLEET_ROLLOUT_ADMIN_H
+
+#include "cluster/command/history/invocation.h"
+#include "cluster/command/rollout_view.h"
+
+/* The parts of a policy that the command line has given. Zeroed memory has none. */
+struct policy_options {
+    struct rollout_policy given;
+    bool has_bake, has_max_failures;
+};
+
+/* --steps, --bake and --max-failures. They store into a struct policy_options. */
+extern const struct option_row policy_option_rows[];
+
+static inline bool policy_options_are_given(const struct policy_options *options)
+{
+    return options->given.step_count || options->has_bake || options->has_max_failures;
+}
+
+/* Returns folder as the user knows it. It lives until the next call, or one of invocation_path. */
+const char *rollout_path(struct invocation *invocation, struct bytes folder);
+
+/* Checks that rollout_set can succeed, and warns of what the user may not expect. Errors:
+ *   NOT_CAPABLE  the cluster is below LEVEL_ROLLOUTS
+ *   INVALID      folder is a file; it overlaps another policy, or shares a host with one; it has a
+ *                policy, and options are for one change; such options, and no host is concerned */
+enum err_code rollout_check(struct invocation *invocation, struct bytes folder,
+                            const struct policy_options *options, struct err *err) MUST_USE;
+/* Gives folder a policy. What options lack stays as it is, or has its default. ret is the record as
+ * it was written. INVALID: as rollout_check, without the reasons that concern hosts. */
+enum err_code rollout_set(struct invocation *invocation, struct bytes folder,
+                          const struct policy_options *options, struct rollout_view *ret,
+                          struct err *err) MUST_USE;
+
+struct rollout_order {
+    enum rollout_request request;
+    bool may_promote; /* UNSET: also if changes are unconfirmed; PROMOTE: or have failed */
+    /* These are set by rollout_submit. */
+    bool was_needed; /* false: there was nothing to promote or abort */
+    struct rollout_view before, after;
+};
+
+/* Stores the request, and waits until the leader has carried it out. Errors:
+ *   NOT_FOUND  folder has no policy
+ *   INVALID    UNSET, and changes are unconfirmed; PROMOTE, and one of them has failed
+ *   TIMEOUT    the leader may still carry it out */
+enum err_code rollout_submit(struct invocation *invocation, struct bytes folder,
+                             struct rollout_order *order, struct err *err) MUST_USE;
+
+#endif

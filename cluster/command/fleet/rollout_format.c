@@ -1,0 +1,280 @@
+#include "cluster/command/fleet/rollout_format.h"
+
+#include <inttypes.h>
+
+#include "cluster/command/describe_json.h"
+#include "cluster/command/fleet/policy_text.h"
+#include "cluster/command/survey_format.h"
+#include "cluster/command/terminal.h"
+#include "proto/base/limits.h"
+#include "proto/json_text.h"
+
+#define EXACT_SECONDS_MAX 600
+
+/* The leader's clock may differ from this one, but the bake never has more than its length left. */
+static int64_t bake_left_s(const struct rollout_record *record, kv_time now)
+{
+    int64_t left_ms = (record->progress.baked - now) / NS_PER_MS;
+    left_ms = left_ms < record->policy.bake_ms ? left_ms : record->policy.bake_ms;
+    return left_ms > 0 ? (left_ms + 999) / 1000 : 0;
+}
+
+/* ---- text ---- */
+
+static void format_text(const char *before, const char *text, const char *after, struct buf *ret)
+{
+    if (!text[0])
+        return;
+    buf_append(ret, bytes_of_text(before));
+    terminal_escape(bytes_of_text(text), TERMINAL_NAME, ret);
+    buf_append(ret, bytes_of_text(after));
+}
+
+static void format_counts(uint32_t applied, uint32_t concerned, uint32_t failed, uint32_t excused,
+                          struct buf *ret)
+{
+    buf_append_format(ret, "applied on %" PRIu32 " of %" PRIu32 " host%s", applied, concerned,
+                      concerned == 1 ? "" : "s");
+    if (failed)
+        buf_append_format(ret, ", %" PRIu32 " failed", failed);
+    if (excused)
+        buf_append_format(ret, ", %" PRIu32 " not counted", excused);
+}
+
+void rollout_format_revisions(kv_rev first, kv_rev last, struct buf *ret)
+{
+    if (first == last)
+        buf_append_format(ret, "revision %" PRId64, last);
+    else
+        buf_append_format(ret, "revisions %" PRId64 " to %" PRId64, first, last);
+}
+
+static void format_wait(const struct rollout_record *record, kv_time now, struct buf *ret)
+{
+    const struct rollout_progress *progress = &record->progress;
+    int64_t left_s = bake_left_s(record, now);
+    int64_t late = (int64_t)progress->admitted - progress->applied - progress->failed;
+    if (progress->wait == ROLLOUT_WAIT_HOSTS) {
+        buf_append_format(ret, "; waiting for a host to connect");
+    } else if (progress->wait == ROLLOUT_WAIT_TESTS) {
+        buf_append_format(ret, "; hosts are testing the confirmed files");
+    } else if (progress->wait == ROLLOUT_WAIT_OUTAGE) {
+        buf_append_format(ret, "; waiting for hosts to reconnect after an outage");
+    } else if (progress->wait == ROLLOUT_WAIT_LOST) {
+        buf_append_format(
+            ret, "; a lost host must succeed first: repair it, or use \"concordfs rollout retry\"");
+    } else if (progress->wait == ROLLOUT_WAIT_RESULTS) {
+        if (late > 0)
+            buf_append_format(ret, "; waiting for %" PRId64 " host%s", late, late == 1 ? "" : "s");
+    } else if (left_s <= EXACT_SECONDS_MAX) {
+        buf_append_format(ret, "; baking for %" PRId64 " s more", left_s);
+    } else {
+        buf_append_format(ret, "; baking for ");
+        survey_format_age(left_s, ret);
+        buf_append_format(ret, " more");
+    }
+}
+
+void rollout_format_progress(const struct rollout_record *record, kv_time now, struct buf *ret)
+{
+    const struct rollout_progress *progress = &record->progress;
+    size_t count = record->policy.step_count;
+    CHECK(rollout_has_target(record));
+    rollout_format_revisions(record->first, record->target, ret);
+    if (record->state == ROLLOUT_UNDOING) {
+        buf_append_format(ret, ": failed in step %" PRIu32 ", and %s", record->step + 1,
+                          progress->wait == ROLLOUT_WAIT_SPACE
+                              ? "its undo waits for space (see \"concordfs status\")"
+                              : "is being undone");
+        format_text(": ", record->cause, "", ret);
+        return;
+    }
+    buf_append_format(ret, ": step %zu of %zu, ",
+                      record->step < count ? (size_t)record->step + 1 : count, count);
+    format_counts(progress->applied, progress->concerned, progress->failed, progress->excused, ret);
+    format_wait(record, now, ret);
+}
+
+void rollout_format_hosts(const struct rollout_progress *progress, struct buf *ret)
+{
+    format_text("  failed: ", progress->failed_hosts, "\n", ret);
+    format_text("  late: ", progress->late_hosts, "\n", ret);
+    format_text("  not counted: ", progress->excused_hosts, "\n", ret);
+}
+
+void rollout_format_result(const struct rollout_result *result, struct buf *ret)
+{
+    rollout_format_revisions(result->first, result->target, ret);
+    if (result->outcome == ROLLOUT_CONFIRMED && !result->concerned && !result->excused) {
+        buf_append_format(ret, ": confirmed; no host is concerned");
+        return;
+    }
+    if (result->outcome == ROLLOUT_CONFIRMED) {
+        buf_append_format(ret, ": confirmed; ");
+        format_counts(result->applied, result->concerned, result->failed, result->excused, ret);
+        return;
+    }
+    if (result->outcome == ROLLOUT_PROMOTED) {
+        buf_append_format(ret, ": promoted to all hosts");
+        return;
+    }
+    if (result->admitted)
+        buf_append_format(
+            ret, ": failed in step %" PRIu32 " after reaching %" PRIu32 " of %" PRIu32 " host%s",
+            result->step + 1, result->admitted, result->concerned,
+            result->concerned == 1 ? "" : "s");
+    else
+        buf_append_format(ret, ": failed");
+    if (result->outcome == ROLLOUT_UNDONE && result->undo <= result->target)
+        buf_append_format(ret, ", with nothing to undo");
+    else if (result->outcome == ROLLOUT_UNDONE)
+        buf_append_format(ret, ", undone by revision %" PRId64, result->undo);
+    else
+        buf_append_format(ret, ", not undone");
+    format_text(": ", result->cause, "", ret);
+}
+
+void rollout_format_state(const struct rollout_view *view, kv_time now, struct buf *ret)
+{
+    const struct rollout_record *record = &view->record;
+    if (rollout_has_target(record)) {
+        rollout_format_progress(record, now, ret);
+        buf_append_u8(ret, '\n');
+        rollout_format_hosts(&record->progress, ret);
+    } else if (!rollout_view_base(view)) {
+        bool was_undone = record->result_count && record->results[0].outcome == ROLLOUT_UNDONE;
+        buf_append_format(ret, "%s\n",
+                          was_undone
+                              ? "the last change was undone, and the folder has the confirmed state"
+                              : "all changes are confirmed");
+    } else if (!view->waiting_last) {
+        buf_append_format(ret,
+                          "the changes after revision %" PRId64 " have failed, and are still in "
+                          "the folder; correct it, or use \"concordfs rollout abort\"\n",
+                          record->base);
+    }
+    if (view->waiting_last) {
+        rollout_format_revisions(view->waiting_first, view->waiting_last, ret);
+        buf_append_format(ret, ": waiting for the next rollout\n");
+    }
+}
+
+/* ---- JSON ---- */
+
+/* 0 and "" are null. */
+static void json_revision(const char *name, kv_rev revision, struct buf *ret)
+{
+    if (revision)
+        buf_append_format(ret, ",\"%s\":%" PRId64, name, revision);
+    else
+        buf_append_format(ret, ",\"%s\":null", name);
+}
+
+static void json_text(const char *name, const char *text, struct buf *ret)
+{
+    if (text[0])
+        describe_json_text(name, bytes_of_text(text), ret);
+    else
+        json_revision(name, 0, ret);
+}
+
+/* Appends the fields that a result and the progress have in common. */
+static void json_rollout(const struct rollout_result *rollout, struct buf *ret)
+{
+    buf_append_format(ret,
+                      "\"first\":%" PRId64 ",\"target\":%" PRId64 ",\"step\":%" PRIu64
+                      ",\"concerned\":%" PRIu32 ",\"admitted\":%" PRIu32 ",\"applied\":%" PRIu32
+                      ",\"failed\":%" PRIu32 ",\"not_counted\":%" PRIu32,
+                      rollout->first, rollout->target, (uint64_t)rollout->step + 1,
+                      rollout->concerned, rollout->admitted, rollout->applied, rollout->failed,
+                      rollout->excused);
+    json_text("cause", rollout->cause, ret);
+}
+
+/* Appends line as the last field of an object, and releases it. */
+static void json_finish(struct buf *line, struct buf *ret)
+{
+    describe_json_text("summary", buf_bytes(line), ret);
+    buf_append_u8(ret, '}');
+    buf_release(line);
+}
+
+void rollout_format_result_json(const struct rollout_result *result, struct buf *ret)
+{
+    static const char *const outcomes[] = {[ROLLOUT_CONFIRMED] = "confirmed",
+                                           [ROLLOUT_PROMOTED] = "promoted",
+                                           [ROLLOUT_UNDONE] = "undone",
+                                           [ROLLOUT_FAILED] = "failed",
+                                           [ROLLOUT_WITHDRAWN] = "withdrawn"};
+    struct buf line = {0};
+    buf_append_format(ret, "{\"outcome\":\"%s\",", outcomes[result->outcome]);
+    json_rollout(result, ret);
+    json_revision("undo", result->undo, ret);
+    describe_json_time("time", result->time, ret);
+    rollout_format_result(result, &line);
+    json_finish(&line, ret);
+}
+
+static void json_progress(const struct rollout_record *record, kv_time now, struct buf *ret)
+{
+    static const char *const waits[] = {
+        [ROLLOUT_WAIT_RESULTS] = "results", [ROLLOUT_WAIT_BAKE] = "bake",
+        [ROLLOUT_WAIT_HOSTS] = "hosts",     [ROLLOUT_WAIT_SPACE] = "space",
+        [ROLLOUT_WAIT_TESTS] = "tests",     [ROLLOUT_WAIT_OUTAGE] = "outage",
+        [ROLLOUT_WAIT_LOST] = "lost_hosts", [ROLLOUT_WAIT_DELAY] = "delay",
+        [ROLLOUT_WAIT_JOB] = "job"};
+    const struct rollout_progress *progress = &record->progress;
+    struct rollout_result so_far = rollout_result_so_far(record);
+    struct buf line = {0};
+    buf_append_u8(ret, '{');
+    json_rollout(&so_far, ret);
+    buf_append_format(ret, ",\"waits_for\":\"%s\",\"bake_left_seconds\":%" PRId64,
+                      waits[progress->wait],
+                      progress->wait == ROLLOUT_WAIT_BAKE ? bake_left_s(record, now) : 0);
+    json_text("failed_hosts", progress->failed_hosts, ret);
+    json_text("late_hosts", progress->late_hosts, ret);
+    json_text("not_counted_hosts", progress->excused_hosts, ret);
+    rollout_format_progress(record, now, &line);
+    json_finish(&line, ret);
+}
+
+static void json_policy(const struct rollout_policy *policy, struct buf *ret)
+{
+    struct buf text = {0};
+    buf_append_format(ret, "{\"steps\":[");
+    for (size_t i = 0; i < policy->step_count; i++) {
+        buf_append_format(ret, "%s", i ? "," : "");
+        policy_format_step(&policy->steps[i], &text);
+        json_text_append(buf_bytes(&text), ret);
+        buf_clear(&text);
+    }
+    buf_append_format(ret, "],\"bake_ms\":%" PRId64 ",\"max_failures\":%" PRIu32 ",\"once\":%s",
+                      policy->bake_ms, policy->max_failures, policy->is_once ? "true" : "false");
+    policy_format(policy, &text);
+    json_finish(&text, ret);
+}
+
+void rollout_format_json(const struct rollout_view *view, struct bytes path, kv_time now,
+                         struct buf *ret)
+{
+    const struct rollout_record *record = &view->record;
+    buf_append_format(ret, "{\"state\":\"%s\"", rollout_phase_name(rollout_view_phase(view)));
+    describe_json_text("path", path, ret);
+    describe_json_text("prefix", view->folder, ret);
+    buf_append_format(ret, ",\"policy\":%s", record->state == ROLLOUT_ENDED ? "null" : "");
+    if (record->state != ROLLOUT_ENDED)
+        json_policy(&record->policy, ret);
+    json_revision("confirmed", record->confirmed, ret);
+    json_revision("waiting_first", view->waiting_first, ret);
+    json_revision("waiting_last", view->waiting_last, ret);
+    buf_append_format(ret, ",\"rollout\":%s", rollout_has_target(record) ? "" : "null");
+    if (rollout_has_target(record))
+        json_progress(record, now, ret);
+    buf_append_format(ret, ",\"results\":[");
+    for (size_t i = 0; i < record->result_count; i++) {
+        buf_append_format(ret, "%s", i ? "," : "");
+        rollout_format_result_json(&record->results[i], ret);
+    }
+    buf_append_format(ret, "],\"confirmed_total\":%" PRIu64 ",\"failed_total\":%" PRIu64 "}",
+                      record->confirmed_total, record->failed_total);
+}

@@ -1,0 +1,365 @@
+#include "cluster/command/fleet/source_tree.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/xattr.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "proto/base/check.h"
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+
+/* The kernel's file times advance in steps of at most 10 ms. */
+#define TIME_STEP_NS (20 * NS_PER_MS)
+#define LINKS_FOLLOWED_MAX 40 /* in one path, as in Linux */
+
+/* ---- errors ---- */
+
+/* Returns a path that the caller frees. That of the root ends in '/', which follows a link. */
+static char *full_path(const struct source_tree *tree, const char *path)
+{
+    size_t size = strlen(tree->root);
+    return mem_xformat("%s%s%s", tree->root, size && tree->root[size - 1] != '/' ? "/" : "", path);
+}
+
+static enum err_code unreadable(const char *path, struct err *err)
+{
+    return err_set(err, ERR_IO, "cannot read \"%s\": %s", path, strerror(errno));
+}
+
+static enum err_code has_changed(const struct source_tree *tree, const char *path, struct err *err)
+{
+    char *full = full_path(tree, path);
+    err_set(err, ERR_IO, "\"%s\" has changed during the publish; try again, or --exclude it", full);
+    free(full);
+    return ERR_IO;
+}
+
+/* ---- scanning ---- */
+
+static bool is_publishable(mode_t mode)
+{
+    return S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode);
+}
+
+static int get_status(const struct source_tree *tree, const char *full, struct stat *ret)
+{
+    return tree->follows_links ? stat(full, ret) : lstat(full, ret);
+}
+
+/* Explains errno after get_status has failed. */
+static enum err_code no_status(const char *full, struct err *err)
+{
+    char target[PATH_MAX];
+    int error = errno;
+    bool is_broken = error == ENOENT || error == ENOTDIR || error == ELOOP;
+    ssize_t size = is_broken ? readlink(full, target, sizeof target) : -1;
+    errno = error;
+    if (size < 0)
+        return unreadable(full, err);
+    return err_set(err, ERR_INVALID,
+                   "the link \"%s\" leads %s (\"%.*s\"); repair it, or --exclude it", full,
+                   error == ELOOP ? "into a loop" : "to nothing", (int)size, target);
+}
+
+/* Fails if a link has made the folder at index its own descendant. */
+static enum err_code check_no_loop(const struct source_tree *tree, size_t index, struct err *err)
+{
+    const struct source_entry *folder = &tree->entries[index], *above = folder;
+    while (above != tree->entries) {
+        above = &tree->entries[above->parent];
+        if (above->status.st_dev != folder->status.st_dev ||
+            above->status.st_ino != folder->status.st_ino)
+            continue;
+        char *full = full_path(tree, folder->path), *again = full_path(tree, above->path);
+        err_set(err, ERR_INVALID,
+                "links form a loop: \"%s\" is \"%s\" again; remove the link, or --exclude it", full,
+                again);
+        free(full);
+        free(again);
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+static enum err_code add_entry(struct source_tree *tree, const char *path, size_t parent,
+                               struct err *err)
+{
+    if (path[0] && exclusions_match_path(tree->exclusions, path, false))
+        return ERR_OK;
+    struct stat status;
+    char *full = full_path(tree, path);
+    enum err_code code = get_status(tree, full, &status) == 0 ? ERR_OK : no_status(full, err);
+    if (!code && !is_publishable(status.st_mode))
+        code = err_set(err, ERR_INVALID, "\"%s\" is no file, folder or symbolic link; --exclude it",
+                       full);
+    free(full);
+    if (code ||
+        (path[0] && S_ISDIR(status.st_mode) && exclusions_match_path(tree->exclusions, path, true)))
+        return code;
+    if (tree->count == tree->capacity) {
+        tree->capacity = tree->capacity * 2 + 16;
+        tree->entries = mem_xrealloc(tree->entries, tree->capacity * sizeof *tree->entries);
+    }
+    tree->entries[tree->count++] = (struct source_entry){
+        .path = (const char *)arena_copy(&tree->arena, bytes_of(path, strlen(path) + 1)).data,
+        .status = status,
+        .parent = parent};
+    tree->file_count += !S_ISDIR(status.st_mode);
+    bool may_loop = tree->follows_links && S_ISDIR(status.st_mode);
+    return may_loop ? check_no_loop(tree, tree->count - 1, err) : ERR_OK;
+}
+
+static enum err_code add_children(struct source_tree *tree, size_t index, struct err *err)
+{
+    const char *folder = tree->entries[index].path;
+    char *full = full_path(tree, folder);
+    size_t before = tree->count;
+    DIR *directory = opendir(full);
+    enum err_code code = directory ? ERR_OK : unreadable(full, err);
+    while (directory && !code) {
+        errno = 0;
+        const struct dirent *child = readdir(directory);
+        if (!child) {
+            code = errno ? unreadable(full, err) : ERR_OK;
+            break;
+        }
+        if (strcmp(child->d_name, ".") == 0 || strcmp(child->d_name, "..") == 0)
+            continue;
+        char *path = mem_xformat("%s%s%s", folder, folder[0] ? "/" : "", child->d_name);
+        code = add_entry(tree, path, index, err);
+        free(path);
+    }
+    tree->entries[index].has_children = tree->count > before;
+    if (directory)
+        closedir(directory);
+    free(full);
+    return code;
+}
+
+static int by_path(const void *left, const void *right)
+{
+    return strcmp(((const struct source_entry *)left)->path,
+                  ((const struct source_entry *)right)->path);
+}
+
+static const struct source_entry *find_entry(const struct source_tree *tree, struct bytes path)
+{
+    char *text = bytes_to_text(path);
+    const struct source_entry *found = bsearch(&(struct source_entry){.path = text}, tree->entries,
+                                               tree->count, sizeof *tree->entries, by_path);
+    free(text);
+    return found;
+}
+
+/* Returns the path of the folder that contains path. */
+static struct bytes folder_of(struct bytes path)
+{
+    const uint8_t *slash = path.size ? memrchr(path.data, '/', path.size) : NULL;
+    return bytes_of(path.data, slash ? (size_t)(slash - path.data) : 0);
+}
+
+static void sort_entries(struct source_tree *tree)
+{
+    qsort(tree->entries, tree->count, sizeof *tree->entries, by_path);
+    for (size_t i = 1; i < tree->count; i++) {
+        const struct source_entry *parent =
+            find_entry(tree, folder_of(bytes_of_text(tree->entries[i].path)));
+        CHECK(parent && parent < &tree->entries[i]);
+        tree->entries[i].parent = (size_t)(parent - tree->entries);
+    }
+}
+
+static enum err_code scan(struct source_tree *tree, struct err *err)
+{
+    enum err_code code = add_entry(tree, "", 0, err);
+    for (size_t i = 0; i < tree->count && !code; i++)
+        if (S_ISDIR(tree->entries[i].status.st_mode))
+            code = add_children(tree, i, err);
+    if (!code)
+        sort_entries(tree);
+    return code;
+}
+
+/* A second write within one step of the clock would leave the change time as it is. */
+static void outwait_recent_writes(const struct source_tree *tree)
+{
+    struct timespec now;
+    bool has_recent = false;
+    clock_gettime(CLOCK_REALTIME, &now);
+    for (size_t i = 0; i < tree->count; i++)
+        has_recent |= tree->entries[i].status.st_ctim.tv_sec >= now.tv_sec - 1;
+    if (has_recent)
+        nanosleep(&(struct timespec){.tv_nsec = TIME_STEP_NS}, NULL);
+}
+
+enum err_code source_tree_scan(struct source_tree *tree, struct err *err)
+{
+    enum err_code code = scan(tree, err);
+    if (!code)
+        outwait_recent_writes(tree);
+    return code;
+}
+
+/* The times of a folder also change with its excluded names. */
+static bool is_same(const struct stat *left, const struct stat *right)
+{
+    if (left->st_mode != right->st_mode || left->st_uid != right->st_uid ||
+        left->st_gid != right->st_gid)
+        return false;
+    return S_ISDIR(left->st_mode) ||
+           (left->st_ino == right->st_ino && left->st_size == right->st_size &&
+            left->st_ctim.tv_sec == right->st_ctim.tv_sec &&
+            left->st_ctim.tv_nsec == right->st_ctim.tv_nsec);
+}
+
+enum err_code source_tree_verify(const struct source_tree *tree, struct err *err)
+{
+    struct source_tree again = {
+        .root = tree->root, .exclusions = tree->exclusions, .follows_links = tree->follows_links};
+    enum err_code code = scan(&again, err);
+    for (size_t i = 0; !code && (i < tree->count || i < again.count); i++) {
+        int order = i == tree->count   ? 1
+                    : i == again.count ? -1
+                                       : by_path(&tree->entries[i], &again.entries[i]);
+        if (order || !is_same(&tree->entries[i].status, &again.entries[i].status))
+            code = has_changed(tree, (order > 0 ? &again : tree)->entries[i].path, err);
+    }
+    source_tree_release(&again);
+    return code;
+}
+
+void source_tree_release(struct source_tree *tree)
+{
+    free(tree->entries);
+    arena_release(&tree->arena);
+    *tree = (struct source_tree){0};
+}
+
+/* ---- links ---- */
+
+/* Replaces path, which names a link, by the path of its target. Returns false if that leaves the
+ * tree. Names that the tree lacks count as folders, because a host may have them. */
+static bool resolve_link(const struct source_tree *tree, struct buf *path, int *followed_count)
+{
+    char *text = bytes_to_text(buf_bytes(path)), *full = full_path(tree, text);
+    char *target = mem_xzalloc(PATH_MAX + 1), *rest = target;
+    bool is_read = ++*followed_count <= LINKS_FOLLOWED_MAX && readlink(full, target, PATH_MAX) > 0;
+    bool is_inside = target[0] != '/';
+    path->size = folder_of(buf_bytes(path)).size;
+    while (is_read && is_inside && rest) {
+        const char *name = strsep(&rest, "/");
+        if (strcmp(name, "..") == 0) {
+            is_inside = path->size > 0;
+            path->size = folder_of(buf_bytes(path)).size;
+        } else if (name[0] && strcmp(name, ".") != 0) {
+            buf_append_format(path, "%s%s", path->size ? "/" : "", name);
+            const struct source_entry *entry = find_entry(tree, buf_bytes(path));
+            if (entry && S_ISLNK(entry->status.st_mode))
+                is_inside = resolve_link(tree, path, followed_count);
+        }
+    }
+    free(target);
+    free(full);
+    free(text);
+    return is_inside;
+}
+
+bool source_tree_link_leads_out(const struct source_tree *tree, const struct source_entry *link)
+{
+    struct buf path = {0};
+    CHECK(S_ISLNK(link->status.st_mode));
+    buf_append(&path, bytes_of_text(link->path));
+    bool is_inside = resolve_link(tree, &path, &(int){0});
+    buf_release(&path);
+    return !is_inside;
+}
+
+/* ---- reading ---- */
+
+/* Returns the number of bytes, or -1 with errno. */
+static ssize_t read_file(const char *path, int flags, uint64_t offset, uint8_t *to, size_t size)
+{
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC | flags);
+    ssize_t count = fd < 0 ? -1 : 1;
+    size_t done = 0;
+    while (count > 0 && done < size &&
+           (count = pread(fd, to + done, size - done, (off_t)(offset + done))) > 0)
+        done += (size_t)count;
+    int error = errno;
+    if (fd >= 0)
+        close(fd);
+    errno = error;
+    return count < 0 ? -1 : (ssize_t)done;
+}
+
+enum err_code source_tree_read(const struct source_tree *tree, const struct source_entry *entry,
+                               uint64_t offset, size_t size, struct buf *ret, struct err *err)
+{
+    struct stat status;
+    char *full = full_path(tree, entry->path);
+    buf_clear(ret);
+    uint8_t *to = buf_extend(ret, size + 1);
+    int flags = tree->follows_links ? 0 : O_NOFOLLOW;
+    ssize_t count = S_ISLNK(entry->status.st_mode) ? readlink(full, (char *)to, size + 1)
+                                                   : read_file(full, flags, offset, to, size);
+    ret->size = size;
+    enum err_code code = count < 0 || get_status(tree, full, &status) != 0 ? unreadable(full, err)
+                         : (size_t)count != size || !is_same(&entry->status, &status)
+                             ? has_changed(tree, entry->path, err)
+                             : ERR_OK;
+    free(full);
+    return code;
+}
+
+static bool is_portable_xattr(struct bytes name)
+{
+    return bytes_starts_with(name, BYTES_LITERAL("user.")) ||
+           bytes_starts_with(name, BYTES_LITERAL("system.posix_acl_")) ||
+           bytes_equal(name, XATTR_CAPABILITY);
+}
+
+static int by_name(const void *left, const void *right)
+{
+    return bytes_compare(((const struct meta_xattr *)left)->name,
+                         ((const struct meta_xattr *)right)->name);
+}
+
+enum err_code source_tree_read_xattrs(const struct source_tree *tree,
+                                      const struct source_entry *entry, struct arena *arena,
+                                      struct meta *ret, struct err *err)
+{
+    char *full = full_path(tree, entry->path);
+    char *names = mem_xalloc(XATTR_LIST_SIZE_MAX), *value = mem_xalloc(XATTR_SIZE_MAX);
+    ssize_t size = (tree->follows_links ? listxattr : llistxattr)(full, names, XATTR_LIST_SIZE_MAX);
+    enum err_code code = size < 0 && errno != ENOTSUP ? unreadable(full, err) : ERR_OK;
+    size_t count = 0, total = 0;
+    for (ssize_t at = 0; at < size; at++)
+        count += names[at] == '\0';
+    ret->xattrs = ARENA_NEW_ARRAY(arena, struct meta_xattr, count + 1);
+    ret->xattr_count = 0;
+    for (const char *name = names; count-- > 0 && !code; name += strlen(name) + 1) {
+        if (!is_portable_xattr(bytes_of_text(name)))
+            continue;
+        ssize_t value_size =
+            (tree->follows_links ? getxattr : lgetxattr)(full, name, value, XATTR_SIZE_MAX);
+        if (value_size < 0)
+            code = unreadable(full, err);
+        else if ((total += strlen(name) + (size_t)value_size) > XATTR_SIZE_MAX)
+            code = err_set(err, ERR_INVALID, "\"%s\" has more than %d bytes of extended attributes",
+                           full, XATTR_SIZE_MAX);
+        else
+            ret->xattrs[ret->xattr_count++] =
+                (struct meta_xattr){arena_copy(arena, bytes_of_text(name)),
+                                    arena_copy(arena, bytes_of(value, (size_t)value_size))};
+    }
+    qsort(ret->xattrs, ret->xattr_count, sizeof *ret->xattrs, by_name);
+    free(names);
+    free(value);
+    free(full);
+    return code;
+}
