@@ -29,6 +29,7 @@ enum item_field {
     ITEM_JUMP,
     ITEM_PINNED,
     ITEM_SCRUBBED,
+    ITEM_TEST,
     ITEM_FIELD_END
 };
 
@@ -112,6 +113,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_PIECE_ID] = item->piece_id,
                                               [ITEM_OFFSET] = item->offset,
                                               [ITEM_BARRIER] = item->barrier,
+                                              [ITEM_TEST] = item->test,
                                               [ITEM_REMAINING] = item->remaining,
                                               [ITEM_EXCHANGE] = item->is_exchange,
                                               [ITEM_CLUSTER_ID] = item->source.cluster_id,
@@ -188,6 +190,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_BARRIER:
         ret->barrier = wire_u64(cursor, field);
+        break;
+    case ITEM_TEST:
+        ret->test = wire_u64(cursor, field);
         break;
     case ITEM_EXCHANGE:
         ret->is_exchange = wire_bool(cursor, field);

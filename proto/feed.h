@@ -115,6 +115,7 @@ struct feed_item {
     enum feed_value value_kind;
     int64_t version;
     uint64_t piece_id, offset, barrier;
+    uint64_t test; /* PROGRESS: rollout_admitted.test of a rollout that overlaps the prefix, or 0 */
     uint64_t remaining; /* PIECE: the bytes of this one and the following ones of its value */
     bool is_exchange, is_jump;
 };

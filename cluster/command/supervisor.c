@@ -14,7 +14,7 @@
 
 static bool has_served;
 
-static bool is_supervised(void)
+bool supervisor_is_present(void)
 {
     const char *value = getenv("CONCORDFS_SUPERVISED");
     return value && strcmp(value, "1") == 0;
@@ -49,7 +49,7 @@ void supervisor_ready(pid_t main_process)
     has_served = true;
     /* Without --foreground, this is a child of the process that the service manager started. */
     snprintf(message, sizeof(message), "MAINPID=%ld\nREADY=1\n", (long)main_process);
-    if (is_supervised() && path && !notify(path, message))
+    if (supervisor_is_present() && path && !notify(path, message))
         log_write(LOG_LEVEL_WARNING, false, "cannot notify the service manager at NOTIFY_SOCKET");
 }
 
@@ -73,5 +73,5 @@ static bool is_permanent(enum err_code code)
 
 int supervisor_status(enum err_code code, int status)
 {
-    return is_supervised() && is_permanent(code) ? SUPERVISOR_PERMANENT : status;
+    return supervisor_is_present() && is_permanent(code) ? SUPERVISOR_PERMANENT : status;
 }

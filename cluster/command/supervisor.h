@@ -7,11 +7,15 @@
 #ifndef CLUSTER_SUPERVISOR_H
 #define CLUSTER_SUPERVISOR_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 #include "proto/base/err.h"
 
 #define SUPERVISOR_PERMANENT 78 /* EX_CONFIG of sysexits.h; the units of contrib/debian name it */
+
+/* Returns true if the process is supervised. */
+bool supervisor_is_present(void);
 
 /* Reports to NOTIFY_SOCKET that this process serves (sd_notify(3)). Does so only if it is
  * supervised: a command in the script of another service inherits that service's socket.

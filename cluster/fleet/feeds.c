@@ -66,8 +66,10 @@ struct feeds {
 
     struct range_follower admissions;
     struct rollout_admitted lists[ROLLOUT_FOLDERS_MAX]; /* borrow from its copy */
+    struct bytes folders[ROLLOUT_FOLDERS_MAX];          /* of these */
     size_t list_count;
     kv_rev lists_revision;
+    uint64_t newest_test;
 
     struct feed_read round;
     uint64_t rounds_begun, rounds_done;
@@ -355,6 +357,15 @@ static kv_rev find_admission(const struct feeds *feeds, uint64_t host)
     return 0;
 }
 
+static uint64_t find_test(const struct feeds *feeds, struct bytes prefix)
+{
+    uint64_t test = 0;
+    for (size_t i = 0; i < feeds->list_count; i++)
+        if (feeds->lists[i].test > test && rollout_overlaps(feeds->folders[i], prefix))
+            test = feeds->lists[i].test;
+    return test;
+}
+
 /* A cohort that is not checked has one subscriber, and has read nothing yet. */
 static void cohort_follow_admissions(struct feed_cohort *cohort)
 {
@@ -384,9 +395,16 @@ static void follow_admissions(struct feeds *feeds)
     const struct kv_range_result *stored = &copy->result.range;
     feeds->lists_revision = copy->revision;
     feeds->list_count = 0;
-    for (size_t i = 0; i < stored->count && i < ARRAY_COUNT(feeds->lists); i++)
+    for (size_t i = 0; i < stored->count && i < ARRAY_COUNT(feeds->lists); i++) {
+        feeds->folders[feeds->list_count] =
+            bytes_skip(stored->items[i].key, strlen(ROLLOUT_ADMITTED_PREFIX));
         feeds->list_count +=
             rollout_admitted_decode(stored->items[i].value, &feeds->lists[feeds->list_count]);
+    }
+    uint64_t newest_test = find_test(feeds, BYTES_EMPTY);
+    if (newest_test > feeds->newest_test)
+        feeds->next_period_ms = 0; /* a PROGRESS carries it */
+    feeds->newest_test = newest_test;
     LIST_FOR_EACH(group_link, &feeds->groups) {
         LIST_FOR_EACH(link, &container_of(group_link, struct group, link)->cohorts)
             cohort_follow_admissions(container_of(link, struct feed_cohort, link));
@@ -456,10 +474,12 @@ static void send_items(struct feed_cohort *cohort, struct bytes items)
 static struct blob *progress_new(const struct feed_cohort *cohort, uint64_t barrier)
 {
     struct buf item = {0};
+    uint64_t test = find_test(cohort->group->feeds, buf_bytes(&cohort->group->prefix));
     if (cohort->cursor.phase == FEED_CURRENT)
         feed_item_encode(&(struct feed_item){.kind = FEED_PROGRESS,
                                              .point = cohort->cursor.point,
-                                             .barrier = barrier},
+                                             .barrier = barrier,
+                                             .test = test},
                          &item);
     struct blob *message = message_new(cohort, buf_bytes(&item));
     buf_release(&item);

@@ -32,10 +32,10 @@ struct feeder {
     void (*describe)(struct feeder *feeder, struct buf *ret);
     /* Connects again without a pause, as after mirror_adopt. */
     void (*reconnect)(struct feeder *feeder);
-    /* Notes that the mount serves. Until the first one does, close undoes the enrolment. May be
-     * NULL. */
-    void (*mounted)(struct feeder *feeder);
-    /* closed runs once, later. The feeder is freed before. */
+    /* Makes the enrolment final. Until then, close undoes it. May be NULL. */
+    void (*keep_enrolment)(struct feeder *feeder);
+    /* Sends the last report, if it is connected. closed runs once, later. The feeder is freed
+     * before. */
     void (*close)(struct feeder *feeder, void (*closed)(void *context), void *context);
 };
 

@@ -1,5 +1,6 @@
 /* IDLE -> CHECKING -> IDLE gives the received state a verdict.
- * An accepted state goes on through SENDING and LANDING, and then it is shown. */
+ * An accepted state goes on through SENDING and LANDING, and then it is shown.
+ * IDLE -> RECHECKING -> IDLE checks a state that is rejected or shown. */
 #include "cluster/mirror/gate.h"
 
 #include <stdlib.h>
@@ -14,8 +15,9 @@
 #define BURST_MAX_NS NS_PER_S     /* a longer one is not waited for */
 #define PAUSE_MIN_NS NS_PER_S     /* after shown has failed to take a state */
 #define PAUSE_MAX_NS (60 * NS_PER_S)
+#define SUM_UNKNOWN 1 /* no later difference cancels it */
 
-enum stage { IDLE, CHECKING, SENDING, LANDING };
+enum stage { IDLE, CHECKING, RECHECKING, SENDING, LANDING };
 enum verdict { UNDECIDED, REJECTED, ACCEPTED, SHOWN };
 
 struct gate {
@@ -29,6 +31,19 @@ struct gate {
     int64_t first_change_ns, due_ns, pause_ns;
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
+
+    struct hook_status test_failure;
+    uint64_t begun_test, tested; /* when the running check began; when the last one did */
+    int64_t repeat_ns;           /* of a failed check */
+
+    struct hook_status hook;
+    struct {
+        kv_rev revision;  /* from which shown has its files */
+        uint64_t sum;     /* differences_sum from the applied files before them */
+        bool was_applied; /* at any time */
+    } files;
+    uint64_t step_sum; /* differences_sum from shown to the present state */
+    bool is_restoring; /* that state is accepted by G6 */
 
     /* Not 0: shown equals the state shown_state, of this generation of received. */
     uint64_t shown_generation, shown_state;
@@ -61,6 +76,54 @@ static void enter(struct gate *gate, enum stage stage)
     mirror_wake(gate->shown);
 }
 
+static bool is_check_running(const struct gate *gate)
+{
+    return gate->stage == CHECKING || gate->stage == RECHECKING;
+}
+
+/* ---- the last applied files ---- */
+
+static bool has_hook_result(const struct gate *gate)
+{
+    return gate->hook.outcome == HOOK_NONE || gate->hook.last >= gate->files.revision;
+}
+
+static bool is_applied(const struct gate *gate)
+{
+    return has_hook_result(gate) && gate->hook.outcome != HOOK_FAILED;
+}
+
+void gate_note_hook(struct gate *gate, const struct hook_status *status)
+{
+    if (status->last != gate->hook.last || status->outcome != gate->hook.outcome)
+        mirror_wake(gate->shown);
+    gate->hook = *status;
+    gate->files.was_applied |= status->outcome == HOOK_SUCCEEDED && is_applied(gate);
+}
+
+/* Applies G6. */
+static bool restores_applied_files(const struct gate *gate)
+{
+    bool is_return = label_of(gate->received)->source.is_pinned;
+    return gate->step_sum && gate->files.sum + gate->step_sum == 0 &&
+           (is_return || !is_applied(gate)) && !MUTANT(GATE_CHECKS_APPLIED_FILES);
+}
+
+/* Notes that shown has taken the present state. */
+static void note_shown_files(struct gate *gate)
+{
+    kv_rev revision = label_of(gate->shown)->point.revision;
+    if (gate->step_sum || revision < gate->files.revision)
+        gate->files.revision = revision;
+    if (!gate->step_sum)
+        return;
+    if ((gate->files.was_applied || gate->hook.outcome == HOOK_NONE) && !gate->is_restoring)
+        gate->files.sum = 0;
+    gate->files.sum += gate->step_sum;
+    gate->files.was_applied = false;
+    gate->step_sum = 0;
+}
+
 static void begin_sending(struct gate *gate);
 
 static void set_verdict(struct gate *gate, enum verdict verdict)
@@ -76,6 +139,7 @@ static void set_verdict(struct gate *gate, enum verdict verdict)
         gate->shown_generation = label_of(gate->received)->generation;
         gate->shown_state = gate->state;
         gate->adopts = false;
+        note_shown_files(gate);
         gate->pause_ns = 0;
     }
     if (verdict == ACCEPTED)
@@ -108,7 +172,7 @@ static void on_failed(struct mirror_feeder *feeder, const struct err *why)
     gate->due_ns = mirror_now(gate->shown) + gate->pause_ns;
     if (gate->verdict == SHOWN)
         gate->verdict = ACCEPTED;
-    if (gate->stage != CHECKING)
+    if (!is_check_running(gate))
         enter(gate, IDLE);
 }
 
@@ -222,6 +286,7 @@ static void notice_change(struct gate *gate, int64_t now_ns)
         gate->first_change_ns = now_ns;
     gate->state = gate->received->change_count;
     gate->verdict = UNDECIDED;
+    gate->tested = 0;
     gate->due_ns = gate->first_change_ns + BURST_MAX_NS;
     if (gate->due_ns > now_ns + QUIET_NS)
         gate->due_ns = now_ns + QUIET_NS;
@@ -236,20 +301,38 @@ static bool is_one_history(const struct gate *gate)
            bytes_equal(shown->source.prefix, received->source.prefix);
 }
 
-static void examine(struct gate *gate)
+static void begin_check(struct gate *gate, enum stage stage)
+{
+    gate->begun_test = gate->received->intake.test;
+    enter(gate, stage);
+    gate->options.check(gate->options.context, label_of(gate->received)->point.revision);
+}
+
+/* Compares the present state with shown, and sets step_sum. */
+static enum difference measure_step(struct gate *gate)
 {
     struct bytes prefix = gate->options.prefix(gate->options.context);
-    enum difference difference =
-        gate->shown->current
-            ? differences_measure(&(struct copy_pair){gate->shown->current, gate->received->current,
-                                                      is_one_history(gate),
-                                                      find_common_revision(gate)},
-                                  prefix)
-            : DIFFERENCE_VISIBLE;
-    if (difference == DIFFERENCE_VISIBLE) {
+    gate->step_sum = 0;
+    if (!gate->shown->current)
+        return DIFFERENCE_VISIBLE;
+    struct copy_pair pair = {gate->shown->current, gate->received->current, is_one_history(gate),
+                             find_common_revision(gate)};
+    enum difference difference = differences_measure(&pair, prefix);
+    if (difference == DIFFERENCE_VISIBLE &&
+        differences_sum(&pair, prefix, &gate->step_sum) != ERR_OK)
+        gate->step_sum = SUM_UNKNOWN;
+    return difference;
+}
+
+static void examine(struct gate *gate)
+{
+    enum difference difference = measure_step(gate);
+    gate->is_restoring = restores_applied_files(gate);
+    if (gate->is_restoring) {
+        gate->test_failure = (struct hook_status){0};
+    } else if (difference == DIFFERENCE_VISIBLE) {
         gate->rejection.is_running = gate->rejection.outcome == HOOK_FAILED;
-        enter(gate, CHECKING);
-        gate->options.check(gate->options.context, label_of(gate->received)->point.revision);
+        begin_check(gate, CHECKING);
         return;
     }
     /* Changes that have undone each other leave new times on their folders. */
@@ -258,11 +341,49 @@ static void examine(struct gate *gate)
     set_verdict(gate, is_equal ? SHOWN : ACCEPTED);
 }
 
+static bool is_testing(const struct gate *gate)
+{
+    const struct intake *intake = &gate->received->intake;
+    bool is_settled = gate->verdict == SHOWN || gate->verdict == REJECTED;
+    return intake->test && !intake->rollout && (intake->test != gate->tested || !is_settled);
+}
+
+/* The check may read what --on-change makes of the files, so it waits for that. */
+static bool may_recheck(const struct gate *gate)
+{
+    return gate->stage == IDLE && gate->state == gate->received->change_count &&
+           gate->received->intake.is_confirmed &&
+           (gate->verdict == REJECTED || (gate->verdict == SHOWN && has_hook_result(gate)));
+}
+
+/* Applies G7. Returns when it is due next. */
+static int64_t recheck_if_due(struct gate *gate, int64_t now_ns)
+{
+    bool has_failed = gate->verdict == REJECTED || gate->test_failure.outcome == HOOK_FAILED;
+    int64_t due_ns = has_failed && !MUTANT(GATE_NEVER_REPEATS) ? gate->repeat_ns : INT64_MAX;
+    if (now_ns < due_ns && !is_testing(gate))
+        return due_ns;
+    begin_check(gate, RECHECKING);
+    return INT64_MAX;
+}
+
 void gate_decide(struct gate *gate, const struct hook_status *result)
 {
     const struct copy_label *label = label_of(gate->received);
-    CHECK(gate->stage == CHECKING);
+    bool is_of_shown = gate->stage == RECHECKING && gate->rejection.outcome != HOOK_FAILED;
+    kv_rev first = gate->stage == RECHECKING ? gate->rejection.first : result->first;
+    CHECK(is_check_running(gate));
+    gate->tested = gate->begun_test;
+    gate->repeat_ns = mirror_now(gate->shown) + GATE_REPEAT_MS * NS_PER_MS;
+    if (is_of_shown || result->outcome != HOOK_FAILED)
+        gate->test_failure = result->outcome == HOOK_FAILED ? *result : (struct hook_status){0};
+    if (is_of_shown) {
+        gate->is_overdue = false;
+        enter(gate, IDLE);
+        return;
+    }
     gate->rejection = *result;
+    gate->rejection.first = first;
     gate->rejection.last = label->point.revision;
     gate->rejected_cluster_id = label->source.cluster_id;
     set_verdict(gate, result->outcome == HOOK_FAILED && !MUTANT(GATE_SHOWS_REJECTED) ? REJECTED
@@ -271,11 +392,16 @@ void gate_decide(struct gate *gate, const struct hook_status *result)
 
 bool gate_retry(struct gate *gate)
 {
-    if (gate->verdict != REJECTED)
+    if (gate->verdict == REJECTED) {
+        gate->verdict = UNDECIDED;
+        gate->rejection.is_running = true;
+        gate->due_ns = 0;
+    } else if (gate->verdict == SHOWN && gate->test_failure.outcome == HOOK_FAILED) {
+        gate->test_failure.is_running = true;
+        gate->repeat_ns = 0;
+    } else {
         return false;
-    gate->verdict = UNDECIDED;
-    gate->rejection.is_running = true;
-    gate->due_ns = 0;
+    }
     mirror_wake(gate->shown);
     return true;
 }
@@ -298,12 +424,13 @@ static bool follow_barrier(struct gate *gate, int64_t now_ns)
         gate->barrier.upstream = 0;
         gate->barrier.state = gate->received->change_count;
     }
-    if (gate->barrier.upstream && gate->stage != CHECKING) /* which may hold its answer back */
+    if (gate->barrier.upstream && !is_check_running(gate)) /* which may hold its answer back */
         return false;
     if (!gate->barrier.upstream && gate->barrier.state < gate->unsettled_state &&
         gate->verdict != UNDECIDED)
         return true;
-    gate->is_overdue |= now_ns >= gate->barrier.overdue_ns && gate->verdict == UNDECIDED;
+    bool awaits_check = gate->verdict == UNDECIDED || gate->stage == RECHECKING;
+    gate->is_overdue |= now_ns >= gate->barrier.overdue_ns && awaits_check;
     return gate->is_overdue || MUTANT(GATE_HURRIES_BARRIER);
 }
 
@@ -376,6 +503,8 @@ int64_t gate_turn(struct gate *gate, bool may_check)
         gate->rejection.last = label_of(gate->received)->point.revision;
     int64_t due_ns = advance(gate, may_check, now_ns);
     follow_scrub(gate);
+    if (may_check && may_recheck(gate))
+        due_ns = recheck_if_due(gate, now_ns);
     if (gate->stage == SENDING || gate->stage == LANDING || !gate->shown->current)
         return due_ns;
     if (!gate->received->intake.is_confirmed)
@@ -394,6 +523,8 @@ struct gate *gate_new(const struct gate_options *options)
     gate->options = *options;
     gate->received = options->received;
     gate->shown = options->shown;
+    gate->files.revision = 1;
+    gate->files.sum = options->unapplied;
     gate->feeder = (struct mirror_feeder){on_failed, on_barrier_wanted, on_drained};
     gate->shown->keeps_piece_ids = true;
     if (gate->shown->current)
@@ -417,11 +548,15 @@ void gate_state_get(struct gate *gate, struct gate_state *ret)
 {
     struct mirror_state received, *state = &ret->mirror;
     *ret = (struct gate_state){.is_checking = gate->stage == CHECKING,
+                               .is_testing = is_testing(gate),
+                               .test_failure = gate->test_failure,
+                               .unapplied = is_applied(gate) ? 0 : gate->files.sum,
                                .rejection = gate->rejection,
                                .rejected_cluster_id = gate->rejected_cluster_id};
     mirror_state_get(gate->received, &received);
     mirror_state_get(gate->shown, state);
     state->rollout = received.rollout;
+    state->test = received.test;
     if (received.oldest_stored < state->oldest_stored)
         state->oldest_stored = received.oldest_stored;
     state->is_connected = received.is_connected;

@@ -17,6 +17,11 @@
  *   G4  A barrier of shown passes when the source has answered it, and all that came before has a
  *       verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
  *   G5  After a scrub has replaced received (M5), its first accepted state is passed on as a seed.
+ *   G6  The files that were last applied are accepted without a check, which might read what a
+ *       failed reload has left behind. Files that are shown replace them only while their commands
+ *       succeed, and not for a return.
+ *   G7  A test (host_report.h) checks the present state again, unless the host is admitted. A
+ * failed check is repeated every GATE_REPEAT_MS. Neither takes a state away from shown.
  *
  * Loop thread only.
  */
@@ -26,11 +31,14 @@
 #include "cluster/mirror/mirror.h"
 #include "proto/host_report.h"
 
+#define GATE_REPEAT_MS 30000
+
 struct gate;
 
 struct gate_options {
     struct mirror *received, *shown; /* borrowed; they have the same clock and wake */
     int64_t patience_ms;
+    uint64_t unapplied; /* the last gate_state.unapplied before a restart, or 0 */
     /* Returns the prefix that is mounted. Changes outside it need no check. */
     struct bytes (*prefix)(void *context);
     /* Begins to check the kv of received. gate_decide follows, but not within this call. */
@@ -47,14 +55,19 @@ void gate_free(struct gate *gate);
 int64_t gate_turn(struct gate *gate, bool may_check);
 /* Ends the check. The state is accepted unless result is HOOK_FAILED. */
 void gate_decide(struct gate *gate, const struct hook_status *result);
-/* Has a rejected state checked again. Returns false if there is none. */
+/* Notes the status of --on-change and --probe on shown. Until then, there are no such commands. */
+void gate_note_hook(struct gate *gate, const struct hook_status *status);
+/* Has a failed check repeated. Returns false if there is none. */
 bool gate_retry(struct gate *gate);
 /* An adoption has replaced received, so the next accepted state replaces shown too. */
 void gate_adopt(struct gate *gate);
 
 struct gate_state {
-    struct mirror_state mirror; /* the copy of shown, with the source's side of received */
-    bool is_checking;
+    struct mirror_state mirror;      /* the copy of shown, with the source's side of received */
+    bool is_checking;                /* a state without a verdict */
+    bool is_testing;                 /* mirror.test awaits its check */
+    struct hook_status test_failure; /* HOOK_FAILED: the check fails on the files of shown */
+    uint64_t unapplied; /* differences_sum from the last applied files to those of shown */
     struct hook_status rejection; /* as in host_report */
     uint64_t rejected_cluster_id;
 };

@@ -244,6 +244,7 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
         mirror->durable_through = label.point.revision;
     if (item->barrier > intake->barrier_passed)
         intake->barrier_passed = item->barrier;
+    intake->test = item->test;
     intake->awaits_barrier &= item->barrier != intake->barrier_sent;
     intake->is_confirmed = mirror->has_unsaved_progress = true;
     mirror->confirmed = clock_wall_ns(mirror->options.clock);

@@ -209,7 +209,7 @@ static void reconnect(struct feeder *feeder)
     member_link_reconnect(own_of(feeder)->link);
 }
 
-static void mounted(struct feeder *feeder)
+static void keep_enrolment(struct feeder *feeder)
 {
     own_of(feeder)->identity.has_new_key = false;
     store_or_warn(own_of(feeder));
@@ -289,7 +289,7 @@ enum err_code member_feeder_open(struct feeder **ret, const struct feeder_contex
     own->feeder = (struct feeder){.report = report,
                                   .describe = describe,
                                   .reconnect = reconnect,
-                                  .mounted = mounted,
+                                  .keep_enrolment = keep_enrolment,
                                   .close = close_feeder};
     own->input = (struct mirror_feeder){
         .failed = on_failed, .request_barrier = request_barrier, .drained = on_drained};

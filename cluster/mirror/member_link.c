@@ -37,7 +37,7 @@ struct member_link {
     struct member_key invited_keys[FLEET_KEYS_MAX]; /* has_new_invitation; otherwise zeros */
     struct err reason;                              /* the last that a server has given; OK: none */
     char reason_address[MEMBER_ADDRESS_SIZE];
-    bool has_greeted;
+    bool has_greeted, is_closing;
     void (*withdrawn)(void *context, const struct err *why); /* NULL: it does not withdraw */
     unsigned withdrawal_attempts;
     uint64_t retried;
@@ -304,6 +304,8 @@ static void on_lost(void *context, struct grpc_loss *loss)
 {
     struct member_link *link = context;
     const char *address = grpc_link_address(link->grpc);
+    if (link->is_closing)
+        return;
     if (loss->cause != GRPC_LOST_BY_NET)
         err_wrap(&loss->why, loss->why.code, "%s", address);
     if (loss->was_established)
@@ -370,6 +372,9 @@ struct member_link *member_link_new(const struct member_link_options *options)
 
 void member_link_close(struct member_link *link, void (*closed)(void *context), void *context)
 {
+    link->is_closing = true;
+    if (link->pending.has_report && member_link_address(link))
+        on_send(link);
     grpc_link_close(link->grpc, closed, context);
 }
 

@@ -48,7 +48,8 @@ struct member_link_options {
 
 /* Begins to connect. */
 struct member_link *member_link_new(const struct member_link_options *options);
-/* No event follows. closed runs once, later; the link is freed before. */
+/* Sends a report that is still due. No event follows. closed runs once, later; the link is freed
+ * before. */
 void member_link_close(struct member_link *link, void (*closed)(void *context), void *context);
 
 /* Has the host's enrolment undone, on a new stream. No event follows but done, once and later. why

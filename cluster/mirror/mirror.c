@@ -410,6 +410,7 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
                                  .durable_through = mirror->durable_through,
                                  .confirmed = mirror->confirmed,
                                  .rollout = mirror->intake.rollout,
+                                 .test = mirror->intake.test,
                                  .is_connected = mirror->intake.is_confirmed,
                                  .is_seeding = mirror->seed || mirror->job_kind == JOB_BEGIN_SEED,
                                  .seed_bytes = mirror->intake.seed_bytes,

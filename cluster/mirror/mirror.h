@@ -77,6 +77,7 @@ struct mirror_state {
     kv_time confirmed;         /* when the source last confirmed the copy, by the local clock */
     kv_rev oldest_stored;      /* its files have nothing that ended before this revision */
     kv_rev rollout;            /* as in the last feed_source */
+    uint64_t test;             /* as in the last PROGRESS */
     bool is_connected;         /* the current stream has confirmed it */
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */

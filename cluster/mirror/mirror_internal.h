@@ -27,6 +27,7 @@ struct intake {
     bool has_source;
     struct feed_source source; /* as it is stored: without its rollout and scrub */
     kv_rev rollout, scrubbed;  /* outlast the stream */
+    uint64_t test;             /* of the last PROGRESS */
     struct buf prefix;
     bool is_confirmed;
     int64_t ended_ns;

@@ -27,6 +27,7 @@ struct uv_loop_s;
 struct hook_options {
     const char *command, *probe; /* one of them may be NULL */
     int64_t timeout_ms;          /* --on-change-timeout, of both; 0: their defaults */
+    int64_t grace_ms;            /* --probe-grace; 0: the defaults */
     struct kv *kv;               /* a mirror must have its copy */
     const char *prefix;
     const char *mountpoint; /* absolute */
@@ -53,8 +54,11 @@ void hook_status_get(struct hook *hook, struct hook_status *ret);
 /* Returns true while the mount should not show a newer revision. hook may be NULL. The result
  * becomes true only in a timer of the hook; changed follows when it becomes false. */
 bool hook_needs_standstill(const struct hook *hook);
-/* Sets feed_source.rollout (proto/feed.h), for the probe (probe_schedule.h). hook may be NULL. */
-void hook_set_rollout(struct hook *hook, kv_rev rollout);
+/* Sets feed_source.rollout and feed_item.test, for the probe (probe_schedule.h). hook may be NULL.
+ */
+void hook_set_rollout(struct hook *hook, kv_rev rollout, uint64_t test);
+/* Returns true while the test awaits its probe; changed follows. hook may be NULL. */
+bool hook_is_testing(const struct hook *hook);
 
 /* Has a failed run repeated, and does not wait for it. Errors: INVALID (hook is NULL, or its last
  * run has not failed). */

@@ -144,6 +144,7 @@ static bool try_probe(struct hook *hook)
 {
     if (!has_probe(hook) || !hook->revision || !probe_schedule_is_due(&hook->probes, now_ms(hook)))
         return false;
+    probe_schedule_begin(&hook->probes);
     start_run(hook, HOOK_PROBE, NULL);
     return true;
 }
@@ -309,9 +310,10 @@ static void end_probe(struct hook *hook, const struct hook_status *result)
         schedule(hook, 0);
         return;
     }
-    if (result->outcome != before && result->outcome == HOOK_SUCCEEDED)
+    bool has_changed = hook->probes.result.outcome != before;
+    if (has_changed && result->outcome == HOOK_SUCCEEDED)
         say(hook, LOG_LEVEL_INFO, "probe succeeded at revision %" PRId64, result->first);
-    else if (result->outcome != before)
+    else if (has_changed)
         say(hook, LOG_LEVEL_WARNING, "probe failed at revision %" PRId64 " with exit status %d%s%s",
             result->first, result->exit_status, result->message[0] ? ": " : "", result->message);
     confirm(hook);
@@ -350,10 +352,19 @@ bool hook_needs_standstill(const struct hook *hook)
            (!hook->only_confirms || hook->stage != UPDATING);
 }
 
-void hook_set_rollout(struct hook *hook, kv_rev rollout)
+void hook_set_rollout(struct hook *hook, kv_rev rollout, uint64_t test)
 {
-    if (hook)
-        hook->probes.rollout = rollout;
+    if (!hook)
+        return;
+    if (test != hook->probes.test && hook->stage == IDLE && !has_work(hook))
+        uv_timer_start(&hook->timer, on_timer, 0, 0);
+    hook->probes.rollout = rollout;
+    hook->probes.test = test;
+}
+
+bool hook_is_testing(const struct hook *hook)
+{
+    return hook && has_probe(hook) && probe_schedule_is_testing(&hook->probes);
 }
 
 enum err_code hook_retry(struct hook *hook, struct err *err)
@@ -395,7 +406,7 @@ struct hook *hook_open(const struct hook_options *options)
     struct hook *hook = mem_xzalloc(sizeof *hook);
     hook->options = *options;
     hook->probe_timeout_ms = options->timeout_ms ? options->timeout_ms : PROBE_TIMEOUT_DEFAULT_MS;
-    probe_schedule_init(&hook->probes, now_ms(hook));
+    probe_schedule_init(&hook->probes, options->grace_ms, now_ms(hook));
     if (!options->timeout_ms)
         hook->options.timeout_ms = HOOK_TIMEOUT_DEFAULT_MS;
     load(hook);

@@ -32,7 +32,8 @@ bool remount_over_dead(const char *mountpoint, int (*do_mount)(void *context), v
 /* Has do_mount(context) mount at mountpoint as above, and returns a descriptor of that mount, which
  * no path leads to, or -1. */
 int remount_detached(const char *mountpoint, int (*do_mount)(void *context), void *context);
-/* Gives the thread its own mount namespace, from which nothing spreads to others. */
+/* Gives the thread its own mount namespace, from which nothing spreads to others. It still receives
+ * their mounts, such as those of an automounter. */
 bool remount_enter_namespace(void);
 /* Returns a detached bind mount of path, with the mounts below it, or -1. */
 int remount_clone(const char *path);

@@ -1,5 +1,6 @@
 #include "fs/program/checker.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -12,6 +13,7 @@
 
 #define FOLDER "candidate"
 #define FILES FOLDER "/files"
+#define APPLIED FOLDER "/applied"
 #define CLOSE_POLL_NS NS_PER_MS
 
 enum stage { IDLE, RUNNING, ENDED /* its candidate is being closed */ };
@@ -24,10 +26,12 @@ struct checker {
     struct gate *gate;
     struct runner *runner;   /* NULL: it is closed */
     char *path, *files_path; /* the route of FOLDER; the name of FILES */
+    uint64_t unapplied;      /* as in APPLIED */
     bool is_stopping;
 
     enum stage stage;
     struct candidate *candidate;
+    bool is_repeat; /* so only a change of the result is logged */
     struct hook_status result;
 };
 
@@ -51,6 +55,43 @@ static void on_adopted(void *context)
 static struct bytes get_prefix(void *context)
 {
     return bytes_of_text(((struct checker *)context)->mount->options->fs.prefix);
+}
+
+/* ---- the last applied files ---- */
+
+static int open_applied(const struct checker *checker, int flags)
+{
+    char *path = datadir_route(checker->folder, APPLIED);
+    int fd = open(path, flags | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    free(path);
+    return fd;
+}
+
+static void load_applied(struct checker *checker)
+{
+    uint8_t stored[sizeof checker->unapplied];
+    int fd = open_applied(checker, O_RDONLY);
+    if (fd < 0)
+        return;
+    if (read(fd, stored, sizeof stored) == sizeof stored)
+        checker->unapplied = get_le64(stored);
+    close(fd);
+}
+
+static void save_applied(struct checker *checker)
+{
+    struct gate_state state;
+    uint8_t stored[sizeof checker->unapplied];
+    gate_state_get(checker->gate, &state);
+    if (state.unapplied == checker->unapplied)
+        return;
+    checker->unapplied = state.unapplied;
+    put_le64(stored, state.unapplied);
+    int fd = open_applied(checker, O_WRONLY | O_CREAT);
+    if (fd < 0)
+        return;
+    (void)!write(fd, stored, sizeof stored);
+    close(fd);
 }
 
 /* ---- a run ---- */
@@ -77,7 +118,8 @@ static void on_run_ended(void *context, const struct hook_status *result)
                      : mem_xformat("check rejected revision %" PRId64 " with exit status %d%s%s",
                                    result->first, result->exit_status,
                                    result->message[0] ? ": " : "", result->message);
-    say(checker, result->outcome == HOOK_SUCCEEDED ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
+    if (!checker->is_repeat || result->outcome != checker->result.outcome)
+        say(checker, result->outcome == HOOK_SUCCEEDED ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
     free(line);
     checker->result = *result;
     checker->stage = ENDED;
@@ -91,7 +133,10 @@ static void begin_check(void *context, kv_rev revision)
     const struct mount *mount = checker->mount;
     const struct mount_options *options = mount->options;
     struct err err = {0};
+    struct gate_state state;
     CHECK(checker->stage == IDLE);
+    gate_state_get(checker->gate, &state);
+    checker->is_repeat = !state.is_checking;
     checker->stage = RUNNING;
     make_folders(checker);
     if (candidate_open(&checker->candidate, mount->events, mirror_kv(checker->received), options,
@@ -111,10 +156,12 @@ static void begin_check(void *context, kv_rev revision)
                                   .candidate = options->check_uses_candidate ? checker->files_path
                                                                              : mount->mountpoint,
                                   .overlay_fd = candidate_fd(checker->candidate)};
-    runner_start(
-        checker->runner,
-        &(struct run){.kind = HOOK_CHECK, .launch = launch, .timeout_ms = timeout_ms_of(options)},
-        NULL);
+    runner_start(checker->runner,
+                 &(struct run){.kind = HOOK_CHECK,
+                               .launch = launch,
+                               .timeout_ms = timeout_ms_of(options),
+                               .is_quiet = checker->is_repeat},
+                 NULL);
 }
 
 int64_t checker_turn(struct checker *checker, bool may_check)
@@ -135,6 +182,7 @@ int64_t checker_turn(struct checker *checker, bool may_check)
     if (checker->is_stopping)
         return due_ns;
     int64_t gate_due_ns = gate_turn(checker->gate, may_check);
+    save_applied(checker);
     return gate_due_ns < due_ns ? gate_due_ns : due_ns;
 }
 
@@ -182,12 +230,16 @@ enum err_code checker_open(struct checker **ret, struct mount *mount, const stru
         checker_close(checker);
         return code;
     }
+    load_applied(checker);
     checker->gate = gate_new(&(struct gate_options){.received = checker->received,
                                                     .shown = shown,
                                                     .patience_ms = mount->options->fs.timeo_ms / 2,
+                                                    .unapplied = checker->unapplied,
                                                     .prefix = get_prefix,
                                                     .check = begin_check,
                                                     .context = checker});
+    if (mount->options->on_change || mount->options->probe) /* they have no result yet */
+        gate_note_hook(checker->gate, &(struct hook_status){.outcome = HOOK_SUCCEEDED});
     checker->runner = runner_new(&(struct runner_options){.name = "check",
                                                           .data_path = folder->anchor->route,
                                                           .loop = event_loop_uv(mount->events),

@@ -3,6 +3,7 @@
  *
  *     DATA/candidate/         the slots of the receiving mirror
  *     DATA/candidate/files    the mount point of a candidate (candidate.h)
+ *     DATA/candidate/applied  gate_state.unapplied (le64). Its loss costs only a check
  *     DATA/check.process      the running command (fs/hook/launch.h)
  *
  * Loop thread only.

@@ -12,6 +12,7 @@
 #include "cluster/platform/founding.h"
 #include "cluster/mirror/etcd_feeder.h"
 #include "cluster/mirror/member_feeder.h"
+#include "cluster/mirror/self_test.h"
 #include "cluster/serve/socket.h"
 #include "config.h"
 #include "fs/program/candidate.h"
@@ -51,7 +52,9 @@ struct client_mount {
     uint64_t fetched_bytes;
     int64_t fetched_ms;
 
-    struct host_report report; /* the last one; it is held back while is_settling */
+    struct host_report report;       /* the last one; it is held back while is_settling */
+    struct host_report sent;         /* to the feeder */
+    struct hook_status test_failure; /* of the gate, at the last report */
     bool is_settling, hook_has_changed;
 };
 
@@ -162,6 +165,12 @@ static void open_socket(struct client_mount *self)
 
 /* ---- reports ---- */
 
+static void pass_report(const struct client_mount *self)
+{
+    if (self->feeder && self->feeder->report)
+        self->feeder->report(self->feeder, &self->sent);
+}
+
 static void send_report(void *context)
 {
     struct client_mount *self = context;
@@ -174,8 +183,8 @@ static void send_report(void *context)
     const char *problem = mount_problem(&self->mount);
     if (problem)
         snprintf(report.problem, sizeof report.problem, "%s", problem);
-    if (self->feeder && self->feeder->report)
-        self->feeder->report(self->feeder, &report);
+    self->sent = report;
+    pass_report(self);
 }
 
 static bool is_same_rejection(const struct hook_status *left, const struct hook_status *right)
@@ -193,9 +202,11 @@ static void update_report(struct client_mount *self, const struct gate_state *ga
     const char *problem = state->problem ? state->problem : "";
     bool is_new_revision =
         report->revision != state->durable || report->cluster_id != state->source.cluster_id;
+    bool has_test_news = (state->test && state->test != report->tested) ||
+                         !is_same_rejection(&self->test_failure, &gate->test_failure);
     if (self->is_settling ||
-        (!is_new_revision && report->through == state->durable_through && !self->hook_has_changed &&
-         report->oldest_stored == state->oldest_stored &&
+        (!is_new_revision && !has_test_news && report->through == state->durable_through &&
+         !self->hook_has_changed && report->oldest_stored == state->oldest_stored &&
          is_same_rejection(&report->rejection, &gate->rejection) &&
          strncmp(report->problem, problem, sizeof report->problem - 1) == 0))
         return;
@@ -205,11 +216,16 @@ static void update_report(struct client_mount *self, const struct gate_state *ga
                                    .oldest_stored = state->oldest_stored,
                                    .version = PACKAGE_VERSION,
                                    .has_probe = self->mount.options->probe != NULL,
+                                   .tested = report->tested,
                                    .rejection = gate->rejection,
                                    .rejected_cluster_id = gate->rejected_cluster_id};
     snprintf(report->problem, sizeof report->problem, "%.*s", HOST_REPORT_TEXT_SIZE - 1, problem);
     self->hook_has_changed = false;
     hook_status_get(self->mount.hook, &report->hook);
+    if (self->checker && self->mount.hook)
+        gate_note_hook(checker_gate(self->checker), &report->hook);
+    self->test_failure = gate->test_failure;
+    self_test_report(gate, hook_is_testing(self->mount.hook), report);
     if (is_new_revision)
         event_alarm_set(self->mount.events, &self->trim_alarm, TRIM_DELAY_MS);
     self->is_settling = is_new_revision && !mount_is_settled(&self->mount);
@@ -264,11 +280,22 @@ static void on_fetch_alarm(struct event_alarm *alarm)
     event_alarm_set(self->mount.events, alarm, FETCH_POLL_MS);
 }
 
-static void fail_without_accepted_copy(struct client_mount *self,
-                                       const struct hook_status *rejection)
+static void keep_enrolment(const struct client_mount *self)
 {
+    if (self->feeder && self->feeder->keep_enrolment)
+        self->feeder->keep_enrolment(self->feeder);
+}
+
+/* A service manager tries again, and no user sees the error. So the cluster has to show it. */
+static void fail_without_accepted_copy(struct client_mount *self, const struct gate_state *gate)
+{
+    const struct hook_status *rejection = &gate->rejection;
     struct buf text = {0};
     struct err err;
+    if (supervisor_is_present())
+        keep_enrolment(self);
+    self->sent.rejection = *rejection;
+    self->sent.rejected_cluster_id = gate->rejected_cluster_id;
     hook_failure_format(rejection, &text);
     err_set(&err, ERR_CONFLICT, "there is no accepted copy yet, and revision %" PRId64 " was %.*s",
             rejection->first, (int)text.size, (const char *)text.data);
@@ -329,8 +356,7 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
         return;
     }
     self->is_first = false;
-    if (self->feeder && self->feeder->mounted)
-        self->feeder->mounted(self->feeder);
+    keep_enrolment(self);
     remembered_store(&self->folder, &self->daemon, self->mount.options);
     mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
 }
@@ -383,10 +409,10 @@ static int64_t turn(void *context)
     if (!state->has_copy && state->fault)
         fail_without_copy(self, state->fault->code, state->fault->text);
     else if (!state->has_copy && gate.rejection.outcome == HOOK_FAILED)
-        fail_without_accepted_copy(self, &gate.rejection);
+        fail_without_accepted_copy(self, &gate);
     else if (state->has_copy && !self->mount.fs)
         mount_copy(self, state);
-    hook_set_rollout(self->mount.hook, state->rollout);
+    hook_set_rollout(self->mount.hook, state->rollout, state->test);
     if (state->has_copy && !self->mount.is_stopping)
         update_report(self, &gate);
     return due_ns;
@@ -416,6 +442,8 @@ static void on_stopped(struct mount *mount)
 {
     struct client_mount *self = self_of(mount);
     struct feeder *feeder = self->feeder;
+    self->sent.has_stopped = mount->unmounts || self->is_first;
+    pass_report(self);
     self->has_stopped = true;
     self->feeder = NULL;
     self->closing_count = (unsigned)(feeder != NULL) + (self->socket != NULL);
@@ -532,6 +560,8 @@ static void serve(struct client_mount *self)
     open_socket(self);
     if (open_source(self, &err) != ERR_OK)
         fail(self, &err);
+    self->sent = (struct host_report){.version = PACKAGE_VERSION, .takes_tests = true};
+    pass_report(self);
     event_loop_want_turn(events);
     event_loop_run(events);
     mount_end(&self->mount);

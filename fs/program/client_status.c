@@ -81,6 +81,8 @@ static void write_command(const struct status_writer *to, enum hook_command comm
 static void write_commands(const struct status_writer *to, const struct client_status *status)
 {
     struct hook_status check = status->state->rejection, hook;
+    if (check.outcome != HOOK_FAILED)
+        check = status->state->test_failure;
     check.is_running |= status->state->is_checking;
     hook_status_get(status->hook, &hook);
     if (!status->shows_output)

@@ -24,6 +24,8 @@ void commands_text_format(const struct mount_options *options, struct buf *ret)
         buf_append_format(ret, "check_uses_candidate\n");
     if (options->on_change_timeout_ms)
         buf_append_format(ret, "on_change_timeout=%" PRId64 "ms\n", options->on_change_timeout_ms);
+    if (options->probe_grace_ms)
+        buf_append_format(ret, "probe_grace=%" PRId64 "ms\n", options->probe_grace_ms);
 }
 
 static void unescape(char *text)
@@ -39,8 +41,8 @@ static void unescape(char *text)
 
 void commands_text_parse(char *text, struct mount_options *ret)
 {
-    static const char *const names[] = {"check", "on_change", "probe", "check_uses_candidate",
-                                        "on_change_timeout"};
+    static const char *const names[] = {
+        "check", "on_change", "probe", "check_uses_candidate", "on_change_timeout", "probe_grace"};
     char *rest = NULL;
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
         unescape(line);

@@ -283,6 +283,7 @@ static void open_hook(struct mount *mount)
         .command = options->on_change,
         .probe = options->probe,
         .timeout_ms = options->on_change_timeout_ms,
+        .grace_ms = options->probe_grace_ms,
         .kv = mount->fs->kv,
         .prefix = options->fs.prefix,
         .mountpoint = mount->mountpoint,

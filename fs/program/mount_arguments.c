@@ -35,11 +35,21 @@ static int take_list(const struct option_use *use)
     return code ? cmd_usage("mount", "%s", err.text) : CMD_OK;
 }
 
-static int take_change_timeout(const struct option_use *use)
+static int take_duration(const struct option_use *use, const char *name)
 {
     struct err err;
-    enum err_code code = mount_options_set(use->field, "on_change_timeout", use->value, &err);
+    enum err_code code = mount_options_set(use->field, name, use->value, &err);
     return code ? cmd_usage("mount", "%s", err.text) : CMD_OK;
+}
+
+static int take_change_timeout(const struct option_use *use)
+{
+    return take_duration(use, "on_change_timeout");
+}
+
+static int take_probe_grace(const struct option_use *use)
+{
+    return take_duration(use, "probe_grace");
 }
 
 static const struct option_row mount_rows[] = {
@@ -53,7 +63,7 @@ static const struct option_row mount_rows[] = {
      "join=H:P learner listen_client=H:P advertise_client=URL listen_metrics=H:P "
      "watch_progress=TIME listen_hosts=H:P advertise_hosts=H:P cert=FILE key=FILE client_ca=FILE "
      "peer_cert=FILE peer_key=FILE peer_ca=FILE on_change=COMMAND on_change_timeout=TIME "
-     "check=COMMAND check_uses_candidate probe=COMMAND forget_commands "
+     "check=COMMAND check_uses_candidate probe=COMMAND probe_grace=TIME forget_commands "
      "endpoints=LIST cacert=FILE login=NAME password_file=FILE",
      OPTION_CALL(struct mount_arguments, options, take_list), .list_choices = mount_options_list},
     {"data", 'd', "DATA", "data folder; each client mount has a default of its own",
@@ -71,8 +81,10 @@ static const struct option_row mount_rows[] = {
      OPTION_TEXT(struct mount_arguments, options.check), .since = 4},
     {"check-uses-candidate", 0, NULL, "the check reads $CONCORDFS_CANDIDATE instead; needs no root",
      OPTION_FLAG(struct mount_arguments, options.check_uses_candidate), .since = 4},
-    {"probe", 0, "COMMAND", "test the service after --on-change, and during a rollout",
+    {"probe", 0, "COMMAND", "test the service after --on-change, and then regularly",
      OPTION_TEXT(struct mount_arguments, options.probe), .since = 4},
+    {"probe-grace", 0, "TIME", "how long the probe may fail; default: 10s in a rollout, else 3s",
+     OPTION_CALL(struct mount_arguments, options, take_probe_grace), .since = 5},
     {"forget-commands", 0, NULL, "drop the remembered commands that are not given again",
      OPTION_FLAG(struct mount_arguments, options.forgets_commands), .since = 4},
     {"endpoints", 0, "LIST", "mount -o prefix= of a plain etcd at HOST:PORT,...",
@@ -183,6 +195,8 @@ static int complete(struct mount_arguments *arguments, const char *directory)
             return cmd_usage("mount", "the command of %s is empty", hook_command_name(i));
     if (options->on_change_timeout_ms && !options->on_change && !options->check && !options->probe)
         return cmd_usage("mount", "--on-change-timeout needs --on-change, --check or --probe");
+    if (options->probe_grace_ms && !options->probe)
+        return cmd_usage("mount", "--probe-grace needs --probe");
     if (options->check_uses_candidate && !options->check)
         return cmd_usage("mount", "--check-uses-candidate needs --check");
     if (options->endpoints && start->join)

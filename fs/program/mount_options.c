@@ -62,6 +62,7 @@ static const struct option options_table[] = {
     {"check", TEXT, AT(check), 0, NULL},
     {"check_uses_candidate", FLAG, AT(check_uses_candidate), 1, NULL},
     {"probe", TEXT, AT(probe), 0, NULL},
+    {"probe_grace", DURATION, AT(probe_grace_ms), 0, NULL},
     {"forget_commands", FLAG, AT(forgets_commands), 1, NULL},
     {"endpoints", TEXT, AT(endpoints), 0, NULL},
     {"cacert", TEXT, AT(authority), 0, NULL},

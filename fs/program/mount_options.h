@@ -22,7 +22,7 @@ struct mount_options {
     bool has_prefix, has_reads;   /* they were given */
     const char *on_change, *check, *probe; /* NULL: none */
     bool check_uses_candidate, forgets_commands;
-    int64_t on_change_timeout_ms; /* 0: the default */
+    int64_t on_change_timeout_ms, probe_grace_ms; /* 0: the default */
     /* of a plain etcd; NULL: not said. certificate and key are its client's, too */
     const char *endpoints, *authority, *login, *password_file;
     /* of the member; NULL: not said */

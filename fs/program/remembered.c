@@ -61,6 +61,8 @@ static void merge(const struct daemon *daemon, const struct mount_options *store
     if (has_recalled)
         options->check_uses_candidate = stored->check_uses_candidate;
     has_recalled |= recall(daemon, HOOK_ON_CHANGE, stored->on_change, &options->on_change);
+    if (!options->probe)
+        options->probe_grace_ms = stored->probe_grace_ms;
     has_recalled |= recall(daemon, HOOK_PROBE, stored->probe, &options->probe);
     if (has_recalled && !options->on_change_timeout_ms)
         options->on_change_timeout_ms = stored->on_change_timeout_ms;

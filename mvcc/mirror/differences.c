@@ -7,8 +7,12 @@
 #include "mvcc/index/folders.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/range.h"
+#include "proto/base/hash.h"
 
 #define EVENT_BYTES_MAX ((size_t)16 * MIB)
+#define HASHED_SIZE_MAX                                                                            \
+    ((uint64_t)16 * MIB) /* a larger value would block the loop for too long                       \
+                          */
 
 struct side {
     struct view view;
@@ -307,6 +311,50 @@ enum difference differences_measure(const struct copy_pair *pair, struct bytes p
     struct measure result = {prefix, pair->is_one_history ? DIFFERENCE_NONE : DIFFERENCE_HIDDEN};
     struct comparison comparison = {.visit = measure, .context = &result};
     return compare(&comparison, pair) ? DIFFERENCE_VISIBLE : result.difference;
+}
+
+struct sum {
+    struct bytes prefix;
+    uint64_t value;
+};
+
+/* Hashes the key that side stands on, with its reduced value; 0: it might as well not exist. */
+static enum err_code hash_version(struct side *side, uint64_t *ret)
+{
+    const struct head *head = &side->keys.head;
+    struct arena arena = {0};
+    struct bytes value = BYTES_EMPTY;
+    bool exists = true;
+    bool is_large = head->list_size && head->size > REQUEST_SIZE_MAX;
+    enum err_code code = is_large && head->size <= HASHED_SIZE_MAX
+                             ? large_read(&side->view, head, head->size, &arena, &value, NULL)
+                             : read_reduced(side, &arena, &exists, &value);
+    *ret = !code && exists ? hash_bytes(hash_bytes(0, index_cursor_key(&side->keys)), value) : 0;
+    arena_release(&arena);
+    return code;
+}
+
+static enum err_code add_to_sum(struct comparison *comparison, struct bytes stored,
+                                const struct head *old, const struct head *now)
+{
+    struct sum *sum = comparison->context;
+    uint64_t before = 0, after = 0;
+    if (!feed_covers(sum->prefix, stored))
+        return ERR_OK;
+    enum err_code code = old ? hash_version(&comparison->before, &before) : ERR_OK;
+    if (!code && now)
+        code = hash_version(&comparison->after, &after);
+    sum->value += after - before;
+    return code;
+}
+
+enum err_code differences_sum(const struct copy_pair *pair, struct bytes prefix, uint64_t *ret)
+{
+    struct sum sum = {.prefix = prefix};
+    enum err_code code = compare(&(struct comparison){.visit = add_to_sum, .context = &sum}, pair);
+    if (!code)
+        *ret = sum.value;
+    return code;
 }
 
 /* ---- seeds of another history ---- */

@@ -30,6 +30,11 @@ enum difference {
     DIFFERENCE_VISIBLE, /* or a copy cannot be read */
 };
 enum difference differences_measure(const struct copy_pair *pair, struct bytes prefix);
+/* Sums up the visible differences. The sums of consecutive changes add up to 0 if the files end as
+ * they began, whatever their revisions. A file above 16 MiB must also have the same pieces. IO,
+ * CORRUPT. */
+enum err_code differences_sum(const struct copy_pair *pair, struct bytes prefix,
+                              uint64_t *ret) MUST_USE;
 
 /* Returns true if an item of the seed at revision cannot be of the same history as copy: it is not
  * newer than copy, but copy has another version of it. */

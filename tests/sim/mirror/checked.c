@@ -56,6 +56,7 @@ static void begin_check(void *context, kv_rev revision)
 {
     struct checked *checked = context;
     checked->checked_revision = revision;
+    checked->check_count++;
     checked->candidate = digest_values(checked, checked->received->mirror);
 }
 
@@ -115,6 +116,7 @@ static void start(struct checked *checked)
     kv_observe(mirror_kv(shown), &checked->observer);
     require(shown->current || !checked->content, "the accepted copy is gone after a restart");
     checked->content = checked->accepted = digest_values(checked, shown);
+    checked->was_applied = true;
     checked->gate = gate_new(&(struct gate_options){.received = checked->received->mirror,
                                                     .shown = shown,
                                                     .patience_ms = INT32_MAX,
@@ -137,7 +139,10 @@ static void turn_shown(struct checked *checked)
         return;
     require(!is_held, "it has changed while it was held");
     uint64_t content = digest_values(checked, shown);
-    require(content == checked->content || content == checked->accepted,
+    bool may_skip_check = checked->hook.outcome != HOOK_NONE ||
+                          copy_label(checked->received->mirror->current)->source.is_pinned;
+    require(content == checked->content || content == checked->accepted ||
+                (may_skip_check && content == checked->applied),
             "it shows what no check has accepted");
     require(host_digest(&checked->shown, DIGEST_VERSIONS) ==
                 host_digest(checked->received, DIGEST_VERSIONS),
@@ -146,7 +151,13 @@ static void turn_shown(struct checked *checked)
     require(store_compact_revision(store) == store_revision(store) ||
                 digest_values_at(checked, shown, store_revision(store) - 1) == checked->content,
             "its history has a state between two accepted ones");
+    if (content == checked->content)
+        return;
+    if (checked->was_applied)
+        checked->applied = checked->content;
+    checked->was_applied = false;
     checked->content = content;
+    checked->content_revision = store_revision(store);
 }
 
 void checked_step(struct checked *checked)
@@ -158,8 +169,13 @@ void checked_step(struct checked *checked)
         end_check(checked);
     if (!checked->strict.owner && one_in(checked, 10))
         read_strictly(checked);
-    if (checked->accepts_all || one_in(checked, 100))
+    if (checked->accepts_all || (!checked->is_unattended && one_in(checked, 100)))
         (void)gate_retry(checked->gate);
+    const struct hook_status *hook = &checked->hook;
+    checked->was_applied |=
+        hook->outcome == HOOK_NONE || !checked->applied ||
+        (hook->outcome == HOOK_SUCCEEDED && hook->last >= checked->content_revision);
+    gate_note_hook(checked->gate, hook);
     turn_shown(checked);
     gate_turn(checked->gate, true);
 }

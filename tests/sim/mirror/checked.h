@@ -12,11 +12,17 @@ struct checked {
     struct gate *gate;                        /* NULL: it is down */
     bool (*accepts)(struct checked *checked); /* the command; NULL: chance decides */
     bool accepts_all;
+    bool is_unattended; /* nobody runs "host retry" */
 
     struct kv_observer observer;
     kv_rev told;                           /* the revision of the changes in this turn */
     kv_rev checked_revision;               /* 0: no check runs */
     uint64_t candidate, accepted, content; /* digests of values; the last one is shown */
+    uint64_t applied;        /* the last one before content on which the commands have succeeded */
+    struct hook_status hook; /* of those commands; the owner may set it */
+    kv_rev content_revision;
+    bool was_applied; /* content */
+    unsigned check_count;
 
     struct kv_request strict;
     kv_rev strict_revision; /* that it must see; 0: a rejection or another history excuses it */

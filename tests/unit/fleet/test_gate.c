@@ -24,17 +24,38 @@ static void run_for_a_minute(struct fixture *fixture)
     }
 }
 
-static void publish(struct fixture *fixture, const char *value)
+static void put(struct fixture *fixture, const char *value)
 {
     char key[64];
     snprintf(key, sizeof key, "%sfile", prefixes[fixture->host.prefix]);
-    struct kv_op put = {.kind = KV_OP_PUT,
-                        .put = {.key = bytes_of_text(key), .value = bytes_of_text(value)}};
+    struct kv_op op = {.kind = KV_OP_PUT,
+                       .put = {.key = bytes_of_text(key), .value = bytes_of_text(value)}};
     source_append(
         &fixture->source,
-        (struct entry_request){.kind = ENTRY_TXN, .txn = {.success = &put, .success_count = 1}});
+        (struct entry_request){.kind = ENTRY_TXN, .txn = {.success = &op, .success_count = 1}});
     run_for_a_minute(fixture);
+}
+
+static void publish(struct fixture *fixture, const char *value)
+{
+    put(fixture, value);
     assert_true(host_is_current(&fixture->host));
+}
+
+static void set_up(struct fixture *fixture)
+{
+    sim_clock_init(&fixture->clock);
+    rand_init(&fixture->rand, 1);
+    source_init(&fixture->source, &fixture->rand, false);
+    host_init(&fixture->host, &fixture->source, 0, &fixture->clock.door);
+    checked_init(&fixture->checked, &fixture->host);
+}
+
+static void tear_down(struct fixture *fixture)
+{
+    host_release(&fixture->host);
+    checked_release(&fixture->checked);
+    source_release(&fixture->source);
 }
 
 static void strict_reads_wait_until_the_first_state_after_a_start_is_stored(void **state)
@@ -42,11 +63,7 @@ static void strict_reads_wait_until_the_first_state_after_a_start_is_stored(void
     (void)state;
     static struct fixture fixture;
     struct host *host = &fixture.host;
-    sim_clock_init(&fixture.clock);
-    rand_init(&fixture.rand, 1);
-    source_init(&fixture.source, &fixture.rand, false);
-    host_init(host, &fixture.source, 0, &fixture.clock.door);
-    checked_init(&fixture.checked, host);
+    set_up(&fixture);
     fixture.checked.accepts_all = true;
     publish(&fixture, "shown");
 
@@ -61,15 +78,76 @@ static void strict_reads_wait_until_the_first_state_after_a_start_is_stored(void
     host_fill_disk(host, false);
     run_for_a_minute(&fixture);
     assert_true(host_is_current(host));
-    host_release(host);
-    checked_release(&fixture.checked);
-    source_release(&fixture.source);
+    tear_down(&fixture);
+}
+
+static bool accept_any(struct checked *checked)
+{
+    (void)checked;
+    return true;
+}
+
+static bool reject_any(struct checked *checked)
+{
+    return !accept_any(checked);
+}
+
+/* Returns the digest of what the host shows then. */
+static uint64_t apply(struct fixture *fixture, const char *value, enum hook_outcome outcome)
+{
+    put(fixture, value);
+    fixture->checked.hook = (struct hook_status){
+        .outcome = outcome, .last = store_revision(fixture->source.newest.store)};
+    return fixture->checked.content;
+}
+
+static void only_the_last_applied_files_need_no_check(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    set_up(&fixture);
+    fixture.checked.accepts = accept_any;
+    apply(&fixture, "older", HOOK_SUCCEEDED);
+    uint64_t good = apply(&fixture, "good", HOOK_SUCCEEDED);
+    fixture.checked.accepts = reject_any;
+    assert_int_equal(apply(&fixture, "older", HOOK_SUCCEEDED), good);
+
+    fixture.checked.accepts = accept_any;
+    apply(&fixture, "bad", HOOK_FAILED);
+    uint64_t worse = apply(&fixture, "worse", HOOK_FAILED);
+    fixture.checked.accepts = reject_any;
+    assert_int_equal(apply(&fixture, "bad", HOOK_FAILED), worse);
+    assert_int_equal(apply(&fixture, "older", HOOK_FAILED), worse);
+    assert_int_equal(apply(&fixture, "good", HOOK_SUCCEEDED), good);
+    tear_down(&fixture);
+}
+
+static void a_failed_check_is_repeated_until_it_passes(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct checked *checked = &fixture.checked;
+    set_up(&fixture);
+    checked->is_unattended = true;
+    checked->accepts = accept_any;
+    put(&fixture, "first");
+    checked->accepts = reject_any;
+    checked->check_count = 0;
+    put(&fixture, "second");
+    assert_int_equal(checked->check_count, 2);
+    checked->accepts = accept_any;
+    run_for_a_minute(&fixture);
+    assert_int_equal(checked->check_count, 3);
+    assert_int_equal(checked->content, checked->candidate);
+    tear_down(&fixture);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strict_reads_wait_until_the_first_state_after_a_start_is_stored),
+        cmocka_unit_test(only_the_last_applied_files_need_no_check),
+        cmocka_unit_test(a_failed_check_is_repeated_until_it_passes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

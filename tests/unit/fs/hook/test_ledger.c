@@ -202,13 +202,14 @@ static void test_when_the_probe_runs(void **state)
 {
     struct probe_schedule schedule;
     (void)state;
-    probe_schedule_init(&schedule, 0);
+    probe_schedule_init(&schedule, 0, 0);
     probe_schedule_record(&schedule, &failure, 1); /* the service has not started yet */
     assert_int_equal(schedule.result.outcome, HOOK_NONE);
     assert_false(probe_schedule_is_due(&schedule, 2));
     assert_true(probe_schedule_is_due(&schedule, 1 + PROBE_RETRY_MS));
     probe_schedule_record(&schedule, &success, 0);
-    assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
+    assert_false(probe_schedule_is_due(&schedule, PROBE_PERIOD_MAX_MS - 1));
+    assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MAX_MS));
 
     schedule.rollout = failure.first + 1; /* its revision has not arrived */
     assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
@@ -228,7 +229,7 @@ static void test_when_the_probe_runs(void **state)
     assert_int_equal(schedule.result.outcome, HOOK_FAILED);
 
     probe_schedule_restart(&schedule, 0);
-    probe_schedule_record(&schedule, &failure, PROBE_RELOAD_MS);
+    probe_schedule_record(&schedule, &failure, PROBE_GRACE_MS);
     assert_int_equal(schedule.result.outcome, HOOK_FAILED);
     assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
     schedule.rollout = 0;
@@ -236,6 +237,56 @@ static void test_when_the_probe_runs(void **state)
         probe_schedule_record(&schedule, &failure, 0);
     assert_false(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
     assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MAX_MS));
+}
+
+static enum hook_outcome probe(struct probe_schedule *schedule, const struct hook_status *result,
+                               int64_t now_ms)
+{
+    assert_true(probe_schedule_is_due(schedule, now_ms));
+    probe_schedule_begin(schedule);
+    probe_schedule_record(schedule, result, now_ms);
+    return schedule->result.outcome;
+}
+
+static void test_the_grace_after_a_change(void **state)
+{
+    static const struct {
+        int64_t option_ms;
+        kv_rev rollout;
+        int64_t grace_ms;
+    } cases[] = {{0, 0, 3000}, {0, 1, 10000}, {60000, 0, 60000}, {2000, 1, 2000}};
+    struct probe_schedule schedule;
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        probe_schedule_init(&schedule, cases[i].option_ms, 0);
+        schedule.rollout = cases[i].rollout;
+        probe_schedule_restart(&schedule, 0);
+        assert_int_equal(probe(&schedule, &failure, cases[i].grace_ms - PROBE_RETRY_MS), HOOK_NONE);
+        assert_int_equal(probe(&schedule, &failure, cases[i].grace_ms), HOOK_FAILED);
+    }
+}
+
+static void test_a_failure_counts_if_it_lasts_or_recurs(void **state)
+{
+    struct probe_schedule schedule;
+    (void)state;
+    probe_schedule_init(&schedule, 0, 0);
+    schedule.rollout = failure.first;
+    probe_schedule_begin(&schedule);
+    schedule.test = 1; /* too late for that probe */
+    probe_schedule_record(&schedule, &success, 0);
+    assert_int_equal(probe(&schedule, &failure, 0), HOOK_SUCCEEDED);
+    assert_int_equal(probe(&schedule, &failure, 9000), HOOK_SUCCEEDED);
+    assert_true(probe_schedule_is_testing(&schedule));
+
+    struct probe_schedule lasting = schedule;
+    assert_int_equal(probe(&lasting, &failure, 10000), HOOK_FAILED);
+    lasting.test++;
+    assert_false(probe_schedule_is_testing(&lasting));
+
+    assert_int_equal(probe(&schedule, &success, 9500), HOOK_SUCCEEDED);
+    assert_false(probe_schedule_is_testing(&schedule));
+    assert_int_equal(probe(&schedule, &failure, 20000), HOOK_FAILED);
 }
 
 int main(void)
@@ -247,6 +298,8 @@ int main(void)
         cmocka_unit_test(test_transcript),
         cmocka_unit_test(test_the_cause_is_reported),
         cmocka_unit_test(test_when_the_probe_runs),
+        cmocka_unit_test(test_the_grace_after_a_change),
+        cmocka_unit_test(test_a_failure_counts_if_it_lasts_or_recurs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
