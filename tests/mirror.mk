@@ -8,7 +8,10 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/mirror/source.h tests/sim/mirror/mirrors.c tests/sim/mirror/scenario.h \
 	tests/sim/rollout/agents.c tests/sim/rollout/judge.c tests/sim/rollout/members.c \
 	tests/sim/rollout/operator.c tests/sim/rollout/rollouts.c tests/sim/rollout/world.h \
-	tests/sim/door/kv_direct.c \
+	tests/sim/service/cluster.c tests/sim/service/daemon.c tests/sim/service/machine.c \
+	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
+	tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
+	tests/sim/door/kv_direct.c fs/hook/probe_schedule.c \
 	proto/base/mutant.c proto/feed.c mvcc/history/feed.c mvcc/mirror/copy.c cluster/fleet/feeds.c \
 	mvcc/history/feed_window.c mvcc/store/rollout_marks.c \
 	cluster/fleet/rollout/folder.c cluster/fleet/rollout/steps.c \
@@ -17,12 +20,12 @@ tests_sim_mirror_simulate_CFLAGS = $(AM_CFLAGS) -DCONCORD_VERIFY=1
 tests_sim_mirror_simulate_LDADD = $(concordfs_LDADD)
 dist_check_SCRIPTS += tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh
 TESTS += tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh
-EXTRA_DIST += tests/sim/mirror/README.md tests/sim/rollout/README.md
+EXTRA_DIST += tests/sim/mirror/README.md tests/sim/rollout/README.md tests/sim/service/README.md
 
-.PHONY: sim-mirrors sim-mirror-mutants sim-rollouts sim-rollout-mutants
-sim-mirrors sim-rollouts: tests/sim/mirror/simulate
+.PHONY: sim-mirrors sim-mirror-mutants sim-rollouts sim-rollout-mutants sim-services sim-service-mutants
+sim-mirrors sim-rollouts sim-services: tests/sim/mirror/simulate
 	tests/sim/mirror/simulate $(@:sim-%=%) $(if $(SEED),1 $(SEED),$(SEEDS))
-sim-mirror-mutants sim-rollout-mutants: tests/sim/mirror/simulate
+sim-mirror-mutants sim-rollout-mutants sim-service-mutants: tests/sim/mirror/simulate
 	tests/sim/mirror/simulate $(@:sim-%-mutants=%s) mutants
 
 dist_check_SCRIPTS += tests/script/client-owner tests/script/etcd-relay

@@ -96,9 +96,11 @@ int main(int argc, char **argv)
     if (argc == 3 || argc == 4)
         series.scenario = strcmp(argv[1], "mirrors") == 0    ? &mirror_scenario
                           : strcmp(argv[1], "rollouts") == 0 ? &rollout_scenario
+                          : strcmp(argv[1], "services") == 0 ? &service_scenario
                                                              : NULL;
     if (!series.scenario) {
-        fprintf(stderr, "usage: %s mirrors|rollouts COUNT|mutants [FIRST_SEED]\n", argv[0]);
+        fprintf(stderr, "usage: %s mirrors|rollouts|services COUNT|mutants [FIRST_SEED]\n",
+                argv[0]);
         return 2;
     }
     verify_is_on = true;

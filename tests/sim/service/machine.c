@@ -1,0 +1,99 @@
+/* The model of a service, and of what its configuration does to its host. */
+#include "tests/sim/service/site.h"
+
+#define START_DELAY_MAX_MS SECONDS(8) /* within the default of --probe-grace */
+#define BIT(harm) (1U << (harm))
+
+unsigned machine_harms(const struct machine *machine, struct files files)
+{
+    unsigned harms = 0;
+    for (size_t i = 0; i < FILE_COUNT; i++) {
+        const struct version *version = &machine->site->versions[files.versions[i]];
+        if (version->victims >> machine->number & 1)
+            harms |= BIT(version->harm);
+    }
+    return harms;
+}
+
+bool machine_is_reachable(const struct machine *machine, bool is_new_connection)
+{
+    unsigned blocking = BIT(HARM_NETWORK) | (is_new_connection ? BIT(HARM_FIREWALL) : 0);
+    return machine->site->now_ms >= machine->cut_until_ms &&
+           !(machine_harms(machine, machine->loaded) & blocking);
+}
+
+bool machine_is_dead(const struct machine *machine)
+{
+    return machine->site->now_ms >= machine->dies_ms;
+}
+
+/* A restart does not postpone a crash, which no bake could then detect. */
+void machine_start_service(struct machine *machine)
+{
+    struct site *site = machine->site;
+    unsigned harms = machine_harms(machine, machine->loaded);
+    machine->ready_ms = site->now_ms + machine->start_delay_ms;
+    if (harms & BIT(HARM_TYPO))
+        machine->dies_ms = site->now_ms;
+    else if (!(harms & BIT(HARM_CRASH)))
+        machine->dies_ms = NEVER;
+    else if (machine->dies_ms == NEVER)
+        machine->dies_ms = site->now_ms + draw(site, 2) * draw(site, site->policy.bake_ms + 1);
+}
+
+static bool reload(struct machine *machine, struct files files)
+{
+    promises_note_reload(machine, files);
+    machine->loaded = files;
+    if (!machine_is_dead(machine) || machine->reload_starts_service)
+        machine_start_service(machine);
+    return !(machine_harms(machine, files) & BIT(HARM_TYPO));
+}
+
+bool machine_run(struct machine *machine, enum hook_command command, struct files files)
+{
+    if (command == HOOK_ON_CHANGE)
+        return reload(machine, files);
+    if (command == HOOK_PROBE)
+        return machine->defect != DEFECT_SERVICE && !machine_is_dead(machine) &&
+               machine->site->now_ms >= machine->ready_ms;
+    return machine->defect != DEFECT_CHECK && !(machine_harms(machine, files) & BIT(HARM_TYPO)) &&
+           !(machine->check_needs_service && machine_is_dead(machine));
+}
+
+void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_ms)
+{
+    CHECK(machine->state == MACHINE_RUNNING);
+    if (!is_clean || machine->connected_ms == NEVER) /* no member learns that it was clean */
+        promises_note_accident(machine);
+    daemon_halt(machine->daemon, is_clean);
+    machine->state = MACHINE_OFF;
+    machine->boot_ms = machine->site->now_ms + duration_ms;
+}
+
+void machine_tick(struct machine *machine)
+{
+    if (machine->state == MACHINE_OFF && machine->site->now_ms >= machine->boot_ms) {
+        site_trace(machine->site, "host%zu boots", machine->number);
+        machine->state = MACHINE_RUNNING;
+        machine->boot_ms = machine->site->now_ms;
+        daemon_boot(machine->daemon);
+        machine_start_service(machine);
+    }
+    if (machine->daemon)
+        daemon_tick(machine->daemon);
+}
+
+void machine_init(struct machine *machine, struct site *site)
+{
+    *machine = (struct machine){.site = site,
+                                .number = (size_t)(machine - site->machines),
+                                .reload_starts_service = machine->reload_starts_service,
+                                .dies_ms = NEVER,
+                                .connected_ms = NEVER};
+    machine->has_check = draw(site, 3) == 0;
+    machine->check_needs_service = draw(site, 2);
+    machine->start_delay_ms = draw(site, 3) ? 0 : draw(site, START_DELAY_MAX_MS);
+    for (size_t i = 0; i < sizeof machine->id.bytes; i++)
+        machine->id.bytes[i] = (uint8_t)draw(site, 256);
+}

@@ -1,0 +1,469 @@
+/* The promises of README.md. The checks use what writers and services have really done, and of the
+ * leader's state only what "rollout status" shows. Their times are those of the manual, and not
+ * the product's constants. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+#include "tests/sim/service/site.h"
+
+#define REACTION_MS SECONDS(12) /* for a running command, a reconnect, a check and a reload */
+#define LOCKOUT_MS SECONDS(30)
+#define ISOLATION_MS SECONDS(300)
+#define JOB_PAUSE_MS SECONDS(15)
+#define REPEAT_DELAY_MS SECONDS(60)
+#define RECOVERY_MS SECONDS(35) /* until a repeated command has shown it */
+#define BREAKING_ATTEMPTS_MAX 2
+#define SAVED_WITHDRAWALS_MAX 2
+#define ATTEMPTS_MAX 200
+
+struct attempt {
+    kv_rev target;
+    struct files files;
+    unsigned changed, withdrawn; /* a bit for each file */
+    unsigned admitted, reached;  /* a bit for each machine */
+    int64_t began_ms, ended_ms;
+    bool has_failed;
+    bool is_forgiven;   /* it has reached its last step, or "rollout retry" has followed */
+    bool had_no_choice; /* but to try a host that was broken */
+};
+
+struct last_write {
+    enum origin origin;
+    unsigned job;
+    kv_rev revision;
+    int64_t time_ms;
+};
+
+struct host_history {
+    const struct attempt *attempt; /* whose files it has loaded; NULL: confirmed ones */
+    const struct attempt *killer;  /* that its service has died of, or will */
+    bool may_be_lost;
+    int64_t reloaded_ms, accident_ms, unfit_ms;
+};
+
+struct observations {
+    kv_rev revision;
+    struct attempt attempts[ATTEMPTS_MAX], *running;
+    size_t attempt_count;
+    struct files confirmed[ATTEMPTS_MAX];
+    size_t confirmed_count;
+    struct last_write writes[FILE_COUNT], newest;
+    kv_rev other_job_revision; /* the last write before the newest job's */
+    unsigned saved_withdrawals;
+    int64_t retried_ms;
+    struct host_history hosts[MACHINE_COUNT];
+};
+
+void promises_require(const struct site *site, bool holds, const char *promise)
+{
+    if (holds)
+        return;
+    printf("after %" PRId64 " ms: %s\n", site->now_ms, promise);
+    exit(1);
+}
+
+static struct host_history *history_of(const struct machine *machine)
+{
+    return &machine->site->seen->hosts[machine->number];
+}
+
+static bool has_bit(unsigned bits, size_t number)
+{
+    return bits >> number & 1;
+}
+
+static unsigned differing(struct files left, struct files right)
+{
+    unsigned bits = 0;
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        bits |= (unsigned)(left.versions[i] != right.versions[i]) << i;
+    return bits;
+}
+
+static int64_t later(int64_t left, int64_t right)
+{
+    return left > right ? left : right;
+}
+
+static bool was_confirmed(const struct observations *seen, struct files files)
+{
+    for (size_t i = 0; i < seen->confirmed_count; i++)
+        if (files_equal(seen->confirmed[i], files))
+            return true;
+    return false;
+}
+
+/* Returns the machines that the changes of attempt harm. */
+static unsigned victims_of(const struct site *site, const struct attempt *attempt)
+{
+    unsigned victims = 0;
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        if (has_bit(attempt->changed, i))
+            victims |= site->versions[attempt->files.versions[i]].victims;
+    return victims;
+}
+
+/* ---- P1: exposure ---- */
+
+static void check_passed_step(struct site *site, const struct attempt *attempt)
+{
+    unsigned victims = victims_of(site, attempt);
+    promises_require(site, victims != ALL_MACHINES,
+                     "P1: a change that harms every host has passed a step");
+    FOR_EACH_MACHINE(machine, site) {
+        const struct host_history *host = history_of(machine);
+        bool was_fair =
+            machine->state == MACHINE_RUNNING && !machine->defect &&
+            later(machine->boot_ms, host->accident_ms) < attempt->began_ms - RECOVERY_MS;
+        promises_require(site, !was_fair || host->killer != attempt || !machine_is_dead(machine),
+                         "P1: a step has passed although the change has killed a service");
+    }
+}
+
+static void check_breaking_attempts(struct site *site)
+{
+    const struct attempt *killers[MACHINE_COUNT];
+    size_t count = 0;
+    FOR_EACH_MACHINE(machine, site) {
+        const struct attempt *killer = history_of(machine)->killer;
+        bool counts = killer && !killer->is_forgiven && machine_is_dead(machine) &&
+                      !machine->reload_starts_service;
+        for (size_t i = 0; i < count; i++)
+            counts &= killers[i] != killer;
+        if (counts)
+            killers[count++] = killer;
+    }
+    promises_require(site, count <= BREAKING_ATTEMPTS_MAX,
+                     "P1: three attempts have left hosts broken");
+}
+
+static void check_repeat_delay(struct site *site, const struct attempt *attempt)
+{
+    if (attempt - site->seen->attempts < 2)
+        return;
+    const struct attempt *first = attempt - 2, *second = attempt - 1;
+    unsigned shared = first->changed & second->changed & ~differing(first->files, second->files);
+    bool must_wait = shared && first->has_failed && first->reached && second->has_failed &&
+                     second->reached && site->seen->retried_ms < first->began_ms;
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        must_wait &= !has_bit(shared, i) || site->seen->writes[i].revision <= second->target;
+    promises_require(site, !must_wait || site->now_ms - second->ended_ms >= REPEAT_DELAY_MS,
+                     "P1: files that have failed twice are tried again within a minute");
+}
+
+/* ---- P2: return ---- */
+
+static void check_return(const struct machine *machine)
+{
+    const struct site *site = machine->site;
+    const struct host_history *host = history_of(machine);
+    int64_t overdue_ms = site->now_ms - REACTION_MS;
+    int64_t alone_ms = later(later(machine->contact_ms, machine->boot_ms), host->reloaded_ms);
+    promises_require(site, later(host->attempt->ended_ms, machine->connected_ms) > overdue_ms,
+                     "P2: a connected host keeps the files of an attempt that has ended");
+    promises_require(site, alone_ms + ISOLATION_MS > overdue_ms,
+                     "P2: a host without a network keeps unconfirmed files");
+    bool is_locked_out = machine->contact_ms <= host->reloaded_ms;
+    promises_require(site,
+                     !is_locked_out || machine->boot_ms > host->reloaded_ms ||
+                         alone_ms + LOCKOUT_MS > overdue_ms,
+                     "P2: a host keeps the files that have cut it off");
+}
+
+/* ---- P3: no collateral loss ---- */
+
+static void check_undo(struct site *site, struct files restored)
+{
+    const struct observations *seen = site->seen;
+    const struct attempt *failed = &seen->attempts[seen->attempt_count - 1];
+    unsigned job = 0;
+    site->totals[SITE_UNDONE]++;
+    promises_require(site, files_equal(restored, site->confirmed),
+                     "P3: an undo has not restored the confirmed files");
+    for (size_t i = 0; i < FILE_COUNT; i++) {
+        const struct last_write *write = &seen->writes[i];
+        if (!has_bit(differing(restored, site->folder), i))
+            continue;
+        promises_require(site, !job || job == write->job, "P3: an undo has removed several jobs");
+        promises_require(site, write->revision <= failed->target,
+                         "P3: an undo has removed a change that no host has tried");
+        promises_require(
+            site, write->origin != ORIGIN_SAVE || site->now_ms - write->time_ms >= JOB_PAUSE_MS,
+            "P3: an undo has interrupted a job");
+        job = write->job;
+    }
+}
+
+static void check_missing_undo(const struct site *site)
+{
+    const struct observations *seen = site->seen;
+    bool is_one_job = seen->other_job_revision <= site->record.confirmed &&
+                      seen->newest.revision <= site->record.results[0].target;
+    promises_require(site, !is_one_job || files_equal(site->folder, site->confirmed),
+                     "P4: a single job has failed, and stays in the folder");
+}
+
+/* ---- P4: progress ---- */
+
+static bool is_fit(const struct machine *machine)
+{
+    return machine->state == MACHINE_RUNNING && !machine->defect && machine->dies_ms == NEVER &&
+           machine->site->now_ms - machine->contact_ms <= SECONDS(1);
+}
+
+static bool has_proven_host(struct site *site)
+{
+    FOR_EACH_MACHINE(machine, site)
+        if (history_of(machine)->unfit_ms < site->now_ms - RECOVERY_MS)
+            return true;
+    return false;
+}
+
+static void check_failure(struct site *site, const struct attempt *attempt)
+{
+    bool is_excused = attempt->had_no_choice;
+    site->totals[SITE_FAILED]++;
+    if (victims_of(site, attempt) & attempt->admitted)
+        return;
+    FOR_EACH_MACHINE(machine, site)
+        is_excused |= has_bit(attempt->admitted, machine->number) &&
+                      history_of(machine)->accident_ms >= attempt->began_ms;
+    promises_require(site, is_excused, "P4: a good change has failed without an accident");
+    site->totals[SITE_EXCUSED]++;
+}
+
+bool promises_may_need_retry(struct site *site)
+{
+    FOR_EACH_MACHINE(machine, site)
+        if (history_of(machine)->may_be_lost)
+            return true;
+    return false;
+}
+
+/* ---- P5: withdrawal ---- */
+
+static void note_withdrawal(struct site *site, enum origin origin, unsigned written)
+{
+    struct observations *seen = site->seen;
+    struct attempt *attempt = seen->running;
+    unsigned pending = differing(site->folder, site->confirmed);
+    unsigned reverted = written & attempt->changed & ~pending;
+    attempt->withdrawn &= ~pending;
+    if (reverted && (origin != ORIGIN_SAVE || seen->saved_withdrawals++ < SAVED_WITHDRAWALS_MAX))
+        attempt->withdrawn |= reverted;
+}
+
+/* ---- attempts ---- */
+
+static void end_attempt(struct site *site, bool is_confirmed)
+{
+    struct attempt *attempt = site->seen->running;
+    site->seen->running = NULL;
+    attempt->ended_ms = site->now_ms;
+    attempt->has_failed = site->record.state == ROLLOUT_UNDOING;
+    site->totals[SITE_WITHDRAWN] += attempt->withdrawn != 0;
+    if (attempt->has_failed && !attempt->withdrawn)
+        check_failure(site, attempt);
+    if (is_confirmed) {
+        site->totals[SITE_CONFIRMED]++;
+        site->seen->saved_withdrawals = 0;
+        promises_require(site, !attempt->withdrawn, "P5: a withdrawn change was confirmed");
+        check_passed_step(site, attempt);
+        return;
+    }
+    FOR_EACH_MACHINE(machine, site) {
+        if (has_bit(attempt->admitted, machine->number)) {
+            history_of(machine)->may_be_lost = true;
+            history_of(machine)->unfit_ms = site->now_ms;
+        }
+    }
+}
+
+static void begin_attempt(struct site *site)
+{
+    struct observations *seen = site->seen;
+    struct files files = files_read(site->store.store, site->record.target);
+    promises_require(site, seen->attempt_count < ATTEMPTS_MAX, "P4: attempts do not end");
+    site->totals[SITE_ATTEMPTS]++;
+    seen->running = &seen->attempts[seen->attempt_count++];
+    *seen->running = (struct attempt){.target = site->record.target,
+                                      .files = files,
+                                      .changed = differing(files, site->confirmed),
+                                      .began_ms = site->now_ms,
+                                      .ended_ms = NEVER};
+}
+
+static void admit(struct machine *machine, struct attempt *attempt)
+{
+    struct site *site = machine->site;
+    struct host_history *host = history_of(machine);
+    promises_require(site, !attempt->withdrawn, "P5: a host was admitted to a withdrawn change");
+    check_repeat_delay(site, attempt);
+    attempt->admitted |= 1U << machine->number;
+    attempt->had_no_choice |= !is_fit(machine) && (host->may_be_lost || !has_proven_host(site));
+    if (host->attempt && files_equal(machine->loaded, attempt->files))
+        host->attempt = attempt;
+}
+
+/* Updates site->record, and returns the admitted machines. */
+static unsigned read_rollout(struct site *site)
+{
+    struct buf value = {0};
+    struct rollout_admitted admitted = {0};
+    unsigned bits = 0;
+    if (kv_direct_value(&site->store, ROLLOUT_RECORD_PREFIX FOLDER, &value))
+        CHECK(rollout_record_decode(buf_bytes(&value), &site->record));
+    buf_clear(&value);
+    if (site->record.state == ROLLOUT_RUNNING &&
+        kv_direct_value(&site->store, ROLLOUT_ADMITTED_PREFIX FOLDER, &value))
+        CHECK(rollout_admitted_decode(buf_bytes(&value), &admitted));
+    FOR_EACH_MACHINE(machine, site)
+        if (rollout_admitted_find(&admitted,
+                                  rollout_host_number(bytes_of(&machine->id, sizeof machine->id))))
+            bits |= 1U << machine->number;
+    buf_release(&value);
+    return bits;
+}
+
+static void note_confirmation(struct site *site)
+{
+    struct observations *seen = site->seen;
+    CHECK(seen->confirmed_count < ATTEMPTS_MAX);
+    site->confirmed = files_read(site->store.store, site->record.confirmed);
+    seen->confirmed[seen->confirmed_count++] = site->confirmed;
+    FOR_EACH_MACHINE(machine, site)
+        if (files_equal(machine->loaded, site->confirmed))
+            history_of(machine)->attempt = NULL;
+}
+
+static void follow_rollout(struct site *site)
+{
+    struct observations *seen = site->seen;
+    const struct rollout_record old = site->record, *record = &site->record;
+    unsigned admitted = read_rollout(site);
+    bool is_running = record->state == ROLLOUT_RUNNING;
+    site_trace(site,
+               "revision %" PRId64 ": %s, confirmed %" PRId64 ", target %" PRId64
+               ", step %u, admitted %#x; late: %s; excused: %s; %s",
+               seen->revision, rollout_phase_name(rollout_phase_of(record, false)),
+               record->confirmed, record->target, record->step, admitted,
+               record->progress.late_hosts, record->progress.excused_hosts, record->cause);
+    if (seen->running && (!is_running || record->target != old.target))
+        end_attempt(site, record->confirmed >= old.target &&
+                              record->confirmed_total > old.confirmed_total);
+    if (record->confirmed != old.confirmed)
+        note_confirmation(site);
+    if (old.state == ROLLOUT_UNDOING && record->state != ROLLOUT_UNDOING)
+        check_missing_undo(site);
+    if (!is_running)
+        return;
+    if (!seen->running)
+        begin_attempt(site);
+    else if (record->step > old.step)
+        check_passed_step(site, seen->running);
+    seen->running->is_forgiven |= record->step + 1 == site->policy.step_count;
+    FOR_EACH_MACHINE(machine, site)
+        if (has_bit(admitted & ~seen->running->admitted, machine->number))
+            admit(machine, seen->running);
+}
+
+/* ---- events ---- */
+
+void promises_note_write(struct site *site, enum origin origin, unsigned job, unsigned written)
+{
+    static const char *const names[] = {"undo", "save", "publish"};
+    struct observations *seen = site->seen;
+    if (seen->revision == store_revision(site->store.store))
+        return;
+    seen->revision = store_revision(site->store.store);
+    struct files files = files_read(site->store.store, 0);
+    struct last_write write = {origin, job, seen->revision, site->now_ms};
+    written |= differing(files, site->folder);
+    if (!written) {
+        follow_rollout(site);
+        return;
+    }
+    CHECK(origin != ORIGIN_OTHER);
+    site_trace(site, "revision %" PRId64 ": %s of job %u: " FILES_FORMAT, seen->revision,
+               names[origin], job, FILES_ARGUMENTS(files));
+    if (origin == ORIGIN_LEADER)
+        check_undo(site, files);
+    site->folder = files;
+    if (job != seen->newest.job)
+        seen->other_job_revision = seen->newest.revision;
+    seen->newest = write;
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        if (has_bit(written, i))
+            seen->writes[i] = write;
+    if (seen->running)
+        note_withdrawal(site, origin, written);
+}
+
+static struct attempt *find_admission(const struct machine *machine, struct files files)
+{
+    struct observations *seen = machine->site->seen;
+    for (size_t i = seen->attempt_count; i-- > 0;)
+        if (has_bit(seen->attempts[i].admitted, machine->number) &&
+            files_equal(seen->attempts[i].files, files))
+            return &seen->attempts[i];
+    return NULL;
+}
+
+void promises_note_reload(struct machine *machine, struct files files)
+{
+    struct site *site = machine->site;
+    struct host_history *host = history_of(machine);
+    site_trace(site, "host%zu loads " FILES_FORMAT, machine->number, FILES_ARGUMENTS(files));
+    host->reloaded_ms = site->now_ms;
+    if (was_confirmed(site->seen, files)) {
+        if (host->attempt)
+            site->totals[machine_is_reachable(machine, true) ? SITE_RETURNS : SITE_LONE_RETURNS]++;
+        host->attempt = NULL;
+        return;
+    }
+    struct attempt *attempt = find_admission(machine, files);
+    promises_require(site, attempt, "P1: a host has files to which it was not admitted");
+    promises_require(site, later(attempt->ended_ms, machine->boot_ms) > site->now_ms - REACTION_MS,
+                     "P5: a change has reached a host after the end of its attempt");
+    attempt->reached |= 1U << machine->number;
+    host->attempt = attempt;
+    if (machine->dies_ms == NEVER && !machine->defect)
+        host->killer = attempt;
+}
+
+void promises_note_accident(struct machine *machine)
+{
+    history_of(machine)->accident_ms = machine->site->now_ms;
+}
+
+void promises_note_retry(struct site *site)
+{
+    site->totals[SITE_RETRIES]++;
+    site->seen->retried_ms = site->now_ms;
+    for (size_t i = 0; i < site->seen->attempt_count; i++)
+        site->seen->attempts[i].is_forgiven = true;
+}
+
+void promises_tick(struct site *site)
+{
+    FOR_EACH_MACHINE(machine, site) {
+        struct host_history *host = history_of(machine);
+        if (machine->state == MACHINE_UNENROLLED)
+            host->attempt = host->killer = NULL;
+        if (machine->dies_ms == NEVER)
+            host->killer = NULL;
+        if (!is_fit(machine))
+            host->unfit_ms = site->now_ms;
+        host->may_be_lost &= host->unfit_ms >= site->now_ms - RECOVERY_MS;
+        if (host->attempt && machine->state == MACHINE_RUNNING)
+            check_return(machine);
+    }
+    check_breaking_attempts(site);
+}
+
+void promises_init(struct site *site)
+{
+    site->seen = mem_xzalloc(sizeof *site->seen);
+}

@@ -1,0 +1,319 @@
+/* The scenario of services: its events, and the phases of a run. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+#include "tests/sim/service/site.h"
+
+#define START_MS SECONDS(1000) /* the members have been up for so long */
+#define EVENTS_MS SECONDS(180)
+#define ROLLOUT_MAX_MS SECONDS(420) /* three steps, after an outage */
+#define RECOVERY_MAX_MS SECONDS(60)
+
+/* With the highest number of times that it happens in an average run. */
+/* clang-format off */
+#define EVENTS(X) \
+    X(good_changes, 6) X(bad_changes, 5) X(repeats, 10) X(reverts, 5) X(heartbeats, 10) \
+    X(swap_files, 5) X(elections, 3) X(member_restarts, 2) X(outages, 2) \
+    X(enrolments, 8) X(departures, 2) X(reboots, 5) X(crashes, 2) X(cuts, 2) X(defects, 4) \
+    X(repairs, 4)
+/* clang-format on */
+
+enum event {
+#define X(name, rate) EVENT_##name,
+    EVENTS(X)
+#undef X
+        EVENT_COUNT
+};
+
+void site_trace(const struct site *site, const char *format, ...)
+{
+    if (site->is_verbose) {
+        va_list arguments;
+        va_start(arguments, format);
+        printf("%" PRId64 " ", site->now_ms);
+        vprintf(format, arguments);
+        putchar('\n');
+        va_end(arguments);
+    }
+}
+
+static void tick(struct site *site)
+{
+    site->now_ms += TICK_MS;
+    site->time.now_ns = site->now_ms * NS_PER_MS;
+    cluster_tick(site);
+    if (site->engine)
+        writers_tick(site);
+    FOR_EACH_MACHINE(machine, site)
+        machine_tick(machine);
+    promises_tick(site);
+}
+
+/* ---- events ---- */
+
+static void enrol(struct machine *machine, struct site *site)
+{
+    machine_init(machine, site);
+    site_trace(site, "host%zu: check %d, which needs the service %d; start in %" PRId64 " ms",
+               machine->number, machine->has_check, machine->check_needs_service,
+               machine->start_delay_ms);
+    write_enrolment(machine, true);
+    daemon_install(machine);
+    machine->state = MACHINE_OFF;
+}
+
+static void leave(struct machine *machine)
+{
+    machine_shut_down(machine, true, NEVER);
+    if (draw(machine->site, 2)) {
+        write_enrolment(machine, false);
+        daemon_uninstall(machine);
+        machine->state = MACHINE_UNENROLLED;
+    }
+}
+
+static void repair(struct machine *machine)
+{
+    machine->defect = DEFECT_NONE;
+    if (machine_is_dead(machine))
+        machine_start_service(machine);
+}
+
+/* Prefers a host that has a change, since events matter most there. */
+static struct machine *pick_machine(struct site *site)
+{
+    FOR_EACH_MACHINE(machine, site)
+        if (!files_equal(machine->loaded, site->confirmed) && draw(site, 3) == 0)
+            return machine;
+    return &site->machines[draw(site, MACHINE_COUNT)];
+}
+
+/* Returns false if the event is impossible now. */
+static bool strike_machine(struct site *site, enum event event)
+{
+    struct machine *machine = pick_machine(site);
+    if (machine->state != (event == EVENT_enrolments ? MACHINE_UNENROLLED : MACHINE_RUNNING))
+        return false;
+    site_trace(site, "  of host%zu", machine->number);
+    if (event == EVENT_enrolments) {
+        enrol(machine, site);
+    } else if (event == EVENT_departures) {
+        leave(machine);
+    } else if (event == EVENT_reboots || event == EVENT_crashes) {
+        machine_shut_down(machine, event == EVENT_reboots, draw(site, SECONDS(60)));
+    } else if (event == EVENT_cuts) {
+        machine->cut_until_ms = site->now_ms + draw(site, SECONDS(draw(site, 8) ? 60 : 500));
+        promises_note_accident(machine);
+    } else if (event == EVENT_defects) {
+        machine->defect = machine->has_check && draw(site, 3) ? DEFECT_CHECK : DEFECT_SERVICE;
+        promises_note_accident(machine);
+    } else {
+        repair(machine);
+    }
+    return true;
+}
+
+static bool strike(struct site *site, enum event event, struct writer *writer)
+{
+    int64_t outage_ms = SECONDS(1 + draw(site, 60));
+    switch (event) {
+    case EVENT_good_changes:
+        writer_change(site, writer, HARM_NONE);
+        break;
+    case EVENT_bad_changes:
+        writer_change(site, writer,
+                      (enum harm)(1 + draw(site, draw(site, 2) ? HARM_CRASH : HARM_COUNT - 1)));
+        break;
+    case EVENT_repeats:
+        writer_repeat(site, writer);
+        break;
+    case EVENT_reverts:
+        writer_revert(site, writer);
+        break;
+    case EVENT_heartbeats:
+        write_heartbeat(site);
+        break;
+    case EVENT_swap_files:
+        write_swap_file(site);
+        break;
+    case EVENT_elections:
+        site->store.status.raft_term++;
+        break;
+    case EVENT_member_restarts:
+        cluster_stop_member(site, (size_t)draw(site, MEMBER_COUNT), outage_ms);
+        break;
+    case EVENT_outages:
+        for (size_t i = 0; i < MEMBER_COUNT; i++)
+            cluster_stop_member(site, i, outage_ms);
+        break;
+    default:
+        return strike_machine(site, event);
+    }
+    return true;
+}
+
+/* Each run leaves out about half of the kinds, so that the others meet more often. */
+static void run_events(struct site *site)
+{
+    int64_t rates[EVENT_COUNT] = {
+#define X(name, rate) rate,
+        EVENTS(X)
+#undef X
+    };
+    struct writer *writer = site->writers;
+    for (enum event event = 0; event < EVENT_COUNT; event++)
+        rates[event] =
+            draw(site, event <= EVENT_repeats ? 5 : 2) ? 1 + draw(site, rates[event]) : 0;
+    for (int64_t end_ms = site->now_ms + EVENTS_MS; site->now_ms < end_ms; tick(site)) {
+        int64_t lot = draw(site, EVENTS_MS / TICK_MS);
+        enum event event = 0;
+        while (event < EVENT_COUNT && lot >= rates[event])
+            lot -= rates[event++];
+        if (event == EVENT_COUNT || !site->engine)
+            continue;
+        if (event <= EVENT_bad_changes)
+            writer = &site->writers[draw(site, WRITER_COUNT)];
+        site_trace(site, "%s", service_scenario.totals[SITE_EVENTS + event]);
+        site->totals[SITE_EVENTS + event] += strike(site, event, writer);
+    }
+    memset(site->writers, 0, sizeof site->writers);
+}
+
+/* ---- the end of a run ---- */
+
+static bool reaches(struct site *site, bool (*is_done)(struct site *site), int64_t timeout_ms)
+{
+    for (int64_t end_ms = site->now_ms + timeout_ms; site->now_ms < end_ms; tick(site))
+        if (is_done(site))
+            return true;
+    return false;
+}
+
+static bool are_faults_over(struct site *site)
+{
+    FOR_EACH_MACHINE(machine, site) {
+        bool is_booting = machine->state == MACHINE_OFF && machine->boot_ms < NEVER;
+        if (is_booting || (machine->state == MACHINE_RUNNING && machine->connected_ms == NEVER))
+            return false;
+    }
+    return site->engine;
+}
+
+static bool is_confirmed(struct site *site)
+{
+    return files_equal(site->folder, site->confirmed) && !rollout_has_target(&site->record);
+}
+
+static bool is_decided(struct site *site)
+{
+    return is_confirmed(site) ||
+           (site->record.result_count && site->record.results[0].target >= site->corrected);
+}
+
+static bool are_all_serving(struct site *site)
+{
+    FOR_EACH_MACHINE(machine, site) {
+        if (machine->state != MACHINE_RUNNING)
+            continue;
+        const struct hook_status *result = host_report_result(daemon_report(machine->daemon));
+        if (!files_equal(machine->loaded, site->confirmed) || result->outcome != HOOK_SUCCEEDED)
+            return false;
+    }
+    return true;
+}
+
+/* A step needs one host that can succeed. The others stay as they are. */
+static void provide_host(struct site *site)
+{
+    struct machine *machine = &site->machines[draw(site, MACHINE_COUNT)];
+    site_trace(site, "host%zu is repaired", machine->number);
+    if (machine->state == MACHINE_UNENROLLED)
+        enrol(machine, site);
+    if (machine->state == MACHINE_OFF)
+        machine->boot_ms = site->now_ms;
+    machine->reload_starts_service = true;
+    machine->check_needs_service = false;
+    repair(machine);
+}
+
+static bool correct(struct site *site, int64_t timeout_ms)
+{
+    write_correction(site);
+    struct files files = site->folder;
+    site->corrected = store_revision(site->store.store);
+    return reaches(site, is_decided, timeout_ms) && files_equal(site->confirmed, files);
+}
+
+static void repair_all(struct site *site)
+{
+    site_trace(site, "all hosts are repaired");
+    FOR_EACH_MACHINE(machine, site) {
+        machine->reload_starts_service = true;
+        machine->check_needs_service = false;
+        repair(machine);
+    }
+}
+
+static void finish(struct site *site)
+{
+    promises_require(site, reaches(site, are_faults_over, SECONDS(1000)),
+                     "P2: a host stays cut off");
+    provide_host(site);
+    if (!correct(site, ROLLOUT_MAX_MS)) {
+        promises_require(site, promises_may_need_retry(site),
+                         "P4: a correction is not confirmed although no host is lost");
+        write_retry(site);
+        promises_require(site, correct(site, ROLLOUT_MAX_MS),
+                         "P4: a correction is not confirmed after \"rollout retry\"");
+    }
+    repair_all(site);
+    promises_require(site, reaches(site, are_all_serving, RECOVERY_MAX_MS),
+                     "P4: a repaired host does not report success with the confirmed files");
+}
+
+static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
+{
+    struct site *site = mem_xzalloc(sizeof *site);
+    verify_is_on = false; /* the other scenarios verify the same structures */
+    site->totals = totals;
+    site->is_verbose = is_verbose;
+    site->now_ms = START_MS;
+    rand_init(&site->rand, seed);
+    cluster_init(site);
+    promises_init(site);
+    bool reload_starts_service = draw(site, 2);
+    FOR_EACH_MACHINE(machine, site) {
+        machine->reload_starts_service = reload_starts_service;
+        machine_init(machine, site);
+    }
+    writers_init(site);
+    for (int64_t count = 3 + draw(site, MACHINE_COUNT - 2); count-- > 0;)
+        enrol(&site->machines[count], site);
+    tick(site);
+    promises_require(site, reaches(site, are_all_serving, RECOVERY_MAX_MS),
+                     "a host does not start");
+
+    run_events(site);
+    finish(site);
+
+    FOR_EACH_MACHINE(machine, site) {
+        if (machine->state == MACHINE_RUNNING)
+            machine_shut_down(machine, false, NEVER);
+        if (machine->daemon)
+            daemon_uninstall(machine);
+    }
+    cluster_release(site);
+    free(site->seen);
+    free(site);
+}
+
+const struct scenario service_scenario = {
+    .run = run_seed,
+#define X(name, rate) #name,
+    .totals = {"attempts", "confirmed", "failed", "of them good", "undone", "withdrawn", "returns",
+               "returns without a network", "retries", EVENTS(X)},
+#undef X
+    .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};

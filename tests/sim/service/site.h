@@ -1,0 +1,212 @@
+/* The state of one simulated run of services, and the parts that act on it; see README.md. */
+#ifndef TESTS_SIM_SERVICE_SITE_H
+#define TESTS_SIM_SERVICE_SITE_H
+
+#include "cluster/fleet/feeds.h"
+#include "cluster/fleet/records.h"
+#include "cluster/fleet/rollout/rollouts.h"
+#include "proto/base/rand.h"
+#include "proto/rollout.h"
+#include "tests/sim/door/kv_direct.h"
+#include "tests/sim/mirror/scenario.h"
+
+#define FOLDER "/p/"
+#define MACHINE_COUNT 6
+#define ALL_MACHINES ((1U << MACHINE_COUNT) - 1)
+#define MEMBER_COUNT 2
+#define WRITER_COUNT 3
+#define FILE_COUNT 4
+#define VERSIONS_MAX 256
+#define TICK_MS 250
+#define SECONDS(count) (INT64_C(1000) * (count))
+#define NEVER (INT64_MAX / 2)
+
+enum site_total {
+    SITE_ATTEMPTS,
+    SITE_CONFIRMED,
+    SITE_FAILED,
+    SITE_EXCUSED,
+    SITE_UNDONE,
+    SITE_WITHDRAWN,
+    SITE_RETURNS,
+    SITE_LONE_RETURNS,
+    SITE_RETRIES,
+    SITE_EVENTS
+};
+
+/* What a version of a file does to a service that loads it. */
+enum harm {
+    HARM_NONE,
+    HARM_TYPO,     /* --check rejects it. Otherwise the reload fails, and the service dies */
+    HARM_CRASH,    /* the reload succeeds, and the service dies before the bake can end */
+    HARM_FIREWALL, /* no new connection succeeds */
+    HARM_NETWORK,  /* open connections break too */
+    HARM_COUNT
+};
+
+struct version {
+    enum harm harm;
+    unsigned victims; /* a bit for each machine */
+};
+
+/* The content of the folder, without the swap file and the key with a lease. */
+struct files {
+    uint8_t versions[FILE_COUNT]; /* 0: the file does not exist */
+};
+
+/* A fault of one machine that no change has caused. */
+enum defect { DEFECT_NONE, DEFECT_SERVICE, DEFECT_CHECK };
+
+struct machine {
+    struct site *site;
+    struct member_key id;
+    size_t number;
+    enum { MACHINE_UNENROLLED, MACHINE_RUNNING, MACHINE_OFF } state;
+    int64_t boot_ms; /* the last one; while it is off, the next */
+    struct daemon *daemon;
+
+    /* its service */
+    bool has_check, check_needs_service, reload_starts_service;
+    int64_t start_delay_ms;
+    enum defect defect;
+    struct files loaded;
+    int64_t ready_ms, dies_ms;
+
+    /* its network */
+    int64_t cut_until_ms;
+    int64_t connected_ms; /* NEVER: it has no working connection */
+    int64_t contact_ms;   /* when it last had one */
+};
+
+struct site_member {
+    int64_t started_ms; /* in the future while it is down */
+    int64_t heard_ms;
+};
+
+struct writer {
+    struct files change; /* its last one; 0: not this file */
+    struct files copied; /* what its job writes */
+    unsigned unsaved;    /* a bit for each file that is still to be saved */
+    int64_t next_save_ms;
+    kv_time saved;
+    unsigned job;
+};
+
+struct site {
+    struct scenario_clock time;
+    int64_t now_ms;
+    struct rand rand;
+    uint64_t *totals;
+    bool is_verbose;
+
+    struct kv_direct store;
+    struct feeds *feeds;
+    struct rollouts *engine; /* NULL: all members are down */
+    struct report_table reports;
+    struct site_member members[MEMBER_COUNT];
+    bool wants_turn;
+
+    struct machine machines[MACHINE_COUNT];
+
+    struct rollout_policy policy;
+    struct version versions[VERSIONS_MAX];
+    size_t version_count;
+    struct writer writers[WRITER_COUNT];
+    unsigned job_count;
+    kv_rev corrected; /* the last change of a run */
+
+    /* promises.c keeps these current */
+    struct rollout_record record;
+    struct files folder, confirmed;
+    struct observations *seen;
+};
+
+#define FOR_EACH_MACHINE(name, site)                                                               \
+    for (struct machine * (name) = (site)->machines; (name) < (site)->machines + MACHINE_COUNT;    \
+         (name)++)
+
+static inline int64_t draw(struct site *site, int64_t bound)
+{
+    return (int64_t)rand_below(&site->rand, (uint64_t)bound);
+}
+
+static inline bool files_equal(struct files left, struct files right)
+{
+    return memcmp(&left, &right, sizeof left) == 0;
+}
+
+#define FILES_FORMAT "[%d %d %d %d]"
+#define FILES_ARGUMENTS(files)                                                                     \
+    (files).versions[0], (files).versions[1], (files).versions[2], (files).versions[3]
+
+void site_trace(const struct site *site, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* ---- cluster.c ---- */
+
+void cluster_init(struct site *site);
+void cluster_release(struct site *site);
+void cluster_tick(struct site *site);
+/* The member restarts after duration_ms, without its reports. */
+void cluster_stop_member(struct site *site, size_t member, int64_t duration_ms);
+bool cluster_has_member(const struct site *site, size_t member);
+
+/* ---- daemon.c: the client mount of a machine ---- */
+
+void daemon_install(struct machine *machine);
+void daemon_uninstall(struct machine *machine);
+void daemon_boot(struct daemon *daemon);
+void daemon_halt(struct daemon *daemon, bool is_clean);
+/* Call it also while the machine is off. */
+void daemon_tick(struct daemon *daemon);
+/* If it is connected to member, it tries another one after pause_ms. */
+void daemon_lose_member(struct daemon *daemon, size_t member, int64_t pause_ms);
+const struct host_report *daemon_report(const struct daemon *daemon);
+
+/* ---- machine.c: a host with its service ---- */
+
+void machine_init(struct machine *machine, struct site *site);
+void machine_tick(struct machine *machine);
+void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_ms);
+/* Returns a bit for each enum harm that files do to machine. */
+unsigned machine_harms(const struct machine *machine, struct files files);
+bool machine_is_reachable(const struct machine *machine, bool is_new_connection);
+bool machine_is_dead(const struct machine *machine);
+/* Runs a command that sees files. Returns true if it succeeds. */
+bool machine_run(struct machine *machine, enum hook_command command, struct files files);
+void machine_start_service(struct machine *machine);
+
+/* ---- writers.c: users and commands ---- */
+
+/* Reads the folder at revision; 0: the newest. */
+struct files files_read(struct store *store, kv_rev revision);
+void writers_init(struct site *site);
+void writers_tick(struct site *site);
+void writer_change(struct site *site, struct writer *writer, enum harm harm);
+void writer_repeat(struct site *site, struct writer *writer);
+void writer_revert(struct site *site, struct writer *writer);
+/* Publishes a new, good version of each file. */
+void write_correction(struct site *site);
+void write_heartbeat(struct site *site);
+void write_swap_file(struct site *site);
+void write_retry(struct site *site);
+void write_enrolment(struct machine *machine, bool is_enrolled);
+
+/* ---- promises.c: a broken promise ends the process ---- */
+
+enum origin { ORIGIN_LEADER, ORIGIN_SAVE, ORIGIN_PUBLISH, ORIGIN_OTHER };
+
+void promises_init(struct site *site);
+void promises_require(const struct site *site, bool holds, const char *promise);
+/* Follows each write. written has a bit for each file that a save or publish of job has written. */
+void promises_note_write(struct site *site, enum origin origin, unsigned job, unsigned written);
+/* The service of machine is about to load files. */
+void promises_note_reload(struct machine *machine, struct files files);
+/* machine has crashed, was cut off, or has got a defect. */
+void promises_note_accident(struct machine *machine);
+void promises_note_retry(struct site *site);
+void promises_tick(struct site *site);
+/* Returns true if a host that had an unconfirmed change has not recovered since. */
+bool promises_may_need_retry(struct site *site);
+
+#endif

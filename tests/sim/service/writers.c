@@ -1,0 +1,263 @@
+/* What users and commands write. All writers are root on one host, in sessions of their own. */
+#include <stdio.h>
+
+#include "cluster/fleet/fleet_txn.h"
+#include "proto/history_edit.h"
+#include "proto/kv_pb.h"
+#include "tests/sim/service/site.h"
+
+#define LEASE 1
+#define JOB_PAUSE_MS SECONDS(15)
+
+static const char *const keys[FILE_COUNT] = {FOLDER "f0", FOLDER "f1", FOLDER "f2", FOLDER "f3"};
+
+struct files files_read(struct store *store, kv_rev revision)
+{
+    struct kv_range range = {.key = BYTES_LITERAL(FOLDER "f"),
+                             .range_end = BYTES_LITERAL(FOLDER "g"),
+                             .revision = revision};
+    struct arena arena = {0};
+    struct kv_range_result found;
+    struct files files = {0};
+    CHECK(store_range(store, &range, &arena, &found, &revision, NULL) == ERR_OK);
+    for (const struct kv_item *item = found.items; found.count--; item++)
+        files.versions[item->key.data[item->key.size - 1] - '0'] = item->value.data[0];
+    arena_release(&arena);
+    return files;
+}
+
+static void apply(struct site *site, struct entry_request request, uint32_t session)
+{
+    struct buf author = {0};
+    struct store_result result = {0};
+    note_encode(&(struct note){.host = BYTES_LITERAL("admin"),
+                               .author = {.has_uid = true, .program = "cp", .session = session}},
+                &author);
+    request.privileged = true;
+    request.author = buf_bytes(&author);
+    kv_direct_apply(&site->store, entry_request_encode(&request), &result);
+    promises_require(site, result.code == ERR_OK, result.err.text);
+    arena_release(&result.arena);
+    buf_release(&author);
+}
+
+static void commit(struct site *site, struct fleet_txn *txn, uint32_t session)
+{
+    apply(site, (struct entry_request){.kind = ENTRY_TXN, .txn = txn->txn}, session);
+    fleet_txn_release(txn);
+}
+
+static void commit_other(struct site *site, struct fleet_txn *txn)
+{
+    commit(site, txn, WRITER_COUNT + 1);
+    promises_note_write(site, ORIGIN_OTHER, 0, 0);
+}
+
+/* ---- files ---- */
+
+static uint32_t session_of(const struct site *site, const struct writer *writer)
+{
+    return (uint32_t)(writer - site->writers) + 1;
+}
+
+static void save(struct site *site, struct writer *writer, size_t file, uint8_t version)
+{
+    struct fleet_txn txn = {0};
+    if (!version && !site->folder.versions[file])
+        return;
+    if (version)
+        fleet_txn_put(&txn, bytes_of_text(keys[file]), bytes_of(&version, 1));
+    else
+        fleet_txn_delete(&txn, bytes_of_text(keys[file]));
+    commit(site, &txn, session_of(site, writer));
+    if (!writer->job || site->store.clock - writer->saved > JOB_PAUSE_MS * NS_PER_MS)
+        writer->job = ++site->job_count;
+    writer->saved = site->store.clock;
+    promises_note_write(site, ORIGIN_SAVE, writer->job, 1U << file);
+}
+
+static void publish(struct site *site, struct writer *writer, struct files files)
+{
+    struct buf edits = {0};
+    unsigned written = 0;
+    for (size_t i = 0; i < FILE_COUNT; i++) {
+        const uint8_t *version = &files.versions[i];
+        if (*version == site->folder.versions[i])
+            continue;
+        written |= 1U << i;
+        history_edit_append(
+            &(struct history_edit){.key = bytes_of_text(keys[i]),
+                                   .kind = *version ? HISTORY_EDIT_BYTES : HISTORY_EDIT_DELETE,
+                                   .data = bytes_of(version, *version != 0)},
+            &edits);
+    }
+    if (!written)
+        return;
+    struct history_change change = {.action = HISTORY_PUBLISH,
+                                    .scope = history_scope_of_directory(BYTES_LITERAL(FOLDER)),
+                                    .unchanged_since = store_revision(site->store.store),
+                                    .edits = buf_bytes(&edits),
+                                    .skips_leases = true};
+    apply(site, (struct entry_request){.kind = ENTRY_HISTORY, .change = change},
+          session_of(site, writer));
+    buf_release(&edits);
+    promises_note_write(site, ORIGIN_PUBLISH, ++site->job_count, written);
+}
+
+static uint8_t new_version(struct site *site, enum harm harm)
+{
+    static const char *const names[HARM_COUNT] = {"", "typo", "crash", "firewall", "network"};
+    CHECK(++site->version_count < VERSIONS_MAX);
+    struct version *version = &site->versions[site->version_count];
+    if (harm) {
+        bool is_selective = harm == HARM_CRASH && draw(site, 3) == 0;
+        *version = (struct version){harm, is_selective ? 1 + (unsigned)draw(site, ALL_MACHINES)
+                                                       : ALL_MACHINES};
+        site_trace(site, "version %zu: %s on %#x", site->version_count, names[harm],
+                   version->victims);
+    }
+    return (uint8_t)site->version_count;
+}
+
+/* Gives the files of the writer's change the versions of source, at once or in a slow copy. */
+static void begin_job(struct site *site, struct writer *writer, struct files source)
+{
+    writer->copied = site->folder;
+    writer->unsaved = 0;
+    writer->next_save_ms = site->now_ms;
+    for (size_t i = 0; i < FILE_COUNT; i++) {
+        if (!writer->change.versions[i])
+            continue;
+        writer->copied.versions[i] = source.versions[i];
+        writer->unsaved |= 1U << i;
+    }
+    if (draw(site, 2)) {
+        writer->unsaved = 0;
+        publish(site, writer, writer->copied);
+    }
+}
+
+void writer_change(struct site *site, struct writer *writer, enum harm harm)
+{
+    writer->change = (struct files){0};
+    for (int64_t others = draw(site, 2) ? 0 : 1 + draw(site, 2); others >= 0; others--) {
+        uint8_t version = new_version(site, others ? HARM_NONE : harm);
+        writer->change.versions[draw(site, FILE_COUNT)] = version;
+    }
+    writer_repeat(site, writer);
+}
+
+void writer_repeat(struct site *site, struct writer *writer)
+{
+    begin_job(site, writer, writer->change);
+}
+
+void writer_revert(struct site *site, struct writer *writer)
+{
+    begin_job(site, writer, site->confirmed);
+}
+
+void writers_tick(struct site *site)
+{
+    for (struct writer *writer = site->writers; writer < site->writers + WRITER_COUNT; writer++) {
+        if (!writer->unsaved || site->now_ms < writer->next_save_ms)
+            continue;
+        size_t file = (size_t)__builtin_ctz(writer->unsaved);
+        writer->unsaved &= writer->unsaved - 1;
+        writer->next_save_ms = site->now_ms + (draw(site, 2) ? 0 : draw(site, JOB_PAUSE_MS));
+        save(site, writer, file, writer->copied.versions[file]);
+    }
+}
+
+void write_correction(struct site *site)
+{
+    struct files files;
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        files.versions[i] = new_version(site, HARM_NONE);
+    publish(site, site->writers, files);
+}
+
+void write_heartbeat(struct site *site)
+{
+    struct fleet_txn txn = {0};
+    fleet_txn_put(&txn, BYTES_LITERAL(FOLDER "heartbeat"),
+                  bytes_of(&site->now_ms, sizeof site->now_ms));
+    txn.ops[0].put.lease = LEASE;
+    commit_other(site, &txn);
+}
+
+void write_swap_file(struct site *site)
+{
+    struct fleet_txn txn = {0};
+    struct bytes key = BYTES_LITERAL(FOLDER ".f0.swp");
+    if (draw(site, 3))
+        fleet_txn_put(&txn, key, bytes_of(&site->now_ms, sizeof site->now_ms));
+    else
+        fleet_txn_delete(&txn, key);
+    commit_other(site, &txn);
+}
+
+/* ---- commands ---- */
+
+static void commit_record(struct site *site, const struct rollout_record *record,
+                          struct fleet_txn *txn)
+{
+    struct buf value = {0};
+    rollout_record_encode(record, &value);
+    fleet_txn_put(txn, BYTES_LITERAL(ROLLOUT_RECORD_PREFIX FOLDER), buf_bytes(&value));
+    buf_release(&value);
+    commit_other(site, txn);
+}
+
+void write_retry(struct site *site)
+{
+    struct rollout_record record = site->record;
+    record.request = ROLLOUT_REQUEST_RETRY;
+    promises_note_retry(site);
+    commit_record(site, &record, &(struct fleet_txn){0});
+}
+
+void write_enrolment(struct machine *machine, bool is_enrolled)
+{
+    struct fleet_host record = {.id = machine->id, .prefix = BYTES_LITERAL(FOLDER), .group = "web"};
+    char space[FLEET_RECORD_KEY_SIZE];
+    struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &machine->id, space);
+    struct fleet_txn txn = {0};
+    struct buf value = {0};
+    (void)snprintf(record.name, sizeof record.name, "host%zu", machine->number);
+    fleet_host_encode(&record, &value);
+    if (is_enrolled)
+        fleet_txn_put(&txn, key, buf_bytes(&value));
+    else
+        fleet_txn_delete(&txn, key);
+    buf_release(&value);
+    commit_other(machine->site, &txn);
+}
+
+void writers_init(struct site *site)
+{
+    struct rollout_policy *policy = &site->policy;
+    struct fleet_txn txn = {0};
+    struct buf folders = {0};
+    struct files first = {0};
+    apply(site,
+          (struct entry_request){.kind = ENTRY_LEASE_GRANT,
+                                 .lease = {.id = LEASE, .ttl_s = LEASE_TTL_MAX_S}},
+          0);
+    for (size_t i = 0; i + 1 < FILE_COUNT; i++)
+        first.versions[i] = new_version(site, HARM_NONE);
+    publish(site, site->writers, first);
+    policy->bake_ms = SECONDS(draw(site, 4) * 3);
+    policy->steps[policy->step_count++] = (struct rollout_step){ROLLOUT_STEP_COUNT, 1, ""};
+    if (draw(site, 2))
+        policy->steps[policy->step_count++] = (struct rollout_step){ROLLOUT_STEP_PERCENT, 50, ""};
+    policy->steps[policy->step_count++] = (struct rollout_step){ROLLOUT_STEP_PERCENT, 100, ""};
+    site_trace(site, "%zu steps, bake %d ms", policy->step_count, (int)policy->bake_ms);
+    rollout_folders_append(BYTES_LITERAL(FOLDER), &folders);
+    fleet_txn_put(&txn, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY), buf_bytes(&folders));
+    buf_release(&folders);
+    commit_record(
+        site,
+        &(struct rollout_record){.policy = *policy, .confirmed = store_revision(site->store.store)},
+        &txn);
+}
