@@ -94,7 +94,7 @@ enum feed_value {
 enum feed_kind {
     FEED_SOURCE = 1, /* source */
     FEED_SEED,       /* point */
-    FEED_BEGIN,      /* point, is_jump */
+    FEED_BEGIN,      /* point, is_jump, is_complete */
     FEED_RENAME,     /* key, to, is_exchange: for observers; the changes of the keys follow */
     FEED_PIECE,      /* piece_id, offset, value: the bytes of one extent */
     FEED_PUT,        /* key, value, value_kind, version, created; in a seed or jump also point */
@@ -118,6 +118,7 @@ struct feed_item {
     uint64_t test; /* PROGRESS: rollout_admitted.test of a rollout that overlaps the prefix, or 0 */
     uint64_t remaining; /* PIECE: the bytes of this one and the following ones of its value */
     bool is_exchange, is_jump;
+    bool is_complete; /* a publish, restore or undo, which is no step of a larger change */
 };
 
 void feed_item_encode(const struct feed_item *item, struct buf *ret);

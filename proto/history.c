@@ -67,7 +67,8 @@ unsigned history_attribute_aspects(const struct history_state *before,
         aspects |= HISTORY_OWNER;
     if (!xattrs_equal(left, right))
         aspects |= HISTORY_XATTRS;
-    if (left->type != META_DIRECTORY && left->mtime != right->mtime)
+    if (left->type != META_DIRECTORY &&
+        (left->mtime != right->mtime || left->is_unfinished != right->is_unfinished))
         aspects |= HISTORY_MTIME;
     if (left->links != right->links && (left->links > 1 || right->links > 1))
         aspects |= HISTORY_LINKS;

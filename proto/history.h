@@ -218,7 +218,7 @@ enum history_aspect {
     HISTORY_MODE = 1 << 3,
     HISTORY_OWNER = 1 << 4,
     HISTORY_XATTRS = 1 << 5, /* including ACLs */
-    HISTORY_MTIME = 1 << 6,  /* only of files */
+    HISTORY_MTIME = 1 << 6,  /* only of files; also if only one side is unfinished (meta.h) */
     HISTORY_LINKS = 1 << 7,
 };
 

@@ -22,6 +22,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 #include "proto/base/list.h"
+#include "proto/client_folders.h"
 
 typedef int64_t kv_rev;
 typedef int64_t kv_time;        /* ns since 1970 */
@@ -545,6 +546,7 @@ struct kv_status {
     char version[32];
     kv_rev client_floor; /* the lowest revision that etcd's clients can read */
     char client_url[288];                       /* where clients of etcd reach this member; "": nowhere */
+    char client_folders[CLIENT_FOLDERS_SIZE];   /* setting client_folders */
     char last_error[ERR_TEXT_SIZE];
     struct kv_member_status members[KV_MEMBERS_MAX];
     size_t member_count;
@@ -555,7 +557,9 @@ enum kv_change {
     KV_CHANGED_VALUE = 1 << 0, KV_CHANGED_META = 1 << 1, KV_CHANGED_NAME = 1 << 2, /* came or went */
     KV_CHANGED_TIME = 1 << 3,   /* with META: the record has another modification time */
     KV_CHANGED_LOCK = 1 << 4,   /* alone: the key is one below KV_LOCK_PREFIX */
-    KV_CHANGED_DIRECTORY = 1 << 5   /* with META: the record is that of a directory */
+    KV_CHANGED_DIRECTORY = 1 << 5,  /* with META: the record is that of a directory */
+    KV_CHANGED_UNFINISHED = 1 << 6, /* the file is marked as unfinished afterwards (meta.h) */
+    KV_CHANGED_FINISHED = 1 << 7    /* with META: the same value is no longer marked */
 };
 struct kv_changed {
     struct bytes key;                           /* the user's key (a record's change is told for the key it

@@ -37,6 +37,8 @@ libproto_a_SOURCES = \
 	proto/acl.c proto/acl.h \
 	proto/auth.c proto/auth.h \
 	proto/author.c proto/author.h \
+	proto/client_folders.c proto/client_folders.h \
+	proto/gaps.c proto/gaps.h \
 	proto/job.c proto/job.h \
 	proto/entry_put.c proto/entry_put.h \
 	proto/entry_width.c \

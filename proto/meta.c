@@ -9,7 +9,7 @@
 enum field {
     FIELD_TYPE = 1, FIELD_MODE, FIELD_UID, FIELD_GID, FIELD_MTIME, FIELD_ATIME, FIELD_BIRTH,
     FIELD_MTIME_FOR, FIELD_RDEV, FIELD_FILE_ID, FIELD_FOR_CREATE, FIELD_XATTRS, FIELD_LINKS, FIELD_ORIGIN,
-    FIELD_GENERATION, FIELD_CTIME, FIELD_WRITE_TIME
+    FIELD_GENERATION, FIELD_CTIME, FIELD_WRITE_TIME, FIELD_UNFINISHED
 };
 
 #define XATTR_NAME_SIZE_MAX 255     /* of Linux */
@@ -63,6 +63,7 @@ static void scalar_decode(struct cursor *c, const struct wire_field *f, struct m
     case FIELD_GENERATION: ret->generation = (kv_rev)f->value; break;
     case FIELD_CTIME: ret->ctime = (kv_time)f->value; break;
     case FIELD_WRITE_TIME: ret->write_time = (kv_time)f->value; break;
+    case FIELD_UNFINISHED: ret->is_unfinished = f->value != 0; break;
     }
 }
 
@@ -133,6 +134,7 @@ void meta_encode(const struct meta *meta, struct buf *ret)
     wire_put_some_u64(ret, FIELD_GENERATION, (uint64_t)meta->generation);
     wire_put_some_u64(ret, FIELD_CTIME, (uint64_t)meta->ctime);
     wire_put_some_u64(ret, FIELD_WRITE_TIME, (uint64_t)meta->write_time);
+    wire_put_some_u64(ret, FIELD_UNFINISHED, meta->is_unfinished);
 }
 
 /* ---- meaning ---- */
@@ -145,6 +147,15 @@ bool meta_counts(const struct meta *meta, kv_rev record_mod, kv_rev key_create)
 bool meta_times_count(const struct meta *meta, kv_rev record_mod, kv_rev value_mod)
 {
     return (meta->mtime_for ? meta->mtime_for : record_mod) == value_mod;
+}
+
+kv_rev meta_unfinished_value(struct bytes record, kv_rev record_mod)
+{
+    struct arena arena = {0};
+    struct meta meta;
+    bool is_marked = meta_decode(record, &arena, &meta) == ERR_OK && meta.is_unfinished;
+    arena_release(&arena);
+    return !is_marked ? 0 : meta.mtime_for ? meta.mtime_for : record_mod;
 }
 
 uint64_t meta_file_id(uint64_t cluster_id, struct bytes key, kv_rev create_revision,
@@ -169,6 +180,7 @@ void meta_keep_identity(struct meta *meta, uint64_t cluster_id, struct bytes key
 void meta_keep_times(struct meta *meta, bool counted, kv_time mod_time)
 {
     meta->has_atime = meta->has_atime && counted;
+    meta->is_unfinished = meta->is_unfinished && counted;
     if (!meta->has_mtime || !counted)
         meta->mtime = mod_time;
     meta->has_mtime = true;

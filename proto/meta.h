@@ -46,6 +46,7 @@ struct meta {
     kv_time ctime;                  /* only in a pin: the last change of the file that was copied; 0: unknown */
     kv_time write_time;             /* the ctime that the writer saw before its save; counts only in the revision of the
                                        value. 0: the time of that revision */
+    bool is_unfinished;             /* the creator is still writing (fs/open/mark.h). Counts as long as mtime does */
     struct meta_xattr *xattrs;      /* sorted by name, unique */
     size_t xattr_count;
 };
@@ -61,6 +62,8 @@ void meta_encode(const struct meta *meta, struct buf *ret);
 bool meta_counts(const struct meta *meta, kv_rev record_mod, kv_rev key_create);
 /* Whether its mtime and atime count for a value with this mod revision. */
 bool meta_times_count(const struct meta *meta, kv_rev record_mod, kv_rev value_mod);
+/* Returns the mod revision of the value that an encoded record marks as unfinished, or 0. */
+kv_rev meta_unfinished_value(struct bytes record, kv_rev record_mod);
 
 /* Takes out what counts for one value only. */
 static inline void meta_forget_value(struct meta *meta)
@@ -68,6 +71,7 @@ static inline void meta_forget_value(struct meta *meta)
     meta->has_mtime = meta->has_atime = false;
     meta->origin = meta->generation = 0;
     meta->write_time = 0;
+    meta->is_unfinished = false;
 }
 
 /* The identity: the record's file_id, or a hash of cluster, key and create revision. Never 0 or 1, top

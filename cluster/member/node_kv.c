@@ -197,6 +197,7 @@ static void status(struct kv *kv, struct kv_status *ret)
     snprintf(ret->version, sizeof ret->version, "%s", PACKAGE_VERSION);
     snprintf(ret->client_url, sizeof ret->client_url, "%s",
              common->client_url ? common->client_url : "");
+    memcpy(ret->client_folders, settings.client_folders, sizeof ret->client_folders);
     error_status(node, ret);
     damage_get_status(&node->damage, &ret->damage);
     for (size_t i = 0; i < common->membership.count && i < ARRAY_COUNT(ret->members); i++)

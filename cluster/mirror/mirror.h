@@ -44,6 +44,9 @@ struct mirror_options {
     /* Reads that are not serializable wait for a barrier, and fail with TIMEOUT without a source.
      * Otherwise all reads are local. */
     bool is_strict;
+    /* Revisions that lie in a gap (proto/gaps.h) wait in the stream. They are applied together with
+     * the end of the gap, with no read between them. */
+    bool avoids_gaps;
     int64_t timeo_ms;            /* of a request that has no timeout; 0: TIMEO_DEFAULT_MS */
     void (*wake)(void *context); /* requests a call of mirror_turn */
     void (*say)(void *context, enum log_level level, const char *line);

@@ -23,7 +23,9 @@ struct intake {
     struct list messages;
     size_t bytes, offset; /* of all messages; of the next item in the first */
     bool was_full;
-    bool needs_seed; /* the stream does not continue the current copy */
+    struct gaps *gaps; /* has seen all queued messages; NULL: the stream waits for no gap */
+    kv_rev begun;      /* the last revision whose BEGIN has left the queue */
+    bool needs_seed;   /* the stream does not continue the current copy */
     bool has_source;
     struct feed_source source; /* as it is stored: without its rollout and scrub */
     kv_rev rollout, scrubbed;  /* outlast the stream */

@@ -129,6 +129,7 @@ struct image {
     struct save save;
     struct moves moves;     /* renames since it was based */
     struct attempt attempt; /* open: what is frozen may have been saved */
+    bool should_finish;     /* the next save removes the mark (mark.h) */
     bool refused;           /* a caller was told that it is not saved */
     bool conflict_kept;     /* what is staged is in a conflict (conflict.h) */
     uint64_t conflict;      /* the one that goes when what is staged is saved; 0: none */

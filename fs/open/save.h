@@ -89,6 +89,7 @@ struct save {
 
     struct fs_file newest;         /* what the txn is based on */
     kv_rev folder_create_revision; /* of a new name whose folder another host has renamed */
+    bool finishes;                 /* image.should_finish, when the changes were frozen */
     bool puts_content, puts_meta;
     struct rope content;     /* of the new version */
     struct buf value;        /* what is put: its bytes, or */
@@ -123,7 +124,8 @@ bool save_is_closing(const struct image *image);
 enum successor_kind save_successor(const struct image *image, const struct fs_file *newest);
 
 /* Publishes what is staged, including what is being saved. op (may be NULL) is parked; step runs
- * with the outcome, later, or at once when nothing is to be saved. */
+ * with the outcome, later, or at once when nothing is to be saved. With op, it also finishes the
+ * file (mark.h). */
 void image_save(struct image *image, struct fs_op *op, op_step step);
 /* Makes a pending name, empty, for everyone. */
 void image_save_name(struct image *image, struct fs_op *op, op_step step);

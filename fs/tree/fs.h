@@ -200,6 +200,9 @@ struct fs {
     struct notify *notify;        /* notify.c */
     struct pager *pager;          /* pager.c; may be NULL */
     struct restart *restart;      /* fs/restart; may be NULL */
+
+    struct unfinished *unfinished; /* unfinished.c */
+    int64_t next_refusal_log_ms;   /* permits.c */
 };
 
 /* ---- what the loop and the kernel door call ---- */

@@ -44,9 +44,15 @@ static bool is_observed(struct bytes stored, struct bytes *ret_key)
                                ret_key);
 }
 
-/* Reads the modification time of the file key, whose record is stored; 0 if it has no value. */
-static enum err_code read_mtime(const struct event_side *side, struct bytes key,
-                                struct bytes stored, kv_time *ret, struct err *err)
+struct file_facts {
+    kv_rev saved; /* 0: it has no value */
+    kv_time mtime;
+    bool is_unfinished;
+};
+
+/* Reads what the record stored says about the file key. */
+static enum err_code read_facts(const struct event_side *side, struct bytes key,
+                                struct bytes stored, struct file_facts *ret, struct err *err)
 {
     struct arena arena = {0};
     struct bytes record = BYTES_EMPTY;
@@ -55,21 +61,27 @@ static enum err_code read_mtime(const struct event_side *side, struct bytes key,
     enum err_code code = index_get(side->view, key, revision, NULL, &value, NULL, err);
     if (!code && side->head)
         code = index_value(side->view, stored, side->head, &arena, &record, err);
-    *ret = code ? 0 : names_file_mtime(&value, side->head, record);
+    if (!code)
+        *ret = (struct file_facts){value.mod.main, names_file_mtime(&value, side->head, record),
+                                   names_file_is_unfinished(&value, side->head, record)};
     arena_release(&arena);
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-static enum err_code describe_time(struct bytes stored, const struct event_side *before,
+static enum err_code describe_file(struct bytes stored, const struct event_side *before,
                                    const struct event_side *after, struct kv_changed *changed,
                                    struct err *err)
 {
-    kv_time old = 0, now = 0;
-    enum err_code code = read_mtime(before, changed->key, stored, &old, err);
+    struct file_facts old = {0}, now = {0};
+    enum err_code code = read_facts(before, changed->key, stored, &old, err);
     if (!code)
-        code = read_mtime(after, changed->key, stored, &now, err);
-    if (old && now && old != now)
+        code = read_facts(after, changed->key, stored, &now, err);
+    if (old.mtime && now.mtime && old.mtime != now.mtime)
         changed->changes |= KV_CHANGED_TIME;
+    if (now.is_unfinished)
+        changed->changes |= KV_CHANGED_UNFINISHED;
+    else if (old.is_unfinished && old.saved == now.saved)
+        changed->changes |= KV_CHANGED_FINISHED;
     return code;
 }
 
@@ -92,8 +104,8 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
     bool is_record = bytes_starts_with(stored, part_prefix(PART_RECORD));
     if (ret->top || (is_value && (!old || !now)) || (is_replaced && !is_record))
         ret->changes |= KV_CHANGED_NAME;
-    if (!code && is_record && now && !ret->top)
-        code = describe_time(stored, before, after, ret, err);
+    if (!code && is_record && now)
+        code = describe_file(stored, before, after, ret, err);
     ret->top = ret->top ? ret->top : ret->key.size;
     return code;
 }

@@ -22,6 +22,8 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
  * the same revision. Observers get both as one, or inotify could report a change of attributes. */
 static inline bool event_completes_save(unsigned first, unsigned second)
 {
+    if (second & KV_CHANGED_UNFINISHED) /* without its record, a new file would seem finished */
+        return first & KV_CHANGED_VALUE;
     return first == KV_CHANGED_VALUE && (second & ~(unsigned)KV_CHANGED_TIME) == KV_CHANGED_META;
 }
 

@@ -12,6 +12,7 @@
 #include "proto/level.h"
 
 #define VERIFY_DEFAULT_S (7LL * 24 * 3600)
+#define CLIENT_FOLDERS BYTES_LITERAL("client_folders")      /* the only setting that is a text */
 
 /* Below LEVEL_FILES a file has to fit into one request. */
 #define FILE_SIZE_WHOLE_LIMIT (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX - XATTR_SIZE_MAX - 4 * KIB)
@@ -173,15 +174,30 @@ static const char *accepted_forms(const struct setting *setting)
     return "a size, for example 500M, 1.5GiB, or a whole number of bytes";
 }
 
+static enum err_code refuse_level(struct bytes name, struct err *err)
+{
+    return err_set(err, ERR_INVALID, "setting \"%.*s\" needs a newer version of concordfs on every member",
+                   (int)name.size, (const char *)name.data);
+}
+
+static void set_client_folders(struct config *config, const struct bytes *value)
+{
+    memset(config->current.client_folders, 0, CLIENT_FOLDERS_SIZE);
+    if (value && value->size && client_folders_validate(*value, NULL) == ERR_OK)
+        memcpy(config->current.client_folders, value->data, value->size);
+}
+
 enum err_code config_validate(unsigned level, struct bytes name, struct bytes value, struct err *err)
 {
     const struct setting *setting = setting_find(name);
     uint64_t number;
+    if (bytes_equal(name, CLIENT_FOLDERS))
+        return level < LEVEL_SAFEGUARDS ? refuse_level(name, err) : client_folders_validate(value, err);
     if (!setting)
         return err_set(err, ERR_INVALID, "there is no setting \"%.*s\"",
                        (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
     if (level < level_needed(setting))
-        return err_set(err, ERR_INVALID, "setting \"%s\" needs a newer version of concordfs on every member", setting->name);
+        return refuse_level(name, err);
     if (setting->words[0] && !parse(setting, value, &number))
         return err_set(err, ERR_INVALID, "setting \"%s\" must be \"%s\" or \"%s\"", setting->name, setting->words[0],
                        setting->words[1]);
@@ -202,6 +218,8 @@ void config_changed(struct config *config, struct bytes name, const struct bytes
 {
     const struct setting *setting = setting_find(name);
     uint64_t number;
+    if (bytes_equal(name, CLIENT_FOLDERS))
+        set_client_folders(config, value);
     if (!setting)
         return;
     bool is_set = value && parse(setting, *value, &number) && in_bounds(setting, number);
@@ -220,6 +238,7 @@ enum err_code config_load(struct config *config, const struct view *view, kv_rev
     kv_prefix_end(&end, prefix);
     memset(config->is_set, 0, sizeof config->is_set);
     use_defaults(config);
+    set_client_folders(config, NULL);
     index_cursor_init(&cursor, view, prefix, buf_bytes(&end), at);
     while (!(code = index_cursor_next(&cursor, err)) && cursor.found) {
         code = index_cursor_value(&cursor, &arena, &value, err);

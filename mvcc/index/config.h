@@ -1,4 +1,4 @@
-/* Cluster settings: .concordfs/config/NAME, decimal text or one of two words. Read at apply by the writer; a published copy
+/* Cluster settings: .concordfs/config/NAME, decimal text, a word or a list. Read at apply by the writer; a published copy
  * is read by any thread. A setting without a key has its default (limits.h).
  */
 #ifndef MVCC_CONFIG_H

@@ -449,6 +449,11 @@ kv_time names_file_mtime(const struct head *value, const struct head *record, st
     return is_set ? meta.mtime : value->mod_time;
 }
 
+bool names_file_is_unfinished(const struct head *value, const struct head *record, struct bytes bytes)
+{
+    return record && meta_unfinished_value(bytes, record->mod.main) == value->mod.main;
+}
+
 enum err_code names_record_changed(struct batch *batch, enum names_record which, struct bytes key,
                                    const struct head *old, const struct head *now,
                                    struct bytes value, kv_rev revision, kv_time time,
@@ -466,6 +471,10 @@ enum err_code names_record_changed(struct batch *batch, enum names_record which,
     if (which == NAMES_META && now && row.has_value &&
         names_file_mtime(&row.value, now, value) != names_file_mtime(&row.value, old, row.meta_bytes))
         change->changes |= KV_CHANGED_TIME;
+    if (which == NAMES_META && row.has_value && names_file_is_unfinished(&row.value, now, value))
+        change->changes |= KV_CHANGED_UNFINISHED;
+    else if (which == NAMES_META && row.has_value && names_file_is_unfinished(&row.value, old, row.meta_bytes))
+        change->changes |= KV_CHANGED_FINISHED;
     if (which == NAMES_DIRECTORY)
         change->changes |= KV_CHANGED_DIRECTORY;
     if (which == NAMES_META)

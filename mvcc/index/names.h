@@ -45,6 +45,8 @@ enum err_code names_record_changed(struct batch *batch, enum names_record which,
 
 /* Returns the modification time of the file with this value and this record, which has bytes. record may be NULL. */
 kv_time names_file_mtime(const struct head *value, const struct head *record, struct bytes bytes);
+/* Returns true if that file is marked as unfinished. */
+bool names_file_is_unfinished(const struct head *value, const struct head *record, struct bytes bytes);
 
 /* Describes a rename for observers, from the state before it: that at revision, or the newest if that is 0.
  * A name that cannot be read counts as a file. The result borrows from rename. */

@@ -1,9 +1,11 @@
-/* The cluster settings in numeric form. Their keys, bounds and defaults are defined in config.c and
+/* The cluster settings in decoded form. Their keys, bounds and defaults are defined in config.c and
  * limits.h. */
 #ifndef MVCC_SETTINGS_H
 #define MVCC_SETTINGS_H
 
 #include <stdint.h>
+
+#include "proto/client_folders.h"
 
 struct store_settings {
     uint64_t file_size_max, quota_limit, rename_keys_max, rename_bytes_max;
@@ -12,6 +14,7 @@ struct store_settings {
     uint64_t verify_s;                            /* between checks of the store; 0: none */
     /* the default of quota_limit that a leader has proposed; 0: none has */
     uint64_t quota_of_disks;
+    char client_folders[CLIENT_FOLDERS_SIZE];
 };
 
 #endif

@@ -197,7 +197,7 @@ static size_t arrange(struct note_of_change *notes, size_t count)
         struct kv_changed *last = kept ? &notes[kept - 1].changed : NULL;
         if (last && last->changes & KV_CHANGED_VALUE && bytes_equal(last->key, changed->key) &&
             !(changed->changes & KV_CHANGED_DIRECTORY)) {
-            last->changes |= KV_CHANGED_META;
+            last->changes |= KV_CHANGED_META | (changed->changes & KV_CHANGED_UNFINISHED);
             continue;
         }
         if (changed->changes & KV_CHANGED_NAME) {

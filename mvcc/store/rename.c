@@ -375,6 +375,7 @@ enum err_code rename_record_put(struct txn *txn, struct bytes record_key, const 
     if (txn->store->level < LEVEL_GENERATIONS || !pin_is_copy(record_key))
         stored.ctime = 0;
     stored.write_time = 0;                      /* at every level: versions up to 0.4 lose it */
+    stored.is_unfinished = false;               /* likewise; and no writer would finish a copy */
     meta_encode(&stored, &value);
     enum err_code code = txn_head(txn, record_key, &old, err);
     if (!code || code == ERR_NOT_FOUND)
