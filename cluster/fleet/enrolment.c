@@ -106,10 +106,11 @@ static void on_renewed(struct kv_request *request, enum err_code code)
 static void admit_known(struct enrolment *enrolment)
 {
     const struct fleet_host *host = &enrolment->host;
-    bool is_renamed = strcmp(host->name, enrolment->hello.name) != 0 ||
-                      strcmp(host->mountpoint, enrolment->hello.mountpoint) != 0 ||
+    bool has_new_name = strcmp(host->name, enrolment->hello.name) != 0;
+    bool is_renamed = has_new_name || strcmp(host->mountpoint, enrolment->hello.mountpoint) != 0 ||
                       strcmp(host->address, enrolment->address) != 0;
-    if (enrolment->now - host->seen > (is_renamed ? RENAME_INTERVAL_NS : FLEET_DAY_NS))
+    if ((!has_new_name || enrolment->may_rename) &&
+        enrolment->now - host->seen > (is_renamed ? RENAME_INTERVAL_NS : FLEET_DAY_NS))
         commit(enrolment, on_renewed);
     else
         enrolment->done(enrolment, ERR_OK);

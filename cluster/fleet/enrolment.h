@@ -22,6 +22,7 @@ struct enrolment {
     struct host_hello hello;
     char address[FLEET_ADDRESS_SIZE];
     kv_time now;
+    bool may_rename; /* otherwise a known host keeps its record if hello has another name */
     /* Runs once, later. DENIED: the cluster refuses the host. Otherwise the errors of the kv. */
     void (*done)(struct enrolment *enrolment, enum err_code code);
 

@@ -12,6 +12,7 @@
 #include "cluster/fleet/registry.h"
 #include "cluster/fleet/report_table.h"
 #include "cluster/fleet/reports.h"
+#include "cluster/fleet/standing.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/rand.h"
@@ -65,6 +66,8 @@ struct session {
     int64_t contested_until_ms; /* two mounts have the key; 0: no */
     struct buf held;            /* struct blob *: messages that wait for registry_confirm */
     size_t held_bytes;
+    struct host_hello *renaming; /* has a name that is not stored yet; or NULL */
+    int64_t rename_ms;
     int64_t begun_ms, counted_ms, requests_left;
     int64_t silent_ms; /* counted in ticks, so a member that was frozen blames no host */
     bool has_sent, was_busy, has_displaced, sends_keepalives;
@@ -313,6 +316,11 @@ static void admit(struct session *session, const struct admission *admission)
     feeds_subscribe(service->feeds, &session->subscriber, enrolment->host.prefix,
                     &enrolment->hello.position);
     serve(session, &admission->pending);
+    if (strcmp(enrolment->host.name, enrolment->hello.name) != 0) {
+        session->renaming = mem_xalloc(sizeof *session->renaming);
+        *session->renaming = enrolment->hello;
+        session->rename_ms = now_ms(service) + (session->has_displaced ? CONTEST_MS : 0);
+    }
 }
 
 static void conclude(struct session *session, const struct admission *admission, enum err_code code)
@@ -344,17 +352,59 @@ static void on_enrolled(struct enrolment *enrolment, enum err_code code)
     wake(service);
 }
 
+static struct admission *admission_new(const struct session *session,
+                                       const struct host_hello *hello)
+{
+    struct admission *admission = mem_xzalloc(sizeof *admission);
+    admission->service = session->service;
+    admission->enrolment = (struct enrolment){.kv = session->service->options.kv,
+                                              .id = session->id,
+                                              .hello = *hello,
+                                              .done = on_enrolled};
+    memcpy(admission->enrolment.address, session->address, sizeof session->address);
+    return admission;
+}
+
+static void admission_start(struct admission *admission)
+{
+    struct host_service *service = admission->service;
+    list_push_back(&service->admitting, &admission->link);
+    service->admitting_count++;
+    admission->enrolment.now = clock_wall_ns(service->options.clock);
+    enrolment_start(&admission->enrolment);
+}
+
+/* A new name may be that of a clone, so it is stored only when no other mount uses the key. */
+static void try_rename(struct session *session, int64_t now)
+{
+    struct host_service *service = session->service;
+    struct report_page members;
+    if (now < session->rename_ms || session->contested_until_ms ||
+        service->admitting_count >= ADMISSIONS_MAX)
+        return;
+    const struct report_table *table = reports_survey(service->options.reports, &members);
+    enum stream_count streams = presence_count_streams(
+        table, &members, bytes_of(session->id.bytes, sizeof session->id.bytes), now);
+    if (streams == STREAMS_SEVERAL)
+        session->rename_ms = now + CONTEST_MS;
+    if (streams != STREAMS_ONE_AT_MOST)
+        return;
+    memset(session->renaming->secret, 0, sizeof session->renaming->secret); /* it must not enrol */
+    struct admission *admission = admission_new(session, session->renaming);
+    admission->enrolment.may_rename = true;
+    admission_start(admission);
+    free(session->renaming);
+    session->renaming = NULL;
+}
+
 static void start_admissions(struct host_service *service)
 {
     while (service->admitting_count < ADMISSIONS_MAX && !list_is_empty(&service->queued) &&
            registry_is_ready(service->registry)) {
         struct list *link = list_pop_front(&service->queued);
         struct admission *admission = container_of(link, struct admission, link);
-        list_push_back(&service->admitting, link);
-        service->admitting_count++;
         admission->session->state = SESSION_ADMITTING;
-        admission->enrolment.now = clock_wall_ns(service->options.clock);
-        enrolment_start(&admission->enrolment);
+        admission_start(admission);
     }
 }
 
@@ -374,13 +424,9 @@ static void take_hello(struct session *session, const struct host_request *reque
     if (session->has_displaced && request->hello.was_displaced)
         session->contested_until_ms = now_ms(service) + CONTEST_MS;
     session->sends_keepalives = request->hello.sends_keepalives;
-    struct admission *admission = mem_xzalloc(sizeof *admission);
-    admission->service = service;
+    struct admission *admission = admission_new(session, &request->hello);
     admission->session = session;
     admission->pending = *request;
-    admission->enrolment = (struct enrolment){
-        .kv = service->options.kv, .id = session->id, .hello = request->hello, .done = on_enrolled};
-    memcpy(admission->enrolment.address, session->address, sizeof session->address);
     list_push_back(&service->queued, &admission->link);
     session->admission = admission;
     session->state = SESSION_QUEUED;
@@ -477,6 +523,7 @@ static void on_call_ended(struct rpc_call *call)
     detach(session);
     wake(session->service);
     buf_release(&session->held);
+    free(session->renaming);
     free(session);
 }
 
@@ -588,6 +635,8 @@ static void keep_alive(struct host_service *service, int64_t now)
             session->contested_until_ms = 0;
             pass_report(session);
         }
+        if (session->renaming && serves)
+            try_rename(session, now);
         session->silent_ms += HOST_KEEPALIVE_MS;
         if (session->state == SESSION_NEW && now - session->begun_ms > HELLO_MAX_MS)
             session_end(session, GRPC_DEADLINE_EXCEEDED, "no hello has arrived");

@@ -68,6 +68,20 @@ struct presence presence_of_host(const struct report_table *table,
     return best;
 }
 
+enum stream_count presence_count_streams(const struct report_table *table,
+                                         const struct report_page *members, struct bytes id,
+                                         int64_t now_ms)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->source_count; i++)
+        if (report_source_is_silent(&members->sources[i], now_ms) &&
+            members->sources[i].heard_ms > now_ms - STANDING_RECONNECT_MS)
+            return STREAMS_UNKNOWN;
+    for (const struct report_entry *entry = NULL; (entry = report_table_find(table, id, entry));)
+        count += presence_of_entry(entry, members, now_ms).is_connected;
+    return count > 1 ? STREAMS_SEVERAL : STREAMS_ONE_AT_MOST;
+}
+
 bool presence_has_change(const struct presence *presence, const struct wanted_change *change)
 {
     const struct report_entry *entry = presence->entry;

@@ -51,6 +51,13 @@ struct presence presence_of_entry(const struct report_entry *entry,
 bool presence_is_in_doubt(const struct presence *presence, const struct report_page *members,
                           int64_t now_ms);
 
+enum stream_count { STREAMS_UNKNOWN, STREAMS_ONE_AT_MOST, STREAMS_SEVERAL };
+
+/* Counts the open streams of a host. UNKNOWN: a running member has not sent its reports yet. */
+enum stream_count presence_count_streams(const struct report_table *table,
+                                         const struct report_page *members, struct bytes id,
+                                         int64_t now_ms);
+
 /* Returns why the host cannot count as applied, or "". */
 const char *presence_problem(const struct presence *presence);
 

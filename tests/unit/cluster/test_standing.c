@@ -168,6 +168,12 @@ static void reports_on_two_streams_are_a_clone(void **state)
     presence = presence_of_host(&table, &members, BYTES_LITERAL("host"), NOW_MS);
     assert_int_equal(standing_of(&presence, &change), STANDING_LATE);
     assert_string_equal(presence_problem(&presence), REPORT_CLONE_PROBLEM);
+
+    struct bytes id = BYTES_LITERAL("host");
+    assert_int_equal(presence_count_streams(&table, &members, id, NOW_MS), STREAMS_SEVERAL);
+    assert_int_equal(presence_count_streams(&table, &members, id, NOW_MS + 3000), STREAMS_UNKNOWN);
+    old->is_connected = false;
+    assert_int_equal(presence_count_streams(&table, &members, id, NOW_MS), STREAMS_ONE_AT_MOST);
     report_table_release(&table);
 }
 
