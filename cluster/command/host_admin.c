@@ -139,29 +139,46 @@ bool host_admin_names(const char *word, const struct fleet_host *host)
            (size >= ID_DIGITS_MIN && strncmp(id, word, size) == 0);
 }
 
-enum err_code host_admin_require_one(struct host_admin *admin, size_t count)
+/* Clones of an image may share a machine id, but then they also share their mount points. */
+static bool are_of_one_machine(const struct fleet_host *left, const struct fleet_host *right)
 {
+    static const uint8_t none[FLEET_MACHINE_SIZE];
+    bool has_id = memcmp(left->machine, none, sizeof none) != 0;
+    return memcmp(left->machine, right->machine, sizeof none) == 0 &&
+           (has_id || strcmp(left->address, right->address) == 0) &&
+           strcmp(left->name, right->name) == 0 && strcmp(left->mountpoint, right->mountpoint) != 0;
+}
+
+enum err_code host_admin_require_machine(struct host_admin *admin, const struct buf *hosts)
+{
+    const struct fleet_host *all = (const struct fleet_host *)(const void *)hosts->data;
+    size_t count = hosts->size / sizeof *all;
     if (count == 0)
         return err_set(&admin->err, ERR_NOT_FOUND, "no host has the name or id \"%s\"",
                        admin->word);
-    if (count > 1)
-        return err_set(&admin->err, ERR_INVALID,
-                       "\"%s\" fits %zu hosts: use an id from \"concordfs host list\"", admin->word,
-                       count);
+    for (size_t i = 1; i < count; i++)
+        for (size_t j = 0; j < i; j++)
+            if (!are_of_one_machine(&all[i], &all[j]))
+                return err_set(&admin->err, ERR_INVALID,
+                               "\"%s\" fits %zu hosts: use an id from \"concordfs host list\"",
+                               admin->word, count);
     return ERR_OK;
 }
 
-enum err_code host_admin_find(struct host_admin *admin, const struct survey *survey,
-                              const struct survey_host **ret)
+bool host_admin_selects(const struct host_admin *admin, const struct survey_host *host)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < survey->host_count; i++) {
-        if (survey->hosts[i].member_id || !host_admin_names(admin->word, &survey->hosts[i].record))
-            continue;
-        *ret = &survey->hosts[i];
-        count++;
-    }
-    return host_admin_require_one(admin, count);
+    return !host->member_id && host_admin_names(admin->word, &host->record);
+}
+
+enum err_code host_admin_check_selection(struct host_admin *admin, const struct survey *survey)
+{
+    struct buf hosts = {0};
+    for (size_t i = 0; i < survey->host_count; i++)
+        if (host_admin_selects(admin, &survey->hosts[i]))
+            buf_append(&hosts, bytes_of(&survey->hosts[i].record, sizeof(struct fleet_host)));
+    enum err_code code = host_admin_require_machine(admin, &hosts);
+    buf_release(&hosts);
+    return code;
 }
 
 int host_admin_parse_invitation(const struct host_admin *admin, uint64_t *ret)

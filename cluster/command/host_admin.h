@@ -50,11 +50,15 @@ enum err_code host_admin_survey(struct host_admin *admin, struct survey **ret) M
 
 /* Returns true if word is the host's name, or its id or at least the first 8 digits of that. */
 bool host_admin_names(const char *word, const struct fleet_host *host);
-/* count hosts fit admin->word. Errors: NOT_FOUND (none), INVALID (several). */
-enum err_code host_admin_require_one(struct host_admin *admin, size_t count) MUST_USE;
-/* Finds the client mount that admin->word names. Errors: as host_admin_require_one. */
-enum err_code host_admin_find(struct host_admin *admin, const struct survey *survey,
-                              const struct survey_host **ret) MUST_USE;
+/* hosts has a struct fleet_host for each that fits admin->word; their prefixes are not read.
+ * Errors: NOT_FOUND (none), INVALID (they are not the mounts of one machine). */
+enum err_code host_admin_require_machine(struct host_admin *admin,
+                                         const struct buf *hosts) MUST_USE;
+/* Returns true if host is a client mount that admin->word names. */
+bool host_admin_selects(const struct host_admin *admin, const struct survey_host *host);
+/* Applies host_admin_require_machine to those. */
+enum err_code host_admin_check_selection(struct host_admin *admin,
+                                         const struct survey *survey) MUST_USE;
 /* Parses admin->invitation. Returns the exit status. */
 int host_admin_parse_invitation(const struct host_admin *admin, uint64_t *ret);
 

@@ -37,23 +37,34 @@ static bool is_in_doubt(const struct survey *survey, const struct survey_host *h
     return presence_is_in_doubt(&host->presence, &survey->members, survey->polled_ms);
 }
 
-static enum err_code forget_one(struct host_admin *admin, const struct survey *survey)
+static enum err_code forget_one(struct host_admin *admin, const struct survey_host *host)
 {
-    const struct survey_host *host;
     char id[MEMBER_KEY_TEXT_SIZE], space[FLEET_RECORD_KEY_SIZE];
     struct fleet_txn txn = {0};
-    enum err_code code = host_admin_find(admin, survey, &host);
-    if (code)
-        return code;
-    if (host->presence.is_connected)
-        return err_set(&admin->err, ERR_INVALID,
-                       "\"%s\" is connected: unmount it first, or use \"concordfs host revoke\"",
-                       admin->word);
     fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &host->record.id, space));
-    code = host_admin_commit(admin, &txn);
+    enum err_code code = host_admin_commit(admin, &txn);
     survey_format_id(host, id);
     if (!code)
         (void)printf("forgot host %s\n", id);
+    return code;
+}
+
+/* The connected mounts of the machine stay. */
+static enum err_code forget_named(struct host_admin *admin, const struct survey *survey)
+{
+    size_t count = 0;
+    enum err_code code = host_admin_check_selection(admin, survey);
+    for (size_t i = 0; i < survey->host_count && !code; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        if (!host_admin_selects(admin, host) || host->presence.is_connected)
+            continue;
+        code = forget_one(admin, host);
+        count++;
+    }
+    if (!code && !count)
+        return err_set(&admin->err, ERR_INVALID,
+                       "\"%s\" is connected: unmount it first, or use \"concordfs host revoke\"",
+                       admin->word);
     return code;
 }
 
@@ -115,7 +126,7 @@ int cmd_host_forget(struct host_admin *admin)
     if (!code)
         code = host_admin_survey(admin, &survey);
     if (!code)
-        code = admin->word ? forget_one(admin, survey)
+        code = admin->word ? forget_named(admin, survey)
                            : forget_absent(admin, survey, (int64_t)least_s * 1000);
     survey_free(survey);
     return host_admin_finish(admin, code);

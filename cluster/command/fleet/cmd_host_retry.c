@@ -65,19 +65,23 @@ static size_t select_hosts(struct survey *survey, const struct fleet_retry *retr
     return count;
 }
 
-static enum err_code request(struct host_admin *admin, struct survey *survey,
-                             const struct fleet_retry *retry)
+static enum err_code store_request(struct host_admin *admin, const struct fleet_retry *retry)
 {
     struct fleet_txn txn = {0};
     struct buf value = {0};
-    struct tally tally = {0};
     fleet_retry_encode(retry, &value);
     fleet_txn_put(&txn, BYTES_LITERAL(FLEET_RETRY_KEY), buf_bytes(&value));
     buf_release(&value);
-    enum err_code code = host_admin_commit(admin, &txn);
-    uint64_t revision = (uint64_t)admin->response.revision;
+    return host_admin_commit(admin, &txn);
+}
+
+/* revision is that of the first request. */
+static enum err_code await_hosts(struct host_admin *admin, struct survey *survey, uint64_t revision)
+{
+    struct tally tally = {0};
+    enum err_code code = ERR_OK;
     int64_t until_ms = survey->polled_ms + ACKNOWLEDGEMENT_MAX_MS;
-    while (!code && !(code = survey_poll(survey, &admin->err))) {
+    while (!(code = survey_poll(survey, &admin->err))) {
         count_hosts(survey, revision, &tally);
         if (!tally.pending || survey->polled_ms > until_ms)
             break;
@@ -98,24 +102,35 @@ static enum err_code request(struct host_admin *admin, struct survey *survey,
     return code;
 }
 
+/* Each failed mount of the machine needs its own request. */
+static enum err_code retry_named(struct host_admin *admin, struct survey *survey)
+{
+    uint64_t first = 0;
+    enum err_code code = host_admin_check_selection(admin, survey);
+    for (size_t i = 0; i < survey->host_count && !code; i++) {
+        struct survey_host *host = &survey->hosts[i];
+        host->is_ignored = !has_failed(host) || !host_admin_selects(admin, host);
+        if (host->is_ignored)
+            continue;
+        code = store_request(admin, &(struct fleet_retry){.host = host->record.id});
+        first = first ? first : (uint64_t)admin->response.revision;
+    }
+    if (!code && !first)
+        return err_set(&admin->err, ERR_INVALID, "\"%s\" has reported no failed command",
+                       admin->word);
+    return code ? code : await_hosts(admin, survey, first);
+}
+
 static enum err_code retry_hosts(struct host_admin *admin, struct survey *survey)
 {
     struct fleet_retry retry = {0};
-    const struct survey_host *host;
-    if (admin->word) {
-        enum err_code code = host_admin_find(admin, survey, &host);
-        if (code)
-            return code;
-        retry.host = host->record.id;
-    } else if (admin->group && (!survey->host_count ||
-                                !fleet_name_copy(bytes_of_text(admin->group), retry.group))) {
+    if (admin->group &&
+        (!survey->host_count || !fleet_name_copy(bytes_of_text(admin->group), retry.group)))
         return err_set(&admin->err, ERR_NOT_FOUND, "no host is in the group \"%s\"", admin->group);
+    if (select_hosts(survey, &retry)) {
+        enum err_code code = store_request(admin, &retry);
+        return code ? code : await_hosts(admin, survey, (uint64_t)admin->response.revision);
     }
-    if (select_hosts(survey, &retry))
-        return request(admin, survey, &retry);
-    if (admin->word)
-        return err_set(&admin->err, ERR_INVALID, "\"%s\" has reported no failed command",
-                       admin->word);
     (void)puts("no host has reported a failed command");
     return ERR_OK;
 }
@@ -139,7 +154,7 @@ int cmd_host_retry(struct host_admin *admin)
         return host_retry_mount(word);
     enum err_code code = host_admin_survey(admin, &survey);
     if (!code)
-        code = retry_hosts(admin, survey);
+        code = word ? retry_named(admin, survey) : retry_hosts(admin, survey);
     survey_free(survey);
     return host_admin_finish(admin, code);
 }

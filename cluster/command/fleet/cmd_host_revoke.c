@@ -7,11 +7,6 @@
 #include "cluster/command/fleet/host_publishers.h"
 #include "cluster/command/terminal.h"
 
-struct target {
-    struct member_key id;
-    uint64_t invitation;
-};
-
 struct invited {
     uint64_t id;
     kv_time expires;
@@ -21,14 +16,14 @@ struct invited {
 struct selection {
     const char *host, *group; /* at most one is set */
     uint64_t invitation;      /* otherwise */
-    struct buf targets;       /* struct target */
+    struct buf targets;       /* struct fleet_host */
     struct buf invitations;   /* struct invited: all of them, sorted by id */
 };
 
-static const struct target *targets_of(const struct selection *selection, size_t *ret_count)
+static const struct fleet_host *targets_of(const struct selection *selection, size_t *ret_count)
 {
-    *ret_count = selection->targets.size / sizeof(struct target);
-    return (const struct target *)(const void *)selection->targets.data;
+    *ret_count = selection->targets.size / sizeof(struct fleet_host);
+    return (const struct fleet_host *)(const void *)selection->targets.data;
 }
 
 static const struct invited *invitations_of(const struct selection *selection, size_t *ret_count)
@@ -76,8 +71,8 @@ static enum err_code add_host(void *context, const struct kv_item *item)
     struct fleet_host host;
     if (!fleet_host_decode(item, &host) || !is_selected(selection, &host))
         return ERR_OK;
-    struct target target = {host.id, host.invitation};
-    buf_append(&selection->targets, bytes_of(&target, sizeof target));
+    host.prefix = BYTES_EMPTY; /* it borrows from item */
+    buf_append(&selection->targets, bytes_of(&host, sizeof host));
     return ERR_OK;
 }
 
@@ -101,7 +96,7 @@ static enum err_code delete_invitations(struct host_admin *admin, const struct s
 }
 
 static void add_revocation(struct fleet_txn *txn, const struct selection *selection,
-                           const struct target *target)
+                           const struct fleet_host *target)
 {
     const struct invited *invited = find_invitation(selection, target->invitation);
     struct fleet_revocation revocation = {target->invitation, host_admin_now()};
@@ -118,7 +113,7 @@ static enum err_code delete_hosts(struct host_admin *admin, const struct selecti
                                   bool stores_revocations)
 {
     size_t count;
-    const struct target *targets = targets_of(selection, &count);
+    const struct fleet_host *targets = targets_of(selection, &count);
     struct fleet_txn txn = {0};
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < count && code == ERR_OK; i++) {
@@ -138,16 +133,9 @@ static enum err_code revoke_hosts(struct host_admin *admin, const struct selecti
     return code == ERR_NO_SPACE ? delete_hosts(admin, selection, false) : code;
 }
 
-static enum err_code revoke_host(struct host_admin *admin, const struct selection *selection)
+static void print_revoked(const struct selection *selection, const struct fleet_host *target)
 {
-    size_t count;
-    const struct target *target = targets_of(selection, &count);
     char id[MEMBER_KEY_TEXT_SIZE];
-    enum err_code code = host_admin_require_one(admin, count);
-    if (code == ERR_OK)
-        code = revoke_hosts(admin, selection);
-    if (code != ERR_OK)
-        return code;
     member_key_format(&target->id, id);
     (void)printf("revoked host %s\n", id);
     const struct invited *invited = find_invitation(selection, target->invitation);
@@ -157,7 +145,18 @@ static enum err_code revoke_host(struct host_admin *admin, const struct selectio
                             "as a new host; \"concordfs host revoke --invitation %016" PRIx64
                             "\" prevents that",
                             invited->id);
-    return ERR_OK;
+}
+
+static enum err_code revoke_host(struct host_admin *admin, const struct selection *selection)
+{
+    size_t count;
+    const struct fleet_host *targets = targets_of(selection, &count);
+    enum err_code code = host_admin_require_machine(admin, &selection->targets);
+    if (code == ERR_OK)
+        code = revoke_hosts(admin, selection);
+    for (size_t i = 0; i < count && code == ERR_OK; i++)
+        print_revoked(selection, &targets[i]);
+    return code;
 }
 
 /* The invitation may have been revoked before, or removed after its expiry. */
