@@ -17,6 +17,7 @@ runs() { wc -l <"$work/$1"; }
 cat >"$work/command" <<'END'
 echo "$(cat "$web/conf") $(ls "$web/local") $(cat "$work/bound/conf")" >>"$work/$1"
 while [ -e "$work/$1.waits" ]; do sleep 0.02; done
+[ ! -e "$work/auto/late/conf" ] || touch "$work/$1.saw"
 [ "$1" != reload ] || cp "$web/conf" "$work/loaded"
 [ "$1" != probe ] || exec test ! -e "$work/down"
 [ "$1" = check ] && grep -q bad "$CONCORDFS_CANDIDATE/conf" || exit 0
@@ -50,6 +51,7 @@ own=$(field "$web" data) first=$(revision)
 mount -t tmpfs tmpfs "$web/local"
 touch "$web/local/own" "$work/check.waits"
 mount --bind "$web" "$work/bound"
+mkdir "$work/auto" && mount -t tmpfs --make-shared tmpfs "$work/auto" && mkdir "$work/auto/late"
 cat "$web/.fs/watch" >"$work/watched" 2>&1 &
 watcher=$!
 until_true "the watch is open" sh -c "ls -l /proc/$watcher/fd | grep -q watch$"
@@ -58,9 +60,12 @@ ends 0 publish
 rejected=$(revision)
 until_true "the check runs" grep -q 'bad own bad' "$work/check"
 is "the file during the check" "$(cat "$web/conf")" one
+mount --bind "$work/src" "$work/auto/late" # as an automounter would
 rm "$work/check.waits"
 silent "wait shows the rejection" has_failed "rejected by --check: exit status 3: conf:1: unknown word"
 concordfs host list | grep -q 'failed .*exit=3 .*rejected by --check' || wrong "host list lacks the rejection"
+silent "the check sees a mount that came during its run" test -e "$work/check.saw"
+umount -l "$work/auto"
 ends 1 "$program" health "$web"
 is "the file after the rejection" "$(cat "$web/conf")" one
 
@@ -195,6 +200,20 @@ done
 ends 1 "$program" host retry "$web"
 says "check command has not failed"
 is "what was loaded without --on-change" "$(cat "$work/loaded")" six
+ends 0 "$program" umount "$web"
+
+# The last applied files need no check, also after a restart. This one reads what the reload has copied.
+mount_client "$web" --forget-commands --check '! grep -q bad "$work/loaded"' \
+    --on-change 'cp "$web/conf" "$work/loaded" && ! grep -q bad "$work/loaded"'
+applied
+echo bad >"$work/src/conf"
+ends 0 publish
+silent "the reload fails" has_failed "exit status 1"
+kill_client "$web"
+mount_client "$web"
+ends 0 "$program" undo "$app"
+applied
+is "what was loaded after the undo" "$(cat "$work/loaded")" eight
 ends 0 "$program" umount "$web"
 
 # The copy continues without the check.

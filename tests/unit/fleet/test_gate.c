@@ -2,6 +2,7 @@
  * time, and ends the process if such a read is stale (tests/sim/mirror/checked.h). */
 #include "tests/test.h"
 
+#include "cluster/mirror/self_test.h"
 #include "tests/sim/door/sim_worker.h"
 #include "tests/sim/mirror/checked.h"
 
@@ -142,12 +143,39 @@ static void a_failed_check_is_repeated_until_it_passes(void **state)
     tear_down(&fixture);
 }
 
+static void a_test_is_reported_with_all_its_results(void **state)
+{
+    (void)state;
+    struct gate_state gate = {.mirror = {.revision = 9, .test = 7}};
+    struct host_report report = {
+        .revision = 5, .through = 9, .hook = {.outcome = HOOK_SUCCEEDED, .first = 4, .last = 4}};
+    self_test_report(&gate, false, &report); /* --on-change is behind */
+    report.hook.last = 9;
+    self_test_report(&gate, true, &report);
+    gate.is_testing = true;
+    self_test_report(&gate, false, &report);
+    assert_int_equal(report.tested, 0);
+
+    struct buf encoded = {0};
+    gate.is_testing = false;
+    gate.test_failure = (struct hook_status){.outcome = HOOK_FAILED, .first = 9, .message = "why"};
+    self_test_report(&gate, false, &report);
+    host_report_encode(&report, &encoded);
+    assert_true(host_report_decode(buf_bytes(&encoded), &report));
+    assert_int_equal(report.tested, 7);
+    assert_int_equal(report.hook.command, HOOK_CHECK);
+    assert_int_equal(report.hook.first, 4);
+    assert_string_equal(report.hook.message, "why");
+    buf_release(&encoded);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strict_reads_wait_until_the_first_state_after_a_start_is_stored),
         cmocka_unit_test(only_the_last_applied_files_need_no_check),
         cmocka_unit_test(a_failed_check_is_repeated_until_it_passes),
+        cmocka_unit_test(a_test_is_reported_with_all_its_results),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

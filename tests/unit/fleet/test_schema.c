@@ -265,6 +265,7 @@ static void encode_put(const struct feed_item *item)
     put.is_jump = item->is_jump;
     put.is_pinned = item->source.is_pinned;
     put.scrubbed = item->source.scrubbed;
+    put.test = item->test;
     message.n_put = 1;
     message.put = items;
     message_append(&message.base, &encoded);
@@ -299,6 +300,7 @@ static void items_match_the_schema(void **state)
     check_put((struct feed_item){.is_jump = true}, "3203b00101");
     check_put((struct feed_item){.source.is_pinned = true}, "3203b80101");
     check_put((struct feed_item){.source.scrubbed = 7}, "3203c00107");
+    check_put((struct feed_item){.test = 7}, "3203c80107");
     check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0,
                                             false},
                                  .point = {300, -2},
