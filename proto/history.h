@@ -189,7 +189,8 @@ struct history_query {
      * has not reached the time. No read barrier is needed, so set serializable too. */
     bool must_be_final;
     const struct feed_query *feed;
-    bool is_internal; /* required for EVENTS; it is never encoded */
+    bool want_digests; /* DIFF, only within the member's process */
+    bool is_internal;  /* required for EVENTS; it is never encoded */
 };
 
 struct history_point {
@@ -251,6 +252,7 @@ struct history_difference {
     /* UNDO_PLAN. Not empty: this is renamed to key, with everything below it; aspects is 0. */
     struct bytes from;
     bool is_exchange;
+    uint64_t digest; /* with want_digests: a hash of what is compared of the content afterwards */
 };
 
 /* Returns true for a key that has a lease afterwards, or had one when it was deleted. */

@@ -60,6 +60,7 @@ libproto_a_SOURCES = \
 	proto/publisher.h proto/publisher_pb.c \
 	proto/request.h proto/request_pb.h \
 	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
+	proto/rollout_edits.c proto/rollout_edits.h \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h \
 	proto/status_report.c proto/status_report.h proto/verify.h \

@@ -6,6 +6,7 @@
  *     changed/FOLDER   apply puts it in each revision that changes the folder, and the leader
  *                      deletes it when a rollout takes those changes. So its create revision is the
  *                      first change that waits, and its mod revision the last
+ *     edits/FOLDER     level 6: apply records the last edits and their job (rollout_edits.h)
  *     admitted/FOLDER  the hosts that may have the target, while a rollout runs
  *     guard/FOLDER     a "publish --rollback" without a policy (cluster/fleet/rollout/guard.h)
  *
@@ -39,6 +40,7 @@
 #define ROLLOUT_FOLDERS_KEY ROLLOUT_PREFIX "folders"
 #define ROLLOUT_RECORD_PREFIX ROLLOUT_PREFIX "record/"
 #define ROLLOUT_CHANGED_PREFIX ROLLOUT_PREFIX "changed/"
+#define ROLLOUT_EDITS_PREFIX ROLLOUT_PREFIX "edits/"
 #define ROLLOUT_ADMITTED_PREFIX ROLLOUT_PREFIX "admitted/"
 #define ROLLOUT_GUARD_PREFIX ROLLOUT_PREFIX "guard/"
 
@@ -154,7 +156,7 @@ enum rollout_outcome {
     /* It has failed or was aborted, but the folder had changed again, or could not be restored. Its
      * changes are still unconfirmed, and the next rollout includes them. */
     ROLLOUT_FAILED,
-    /* Level 6: a changed file has its confirmed content again. The next attempt has the rest. */
+    /* Level 6: the command at undo has taken a change back. The next attempt has the rest. */
     ROLLOUT_WITHDRAWN,
 };
 
@@ -203,8 +205,9 @@ struct rollout_losses {
 /* Failed attempts in a row that hosts have shown, and that share changes. */
 struct rollout_repeats {
     uint32_t count;
-    kv_time until;                /* the next attempt waits so long, by the leader's wall clock */
-    struct rollout_change shared; /* by all of them */
+    kv_time until; /* the next attempt waits so long, by the leader's wall clock */
+    struct rollout_change last;
+    uint64_t shared; /* a bit for each sample of last that the attempt before it had too */
 };
 
 struct rollout_record {
@@ -217,8 +220,10 @@ struct rollout_record {
     /* The last revision with the confirmed state. It stays set after ROLLOUT_FAILED, also in IDLE.
      * 0: the revision before changed/FOLDER, or the newest. */
     kv_rev base;
-    kv_rev first, target; /* RUNNING, UNDOING: the changes that no earlier rollout had */
-    uint32_t step;        /* from 0 */
+    /* RUNNING, UNDOING: the changes that have no result yet. first stays set in IDLE if an attempt
+     * has ended without one. */
+    kv_rev first, target;
+    uint32_t step; /* from 0 */
     struct rollout_progress progress;
     char cause[ROLLOUT_TEXT_SIZE];                      /* UNDOING */
     struct rollout_result results[ROLLOUT_RESULTS_MAX]; /* newest first */
@@ -227,6 +232,9 @@ struct rollout_record {
     /* level 6 */
     kv_rev returned;      /* is reserved for the return to the confirmed files; 0: none */
     uint32_t withdrawals; /* attempts that plain saves have ended since the last confirmation */
+    kv_rev reverted;      /* after base: the edits up to it have left no difference; 0: none */
+    kv_rev ignored;  /* while changed/FOLDER has this mod revision, its changes need no rollout */
+    bool is_aborted; /* UNDOING: whichever jobs have made the changes */
     struct rollout_repeats repeats;
     struct rollout_losses losses;
 };

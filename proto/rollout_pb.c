@@ -100,10 +100,10 @@ static void encode_progress(const struct rollout_progress *progress, struct buf 
 
 void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
 {
-    struct buf progress = {0}, shared = {0};
+    struct buf progress = {0}, repeated = {0};
     Rollout__Record message = ROLLOUT__RECORD__INIT;
     encode_progress(&record->progress, &progress);
-    encode_change(&record->repeats.shared, &shared);
+    encode_change(&record->repeats.last, &repeated);
     message.bake_ms = record->policy.bake_ms;
     message.max_failures = record->policy.max_failures;
     message.is_once = record->policy.is_once;
@@ -124,7 +124,11 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.withdrawals = record->withdrawals;
     message.repeat_count = record->repeats.count;
     message.repeat_until = record->repeats.until;
-    message.repeat_shared = message_field(buf_bytes(&shared));
+    message.repeat_last = message_field(buf_bytes(&repeated));
+    message.repeat_shared = record->repeats.shared;
+    message.reverted = record->reverted;
+    message.ignored = record->ignored;
+    message.is_aborted = record->is_aborted;
     message.lost = record->losses.lost;
     message.lost_hosts = flat_text(record->losses.lost_hosts);
     message.lost_outer_size = record->losses.outer_size;
@@ -135,7 +139,7 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
         put_result(&record->results[i], ret);
     for (size_t i = 0; i < record->losses.count; i++)
         put_loss(&record->losses.attempts[i], ret);
-    buf_release(&shared);
+    buf_release(&repeated);
     buf_release(&progress);
 }
 
@@ -249,10 +253,14 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
     ret->withdrawals = narrow(message->withdrawals);
     ret->repeats.count = narrow(message->repeat_count);
     ret->repeats.until = message->repeat_until;
+    ret->repeats.shared = message->repeat_shared;
+    ret->reverted = message->reverted;
+    ret->ignored = message->ignored;
+    ret->is_aborted = message->is_aborted;
     ret->losses.lost = narrow(message->lost);
     ret->losses.outer_size = narrow(message->lost_outer_size);
     return ret->returned >= 0 && ret->repeats.until >= 0 &&
-           get_change(message_bytes(message->repeat_shared), &ret->repeats.shared) &&
+           get_change(message_bytes(message->repeat_last), &ret->repeats.last) &&
            flat_copy_text(message->lost_hosts, ret->losses.lost_hosts,
                           sizeof ret->losses.lost_hosts);
 }

@@ -14,7 +14,8 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/door/kv_direct.c fs/hook/probe_schedule.c \
 	proto/base/mutant.c proto/feed.c mvcc/history/feed.c mvcc/mirror/copy.c cluster/fleet/feeds.c \
 	mvcc/history/feed_window.c mvcc/store/rollout_marks.c \
-	cluster/fleet/rollout/folder.c cluster/fleet/rollout/steps.c \
+	cluster/fleet/rollout/folder_running.c cluster/fleet/rollout/folder_undo.c \
+	cluster/fleet/rollout/repeats.c cluster/fleet/rollout/steps.c \
 	cluster/mirror/gate.c cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/self_test.c cluster/mirror/serving.c
 tests_sim_mirror_simulate_CFLAGS = $(AM_CFLAGS) -DCONCORD_VERIFY=1
 tests_sim_mirror_simulate_LDADD = $(concordfs_LDADD)

@@ -29,6 +29,11 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h \
 	cluster/fleet/rollout/extent.c cluster/fleet/rollout/extent.h \
 	cluster/fleet/rollout/folder.c cluster/fleet/rollout/folder.h \
+	cluster/fleet/rollout/folder_compare.c cluster/fleet/rollout/folder_idle.c \
+	cluster/fleet/rollout/folder_internal.h cluster/fleet/rollout/folder_record.c \
+	cluster/fleet/rollout/folder_request.c cluster/fleet/rollout/folder_running.c \
+	cluster/fleet/rollout/folder_undo.c \
+	cluster/fleet/rollout/repeats.c cluster/fleet/rollout/repeats.h \
 	cluster/fleet/rollout/kept_states.c cluster/fleet/rollout/kept_states.h \
 	cluster/fleet/rollout/rollouts.c cluster/fleet/rollout/rollouts.h \
 	cluster/fleet/rollout/roster.c cluster/fleet/rollout/roster.h \

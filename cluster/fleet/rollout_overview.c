@@ -3,6 +3,7 @@
 static bool is_taken(const struct rollout_record *record, kv_rev revision)
 {
     return record->state == ROLLOUT_ENDED || revision <= record->confirmed ||
+           revision <= record->ignored ||
            (rollout_has_target(record) && revision <= record->target) ||
            rollout_result_of(record, revision);
 }

@@ -5,6 +5,7 @@
 #include "mvcc/index/changes.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/names.h"
+#include "proto/base/hash.h"
 #include "proto/base/limits.h"
 
 #define CHANGES_MAX 8192 /* between two revisions; above it, both trees are walked */
@@ -160,6 +161,24 @@ enum err_code compare_sides(const struct history_source *source, struct bytes le
         code = values_equal(source, stored, &is_equal);
     *ret =
         history_attribute_aspects(&left->state, &right->state) | (is_equal ? 0 : HISTORY_CONTENT);
+    return code;
+}
+
+enum err_code tree_side_digest(const struct history_source *source, struct bytes key,
+                               const struct tree_side *side, uint64_t *ret)
+{
+    struct arena scratch = {0};
+    struct history_source reader = *source;
+    struct stored stored = {.parts[PART_VALUE].head = side->value};
+    struct bytes content = BYTES_EMPTY;
+    enum err_code code = ERR_OK;
+    reader.arena = &scratch;
+    if (side->has_value && side->value.is_inline)
+        code = index_value(source->view, key, &side->value, &scratch, &content, source->err);
+    else if (side->has_value)
+        code = read_compared(&reader, &stored, &content);
+    *ret = !code && content.size ? hash_bytes(0, content) : 0;
+    arena_release(&scratch);
     return code;
 }
 

@@ -57,6 +57,9 @@ enum err_code tree_side_at(const struct history_source *source, struct bytes key
 enum err_code compare_sides(const struct history_source *source, struct bytes left_key,
                             const struct tree_side *left, struct bytes right_key,
                             const struct tree_side *right, unsigned *ret) MUST_USE;
+/* Hashes what a comparison reads of the content of side, which is at key. Without one, it is 0. */
+enum err_code tree_side_digest(const struct history_source *source, struct bytes key,
+                               const struct tree_side *side, uint64_t *ret) MUST_USE;
 /* Finds out what has the name key at revision. All flags of ret are false if nothing has. */
 enum err_code tree_name_at(const struct history_source *source, struct bytes key, kv_rev revision,
                            struct kv_name *ret) MUST_USE;

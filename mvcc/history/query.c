@@ -80,6 +80,20 @@ static bool page_add(struct tree_visitor *visitor, const struct tree_pair *pair)
     return !result->more;
 }
 
+static enum err_code add_digests(const struct history_source *source, kv_rev revision,
+                                 struct history_result *ret)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < ret->count && !code; i++) {
+        struct history_difference *difference = &ret->differences[i];
+        struct tree_side side;
+        code = tree_side_at(source, difference->key, revision, difference->is_directory, &side);
+        if (!code)
+            code = tree_side_digest(source, difference->key, &side, &difference->digest);
+    }
+    return code;
+}
+
 static enum err_code run_diff(const struct history_source *source,
                               const struct history_query *query, struct history_result *ret)
 {
@@ -95,7 +109,9 @@ static enum err_code run_diff(const struct history_source *source,
     if (!code)
         code = pins_check_source(source, &query->scope, comparison.after, &pin);
     ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, page.limit + 1);
-    return code ? code : compare_trees(source, &comparison, &page.visitor);
+    if (!code)
+        code = compare_trees(source, &comparison, &page.visitor);
+    return code || !query->want_digests ? code : add_digests(source, comparison.after, ret);
 }
 
 static enum err_code run_effect(const struct history_source *source,

@@ -1,9 +1,11 @@
 #include "mvcc/store/rollout_marks.h"
 
+#include "mvcc/index/names_internal.h"
 #include "mvcc/store/store_internal.h"
 #include "mvcc/store/txn.h"
 #include "proto/base/mutant.h"
 #include "proto/feed.h"
+#include "proto/rollout_edits.h"
 
 enum err_code rollout_marks_load(const struct view *view, kv_rev revision, struct buf *ret_folders,
                                  struct err *err)
@@ -18,7 +20,17 @@ enum err_code rollout_marks_load(const struct view *view, kv_rev revision, struc
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *value)
+static enum rollout_mark_kind kind_of(struct bytes key, int64_t lease)
+{
+    if (bytes_starts_with(key, BYTES_LITERAL(KV_DIR_PREFIX)))
+        return ROLLOUT_MARK_RECORD;
+    if (lease || history_is_swap_file(key))
+        return ROLLOUT_MARK_TRANSIENT;
+    return bytes_starts_with(key, BYTES_LITERAL(KV_META_PREFIX)) ? ROLLOUT_MARK_RECORD
+                                                                 : ROLLOUT_MARK_FILE;
+}
+
+void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *value, int64_t lease)
 {
     struct buf *folders = &txn->store->rollout_folders;
     if (bytes_equal(key, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY))) {
@@ -32,7 +44,7 @@ void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *v
     struct bytes folder;
     for (size_t i = 0; i < ROLLOUT_FOLDERS_MAX && rollout_folders_next(&list, &folder); i++)
         if (feed_covers(folder, key))
-            txn->marks.bits[i / 64] |= UINT64_C(1) << i % 64;
+            txn->marks.bits[kind_of(key, lease)][i / 64] |= UINT64_C(1) << i % 64;
 }
 
 static enum err_code put_mark(struct txn *txn, struct bytes folder, struct err *err)
@@ -47,6 +59,51 @@ static enum err_code put_mark(struct txn *txn, struct bytes folder, struct err *
     return code;
 }
 
+static enum err_code put_edits(struct txn *txn, struct bytes folder, bool has_file, struct err *err)
+{
+    struct bytes key = name_joined(&txn->arena, BYTES_LITERAL(ROLLOUT_EDITS_PREFIX), folder);
+    struct bytes stored = BYTES_EMPTY;
+    struct head old;
+    struct note note;
+    if (!txn->note || !note_decode(buf_bytes(txn->note), &txn->arena, &note))
+        note = (struct note){0};
+    bool is_edit = has_file || note.action;
+    enum err_code code = txn_head(txn, key, &old, err);
+    bool is_new = code == ERR_NOT_FOUND;
+    if (!code && is_edit)
+        code = index_value(&txn->view, key, &old, &txn->arena, &stored, err);
+    if (!is_new && (code || !is_edit))
+        return code;
+    struct rollout_edits edits = rollout_edits_decode(stored);
+    struct buf value = {0};
+    if (is_edit)
+        rollout_edits_add(&edits, txn->main, txn->time, &note);
+    rollout_edits_encode(&edits, &value);
+    code = txn_put_key(txn, key, buf_bytes(&value), 0, is_new ? NULL : &old, err);
+    buf_release(&value);
+    return code;
+}
+
+static bool has_kind(const struct txn *txn, size_t place, enum rollout_mark_kind kind)
+{
+    return txn->marks.bits[kind][place / 64] >> place % 64 & 1;
+}
+
+/* A change of a transient file may also write its own record, and that of its folder. */
+static enum err_code settle_folder(struct txn *txn, struct bytes folder, size_t place,
+                                   struct err *err)
+{
+    bool has_transient = has_kind(txn, place, ROLLOUT_MARK_TRANSIENT);
+    bool has_file = has_kind(txn, place, ROLLOUT_MARK_FILE) ||
+                    (has_kind(txn, place, ROLLOUT_MARK_RECORD) && !has_transient);
+    if (!has_file && !has_transient)
+        return ERR_OK;
+    enum err_code code = put_mark(txn, folder, err);
+    if (code || txn->store->level < LEVEL_SAFEGUARDS)
+        return code;
+    return put_edits(txn, folder, has_file, err);
+}
+
 enum err_code rollout_marks_settle(struct txn *txn, struct err *err)
 {
     struct cursor list = cursor_of(buf_bytes(&txn->store->rollout_folders));
@@ -56,7 +113,6 @@ enum err_code rollout_marks_settle(struct txn *txn, struct err *err)
         return ERR_OK;
     for (size_t i = 0; !code && i < ROLLOUT_FOLDERS_MAX && rollout_folders_next(&list, &folder);
          i++)
-        if (txn->marks.bits[i / 64] >> i % 64 & 1)
-            code = put_mark(txn, folder, err);
+        code = settle_folder(txn, folder, i, err);
     return code;
 }

@@ -1,6 +1,7 @@
 /* The apply rule of rollouts (proto/rollout.h): a revision that changes a folder with a policy also
  * puts that folder's key below ROLLOUT_CHANGED_PREFIX. So no change can reach a feed before it is
- * known to be unconfirmed, whatever has made it.
+ * known to be unconfirmed, whatever has made it. From LEVEL_SAFEGUARDS on, an edit also updates the
+ * key below ROLLOUT_EDITS_PREFIX (proto/rollout_edits.h), and any change creates it.
  *
  * The writer's. Errors: IO, CORRUPT.
  */
@@ -12,16 +13,25 @@
 
 struct txn;
 
+enum rollout_mark_kind {
+    ROLLOUT_MARK_FILE,
+    ROLLOUT_MARK_TRANSIENT, /* a key with a lease, or a swap file */
+    ROLLOUT_MARK_RECORD,    /* the attributes of another file, or of a folder */
+    ROLLOUT_MARK_KIND_COUNT
+};
+
 /* Which folders of the list a txn has changed. Zeroed memory: none. */
 struct rollout_marks {
-    uint64_t bits[ROLLOUT_FOLDERS_MAX / 64];
+    uint64_t bits[ROLLOUT_MARK_KIND_COUNT][ROLLOUT_FOLDERS_MAX / 64];
 };
 
 /* Reads the stored list of folders. */
 enum err_code rollout_marks_load(const struct view *view, kv_rev revision, struct buf *ret_folders,
                                  struct err *err) MUST_USE;
-/* Notes a put of any stored key, or with a NULL value its deletion. */
-void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *value);
+/* Notes a put of any stored key, or with a NULL value its deletion. lease is that of the version
+ * that is put or deleted. */
+void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *value,
+                        int64_t lease);
 /* Puts the keys, after the last change of txn. They are charged to the quota, but never refused. */
 enum err_code rollout_marks_settle(struct txn *txn, struct err *err) MUST_USE;
 

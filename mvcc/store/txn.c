@@ -100,9 +100,9 @@ static enum err_code copy_deleted(struct txn *txn, const struct head *old, struc
     return code ? code : pinned_count(txn->batch, old, -1, err);
 }
 
-static void count_change(struct txn *txn, struct bytes key, const struct bytes *value)
+static void count_change(struct txn *txn, struct bytes key, const struct bytes *value, int64_t lease)
 {
-    rollout_marks_note(txn, key, value);
+    rollout_marks_note(txn, key, value, lease);
     if (txn->note && !txn->has_saves)
         txn->has_saves = store_key_holds_saves(key);
 }
@@ -119,7 +119,7 @@ enum err_code txn_put_version(struct txn *txn, struct bytes key, const struct he
         code = index_put_compacted(txn->batch, key, head, value, err);
     if (code)
         return code;
-    count_change(txn, key, &value);
+    count_change(txn, key, &value, head->lease);
     written_note(&txn->store->written, key, head, old, value);
     quota_charge(txn->quota, (int64_t)version_bytes(key, head));
     txn->live_change += (int64_t)live_bytes(key, head) - (old ? (int64_t)live_bytes(key, old) : 0);
@@ -212,7 +212,7 @@ enum err_code txn_delete_key(struct txn *txn, struct bytes key, const struct hea
     quota_charge(txn->quota, (int64_t)key.size);
     txn->live_change -= (int64_t)live_bytes(key, old);
     lease_rows_moved(txn->batch, key, old->lease, 0);
-    count_change(txn, key, NULL);
+    count_change(txn, key, NULL, old->lease);
     enum err_code code = pin_shares_value(key, old) ? copy_deleted(txn, old, err) : ERR_OK;
     if (code || system_is_inside(key))
         return code ? code : system_changed(txn, key, old, NULL, NULL, err);

@@ -8,6 +8,7 @@
 #include "cluster/command/fleet/rollout_admin.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/fleet/policy_text.h"
+#include "cluster/command/fleet/staged_files.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
 
@@ -63,12 +64,31 @@ static void print_text(struct buf *text)
     buf_release(text);
 }
 
+/* Appends the changes that are unconfirmed in view, up to revision. */
+static void format_files(struct invocation *invocation, const struct rollout_view *view,
+                         kv_rev revision, const char *name, struct buf *ret)
+{
+    struct staged_files files;
+    staged_files_read(&invocation->client, view, revision, &files);
+    if (invocation->is_json)
+        staged_files_format_json(&files, name, ret);
+    else
+        staged_files_format(&files, name, ret);
+    staged_files_release(&files);
+}
+
+/* promoted is the view before a promotion, or NULL. */
 static void print_json(struct invocation *invocation, const struct rollout_view *view,
-                       const char *after)
+                       const struct rollout_view *promoted, const char *after)
 {
     struct buf json = {0};
     rollout_format_json(view, bytes_of_text(rollout_path(invocation, view->folder)),
                         clock_wall_ns(clock_system()), &json);
+    json.size--; /* the closing brace */
+    format_files(invocation, view, view->revision, "unconfirmed", &json);
+    if (promoted)
+        format_files(invocation, promoted, view->record.confirmed, "promoted", &json);
+    buf_append_u8(&json, '}');
     output_json(&json);
     (void)fputs(after, stdout);
 }
@@ -92,6 +112,7 @@ static void print_status(struct invocation *invocation, const struct rollout_vie
     print_policy(invocation, view);
     if (record->state != ROLLOUT_ENDED)
         rollout_format_state(view, clock_wall_ns(clock_system()), &text);
+    format_files(invocation, view, view->revision, "unconfirmed", &text);
     for (size_t i = 0; i < record->result_count && i < RESULTS_SHOWN; i++) {
         buf_append_format(&text, "%s  ", local_time_format(record->results[i].time, time));
         rollout_format_result(&record->results[i], &text);
@@ -110,6 +131,10 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
     for (size_t i = count < after->result_count ? count : after->result_count; i-- > 0;) {
         rollout_format_result(&after->results[i], &text);
         buf_append_u8(&text, '\n');
+    }
+    if (order->request == ROLLOUT_REQUEST_PROMOTE && order->was_needed) {
+        format_files(invocation, &order->before, after->confirmed, "promoted", &text);
+        rollout_format_lost(before, &text);
     }
     if (!order->was_needed)
         buf_append_format(&text, "nothing to %s: ",
@@ -134,7 +159,7 @@ static int set(struct rollout_command *command)
     if (code)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
-        print_json(invocation, &view, "\n");
+        print_json(invocation, &view, NULL, "\n");
     else
         print_policy(invocation, &view);
     return CMD_OK;
@@ -151,7 +176,7 @@ static enum err_code print_folder(struct rollout_command *command, struct bytes 
     if ((*count)++)
         putchar(invocation->is_json ? ',' : '\n');
     if (invocation->is_json)
-        print_json(invocation, &view, "");
+        print_json(invocation, &view, NULL, "");
     else
         print_status(invocation, &view);
     return ERR_OK;
@@ -196,7 +221,8 @@ static int submit(struct rollout_command *command, enum rollout_request request)
     if (code)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
-        print_json(invocation, &order.after, "\n");
+        print_json(invocation, &order.after,
+                   request == ROLLOUT_REQUEST_PROMOTE ? &order.before : NULL, "\n");
     else
         print_order(invocation, &order);
     const struct rollout_record *after = &order.after.record;

@@ -24,5 +24,6 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_warnings.c cluster/command/fleet/publish_warnings.h \
 	cluster/command/fleet/rollout_admin.c cluster/command/fleet/rollout_admin.h \
 	cluster/command/fleet/rollout_follow.c cluster/command/fleet/rollout_follow.h \
+	cluster/command/fleet/staged_files.c cluster/command/fleet/staged_files.h \
 	cluster/command/fleet/rollout_format.c cluster/command/fleet/rollout_format.h \
 	cluster/command/fleet/source_tree.c cluster/command/fleet/source_tree.h

@@ -391,7 +391,7 @@ static enum err_code try_request(struct invocation *invocation, struct bytes fol
                            "reach all hosts at once; first wait for them, or use \"concordfs "
                            "rollout promote\" or \"concordfs rollout abort\"",
                            base);
-        require_unchanged(&txn, ROLLOUT_CHANGED_PREFIX, folder, 0);
+        require_unchanged(&txn, ROLLOUT_CHANGED_PREFIX, folder, view->record.ignored);
     }
     order->after.record.request = order->request;
     return commit(&invocation->client, &order->after, &txn, err);

@@ -63,6 +63,11 @@ static void format_wait(const struct rollout_record *record, kv_time now, struct
     } else if (progress->wait == ROLLOUT_WAIT_LOST) {
         buf_append_format(
             ret, "; a lost host must succeed first: repair it, or use \"concordfs rollout retry\"");
+    } else if (progress->wait == ROLLOUT_WAIT_DELAY) {
+        buf_append_format(ret,
+                          "; these files have failed %" PRIu32 " times, and wait %" PRId64
+                          " s more: correct them, or use \"concordfs rollout retry\"",
+                          record->repeats.count, left_s);
     } else if (progress->wait == ROLLOUT_WAIT_RESULTS) {
         if (late > 0)
             buf_append_format(ret, "; waiting for %" PRId64 " host%s", late, late == 1 ? "" : "s");
@@ -85,6 +90,8 @@ void rollout_format_progress(const struct rollout_record *record, kv_time now, s
         buf_append_format(ret, ": failed in step %" PRIu32 ", and %s", record->step + 1,
                           progress->wait == ROLLOUT_WAIT_SPACE
                               ? "its undo waits for space (see \"concordfs status\")"
+                          : progress->wait == ROLLOUT_WAIT_JOB
+                              ? "is undone 15 s after the last save"
                               : "is being undone");
         format_text(": ", record->cause, "", ret);
         return;
@@ -118,6 +125,12 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
         buf_append_format(ret, ": promoted to all hosts");
         return;
     }
+    if (result->outcome == ROLLOUT_WITHDRAWN) {
+        buf_append_format(ret,
+                          ": withdrawn by revision %" PRId64 " after reaching %" PRIu32 " host%s",
+                          result->undo, result->admitted, result->admitted == 1 ? "" : "s");
+        return;
+    }
     if (result->admitted)
         buf_append_format(
             ret, ": failed in step %" PRIu32 " after reaching %" PRIu32 " of %" PRIu32 " host%s",
@@ -132,6 +145,11 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
     else
         buf_append_format(ret, ", not undone");
     format_text(": ", result->cause, "", ret);
+}
+
+void rollout_format_lost(const struct rollout_record *record, struct buf *ret)
+{
+    format_text("lost hosts: ", record->losses.lost_hosts, "\n", ret);
 }
 
 void rollout_format_state(const struct rollout_view *view, kv_time now, struct buf *ret)
@@ -157,6 +175,7 @@ void rollout_format_state(const struct rollout_view *view, kv_time now, struct b
         rollout_format_revisions(view->waiting_first, view->waiting_last, ret);
         buf_append_format(ret, ": waiting for the next rollout\n");
     }
+    rollout_format_lost(record, ret);
 }
 
 /* ---- JSON ---- */
@@ -267,6 +286,8 @@ void rollout_format_json(const struct rollout_view *view, struct bytes path, kv_
     json_revision("confirmed", record->confirmed, ret);
     json_revision("waiting_first", view->waiting_first, ret);
     json_revision("waiting_last", view->waiting_last, ret);
+    buf_append_format(ret, ",\"lost\":%" PRIu32, record->losses.lost);
+    json_text("lost_hosts", record->losses.lost_hosts, ret);
     buf_append_format(ret, ",\"rollout\":%s", rollout_has_target(record) ? "" : "null");
     if (rollout_has_target(record))
         json_progress(record, now, ret);

@@ -16,6 +16,8 @@ void rollout_format_hosts(const struct rollout_progress *progress, struct buf *r
 void rollout_format_result(const struct rollout_result *result, struct buf *ret);
 /* Appends whole lines about what is unconfirmed, or that nothing is. */
 void rollout_format_state(const struct rollout_view *view, kv_time now, struct buf *ret);
+/* Appends a line that names the lost hosts, if there are any. */
+void rollout_format_lost(const struct rollout_record *record, struct buf *ret);
 
 void rollout_format_result_json(const struct rollout_result *result, struct buf *ret);
 /* Appends one object. path is the folder as the user knows it. */

@@ -4,21 +4,57 @@
 
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
+#include "proto/history_edit.h"
 
-static bool has_ends(struct bytes name, const char *first, const char *last)
+#define CONTENT_ASPECTS (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT)
+
+struct file {
+    struct rollout_sample sample; /* first, for hash_compare */
+    unsigned aspects;             /* enum history_aspect; 0: its withdrawal is dismissed */
+};
+
+static struct file *files_of(const struct buf *list)
 {
-    struct bytes end = bytes_of_text(last);
-    return name.size > strlen(first) + end.size && bytes_starts_with(name, bytes_of_text(first)) &&
-           bytes_equal(bytes_skip(name, name.size - end.size), end);
+    return (struct file *)list->data;
 }
 
-/* Swap and lock files of vim, nano and Emacs, which exist long before the first save. */
-static bool is_scratch(const struct history_difference *difference)
+static size_t count_of(const struct buf *list)
 {
-    struct bytes name = kv_lookup_of(difference->key).name;
-    return !difference->is_directory &&
-           (has_ends(name, ".", ".swp") || has_ends(name, ".", ".swo") ||
-            has_ends(name, ".#", "") || has_ends(name, "#", "#"));
+    return list->size / sizeof(struct file);
+}
+
+/* ---- building ---- */
+
+static uint64_t hash_of_result(const struct history_difference *difference)
+{
+    const struct meta *meta = &difference->after.meta;
+    const uint64_t numbers[] = {meta->type, meta->rdev, meta->mode, meta->uid, meta->gid};
+    uint64_t hash = difference->digest;
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
+        hash = hash_u64(hash + numbers[i] + 1);
+    for (size_t i = 0; i < meta->xattr_count; i++)
+        hash = hash_bytes(hash_bytes(hash, meta->xattrs[i].name), meta->xattrs[i].value);
+    return difference->after.exists ? hash : 0;
+}
+
+static enum extent_kind add_file(struct extent *extent, const struct history_difference *difference)
+{
+    const struct history_state *before = &difference->before, *after = &difference->after;
+    if (!difference->is_directory && history_is_swap_file(difference->key)) {
+        history_edit_append(&(struct history_edit){.key = difference->key}, &extent->swap_files);
+        return EXTENT_SCRATCH;
+    }
+    struct file file = {.sample = {hash_bytes(difference->is_directory, difference->key),
+                                   hash_of_result(difference)},
+                        .aspects = difference->aspects & ~(unsigned)HISTORY_MTIME};
+    bool has_lease = before->has_lease || after->has_lease;
+    if (file.aspects)
+        buf_append(has_lease ? &extent->leased : &extent->edited, bytes_of(&file, sizeof file));
+    if (before->size && !after->exists && !has_lease)
+        extent->removals += file.sample.path;
+    extent->has_unfinished_replacement |=
+        after->meta.is_unfinished && before->size && !before->meta.is_unfinished;
+    return after->meta.is_unfinished ? EXTENT_SCRATCH : EXTENT_FILES;
 }
 
 static void add_prefix(struct extent *extent, struct bytes prefix)
@@ -36,8 +72,9 @@ static void add_difference(struct extent *extent, struct bytes folder,
         buf_assign(&extent->last, key); /* it only has the name of the folder */
         return;
     }
-    if (extent->kind != EXTENT_FILES)
-        extent->kind = is_scratch(difference) ? EXTENT_SCRATCH : EXTENT_FILES;
+    enum extent_kind kind = add_file(extent, difference);
+    if (kind > extent->kind)
+        extent->kind = kind;
     for (size_t size = 1; size <= key.size; size++)
         if (key.data[size - 1] == '/' && !bytes_starts_with(known, bytes_of(key.data, size)))
             add_prefix(extent, bytes_of(key.data, size));
@@ -55,18 +92,40 @@ static int hash_compare(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
+static void sort(struct buf *list, size_t item_size)
+{
+    if (list->size)
+        qsort(list->data, list->size / item_size, item_size, hash_compare);
+}
+
 void extent_add(struct extent *extent, struct bytes folder, const struct history_result *page)
 {
     CHECK(!extent->is_complete);
     for (size_t i = 0; page && i < page->count; i++)
         add_difference(extent, folder, &page->differences[i]);
-    if (!page)
+    if (!page) {
+        extent_release(extent);
         extent->kind = EXTENT_UNKNOWN;
+    }
     extent->is_complete = !page || !page->more;
-    if (extent->is_complete && extent->prefixes.size)
-        qsort(extent->prefixes.data, extent->prefixes.size / sizeof(uint64_t), sizeof(uint64_t),
-              hash_compare);
+    if (!extent->is_complete)
+        return;
+    sort(&extent->prefixes, sizeof(uint64_t));
+    sort(&extent->edited, sizeof(struct file));
+    sort(&extent->leased, sizeof(struct file));
 }
+
+void extent_release(struct extent *extent)
+{
+    buf_release(&extent->last);
+    buf_release(&extent->swap_files);
+    buf_release(&extent->prefixes);
+    buf_release(&extent->edited);
+    buf_release(&extent->leased);
+    *extent = (struct extent){0};
+}
+
+/* ---- queries ---- */
 
 bool extent_touches(const struct extent *extent, struct bytes prefix)
 {
@@ -79,9 +138,82 @@ bool extent_touches(const struct extent *extent, struct bytes prefix)
                    hash_compare);
 }
 
-void extent_release(struct extent *extent)
+bool extent_has_edits(const struct extent *extent)
 {
-    buf_release(&extent->last);
-    buf_release(&extent->prefixes);
-    *extent = (struct extent){0};
+    CHECK(extent->is_complete);
+    return extent->kind == EXTENT_UNKNOWN || extent->edited.size;
+}
+
+bool extent_has_transients(const struct extent *extent)
+{
+    CHECK(extent->is_complete);
+    return extent->kind == EXTENT_UNKNOWN || extent->leased.size || extent->swap_files.size;
+}
+
+static const struct file *find_file(const struct buf *list, uint64_t path)
+{
+    return list->size
+               ? bsearch(&path, list->data, count_of(list), sizeof(struct file), hash_compare)
+               : NULL;
+}
+
+/* A key that is rewritten all the time must not make each attempt a different one. */
+static const struct buf *summarized_files(const struct extent *extent)
+{
+    return extent_has_edits(extent) ? &extent->edited : &extent->leased;
+}
+
+void extent_summarize(const struct extent *extent, struct rollout_change *ret)
+{
+    const struct buf *list = summarized_files(extent);
+    *ret = (struct rollout_change){.count = count_of(list)};
+    for (size_t i = 0; i < ret->count; i++) {
+        struct rollout_sample sample = files_of(list)[i].sample;
+        ret->digest += hash_u64(sample.path ^ sample.content);
+        if (i < ROLLOUT_SAMPLES_MAX)
+            ret->samples[ret->sample_count++] = sample;
+    }
+}
+
+bool extent_has_sample(const struct extent *extent, struct rollout_sample sample)
+{
+    const struct file *file = find_file(summarized_files(extent), sample.path);
+    return file ? file->sample.content == sample.content : extent->kind == EXTENT_UNKNOWN;
+}
+
+bool extent_contains(const struct extent *extent, const struct rollout_change *change)
+{
+    struct rollout_change own;
+    extent_summarize(extent, &own);
+    if (extent->kind != EXTENT_UNKNOWN && own.count <= change->count)
+        return own.digest == change->digest;
+    for (size_t i = 0; i < change->sample_count; i++)
+        if (!extent_has_sample(extent, change->samples[i]))
+            return false;
+    return true;
+}
+
+static bool is_taken_back(const struct file *file, const struct extent *later)
+{
+    const struct file *now = find_file(&later->edited, file->sample.path);
+    unsigned decisive =
+        file->aspects & CONTENT_ASPECTS ? CONTENT_ASPECTS : file->aspects | HISTORY_EXISTENCE;
+    return file->aspects && !(now && now->aspects & decisive);
+}
+
+bool extent_is_withdrawn(const struct extent *extent, const struct extent *later)
+{
+    CHECK(extent->is_complete && later->is_complete);
+    for (size_t i = 0; i < count_of(&extent->edited); i++)
+        if (is_taken_back(&files_of(&extent->edited)[i], later))
+            return true;
+    return extent->kind == EXTENT_UNKNOWN || later->kind == EXTENT_UNKNOWN;
+}
+
+void extent_dismiss_withdrawn(struct extent *extent, const struct extent *later)
+{
+    struct file *files = files_of(&extent->edited);
+    for (size_t i = 0; later->kind != EXTENT_UNKNOWN && i < count_of(&extent->edited); i++)
+        if (is_taken_back(&files[i], later))
+            files[i].aspects = 0;
 }

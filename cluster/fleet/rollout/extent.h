@@ -1,16 +1,16 @@
-/* Which parts of a folder differ between two states. A host whose prefix is the same in both says
- * nothing about the change, so it must not count as its success.
+/* Which files and parts of a folder differ between two states. A host whose prefix is the same in
+ * both says nothing about the change, so it must not count as its success.
  *
  * Pure.
  */
 #ifndef CLUSTER_FLEET_ROLLOUT_EXTENT_H
 #define CLUSTER_FLEET_ROLLOUT_EXTENT_H
 
-#include "proto/history.h"
+#include "proto/rollout.h"
 
 enum extent_kind {
     EXTENT_NOTHING,
-    EXTENT_SCRATCH, /* only files that an editor keeps beside the real one */
+    EXTENT_SCRATCH, /* only swap files and unfinished files */
     EXTENT_FILES,
     EXTENT_UNKNOWN, /* the states could not be compared: any part may differ */
 };
@@ -19,15 +19,40 @@ enum extent_kind {
 struct extent {
     enum extent_kind kind;
     bool is_complete;
-    struct buf last;     /* the key of the last difference */
-    struct buf prefixes; /* hashes of the folders that have a difference; sorted when complete */
+    bool has_unfinished_replacement;
+    uint64_t removals;     /* a digest of the names of removed nonempty files; 0: none */
+    struct buf last;       /* the key of the last difference */
+    struct buf swap_files; /* their paths, as history_change.edits */
+
+    /* private; sorted when complete */
+    struct buf prefixes;       /* hashes of the folders that have a difference */
+    struct buf edited, leased; /* files that differ in more than their times, except swap files */
 };
 
-/* Adds the next page of HISTORY_DIFF for folder; NULL: it has failed. */
+/* Adds the next page of HISTORY_DIFF with want_digests for folder; NULL: it has failed. */
 void extent_add(struct extent *extent, struct bytes folder, const struct history_result *page);
-/* prefix is a host's, and overlaps the folder. extent must be complete. */
-bool extent_touches(const struct extent *extent, struct bytes prefix);
 /* Afterwards it is like zeroed memory. */
 void extent_release(struct extent *extent);
+
+/* ---- The rest needs complete extents. For EXTENT_UNKNOWN, each predicate is true. ---- */
+
+/* prefix is a host's, and overlaps the folder. */
+bool extent_touches(const struct extent *extent, struct bytes prefix);
+/* Returns true if more differs than times, swap files and keys with a lease. */
+bool extent_has_edits(const struct extent *extent);
+/* Returns true if a swap file or a key with a lease differs. */
+bool extent_has_transients(const struct extent *extent);
+
+/* These three are about the edited files, or if there are none, about the keys with a lease. */
+void extent_summarize(const struct extent *extent, struct rollout_change *ret);
+bool extent_has_sample(const struct extent *extent, struct rollout_sample sample);
+/* Returns false if extent certainly lacks a part of change. */
+bool extent_contains(const struct extent *extent, const struct rollout_change *change);
+
+/* Both extents begin at the same state. Returns true if an edit of extent is taken back in later:
+ * its content, or if it has only changed attributes, those. */
+bool extent_is_withdrawn(const struct extent *extent, const struct extent *later);
+/* Makes extent_is_withdrawn ignore the edits that are taken back in later. */
+void extent_dismiss_withdrawn(struct extent *extent, const struct extent *later);
 
 #endif

@@ -1,18 +1,24 @@
 /* The leader's work for one record of proto/rollout.h.
  *
- *     IDLE ──changes, then quiet──▶ RUNNING ──all steps, or promote──▶ IDLE
+ *     IDLE ──changes, then quiet──▶ RUNNING ──all steps, promote, or a withdrawal──▶ IDLE
  *                                     │ a failure, or abort
  *                                     ▼
- *                                  UNDOING ──restored, or changed again──▶ IDLE
+ *                                  UNDOING ──restored, or not to be undone──▶ IDLE
  *
  * A rollout that cannot tell anything about its target takes the changes that wait, too: if it has
- * no host, has only an editor's scratch files, or has lost its target to a compaction.
+ * no host, is blocked, has only swap files, or has lost its target to a compaction.
  *
  * Invariants
  *   F1  Each write requires the record to be as it was read. One that deletes the mark of changes
  *       requires that too, so no change is confirmed or taken unseen.
- *   F2  A restore requires the folder to be as it was in the target.
+ *   F2  A restore requires the folder to be as it was in the target, except for keys with a lease
+ *       and swap files. Without an abort, one job must have made all unconfirmed edits.
  *   F3  All else is derived again from what is stored, so any leader can continue at any point.
+ *   F4  A write that admits hosts or confirms requires that all edits were examined for a
+ *       withdrawal, unless they never pause.
+ *   F5  A rollback is confirmed without an attempt only if it equals the confirmed state.
+ *
+ * Jobs, withdrawals, delays and F5 need LEVEL_SAFEGUARDS.
  *
  * Loop thread only.
  */
@@ -24,13 +30,15 @@
 #define FOLDER_QUIET_MS 1000      /* after the last change */
 #define FOLDER_QUIET_MAX_MS 30000 /* after the first one, if they do not pause */
 #define FOLDER_ONCE_MS 60000      /* that a policy for one change waits for it */
+/* By plain saves between two confirmations, or temporary files would starve every change. */
+#define FOLDER_WITHDRAWALS_MAX 2
 
 struct rollout_folder;
 
 /* What is stored, as of revision. Items are NULL if their keys do not exist. */
 struct folder_stored {
     kv_rev revision;
-    const struct kv_item *record, *changed, *admitted, *folders;
+    const struct kv_item *record, *changed, *edits, *admitted, *folders;
 };
 
 struct folder_turn {

@@ -84,6 +84,7 @@ static void turn_folders(struct rollouts *rollouts, const struct kv_request *cop
         struct folder_stored stored = {.revision = copy->revision,
                                        .record = &items->items[i],
                                        .changed = find_item(items, ROLLOUT_CHANGED_PREFIX, name),
+                                       .edits = find_item(items, ROLLOUT_EDITS_PREFIX, name),
                                        .admitted = find_item(items, ROLLOUT_ADMITTED_PREFIX, name),
                                        .folders =
                                            find_item(items, ROLLOUT_FOLDERS_KEY, BYTES_EMPTY)};

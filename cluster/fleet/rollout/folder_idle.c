@@ -1,0 +1,107 @@
+/* Decides when the changes that wait get an attempt. */
+#include "cluster/fleet/rollout/folder_internal.h"
+#include "proto/gaps.h"
+
+#define IGNORED_RECHECK_MS 30000 /* a host with a wider prefix may have enrolled */
+
+/* A file that was just removed may be about to be replaced. */
+static bool is_in_gap(const struct work *work, const struct extent *waiting)
+{
+    struct rollout_folder *folder = work->folder;
+    folder_observe(work, &folder->removals, waiting->removals);
+    bool has_recent_removal = waiting->removals &&
+                              folder_age_ms(work, &folder->removals) < GAP_MS &&
+                              folder_age_ms(work, &folder->last_edit) < GAP_MS;
+    return has_recent_removal || waiting->has_unfinished_replacement;
+}
+
+enum readiness folder_examine_waiting(struct work *work)
+{
+    struct rollout_folder *folder = work->folder;
+    const struct kv_item *changed = work->stored->changed;
+    bool is_quiet = folder_age_ms(work, &folder->last_change) >= FOLDER_QUIET_MS;
+    if (!changed || (!is_quiet && folder_age_ms(work, &folder->first_change) < FOLDER_QUIET_MAX_MS))
+        return READINESS_NOT_YET;
+    if (!work->are_edits_recorded)
+        return READINESS_READY;
+    folder_observe(work, &folder->postponed, folder->first_change.value);
+    if (folder_age_ms(work, &folder->postponed) >= GAP_MAX_MS)
+        return READINESS_READY;
+    /* Only an edit can open a gap, but any change can be more than a swap file. */
+    bool has_files = folder->waiting.extent.kind >= EXTENT_FILES;
+    const struct extent *waiting = folder_compare_waiting(
+        work, has_files && !is_quiet ? work->edits.last : changed->mod_revision);
+    if (!waiting)
+        return READINESS_UNKNOWN;
+    if (waiting->kind >= EXTENT_FILES || work->edits.last_command > folder->waiting.from)
+        return is_in_gap(work, waiting) ? READINESS_NOT_YET : READINESS_READY;
+    /* The limits of both waits count from the next change. */
+    folder->first_change.since_ms = work->turn->now_ms;
+    folder->postponed = (struct observed){0};
+    return READINESS_SCRATCH;
+}
+
+static bool has_wider_host(const struct work *work, const struct roster_view *roster)
+{
+    struct bytes name = buf_bytes(&work->folder->name);
+    for (size_t i = 0; i < roster->count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
+        if (host->number && host->prefix.size < name.size && bytes_starts_with(name, host->prefix))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if more than the scratch files would wait. A rollout of nothing needs no host. */
+static bool needs_attempt(const struct work *work, const struct roster_view *roster)
+{
+    const struct rollout_record *record = &work->record;
+    const struct folder_diff *waiting = &work->folder->waiting;
+    if (record->base && record->base < waiting->from)
+        return record->first || !rollout_unconfirmed_failure(record);
+    if (waiting->extent.has_unfinished_replacement &&
+        folder_age_ms(work, &work->folder->last_edit) < GAP_MAX_MS)
+        return false;
+    return waiting->extent.kind == EXTENT_NOTHING || record->base || record->policy.is_once ||
+           folder_is_compacted(work, waiting->from) || has_wider_host(work, roster);
+}
+
+static void handle_scratch(struct work *work)
+{
+    kv_rev last = work->stored->changed->mod_revision;
+    const struct roster_view *roster = roster_view(work->turn->roster, work->turn->now_ms);
+    if (!roster)
+        return;
+    if (needs_attempt(work, roster)) {
+        folder_start_attempt(work);
+    } else if (work->record.ignored != last) {
+        work->record.ignored = last;
+        folder_write_record(work);
+    } else {
+        work->folder->ignored_until_ms = work->turn->now_ms + IGNORED_RECHECK_MS;
+    }
+}
+
+bool folder_has_waiting(const struct work *work)
+{
+    const struct kv_item *changed = work->stored->changed;
+    return changed && (changed->mod_revision != work->record.ignored ||
+                       work->turn->now_ms >= work->folder->ignored_until_ms);
+}
+
+void folder_work_idle(struct work *work)
+{
+    const struct rollout_record *record = &work->record;
+    if (folder_has_waiting(work)) {
+        enum readiness readiness = folder_examine_waiting(work);
+        if (readiness == READINESS_READY)
+            folder_start_attempt(work);
+        else if (readiness == READINESS_SCRATCH)
+            handle_scratch(work);
+    } else if (work->stored->changed) {
+        work->folder->first_change.since_ms = work->turn->now_ms;
+    } else if (record->policy.is_once && !record->base &&
+               work->turn->now_ms - work->folder->clock.began_ms >= FOLDER_ONCE_MS) {
+        folder_confirm(work, record->confirmed, false);
+    }
+}

@@ -1,0 +1,166 @@
+/* What the parts of folder.h share. A turn submits at most one request, and ends with it. */
+#ifndef CLUSTER_FLEET_ROLLOUT_FOLDER_INTERNAL_H
+#define CLUSTER_FLEET_ROLLOUT_FOLDER_INTERNAL_H
+
+#include "cluster/fleet/rollout/folder.h"
+#include "cluster/fleet/rollout/kept_states.h"
+#include "cluster/fleet/rollout/steps.h"
+#include "proto/rollout_edits.h"
+
+enum folder_request { FOLDER_WRITE, FOLDER_COMPARE, FOLDER_RESTORE, FOLDER_IDENTIFY };
+
+/* What is known about the undo of the target. */
+enum undo {
+    UNDO_OPEN,
+    UNDO_RESTORED,   /* if that has changed the folder, the stored keys show it */
+    UNDO_IMPOSSIBLE, /* undo_error says why */
+    /* only while edits are not recorded */
+    UNDO_MARKED,    /* the first change after the target is the restore */
+    UNDO_OVERTAKEN, /* it is somebody's edit */
+};
+
+/* The differences of the folder between two revisions. Zeroed memory: none is begun. */
+struct folder_diff {
+    kv_rev from, to;
+    bool is_to_newest; /* when it began */
+    int64_t began_ms;
+    struct extent extent;
+};
+
+/* A value, and when this leader first saw it. */
+struct observed {
+    uint64_t value;
+    int64_t since_ms;
+};
+
+struct rollout_folder {
+    const struct rollouts_options *options;
+    struct buf name;
+    struct kept_states kept;
+    struct task task;
+    enum folder_request request;
+    struct folder_diff *comparing; /* FOLDER_COMPARE */
+    struct buf announcement;       /* is logged when the write has succeeded */
+    kv_rev written;                /* older copies of the keys lack the last write */
+    int64_t pause_until_ms, written_ms;
+
+    /* the changes that wait */
+    struct observed first_change, last_change, last_edit;
+    struct folder_diff waiting;
+    struct observed removals;  /* of waiting */
+    struct observed postponed; /* first_change, once its attempt is due */
+    int64_t ignored_until_ms;  /* then record.ignored is examined again */
+
+    kv_rev target;             /* that the rest is about; 0: none */
+    struct folder_diff change; /* from base to the target */
+    struct folder_diff later;  /* from base to a revision after the target */
+    kv_rev examined;           /* edits up to it have not ended the attempt */
+    unsigned races;            /* comparisons that edits have forced since the last write */
+    struct steps_clock clock;
+    enum undo undo;
+    kv_rev restored;  /* the revision of the response to the restore */
+    bool lacks_space; /* for the last restore */
+    char undo_error[ROLLOUT_TEXT_SIZE / 2];
+};
+
+/* One turn. record is changed, and then written. */
+struct work {
+    struct rollout_folder *folder;
+    const struct folder_stored *stored;
+    struct folder_turn *turn;
+    struct rollout_record record;
+    bool has_safeguards; /* the cluster has LEVEL_SAFEGUARDS */
+    /* Apply has recorded all unconfirmed edits. Otherwise edits has only the last waiting change.
+     */
+    bool are_edits_recorded;
+    struct rollout_edits edits;
+    bool are_pins_known;
+};
+
+static inline struct history_scope folder_scope(const struct rollout_folder *folder)
+{
+    return history_scope_of_directory(buf_bytes(&folder->name));
+}
+
+/* Returns the last revision before the changes that wait. */
+static inline kv_rev folder_unchanged_through(const struct work *work)
+{
+    const struct kv_item *changed = work->stored->changed;
+    return changed ? changed->create_revision - 1 : work->stored->revision;
+}
+
+static inline bool folder_is_compacted(const struct work *work, kv_rev revision)
+{
+    return revision < work->turn->status->compact_revision;
+}
+
+static inline void folder_observe(const struct work *work, struct observed *observed,
+                                  uint64_t value)
+{
+    if (observed->value != value)
+        *observed = (struct observed){value, work->turn->now_ms};
+}
+
+static inline int64_t folder_age_ms(const struct work *work, const struct observed *observed)
+{
+    return work->turn->now_ms - observed->since_ms;
+}
+
+/* ---- folder_compare.c. Each returns NULL, and ends the turn, until it has the result. ---- */
+
+const struct extent *folder_compare_target(struct work *work);
+/* Compares base with a revision from least to most. */
+const struct extent *folder_compare_later(struct work *work, kv_rev least, kv_rev most);
+/* Finds the effect of the changes that wait, at least up to the revision least. */
+const struct extent *folder_compare_waiting(struct work *work, kv_rev least);
+
+void folder_on_compared(struct work *work);
+void folder_diff_release(struct folder_diff *diff);
+/* Returns revision, or after a compaction the pin that has its state if there is one. */
+kv_rev folder_readable(const struct work *work, kv_rev revision);
+
+/* ---- folder_record.c. These prepare a write. ---- */
+
+void folder_put(struct rollout_folder *folder, const char *prefix, const struct buf *value);
+void folder_require_unchanged(struct rollout_folder *folder, const struct kv_item *item);
+void folder_delete_mark(struct work *work);
+/* Begins an attempt for the folder as it is. The mark is the caller's to delete. */
+void folder_take_changes(struct work *work);
+void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev undo);
+void folder_enter_idle(struct work *work);
+
+/* These submit it. */
+void folder_submit(struct work *work);
+void folder_write_record(struct work *work);
+void folder_start_attempt(struct work *work);
+void folder_start_undo(struct work *work, const char *cause);
+/* The folder is good as of revision. */
+void folder_confirm(struct work *work, kv_rev revision, bool is_unset);
+
+/* ---- one file for each state, and one for requests ---- */
+
+enum readiness {
+    READINESS_UNKNOWN, /* a comparison has ended the turn */
+    READINESS_NOT_YET,
+    READINESS_SCRATCH, /* they have left only swap files and unfinished files, or nothing */
+    READINESS_READY,
+};
+
+/* Finds out whether an attempt may take the changes that wait. */
+enum readiness folder_examine_waiting(struct work *work);
+/* Returns true if changes wait, unless they are ignored for now. */
+bool folder_has_waiting(const struct work *work);
+void folder_work_idle(struct work *work);
+
+void folder_work_running(struct work *work);
+/* Prepares the write that ends the running attempt unconfirmed, while the record still has its
+ * target and step. Returns true if a host may have shown the target. */
+bool folder_end_attempt(struct work *work);
+
+void folder_work_undoing(struct work *work);
+void folder_on_restored(struct work *work);
+void folder_on_identified(struct rollout_folder *folder);
+
+void folder_follow_request(struct work *work);
+
+#endif

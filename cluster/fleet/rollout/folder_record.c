@@ -1,0 +1,173 @@
+/* The transitions of a record, and their writes. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/fleet/rollout/folder_internal.h"
+#include "proto/hook_output.h"
+
+/* ---- writing ---- */
+
+void folder_put(struct rollout_folder *folder, const char *prefix, const struct buf *value)
+{
+    struct buf key = {0};
+    rollout_key(prefix, buf_bytes(&folder->name), &key);
+    fleet_txn_put(&folder->task.txn, buf_bytes(&key), buf_bytes(value));
+    buf_release(&key);
+}
+
+void folder_require_unchanged(struct rollout_folder *folder, const struct kv_item *item)
+{
+    fleet_txn_require(&folder->task.txn, item->key, KV_COMPARE_MOD, KV_EQUAL, item->mod_revision);
+}
+
+void folder_delete_mark(struct work *work)
+{
+    struct buf key = {0};
+    const struct kv_item *changed = work->stored->changed;
+    rollout_key(ROLLOUT_CHANGED_PREFIX, buf_bytes(&work->folder->name), &key);
+    fleet_txn_require(&work->folder->task.txn, buf_bytes(&key), KV_COMPARE_MOD, KV_EQUAL,
+                      changed ? changed->mod_revision : 0);
+    fleet_txn_delete(&work->folder->task.txn, buf_bytes(&key));
+    buf_release(&key);
+    work->record.ignored = 0;
+}
+
+static void delete_admitted(struct work *work)
+{
+    if (work->stored->admitted)
+        fleet_txn_delete(&work->folder->task.txn, work->stored->admitted->key);
+}
+
+static void delete_from_list(struct work *work)
+{
+    const struct kv_item *folders = work->stored->folders;
+    struct buf rest = {0};
+    struct bytes name;
+    if (!folders)
+        return;
+    for (struct cursor list = cursor_of(folders->value); rollout_folders_next(&list, &name);)
+        if (!bytes_equal(name, buf_bytes(&work->folder->name)))
+            rollout_folders_append(name, &rest);
+    folder_require_unchanged(work->folder, folders);
+    if (rest.size)
+        fleet_txn_put(&work->folder->task.txn, folders->key, buf_bytes(&rest));
+    else
+        fleet_txn_delete(&work->folder->task.txn, folders->key);
+    buf_release(&rest);
+}
+
+void folder_submit(struct work *work)
+{
+    folder_require_unchanged(work->folder, work->stored->record);
+    work->folder->request = FOLDER_WRITE;
+    work->folder->written_ms = work->turn->now_ms;
+    task_write(&work->folder->task);
+}
+
+void folder_write_record(struct work *work)
+{
+    struct buf value = {0};
+    struct rollout_record checked;
+    rollout_record_encode(&work->record, &value);
+    CHECK(rollout_record_decode(buf_bytes(&value), &checked));
+    folder_put(work->folder, ROLLOUT_RECORD_PREFIX, &value);
+    buf_release(&value);
+    folder_submit(work);
+}
+
+/* ---- transitions ---- */
+
+void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev undo)
+{
+    static const char *const texts[] = {"is confirmed", "was promoted", "was undone: ",
+                                        "has failed, and was not undone: ", "was withdrawn"};
+    struct rollout_record *record = &work->record;
+    struct rollout_result *result = &record->results[0];
+    record->result_count += record->result_count < ROLLOUT_RESULTS_MAX;
+    memmove(record->results + 1, record->results,
+            (record->result_count - 1) * sizeof *record->results);
+    *result = rollout_result_so_far(record);
+    result->outcome = outcome;
+    result->undo = undo;
+    result->time = clock_wall_ns(work->folder->options->clock);
+    if (outcome < ROLLOUT_UNDONE) {
+        result->cause[0] = '\0';
+        record->repeats = (struct rollout_repeats){0};
+    }
+    record->confirmed_total += outcome < ROLLOUT_UNDONE;
+    record->failed_total += outcome >= ROLLOUT_UNDONE;
+    /* No scrub reaches the log, so it gets no output of commands. */
+    struct bytes cause = hook_output_omit(bytes_of_text(result->cause));
+    buf_append_format(&work->folder->announcement, "the rollout of revision %" PRId64 " %s%.*s",
+                      record->target, texts[outcome], (int)cause.size, result->cause);
+}
+
+void folder_enter_idle(struct work *work)
+{
+    struct rollout_record *record = &work->record;
+    record->state = ROLLOUT_IDLE;
+    record->first = record->target = 0;
+    record->step = 0;
+    record->progress = (struct rollout_progress){0};
+    record->cause[0] = '\0';
+    record->is_aborted = false;
+    delete_admitted(work);
+}
+
+/* A policy for one change stays while others wait. */
+void folder_confirm(struct work *work, kv_rev revision, bool is_unset)
+{
+    struct rollout_record *record = &work->record;
+    const struct kv_item *changed = work->stored->changed;
+    bool is_marked = changed && changed->create_revision <= revision;
+    bool has_later = changed && changed->mod_revision > revision;
+    bool ends_policy = is_unset || (record->policy.is_once && !has_later);
+    CHECK(revision >= record->confirmed && !(ends_policy && has_later));
+    folder_enter_idle(work);
+    record->confirmed = revision;
+    record->withdrawals = 0;
+    record->reverted = 0;
+    record->base = is_marked && has_later ? revision : 0;
+    if (ends_policy || (is_marked && !has_later))
+        folder_delete_mark(work);
+    if (ends_policy) {
+        record->state = ROLLOUT_ENDED;
+        delete_from_list(work);
+        if (work->stored->edits)
+            fleet_txn_delete(&work->folder->task.txn, work->stored->edits->key);
+    }
+    folder_write_record(work);
+}
+
+/* Without changes, a newer revision of the same state tells the attempt from the last one. */
+void folder_take_changes(struct work *work)
+{
+    struct rollout_record *record = &work->record;
+    const struct kv_item *changed = work->stored->changed;
+    kv_rev unchanged = folder_unchanged_through(work);
+    CHECK(changed || record->first);
+    if (!record->base)
+        record->base = unchanged;
+    if (record->first <= record->base)
+        record->first = (unchanged > record->base ? unchanged : record->base) + 1;
+    record->target = changed ? changed->mod_revision : work->stored->revision;
+    record->state = ROLLOUT_RUNNING;
+    record->step = 0;
+    record->progress = (struct rollout_progress){0};
+}
+
+void folder_start_attempt(struct work *work)
+{
+    folder_take_changes(work);
+    folder_delete_mark(work);
+    delete_admitted(work);
+    folder_write_record(work);
+}
+
+void folder_start_undo(struct work *work, const char *cause)
+{
+    work->record.state = ROLLOUT_UNDOING;
+    (void)snprintf(work->record.cause, sizeof work->record.cause, "%s", cause);
+    delete_admitted(work);
+    folder_write_record(work);
+}

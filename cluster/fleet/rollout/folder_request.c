@@ -1,0 +1,84 @@
+/* Carries out the requests of commands. */
+#include <stdio.h>
+
+#include "cluster/fleet/rollout/folder_internal.h"
+
+/* An undo would remove the changes that have waited. Without their mark, no rollout follows. */
+static void stop_without_undo(struct work *work)
+{
+    (void)snprintf(work->record.cause, sizeof work->record.cause,
+                   "aborted; an undo would also remove later changes");
+    folder_add_result(work, ROLLOUT_FAILED, 0);
+    folder_enter_idle(work);
+    folder_write_record(work);
+}
+
+/* A failed rollout that could not be undone has left its changes unconfirmed. */
+static bool resume_failed(struct rollout_record *record)
+{
+    const struct rollout_result *last = rollout_unconfirmed_failure(record);
+    if (!last || last->first > last->target)
+        return false;
+    record->state = ROLLOUT_RUNNING;
+    record->first = last->first;
+    record->target = last->target;
+    return true;
+}
+
+static void promote(struct work *work, bool is_unset)
+{
+    struct rollout_record *record = &work->record;
+    if (work->stored->changed)
+        folder_take_changes(work);
+    bool has_target = rollout_has_target(record) || resume_failed(record);
+    if (has_target)
+        folder_add_result(work, ROLLOUT_PROMOTED, 0);
+    folder_confirm(work, has_target ? record->target : record->confirmed, is_unset);
+}
+
+static void abort_changes(struct work *work)
+{
+    struct rollout_record *record = &work->record;
+    bool is_running = record->state == ROLLOUT_RUNNING;
+    bool has_later_edits = is_running && work->edits.last > record->target;
+    bool takes = work->stored->changed && record->state != ROLLOUT_UNDOING;
+    if (is_running)
+        (void)folder_end_attempt(work);
+    if (takes) {
+        folder_take_changes(work);
+        folder_delete_mark(work);
+    }
+    if (rollout_has_target(record) || resume_failed(record))
+        record->is_aborted = work->has_safeguards;
+    if (has_later_edits)
+        stop_without_undo(work);
+    else if (record->state == ROLLOUT_RUNNING)
+        folder_start_undo(work, "aborted");
+    else
+        folder_write_record(work);
+}
+
+static void retry(struct work *work)
+{
+    struct rollout_record *record = &work->record;
+    record->losses = (struct rollout_losses){0};
+    record->repeats = (struct rollout_repeats){0};
+    if (record->state == ROLLOUT_IDLE && resume_failed(record))
+        folder_start_attempt(work);
+    else
+        folder_write_record(work);
+}
+
+void folder_follow_request(struct work *work)
+{
+    enum rollout_request request = work->record.request;
+    work->record.request = ROLLOUT_REQUEST_NONE;
+    if (work->record.state == ROLLOUT_ENDED)
+        folder_write_record(work);
+    else if (request == ROLLOUT_REQUEST_ABORT)
+        abort_changes(work);
+    else if (request == ROLLOUT_REQUEST_RETRY)
+        retry(work);
+    else
+        promote(work, request == ROLLOUT_REQUEST_UNSET);
+}

@@ -1,0 +1,234 @@
+/* Runs an attempt: stores what steps.h decides, unless the change is withdrawn or must wait. */
+#include "cluster/fleet/rollout/folder_internal.h"
+#include "cluster/fleet/rollout/repeats.h"
+#include "proto/base/mutant.h"
+
+#define PROGRESS_PAUSE_MS 1000
+#define COMPARE_PAUSE_MS 500
+#define RACES_MAX 8 /* then saves that never pause no longer hold the attempt back */
+
+/* roster is NULL if no view is ready. */
+static struct steps_input input_of(const struct work *work)
+{
+    const struct rollout_folder *folder = work->folder;
+    const struct folder_stored *stored = work->stored;
+    struct steps_input input = {.folder = buf_bytes(&folder->name),
+                                .folders = stored->folders ? stored->folders->value : BYTES_EMPTY,
+                                .record = &work->record,
+                                .extent = &folder->change.extent,
+                                .roster = roster_view(work->turn->roster, work->turn->now_ms),
+                                .now = clock_wall_ns(folder->options->clock)};
+    if (!stored->admitted || !rollout_admitted_decode(stored->admitted->value, &input.admitted) ||
+        input.admitted.target != work->record.target)
+        input.admitted = (struct rollout_admitted){0};
+    return input;
+}
+
+bool folder_end_attempt(struct work *work)
+{
+    struct steps_input input = input_of(work);
+    CHECK(work->record.state == ROLLOUT_RUNNING);
+    return work->has_safeguards && input.admitted.hosts.size;
+}
+
+static void restart(struct work *work)
+{
+    (void)folder_end_attempt(work);
+    folder_start_attempt(work);
+}
+
+/* ---- withdrawals ---- */
+
+/* Returns the last edit that can end the attempt, if it has taken a change back. */
+static kv_rev last_possible_withdrawal(const struct work *work)
+{
+    if (!work->are_edits_recorded || MUTANT(ROLLOUT_IGNORES_WITHDRAWAL))
+        return 0;
+    return work->folder->races < RACES_MAX ? work->edits.last : work->edits.last_command;
+}
+
+/* Plain saves leave no result, since they may only have removed a temporary file. The next attempt
+ * then reports on these revisions too. */
+static void withdraw(struct work *work, bool is_by_command, bool has_result)
+{
+    struct rollout_record *record = &work->record;
+    kv_rev first = record->first;
+    (void)folder_end_attempt(work);
+    if (has_result)
+        folder_add_result(work, ROLLOUT_WITHDRAWN, work->edits.last_command);
+    folder_enter_idle(work);
+    record->first = has_result ? 0 : first;
+    record->withdrawals += !is_by_command;
+    if (!extent_has_edits(&work->folder->later.extent))
+        record->reverted = work->folder->later.to;
+    folder_write_record(work);
+}
+
+/* Examines the edits after folder->examined. Returns true if that has ended the turn. */
+static bool examine_edits(struct work *work)
+{
+    struct rollout_folder *folder = work->folder;
+    struct extent *change = &folder->change.extent;
+    const struct extent *later =
+        folder_compare_later(work, folder->examined + 1, work->stored->revision);
+    if (!later)
+        return true;
+    bool is_by_command = work->edits.last_command > folder->examined;
+    bool may_end = is_by_command || work->record.withdrawals < FOLDER_WITHDRAWALS_MAX;
+    bool is_certain = change->kind != EXTENT_UNKNOWN && later->kind != EXTENT_UNKNOWN;
+    if (may_end && extent_is_withdrawn(change, later)) {
+        withdraw(work, is_by_command, is_by_command && is_certain);
+        return true;
+    }
+    extent_dismiss_withdrawn(change, later);
+    folder->examined = folder->later.to;
+    return false;
+}
+
+static bool is_examination_due(const struct work *work)
+{
+    const struct rollout_folder *folder = work->folder;
+    if (folder->later.to > folder->examined)
+        return true; /* it has begun */
+    return last_possible_withdrawal(work) > folder->examined &&
+           work->turn->now_ms - folder->later.began_ms >= COMPARE_PAUSE_MS;
+}
+
+/* Lets the next write succeed only if nothing was withdrawn (F4). Returns false if edits have to be
+ * examined first, which ends the turn. */
+static bool exclude_withdrawal(struct work *work)
+{
+    struct rollout_folder *folder = work->folder;
+    if (last_possible_withdrawal(work) > folder->examined) {
+        folder->races++;
+        (void)examine_edits(work);
+        return false;
+    }
+    if (work->are_edits_recorded && folder->races < RACES_MAX)
+        folder_require_unchanged(folder, work->stored->edits);
+    return true;
+}
+
+/* ---- steps ---- */
+
+/* A pin serves only hosts that have nothing but the folder, and none of 0.3. */
+static bool is_target_lost(const struct work *work, const struct roster_view *roster)
+{
+    struct bytes name = buf_bytes(&work->folder->name);
+    if (!folder_is_compacted(work, folder_unchanged_through(work)))
+        return false;
+    for (size_t i = 0; i < roster->count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
+        const struct report_entry *entry = host->presence.entry;
+        bool is_old =
+            entry && bytes_starts_with(bytes_of_text(entry->report.version), BYTES_LITERAL("0.3."));
+        if (host->number && rollout_overlaps(name, host->prefix) &&
+            (is_old || host->prefix.size < name.size))
+            return true;
+    }
+    return !kept_states_find(&work->folder->kept, work->record.target);
+}
+
+static bool is_stored(const struct work *work)
+{
+    struct buf value = {0};
+    rollout_record_encode(&work->record, &value);
+    bool is_equal = bytes_equal(buf_bytes(&value), work->stored->record->value);
+    buf_release(&value);
+    return is_equal;
+}
+
+static void continue_rollout(struct work *work, const struct steps_decision *decision,
+                             bool has_advanced)
+{
+    struct buf value = {0};
+    if (decision->hosts.size) {
+        rollout_admitted_encode(&(struct rollout_admitted){.target = work->record.target,
+                                                           .hosts = buf_bytes(&decision->hosts)},
+                                &value);
+        folder_put(work->folder, ROLLOUT_ADMITTED_PREFIX, &value);
+    }
+    if (decision->hosts.size || has_advanced ||
+        (work->turn->now_ms - work->folder->written_ms >= PROGRESS_PAUSE_MS && !is_stored(work)))
+        folder_write_record(work);
+    buf_release(&value);
+}
+
+/* Returns true if the attempt cannot proceed, or tells nothing, and later changes may help. */
+static bool wants_later_changes(const struct work *work, const struct roster_view *roster)
+{
+    const struct extent *change = &work->folder->change.extent;
+    enum rollout_phase phase = rollout_phase_of(&work->record, true);
+    if (phase == ROLLOUT_PHASE_BLOCKED &&
+        (work->edits.last > work->record.target || !extent_has_edits(change)))
+        return true;
+    return phase == ROLLOUT_PHASE_NO_HOSTS || change->kind == EXTENT_SCRATCH ||
+           is_target_lost(work, roster);
+}
+
+/* Returns true if it has ended the turn. */
+static bool try_later_changes(struct work *work, const struct roster_view *roster)
+{
+    if (!wants_later_changes(work, roster)) {
+        work->folder->postponed = (struct observed){0};
+        return false;
+    }
+    enum readiness readiness = folder_examine_waiting(work);
+    bool takes = readiness == READINESS_READY ||
+                 (readiness == READINESS_SCRATCH && is_target_lost(work, roster));
+    if (takes)
+        restart(work);
+    return takes || readiness == READINESS_UNKNOWN;
+}
+
+static void decide(struct work *work, const struct steps_input *input, struct steps_decision *ret)
+{
+    const struct rollout_repeats *repeats = &work->record.repeats;
+    if (input->admitted.hosts.size || !repeats_must_wait(repeats, input->extent, input->now)) {
+        steps_decide(input, &work->folder->clock, ret);
+        return;
+    }
+    *ret =
+        (struct steps_decision){.progress = {.wait = ROLLOUT_WAIT_DELAY, .baked = repeats->until}};
+}
+
+static void follow_decision(struct work *work, const struct steps_input *input,
+                            const struct steps_decision *decision)
+{
+    struct rollout_record *record = &work->record;
+    bool has_advanced = decision->step != record->step;
+    bool spreads = decision->verdict == STEPS_CONFIRM || decision->hosts.size;
+    record->progress = decision->progress;
+    if (decision->verdict == STEPS_CONTINUE && try_later_changes(work, input->roster))
+        return;
+    if (spreads && !exclude_withdrawal(work))
+        return;
+    record->step = decision->step;
+    if (decision->verdict == STEPS_FAIL) {
+        if (folder_end_attempt(work))
+            repeats_add_failure(&record->repeats, input->extent, input->now);
+        folder_start_undo(work, decision->cause);
+    } else if (decision->verdict == STEPS_CONFIRM) {
+        folder_add_result(work, ROLLOUT_CONFIRMED, 0);
+        folder_confirm(work, record->target, false);
+    } else {
+        continue_rollout(work, decision, has_advanced);
+    }
+}
+
+void folder_work_running(struct work *work)
+{
+    struct steps_input input = input_of(work);
+    struct steps_decision decision;
+    if (!folder_compare_target(work))
+        return;
+    if (work->are_edits_recorded && !extent_has_edits(input.extent))
+        work->record.reverted = work->record.target;
+    if (is_examination_due(work) && examine_edits(work))
+        return;
+    if (!input.roster)
+        return;
+    decide(work, &input, &decision);
+    follow_decision(work, &input, &decision);
+    buf_release(&decision.hosts);
+}

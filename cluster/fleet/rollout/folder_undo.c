@@ -1,0 +1,220 @@
+/* Undoes a failed attempt, if that removes nothing but the job that has failed. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/fleet/rollout/folder_internal.h"
+#include "proto/base/mutant.h"
+#include "proto/job.h"
+
+#define UNDO_MESSAGE "rollback of revision %" PRId64 ": "
+
+/* ---- requests ---- */
+
+static void restore(struct work *work, kv_rev unchanged_since, struct bytes kept_paths)
+{
+    struct rollout_folder *folder = work->folder;
+    const struct rollout_record *record = &work->record;
+    struct buf message = {0};
+    buf_append_format(&message, UNDO_MESSAGE "%s", record->target, record->cause);
+    folder->request = FOLDER_RESTORE;
+    task_change(&folder->task,
+                (struct history_change){.action = HISTORY_RESTORE,
+                                        .scope = folder_scope(folder),
+                                        .revision = folder_readable(work, record->base),
+                                        .may_be_empty = true,
+                                        .has_new_times = true,
+                                        .unchanged_since =
+                                            MUTANT(ROLLOUT_UNDOES_EDITS) ? 0 : unchanged_since,
+                                        .edits = kept_paths,
+                                        .message = buf_bytes(&message)});
+    buf_release(&message);
+}
+
+void folder_on_restored(struct work *work)
+{
+    struct rollout_folder *folder = work->folder;
+    const struct task *task = &folder->task;
+    /* A compaction may have come after the sources were chosen. */
+    bool was_overtaken = task->code == ERR_COMPACTED &&
+                         (folder_is_compacted(work, task->change.unchanged_since) ||
+                          task->change.revision != folder_readable(work, task->change.revision));
+    folder_diff_release(&folder->later);
+    folder->lacks_space = task->code == ERR_NO_SPACE;
+    if (!task->code) {
+        folder->undo = UNDO_RESTORED;
+        folder->restored = task->request.revision;
+    } else if (task->code != ERR_CONFLICT && !was_overtaken && !task_may_retry(task)) {
+        folder->undo = UNDO_IMPOSSIBLE;
+        (void)snprintf(folder->undo_error, sizeof folder->undo_error,
+                       "; the confirmed state cannot be restored: %.140s", task->request.err.text);
+    }
+}
+
+/* The restore may be that of an earlier leader, or have outlived its timeout. */
+static void identify_change(struct work *work)
+{
+    work->folder->request = FOLDER_IDENTIFY;
+    task_query(&work->folder->task,
+               (struct history_query){.kind = HISTORY_LOG,
+                                      .scope = folder_scope(work->folder),
+                                      .revision = work->stored->changed->create_revision,
+                                      .limit = 1,
+                                      .want_notes = true});
+}
+
+static bool is_own_restore(struct rollout_folder *folder)
+{
+    const struct history_result *found = folder->task.request.history;
+    struct buf message = {0};
+    struct note note;
+    if (folder->task.code || found->count == 0 ||
+        !note_decode(found->points[0].note, &folder->task.request.arena, &note))
+        return false;
+    buf_append_format(&message, UNDO_MESSAGE, folder->target);
+    bool is_own = note.action == HISTORY_RESTORE && !note.author.has_uid &&
+                  bytes_starts_with(note.message, buf_bytes(&message));
+    buf_release(&message);
+    return is_own;
+}
+
+void folder_on_identified(struct rollout_folder *folder)
+{
+    if (!task_may_retry(&folder->task))
+        folder->undo = is_own_restore(folder) ? UNDO_MARKED : UNDO_OVERTAKEN;
+}
+
+/* ---- results ---- */
+
+/* reason says why nothing was undone, or is "". The log gets it even without the hosts' output. */
+static void end_failed(struct work *work, const char *reason)
+{
+    struct rollout_record *record = &work->record;
+    char *cause = record->results[0].cause;
+    folder_add_result(work, ROLLOUT_FAILED, 0);
+    if (reason[0]) {
+        size_t size = strnlen(cause, ROLLOUT_TEXT_SIZE - 1 - strlen(reason));
+        (void)snprintf(cause + size, ROLLOUT_TEXT_SIZE - size, "%s", reason);
+        buf_append(&work->folder->announcement, bytes_of_text(reason));
+    }
+    folder_enter_idle(work);
+    folder_write_record(work);
+}
+
+static void confirm_undo(struct work *work, kv_rev undo)
+{
+    folder_add_result(work, ROLLOUT_UNDONE, undo);
+    folder_confirm(work, undo, false);
+}
+
+/* What the rollback has left may be the cause of the failure, so it needs an attempt too (F5). */
+static void end_rolled_back(struct work *work)
+{
+    const struct kv_item *changed = work->stored->changed;
+    kv_rev undo = work->edits.last_rollback;
+    bool is_last = !changed || changed->mod_revision == undo;
+    const struct extent *rest =
+        folder_compare_later(work, undo, is_last ? work->stored->revision : undo);
+    if (!rest)
+        return;
+    if (!extent_has_transients(rest)) {
+        confirm_undo(work, undo);
+        return;
+    }
+    folder_add_result(work, ROLLOUT_UNDONE, undo);
+    folder_enter_idle(work);
+    work->record.reverted = undo;
+    folder_write_record(work);
+}
+
+static void end_unchanged(struct work *work)
+{
+    const struct extent *change = folder_compare_target(work);
+    if (change && extent_has_transients(change))
+        end_failed(work, "; keys with a lease and swap files are not undone");
+    else if (change)
+        confirm_undo(work, work->record.target);
+}
+
+/* ---- turns ---- */
+
+static void try_restore(struct work *work)
+{
+    struct rollout_folder *folder = work->folder;
+    struct rollout_record *record = &work->record;
+    if (folder->lacks_space && record->progress.wait != ROLLOUT_WAIT_SPACE) {
+        folder->lacks_space = false; /* this write may fail too, and must not replace the undo */
+        record->progress.wait = ROLLOUT_WAIT_SPACE;
+        folder_write_record(work);
+    } else if (work->are_edits_recorded && !record->is_aborted) {
+        const struct extent *later =
+            folder_compare_later(work, record->target, work->stored->revision);
+        if (later)
+            restore(work, folder->later.to, buf_bytes(&later->swap_files));
+    } else if (work->are_pins_known || !folder_is_compacted(work, record->base)) {
+        restore(work, work->stored->revision, BYTES_EMPTY);
+    }
+}
+
+static bool has_other_jobs(const struct work *work)
+{
+    kv_rev other = work->edits.last_of_others;
+    return other > work->record.base && other > work->record.reverted &&
+           !MUTANT(ROLLOUT_UNDOES_OTHER_JOBS);
+}
+
+static bool may_job_continue(const struct work *work)
+{
+    const struct rollout_edits *edits = &work->edits;
+    return edits->last > work->record.base && edits->last != edits->last_command &&
+           folder_age_ms(work, &work->folder->last_edit) <= JOB_PAUSE_NS / NS_PER_MS &&
+           !MUTANT(ROLLOUT_UNDOES_RUNNING_JOB);
+}
+
+static void undo_job(struct work *work)
+{
+    struct rollout_record *record = &work->record;
+    enum undo undo = work->folder->undo;
+    bool has_later_edits = work->edits.last > record->target && !MUTANT(ROLLOUT_UNDOES_EDITS);
+    if (work->edits.last_rollback > record->target) {
+        end_rolled_back(work);
+    } else if (has_later_edits || undo == UNDO_IMPOSSIBLE) {
+        end_failed(work, work->folder->undo_error);
+    } else if (undo == UNDO_RESTORED) {
+        end_unchanged(work);
+    } else if (!record->is_aborted && has_other_jobs(work)) {
+        end_failed(work, "; several jobs have made the changes");
+    } else if (record->is_aborted || !may_job_continue(work)) {
+        try_restore(work);
+    } else if (record->progress.wait != ROLLOUT_WAIT_JOB) {
+        record->progress.wait = ROLLOUT_WAIT_JOB;
+        folder_write_record(work);
+    }
+}
+
+/* Without recorded edits, any change after the target prevents the undo. */
+static void undo_target(struct work *work)
+{
+    struct rollout_folder *folder = work->folder;
+    const struct kv_item *changed = work->stored->changed;
+    /* At a full quota, the note of the restore may be compacted before it can be read. */
+    if (changed && folder->undo == UNDO_RESTORED && changed->create_revision == folder->restored)
+        folder->undo = UNDO_MARKED;
+    if (folder->undo == UNDO_OVERTAKEN || folder->undo == UNDO_IMPOSSIBLE) {
+        end_failed(work, work->folder->undo_error);
+    } else if (changed && folder->undo != UNDO_MARKED &&
+               (folder->undo != UNDO_OPEN || !MUTANT(ROLLOUT_UNDOES_EDITS))) {
+        identify_change(work);
+    } else if (folder->undo != UNDO_OPEN) {
+        confirm_undo(work, changed ? changed->create_revision : work->record.target);
+    } else {
+        try_restore(work);
+    }
+}
+
+void folder_work_undoing(struct work *work)
+{
+    if (work->are_edits_recorded)
+        undo_job(work);
+    else
+        undo_target(work);
+}
