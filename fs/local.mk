@@ -14,6 +14,7 @@ libfs_a_SOURCES += \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
 	fs/tree/mount_lease.c fs/tree/mount_lease.h \
 	fs/tree/descriptors.c fs/tree/descriptors.h fs/tree/killed.c fs/tree/killed.h \
+	fs/tree/unfinished.c fs/tree/unfinished.h \
 	fs/tree/walks.c fs/tree/walks.h fs/tree/barrier.c fs/tree/barrier.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
@@ -44,6 +45,7 @@ libfs_a_SOURCES += \
 	fs/open/coherence.c fs/open/coherence.h fs/open/inode.c fs/open/inode.h \
 	fs/open/order.c fs/open/order.h fs/open/refusal.c fs/open/refusal.h \
 	fs/open/orphans.c fs/open/orphans.h fs/open/user_search.c fs/open/user_search.h \
+	fs/open/mark.c fs/open/mark.h \
 	fs/open/moves.c fs/open/moves.h \
 	fs/open/callers.c fs/open/callers.h fs/open/holders.c fs/open/holders.h fs/open/users.c fs/open/users.h \
 	fs/open/catch_up.h fs/open/rewrite.c fs/open/rewrite.h fs/open/shown.c fs/open/shown.h \

@@ -30,6 +30,7 @@ enum item_field {
     ITEM_PINNED,
     ITEM_SCRUBBED,
     ITEM_TEST,
+    ITEM_COMPLETE,
     ITEM_FIELD_END
 };
 
@@ -122,6 +123,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_LEVEL] = item->source.level,
                                               [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
                                               [ITEM_JUMP] = item->is_jump,
+                                              [ITEM_COMPLETE] = item->is_complete,
                                               [ITEM_PINNED] = item->source.is_pinned,
                                               [ITEM_SCRUBBED] = (uint64_t)item->source.scrubbed,
                                               [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
@@ -214,6 +216,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_LEVEL:
         ret->source.level = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case ITEM_COMPLETE:
+        ret->is_complete = wire_bool(cursor, field);
         break;
     case ITEM_JUMP:
         ret->is_jump = wire_bool(cursor, field);

@@ -48,6 +48,10 @@ UNIT += tests/unit/proto/test_kv_pb
 tests_unit_proto_test_kv_pb_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)
 tests_unit_proto_test_kv_pb_LDADD = libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS)
 
+UNIT += tests/unit/proto/test_gaps
+tests_unit_proto_test_gaps_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_proto_test_gaps_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
+
 UNIT += tests/unit/proto/test_meta
 tests_unit_proto_test_meta_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)
 tests_unit_proto_test_meta_LDADD = libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS)

@@ -95,6 +95,9 @@ static void print_steps(const struct import_summary *summary, const char *folder
         printf("  set the passwords, which etcd does not give out: "
                "concordfs user --data%s passwd USER\n",
                data);
+    printf("  keep programs on mounts from adding or removing the clients' keys: "
+           "concordfs put --data%s " KV_CONFIG_PREFIX "client_folders /PREFIX/\n",
+           data);
     printf("  add members: concordfs member invite --data%s\n"
            "  point the clients to the new cluster, and stop etcd\n",
            data);

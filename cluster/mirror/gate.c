@@ -526,6 +526,8 @@ struct gate *gate_new(const struct gate_options *options)
     gate->files.revision = 1;
     gate->files.sum = options->unapplied;
     gate->feeder = (struct mirror_feeder){on_failed, on_barrier_wanted, on_drained};
+    gate->received->options.avoids_gaps = gate->shown->options.avoids_gaps; /* before any check */
+    gate->shown->options.avoids_gaps = false;
     gate->shown->keeps_piece_ids = true;
     if (gate->shown->current)
         copy_keep_piece_ids(gate->shown->current);

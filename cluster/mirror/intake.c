@@ -7,8 +7,11 @@
 #include "mvcc/mirror/differences.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/gaps.h"
+#include "proto/level.h"
 
 #define QUEUE_BYTES_MAX ((size_t)MIB)
+#define GAP_BYTES_MAX ((size_t)32 * MIB) /* of the queue, while it waits for the end of a gap */
 #define SCRUB_RETRY_NS (120 * NS_PER_S)
 #define SPACE_MARGIN ((uint64_t)3 * MIB) /* for the buffers that LevelDB writes twice */
 
@@ -43,6 +46,8 @@ void intake_release(struct intake *intake)
     while (!list_is_empty(&intake->messages))
         drop_message(intake);
     buf_release(&intake->prefix);
+    gaps_free(intake->gaps);
+    intake->gaps = NULL;
 }
 
 static void end_stream(struct mirror *mirror)
@@ -140,6 +145,41 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
     if (!code && stored.is_guarded != label.source.is_guarded)
         serving_tell_reset(mirror);
     return code;
+}
+
+/* ---- gaps ---- */
+
+static enum gaps_file look_at_copy(void *context, struct bytes key)
+{
+    const struct mirror *mirror = context;
+    struct kv_request request = {.kind = KV_RANGE, .range = {.key = key, .sizes_only = true}};
+    const struct kv_range_result *found = &request.result.range;
+    enum gaps_file file = GAPS_NONEMPTY; /* if it is unknown */
+    if (mirror->current && store_read(copy_store(mirror->current), &request, 0) == ERR_OK)
+        file = !found->count ? GAPS_ABSENT : found->items[0].size ? GAPS_NONEMPTY : GAPS_EMPTY;
+    kv_request_release(&request);
+    return file;
+}
+
+/* A source without marks of unfinished files does not show where a gap ends. */
+static void find_gaps(struct mirror *mirror, struct bytes message)
+{
+    struct intake *intake = &mirror->intake;
+    int64_t now_ms = mirror_now(mirror) / NS_PER_MS;
+    struct feed_item item;
+    for (struct cursor items = cursor_of(message); feed_item_next(&items, &item);) {
+        if (intake->gaps)
+            gaps_take(intake->gaps, &item, now_ms);
+        else if (item.kind == FEED_SOURCE && item.source.level >= LEVEL_SAFEGUARDS)
+            intake->gaps = gaps_new(look_at_copy, mirror);
+    }
+}
+
+static struct gaps_bounds get_bounds(const struct mirror *mirror)
+{
+    if (!mirror->intake.gaps)
+        return (struct gaps_bounds){.limit = GAPS_NO_LIMIT, .due_ms = INT64_MAX};
+    return gaps_get_bounds(mirror->intake.gaps, mirror_now(mirror) / NS_PER_MS);
 }
 
 /* ---- items ---- */
@@ -294,15 +334,22 @@ static enum err_code take(struct mirror *mirror, const struct feed_item *item, s
     return code;
 }
 
-void intake_turn(struct mirror *mirror)
+/* A revision that spans messages may have begun before its gap was known. */
+static bool is_held_back(const struct mirror *mirror, const struct feed_item *item, kv_rev limit)
+{
+    bool is_end = item->kind == FEED_END && !mirror->seed;
+    bool is_in_gap = (is_end || item->kind == FEED_BEGIN) && mirror->intake.begun > limit;
+    return is_in_gap || (is_end && mirror->is_held);
+}
+
+/* Applies the first message, but no revision above limit. Returns true if the next may follow. */
+static bool take_message(struct mirror *mirror, kv_rev limit)
 {
     struct intake *intake = &mirror->intake;
     uint64_t number = intake->number;
     struct err err = {0};
     struct feed_item item;
     enum err_code code = ERR_OK;
-    if (list_is_empty(&intake->messages))
-        return;
     const struct message *message = first_message(intake);
     struct cursor items =
         cursor_of(bytes_skip(bytes_of(message->bytes, message->size), intake->offset));
@@ -311,29 +358,53 @@ void intake_turn(struct mirror *mirror)
         struct cursor before = items;
         if (!feed_item_next(&items, &item))
             break;
-        must_wait = mirror->is_held && item.kind == FEED_END && !mirror->seed;
+        if (item.kind == FEED_BEGIN)
+            intake->begun = item.point.revision;
+        must_wait = is_held_back(mirror, &item, limit);
         if (must_wait)
             items = before;
         else
             code = take(mirror, &item, &err);
     }
     if (number != intake->number)
-        return;
+        return false;
     if (!code && items.failed)
         code = err_set(&err, ERR_INVALID, "the feed has a malformed message");
     if (code) {
         intake_fail(mirror, &err);
-        return;
+        return false;
     }
     intake->offset = message->size - items.rest.size;
     if (items.rest.size == 0)
         drop_message(intake);
-    if (!list_is_empty(&intake->messages) && !must_wait)
+    return !list_is_empty(&intake->messages) && !must_wait;
+}
+
+/* Returns true if the copy may be in a gap whose end is in the queue. */
+static bool is_crossing_gap(const struct mirror *mirror, const struct gaps_bounds *bounds)
+{
+    return mirror->job_kind == JOB_NONE && mirror->current && !mirror->seed &&
+           copy_label(mirror->current)->point.revision < bounds->last_end;
+}
+
+int64_t intake_turn(struct mirror *mirror)
+{
+    struct intake *intake = &mirror->intake;
+    if (list_is_empty(&intake->messages))
+        return INT64_MAX;
+    if (intake->bytes >= GAP_BYTES_MAX && intake->begun > get_bounds(mirror).limit)
+        gaps_forget(intake->gaps);
+    const struct gaps_bounds bounds = get_bounds(mirror);
+    bool has_more = take_message(mirror, bounds.limit);
+    while (has_more && is_crossing_gap(mirror, &bounds))
+        has_more = take_message(mirror, bounds.limit);
+    if (has_more)
         mirror_wake(mirror);
     if (intake->was_full && mirror_wants_input(mirror)) {
         intake->was_full = false;
         intake->feeder->drained(intake->feeder);
     }
+    return bounds.due_ms == INT64_MAX ? INT64_MAX : bounds.due_ms * NS_PER_MS;
 }
 
 void intake_request_barrier(struct mirror *mirror)
@@ -375,13 +446,16 @@ void mirror_receive(struct mirror *mirror, struct bytes message)
     memcpy(copy->bytes, message.data, message.size);
     list_push_back(&intake->messages, &copy->link);
     intake->bytes += message.size;
+    if (mirror->options.avoids_gaps)
+        find_gaps(mirror, message);
+    intake->awaits_gap = get_bounds(mirror).limit != GAPS_NO_LIMIT;
     intake->was_full |= !mirror_wants_input(mirror);
     mirror_wake(mirror);
 }
 
 bool mirror_wants_input(const struct mirror *mirror)
 {
-    return mirror->intake.bytes < QUEUE_BYTES_MAX;
+    return mirror->intake.bytes < (mirror->intake.awaits_gap ? GAP_BYTES_MAX : QUEUE_BYTES_MAX);
 }
 
 void mirror_disconnect(struct mirror *mirror, const char *why)

@@ -284,9 +284,9 @@ int64_t mirror_turn(struct mirror *mirror)
     if (mirror->job_is_done && !(mirror->is_held && mirror->job_kind == JOB_END_SEED))
         finish_job(mirror);
     if (mirror->job_kind == JOB_NONE)
-        intake_turn(mirror);
+        due_ns = intake_turn(mirror);
     if (may_write(mirror))
-        due_ns = checkpoint(mirror);
+        due_ns = earlier(due_ns, checkpoint(mirror));
     if (may_write(mirror) && !mirror->is_stopping && !copy_is_in_revision(mirror->current))
         due_ns = earlier(due_ns, forget_history(mirror));
     if (may_write(mirror) && !mirror->is_stopping && values_collect_is_due(current_backend(mirror)))

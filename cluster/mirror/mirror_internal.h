@@ -24,7 +24,8 @@ struct intake {
     size_t bytes, offset; /* of all messages; of the next item in the first */
     bool was_full;
     struct gaps *gaps; /* has seen all queued messages; NULL: the stream waits for no gap */
-    kv_rev begun;      /* the last revision whose BEGIN has left the queue */
+    kv_rev begun;      /* the last revision whose BEGIN was first in the queue */
+    bool awaits_gap;   /* one was open when the last message arrived */
     bool needs_seed;   /* the stream does not continue the current copy */
     bool has_source;
     struct feed_source source; /* as it is stored: without its rollout and scrub */
@@ -109,8 +110,9 @@ void mirror_set_problem(struct mirror *mirror, const struct err *why);
 
 /* ---- intake.c ---- */
 
-/* Applies items up to the end of a message, or until a job has started. */
-void intake_turn(struct mirror *mirror);
+/* Applies items up to the end of a message or of a gap, or until a job has started. Returns when it
+ * is due next. */
+int64_t intake_turn(struct mirror *mirror);
 void intake_fail(struct mirror *mirror, const struct err *why);
 /* Requests the barrier barrier_sent + 1, unless one is awaited or there is no stream. */
 void intake_request_barrier(struct mirror *mirror);

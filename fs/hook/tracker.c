@@ -2,11 +2,12 @@
 
 #include "proto/base/hash.h"
 #include "proto/feed.h"
+#include "proto/meta.h"
 
 #define SCAN_PAGE_KEYS 32 /* with values of up to REQUEST_SIZE_MAX */
 
-/* The files, their records, and the records of folders. */
-enum { SPAN_FILES, SPAN_RECORDS, SPAN_FOLDERS, SPAN_COUNT };
+/* The records of files, the files, and the records of folders. A record is read before its file. */
+enum { SPAN_RECORDS, SPAN_FILES, SPAN_FOLDERS, SPAN_COUNT };
 
 struct span {
     struct tracker *tracker;
@@ -27,6 +28,15 @@ struct change {
     uint8_t key[];
 };
 
+/* A file whose record has the mark of an unfinished file. The ledger gets neither of its keys. */
+struct withheld {
+    struct list link;
+    struct buf record_key;
+    uint64_t record_fingerprint;
+    kv_rev value;     /* the revision that the mark counts for */
+    bool may_be_read; /* by a command */
+};
+
 enum stage { STAGE_IDLE, STAGE_BARRIER, STAGE_PROGRESS, STAGE_SCAN, STAGE_READ };
 
 struct tracker {
@@ -34,6 +44,7 @@ struct tracker {
     struct span spans[SPAN_COUNT];
     struct hash_table changes;
     struct list unread, noted; /* the changes of this update, and those of the next */
+    struct list withheld;
     bool needs_scan, is_freed;
 
     enum stage stage;
@@ -44,6 +55,49 @@ struct tracker {
     size_t span;    /* that is scanned */
     struct buf key; /* of the request */
 };
+
+/* ---- unfinished files ---- */
+
+static bool is_record(struct bytes key)
+{
+    return bytes_starts_with(key, BYTES_LITERAL(KV_META_PREFIX));
+}
+
+static struct bytes file_of(struct bytes key)
+{
+    return is_record(key) ? bytes_skip(key, strlen(KV_META_PREFIX)) : key;
+}
+
+static struct withheld *find_withheld(const struct tracker *tracker, struct bytes key)
+{
+    LIST_FOR_EACH(link, &tracker->withheld) {
+        struct withheld *file = container_of(link, struct withheld, link);
+        if (bytes_equal(file_of(buf_bytes(&file->record_key)), file_of(key)))
+            return file;
+    }
+    return NULL;
+}
+
+static struct withheld *add_withheld(struct tracker *tracker, struct bytes record_key)
+{
+    struct withheld *file = mem_xzalloc(sizeof *file);
+    buf_assign(&file->record_key, record_key);
+    list_push_back(&tracker->withheld, &file->link);
+    return file;
+}
+
+static void drop_withheld(struct withheld *file)
+{
+    list_remove(&file->link);
+    buf_release(&file->record_key);
+    free(file);
+}
+
+static void drop_all_withheld(struct tracker *tracker)
+{
+    LIST_FOR_EACH_SAFE(link, &tracker->withheld)
+        drop_withheld(container_of(link, struct withheld, link));
+}
 
 /* ---- changes ---- */
 
@@ -72,27 +126,46 @@ static uint64_t fingerprint_of_event(const struct kv_event *event)
                                                : fingerprint_of(&event->item);
 }
 
-static void note_change(struct tracker *tracker, const struct kv_event *event)
+/* Returns the change of key. A new one has revision 0. */
+static struct change *change_of(struct tracker *tracker, struct bytes key)
 {
-    struct bytes key = event->item.key;
-    kv_rev revision = event->item.mod_revision;
-    uint64_t fingerprint = fingerprint_of_event(event);
     uint64_t hash = hash_bytes(0, key);
     HASH_TABLE_FOR_HASH(link, &tracker->changes, hash) {
         struct change *change = container_of(link, struct change, by_key);
-        if (bytes_equal(key_of(change), key)) {
-            change->revision = revision;
-            change->has_varied |= fingerprint != change->fingerprint;
-            return;
-        }
+        if (bytes_equal(key_of(change), key))
+            return change;
     }
     struct change *change = mem_xzalloc(sizeof *change + key.size);
-    change->revision = revision;
-    change->fingerprint = fingerprint;
     change->size = key.size;
     memcpy(change->key, key.data, key.size);
     hash_table_insert(&tracker->changes, &change->by_key, hash);
     list_push_back(&tracker->noted, &change->link);
+    return change;
+}
+
+static void note_change(struct tracker *tracker, const struct kv_event *event)
+{
+    struct change *change = change_of(tracker, event->item.key);
+    uint64_t fingerprint = fingerprint_of_event(event);
+    if (!change->revision)
+        change->fingerprint = fingerprint;
+    change->revision = event->item.mod_revision;
+    change->has_varied |= fingerprint != change->fingerprint;
+}
+
+/* Makes change the last one that this update reads. */
+static void queue_change(struct tracker *tracker, struct change *change)
+{
+    list_remove(&change->link);
+    list_push_back(&tracker->unread, &change->link);
+}
+
+static void queue_noted(struct tracker *tracker)
+{
+    LIST_FOR_EACH_SAFE(link, &tracker->noted)
+        if (is_record(key_of(container_of(link, struct change, link))))
+            queue_change(tracker, container_of(link, struct change, link));
+    list_splice_back(&tracker->unread, &tracker->noted);
 }
 
 /* Forgets the first unread change, unless its key has changed again after revision. */
@@ -100,7 +173,10 @@ static void pass_change(struct tracker *tracker, kv_rev revision)
 {
     struct list *link = list_pop_front(&tracker->unread);
     struct change *change = container_of(link, struct change, link);
-    if (change->may_be_read && change->has_varied && !tracker->is_freed)
+    struct withheld *file = find_withheld(tracker, key_of(change));
+    if (file)
+        file->may_be_read |= change->may_be_read;
+    else if (change->may_be_read && change->has_varied && !tracker->is_freed)
         ledger_force(tracker->options.ledger, key_of(change));
     change->may_be_read = false;
     if (change->revision > revision) {
@@ -122,6 +198,8 @@ void tracker_note_reader(struct tracker *tracker)
 {
     LIST_FOR_EACH(link, &tracker->noted)
         container_of(link, struct change, link)->may_be_read = true;
+    LIST_FOR_EACH(link, &tracker->withheld)
+        container_of(link, struct withheld, link)->may_be_read = true;
 }
 
 bool tracker_has_changes(const struct tracker *tracker)
@@ -139,6 +217,7 @@ static void free_if_idle(struct tracker *tracker)
     if (tracker->is_requesting)
         return;
     pass_changes(tracker, INT64_MAX);
+    drop_all_withheld(tracker);
     hash_table_release(&tracker->changes);
     for (size_t i = 0; i < SPAN_COUNT; i++) {
         buf_release(&tracker->spans[i].key);
@@ -178,6 +257,7 @@ struct tracker *tracker_new(const struct tracker_options *options)
     tracker->needs_scan = true;
     list_init(&tracker->unread);
     list_init(&tracker->noted);
+    list_init(&tracker->withheld);
     span_init(tracker, SPAN_FILES, "");
     span_init(tracker, SPAN_RECORDS, KV_META_PREFIX);
     span_init(tracker, SPAN_FOLDERS, KV_DIR_PREFIX);
@@ -220,6 +300,44 @@ static void record(struct tracker *tracker, const struct kv_item *item)
     ledger_set(tracker->options.ledger, item->key, fingerprint);
 }
 
+static void withhold_record(struct tracker *tracker, struct withheld *file,
+                            const struct kv_item *item)
+{
+    file->value = item ? meta_unfinished_value(item->value, item->mod_revision) : 0;
+    file->record_fingerprint = item ? fingerprint_of(item) : 0;
+    if (tracker->stage == STAGE_READ) /* the file may be finished without a new value */
+        queue_change(tracker, change_of(tracker, file_of(buf_bytes(&file->record_key))));
+}
+
+static void release_file(struct tracker *tracker, struct withheld *file)
+{
+    struct bytes record_key = buf_bytes(&file->record_key);
+    ledger_set(tracker->options.ledger, record_key, file->record_fingerprint);
+    if (file->may_be_read)
+        ledger_force(tracker->options.ledger, file_of(record_key));
+    drop_withheld(file);
+}
+
+/* Enters key in the ledger, unless its file is unfinished. item is NULL if key does not exist. */
+static void take_key(struct tracker *tracker, struct bytes key, const struct kv_item *item)
+{
+    struct withheld *file = find_withheld(tracker, key);
+    if (!file && item && is_record(key) && meta_unfinished_value(item->value, item->mod_revision))
+        file = add_withheld(tracker, key);
+    if (file && is_record(key)) {
+        withhold_record(tracker, file, item);
+        return;
+    }
+    if (file && item && item->mod_revision == file->value)
+        return;
+    if (file)
+        release_file(tracker, file);
+    if (item)
+        record(tracker, item);
+    else
+        ledger_set(tracker->options.ledger, key, 0);
+}
+
 static void read_next(struct tracker *tracker)
 {
     if (list_is_empty(&tracker->unread)) {
@@ -232,10 +350,7 @@ static void read_next(struct tracker *tracker)
 
 static void on_read(struct tracker *tracker, const struct kv_range_result *range)
 {
-    if (range->count)
-        record(tracker, range->items);
-    else
-        ledger_set(tracker->options.ledger, buf_bytes(&tracker->key), 0);
+    take_key(tracker, buf_bytes(&tracker->key), range->count ? range->items : NULL);
     pass_change(tracker, tracker->revision);
     read_next(tracker);
 }
@@ -258,7 +373,7 @@ static void on_scanned(struct tracker *tracker, const struct kv_range_result *ra
 {
     for (size_t i = 0; i < range->count; i++)
         if (feed_covers(tracker->options.prefix, range->items[i].key))
-            record(tracker, &range->items[i]);
+            take_key(tracker, range->items[i].key, &range->items[i]);
     if (!range->more || !range->count) {
         scan_span(tracker, tracker->span + 1);
         return;
@@ -313,11 +428,12 @@ static void on_progress(struct kv_watch *watch, kv_rev revision)
         end_update(tracker, tracker_has_changes(tracker) ? 0 : revision);
     } else if (tracker->needs_scan) {
         tracker->stage = STAGE_SCAN;
+        drop_all_withheld(tracker);
         ledger_begin_scan(tracker->options.ledger);
-        scan_span(tracker, SPAN_FILES);
+        scan_span(tracker, SPAN_RECORDS);
     } else {
         tracker->stage = STAGE_READ;
-        list_splice_back(&tracker->unread, &tracker->noted);
+        queue_noted(tracker);
         read_next(tracker);
     }
 }

@@ -1,6 +1,6 @@
 /* Keeps a ledger equal to the kv. Watches note which keys have changed, and an update reads those
  * at one revision. At first, and whenever the watches have missed something, an update reads all
- * keys.
+ * keys. An unfinished file (proto/meta.h) is left out until it is finished.
  *
  * Loop thread only.
  */

@@ -4,6 +4,7 @@
 #include "fs/tree/cache.h"
 #include "fs/tree/lookup_cache.h"
 #include "fs/tree/task.h"
+#include "fs/tree/unfinished.h"
 
 static void forget_name(struct fs *fs, const struct node *node)
 {
@@ -156,6 +157,7 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
         return;
     }
     cache_on_change(fs);
+    unfinished_on_changed(fs, changed);
     if (changed->own) {
         fs->own_revision = changed->revision;
         return;
@@ -270,6 +272,7 @@ static void on_reset(struct kv_observer *observer)
     lookup_cache_clear(fs);
     cache_on_change(fs);
     fs->lock_changed(fs, BYTES_EMPTY);
+    unfinished_rescan(fs);
     notify_everything(fs);
 }
 
@@ -285,6 +288,7 @@ void invalidate_start(struct fs *fs)
     fs->observer = (struct kv_observer){
         .changed = on_changed, .moved = on_moved, .reset = on_reset, .settle = on_settle};
     kv_observe(fs->kv, &fs->observer);
+    unfinished_rescan(fs);
     kv_status_get(fs->kv, &fs->status);
     fs->layout.is_guarded = fs->status.is_guarded;
 }

@@ -93,7 +93,7 @@ static bool merge(struct item *earlier, const struct item *item)
     if (change->is_directory != item->change.is_directory &&
         (item->change.node || !(change->changes & KV_CHANGED_NAME)))
         return false;
-    change->changes |= item->change.changes;
+    change->changes = (change->changes & ~(unsigned)KV_CHANGED_UNFINISHED) | item->change.changes;
     if (!change->node) {
         change->node = item->change.node;
         change->ino = item->change.ino;

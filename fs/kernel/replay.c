@@ -168,9 +168,11 @@ static int touch_time(int node, const struct stat *attr)
 /* Anything but files and directories is left alone: what a link leads to is not meant. */
 static int replay_touch(int node, const struct stat *attr, unsigned changes)
 {
+    if (S_ISREG(attr->st_mode) && (changes & KV_CHANGED_UNFINISHED))       /* no close_write */
+        return changes & KV_CHANGED_VALUE ? set_time(node, attr) : set_mode(node, attr->st_mode);
     if (S_ISREG(attr->st_mode) && (changes & KV_CHANGED_VALUE))
         return write_nothing(node, attr);
-    if (S_ISREG(attr->st_mode) && (changes & KV_CHANGED_TIME))
+    if (S_ISREG(attr->st_mode) && (changes & (KV_CHANGED_TIME | KV_CHANGED_FINISHED)))
         return touch_time(node, attr);
     if (S_ISREG(attr->st_mode) || (S_ISDIR(attr->st_mode) && (changes & KV_CHANGED_META)))
         return set_mode(node, attr->st_mode);
@@ -208,7 +210,7 @@ static int replay_make_program(struct replay *replay, const struct beneath *at,
 static int replay_make_file(struct replay *replay, const struct beneath *at, const struct stat *attr,
                             const struct replay_change *change)
 {
-    if (attr->st_mode & 0111)
+    if (attr->st_mode & 0111 || change->changes & KV_CHANGED_UNFINISHED)
         return replay_make_program(replay, at, attr, change);
     int flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC;
     int fd = openat(at->directory, at->name, flags, attr->st_mode & 07777), error = error_of(fd);

@@ -9,6 +9,7 @@
 #include "proto/xattr.h"
 
 #define OPEN_TO_EXECUTE 040 /* the kernel's __FMODE_EXEC among the flags of an OPEN */
+#define REFUSAL_LOG_PAUSE_MS 10000
 
 struct caller caller_of(const struct fs_op *op)
 {
@@ -61,6 +62,32 @@ bool permits_names(struct fs_op *op, struct node *directory, const struct stat *
         return refuse(op, directory, EPERM);
     return permits(op, tree_directory(directory), attr,
                    blob_bytes(tree_directory(directory)->told.acl), W_OK | X_OK);
+}
+
+static void log_refusal(struct fs *fs, struct bytes key)
+{
+    if (fs_now_ms() < fs->next_refusal_log_ms)
+        return;
+    fs->next_refusal_log_ms = fs_now_ms() + REFUSAL_LOG_PAUSE_MS;
+    fs_say(
+        fs, LOG_LEVEL_NOTICE,
+        "the setting client_folders forbids creating, removing or renaming \"%.*s\": write to an "
+        "existing file, or use \"concordfs put\", \"concordfs del\" or \"concordfs restore\"",
+        (int)key.size, (const char *)key.data);
+}
+
+bool permits_key(struct fs_op *op, struct bytes key)
+{
+    struct fs *fs = op->task.fs;
+    fs->status_ms = 0; /* the setting may have been stored a moment ago */
+    struct bytes setting = bytes_of_text(fs_status(fs)->client_folders);
+    bool is_protected = op->request.kind == KERNEL_RENAME ? client_folders_overlap(setting, key)
+                                                          : client_folders_contain(setting, key);
+    if (!is_protected)
+        return true;
+    log_refusal(fs, key);
+    op_answer_errno(op, EACCES);
+    return false;
 }
 
 int permits_change(const struct fs_op *op, const struct stat *now, struct access_change *ret)

@@ -30,6 +30,9 @@ bool permits_open(struct fs_op *op, const struct node *node, const struct fs_fil
 /* Whether the caller may change the names in directory, by what its node was told last (compare
  * that: tree_parent_permits), and remove the file removed there; NULL: none is. */
 bool permits_names(struct fs_op *op, struct node *directory, const struct stat *removed);
+/* Whether the setting client_folders allows op to create, remove, link or rename key. If not, the
+ * error is EACCES at once, also for root. */
+bool permits_key(struct fs_op *op, struct bytes key);
 
 /* Whether the caller may make the change of SETATTR to a file that has the attributes now: 0 or an
  * errno. ret is what is to be changed. Never ESTALE: what came by a descriptor would not be

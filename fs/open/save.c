@@ -4,6 +4,7 @@
 
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
+#include "fs/open/mark.h"
 #include "fs/open/permits.h"
 #include "fs/open/save_times.h"
 #include "fs/open/states.h"
@@ -23,6 +24,11 @@ static struct image *image_of(struct fs_task *task)
 {
     struct save *save = container_of(task, struct save, task);
     return container_of(save, struct image, save);
+}
+
+static bool needs_save(const struct image *image)
+{
+    return !image->removed && (image_is_dirty(image) || mark_needs_save(image));
 }
 
 /* ---- the moves ---- */
@@ -104,6 +110,7 @@ static void save_freeze(struct image *image)
 {
     staging_freeze(&image->staging);
     image->save.task.author = image->author;
+    image->save.finishes = image->should_finish;
     image->act = IMAGE_ACT_NONE;
 }
 
@@ -256,7 +263,8 @@ static void save_on_saved(struct image *image, bool has_correction)
     save_displace_output(image);
     image_on_settled(image);
     staging_saved(&image->staging, &save->content);
-    if (!(was_open || has_correction) || !staging_is_live(&image->staging)) {
+    mark_on_saved(image);
+    if (!(was_open || has_correction) || !(staging_is_live(&image->staging) || mark_needs_save(image))) {
         save_end(image, ERR_OK);
         return;
     }
@@ -703,8 +711,9 @@ static void save_fail(struct image *image, enum err_code code)
 static bool save_goes_on(struct image *image, enum err_code code)
 {
     bool wanted = !list_is_empty(&image->save.queued) ||
-                  ((image->closed || (image_is_apart(image) && !users_of_image(image))) && code == ERR_OK);
-    if (!wanted || image->removed || !image_is_dirty(image))
+                  ((image->closed || mark_needs_save(image) || (image_is_apart(image) && !users_of_image(image))) &&
+                   code == ERR_OK);
+    if (!wanted || !needs_save(image))
         return false;
     list_splice_back(&image->save.waiting, &image->save.queued);
     save_start(image, SAVE_ALL);
@@ -798,7 +807,7 @@ static void save_for(struct image *image, struct fs_op *op, struct list *where)
         op_park(op, where, save_cancel);
     if (save_is_running(&image->save))
         turns_hurry(image);
-    else if (!image->removed && image_is_dirty(image))
+    else if (needs_save(image))
         save_start(image, SAVE_ALL);
     image_unref(image);
 }
@@ -809,13 +818,15 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
     if (op) {
         op->step = step;
         image_confirm(image);
+        mark_request_removal(image);
     }
     if (save_is_running(save)) {
         bool started = save->state != SAVE_QUEUED;
         bool joins = save->scope == SAVE_NAME ? !staging_is_dirty(&image->staging)
                                         : !started || !staging_is_live(&image->staging);
-        save_for(image, op, joins ? &save->waiting : &save->queued);
-    } else if (!image->removed && image_is_dirty(image)) {
+        bool leaves_mark = mark_needs_save(image) && (save->scope == SAVE_NAME || (started && !save->finishes));
+        save_for(image, op, joins && !leaves_mark ? &save->waiting : &save->queued);
+    } else if (needs_save(image)) {
         save_for(image, op, &save->waiting);
     } else if (op) {
         step(op, idle_outcome(image));
@@ -834,7 +845,8 @@ void image_save_name(struct image *image, struct fs_op *op, op_step step)
 
 void image_save_released(struct image *image)
 {
-    bool wanted = !image->removed && image_is_dirty(image) && !image->refused;
+    mark_on_closed(image);
+    bool wanted = needs_save(image) && !image->refused;
     if (wanted || save_is_running(&image->save))
         save_announce(image);
     if (wanted && !save_is_running(&image->save))
@@ -845,6 +857,7 @@ void image_close(struct image *image)
 {
     bool is_lost = !save_is_running(&image->save) && image_is_dirty(image) && (image->removed || image->refused);
     image->closed = true;
+    mark_on_closed(image);
     if (image_is_new(image))
         image_enter(image, IMAGE_SHARED);
     fs_timer_cancel(&image->timer);

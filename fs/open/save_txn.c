@@ -1,6 +1,8 @@
 /* The transaction of a save: its compares, its content and its metadata record. See save.h. */
 #include "fs/open/handles.h"
+#include "fs/open/mark.h"
 #include "fs/open/save_times.h"
+#include "fs/tree/unfinished.h"
 
 /* Returns the generation that the new version shares with the newest one; 0: it begins its own. */
 static kv_rev inherited_generation(struct image *image)
@@ -25,7 +27,8 @@ static void save_make_meta(struct image *image)
     struct meta *meta = &save->meta;
     bool creates = save->basis == SAVE_ON_NOTHING;
     kv_rev generation = inherited_generation(image);
-    save->puts_meta = creates || generation || !staged_attributes_are_empty(&staged);
+    save->puts_meta = creates || generation || unfinished_is_marked(newest) ||
+                      !staged_attributes_are_empty(&staged);
     if (creates || newest->meta_mod_revision)
         *meta = newest->meta;
     else
@@ -35,6 +38,7 @@ static void save_make_meta(struct image *image)
         meta_forget_value(meta);
     if (generation)
         meta->generation = generation;
+    meta->is_unfinished = mark_stays(image);
     if (!meta->has_owner) {
         meta->uid = newest->attr.st_uid;
         meta->gid = newest->attr.st_gid;

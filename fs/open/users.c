@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fs/open/mark.h"
 #include "fs/open/states.h"
 #include "fs/open/user_search.h"
 #include "proto/base/check.h"
@@ -362,7 +363,7 @@ static enum users_verdict conclude(const struct image *image, enum users_verdict
 {
     if ((verdict == USERS_SAVE || ends_lock) && image->is_interrupted && image_is_unfinished(image))
         return USERS_DISCARD;
-    return image_is_dirty(image) ? verdict : USERS_WAIT;
+    return image_is_dirty(image) || mark_awaits_close(image) ? verdict : USERS_WAIT;
 }
 
 enum users_verdict users_on_flush(struct handle *handle, struct fs_op *op, bool ends_lock)

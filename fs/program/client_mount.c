@@ -540,6 +540,7 @@ static enum err_code open_mirror(struct client_mount *self, struct err *err)
                                                 .worker = event_loop_worker(self->mount.events),
                                                 .clock = clock_system(),
                                                 .is_strict = fs->reads == FS_READS_STRICT,
+                                                .avoids_gaps = fs->reads != FS_READS_STRICT,
                                                 .timeo_ms = fs->timeo_ms,
                                                 .wake = wake,
                                                 .say = mount_say,

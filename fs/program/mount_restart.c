@@ -14,6 +14,7 @@
 #include "fs/open/rewrite.h"
 #include "fs/program/mount_note.h"
 #include "fs/restart/restart.h"
+#include "fs/tree/unfinished.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
@@ -258,6 +259,7 @@ void mount_write_status_for(const struct mount *mount, uid_t uid, const struct s
     if (warning)
         status_write_text(to, "callers", warning);
     rewrites_write_status(mount->fs, uid, to);
+    unfinished_write_status(mount->fs, uid, to);
 }
 
 /* Only root and the daemon's user can use the socket. */

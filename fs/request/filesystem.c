@@ -19,6 +19,7 @@
 #include "fs/tree/cache.h"
 #include "fs/tree/lookup_cache.h"
 #include "fs/tree/process.h"
+#include "fs/tree/unfinished.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -73,6 +74,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
         .start = fs->status.clock,
         .has_names = fs->capabilities & KV_CAN_NAMES,
     };
+    unfinished_open(fs);
     if ((code = handles_open(fs, err)) != ERR_OK || (code = locks_open(fs, err)) != ERR_OK) {
         fs_close(fs);
         return code;
@@ -157,6 +159,7 @@ void fs_abandon(struct fs *fs)
         return;
     fs->stopping = true;
     invalidate_stop(fs);
+    unfinished_stop(fs);
     streams_stop(fs);
     handles_stop(fs);
     locks_stop(fs);
@@ -175,7 +178,7 @@ void fs_detach(struct fs *fs)
 bool fs_is_idle(const struct fs *fs)
 {
     return list_is_empty(&fs->ops) && handles_are_idle(fs) && locks_are_idle(fs) &&
-           streams_are_idle(fs);
+           streams_are_idle(fs) && unfinished_is_idle(fs);
 }
 
 void fs_close(struct fs *fs)
@@ -193,6 +196,7 @@ void fs_close(struct fs *fs)
     if (fs->handles)
         handles_close(fs);
     invalidate_release(fs);
+    unfinished_close(fs);
     dirs_close(fs);
     dir_cache_release(fs);
     lookup_cache_clear(fs);

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "fs/open/handle.h"
+#include "fs/open/mark.h"
 #include "fs/open/permits.h"
 #include "fs/request/requests.h"
 #include "fs/tree/tree.h"
@@ -55,10 +56,11 @@ static void make_again(struct fs_op *op, enum err_code code)
         return;
     }
     /* The key each time: another host may have renamed the folder since the last one. */
-    if (!op_name_key(op, &make->key) || !permits_names(op, op->node, NULL))
+    if (!op_name_key(op, &make->key) || !permits_key(op, make->key) || !permits_names(op, op->node, NULL))
         return;
     tree_new_meta(op, op->node, make->type, make->mode, &make->meta);
     make->meta.rdev = make->rdev;
+    make->meta.is_unfinished = op->request.kind == KERNEL_CREATE && mark_applies(op->task.fs, op->request.flags);
     struct tree tree;
     tree_init(&tree, &op->task);
     if (!op_fence(op, &tree, op->node, op->how, op->raw))

@@ -679,7 +679,7 @@ static void rmdir_on_looked_up(struct fs_op *op, enum err_code code)
         op_answer_errno(op, ENOTEMPTY);
     } else if (rmdir_has_pending(op)) {
         op_answer_errno(op, ENOTEMPTY);
-    } else if (op_name_key(op, &key) && permits_names(op, op->node, &op->task.file.attr)) {
+    } else if (op_name_key(op, &key) && permits_key(op, key) && permits_names(op, op->node, &op->task.file.attr)) {
         struct tree tree;
         tree_init(&tree, &op->task);
         if (!op_fence(op, &tree, op->node, op->how, op->raw))

@@ -60,7 +60,7 @@ static void unlink_on_looked_up(struct fs_op *op, enum err_code code)
             op_answer_code(op, code, true);
         return;
     }
-    if (!op_name_key(op, &key) || !permits_names(op, op->node, &op->task.file.attr))
+    if (!op_name_key(op, &key) || !permits_key(op, key) || !permits_names(op, op->node, &op->task.file.attr))
         return;
     struct tree tree;
     tree_init(&tree, &op->task);
@@ -206,7 +206,8 @@ static void link_on_source(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, true);
         return;
     }
-    if (!op_new_name_key(op, &to) || !permits_names(op, op->new_parent, NULL))
+    if (!op_new_name_key(op, &to) || !permits_key(op, from) || !permits_key(op, to) ||
+        !permits_names(op, op->new_parent, NULL))
         return;
     tree_init(&tree, &op->task);
     if (!op_fence(op, &tree, op->new_parent, op->new_how, op->new_raw))

@@ -6,6 +6,7 @@
 #include "fs/open/coherence.h"
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
+#include "fs/open/mark.h"
 #include "fs/open/permits.h"
 #include "fs/open/readers.h"
 #include "fs/open/rewrite.h"
@@ -390,6 +391,7 @@ void op_created(struct fs_op *op, struct node *node, struct bytes key)
     struct handle *handle = open_found(op, node, key);
     if (handle) {
         image_enter(handle->image, IMAGE_PROVISIONAL);
+        handle->image->author = op->task.author; /* of a close that only removes the mark */
         handle_enter(handle, HANDLE_CREATOR);
         users_begin(handle);
     }
@@ -415,6 +417,7 @@ static void pending_file(struct fs_op *op, struct bytes key)
     struct meta meta;
     tree_new_meta(op, op->node, META_FILE, op->request.mode, &meta);
     meta.file_id = draw_file_id(op->task.fs->handles);
+    meta.is_unfinished = mark_applies(op->task.fs, op->request.flags);
     tree_made(&op->task, key, &item, &meta, &op->task.file);
     op->task.file.create_revision = op->task.file.mod_revision = op->task.file.meta_mod_revision =
         op->task.file.origin = op->task.file.generation = 0;
@@ -434,7 +437,8 @@ static void create_pending(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
     struct bytes key;
-    if (!op_name_key(op, &key) || !op_fence(op, NULL, op->node, op->how, op->raw))
+    if (!op_name_key(op, &key) || !permits_key(op, key) ||
+        !op_fence(op, NULL, op->node, op->how, op->raw))
         return;
     fs_measure_disk(fs);
     if (!fs_has_room(fs, key, 0, true)) {

@@ -209,7 +209,8 @@ static void rename_commit(struct fs_op *op)
     struct rename *rename = op->keep.rename;
     bool is_directory = S_ISDIR(rename->source.attr.st_mode);
     /* The keys each time: another host may have renamed the folders since the last one. */
-    if (!op_name_key(op, &rename->from) || !op_new_name_key(op, &rename->to) || !rename_is_permitted(op))
+    if (!op_name_key(op, &rename->from) || !op_new_name_key(op, &rename->to) || !permits_key(op, rename->from) ||
+        !permits_key(op, rename->to) || !rename_is_permitted(op))
         return;
     bool is_same_file = rename->source.meta.links > 1 && rename->has_target &&
                         rename->target.attr.st_ino == rename->source.attr.st_ino;

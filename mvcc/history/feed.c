@@ -33,6 +33,7 @@ struct reading {
     struct arena scratch;        /* of one key */
     struct note_rename *renames; /* of the cursor's revision, with both ends in the prefix */
     size_t rename_count;
+    bool is_complete;  /* of that revision, as in feed_item */
     struct buf parent; /* of the last change of a jump, with its '/' */
 };
 
@@ -250,7 +251,7 @@ static enum err_code emit_folders(struct reading *reading, struct bytes stored)
 
 /* ---- revisions ---- */
 
-static enum err_code read_renames(struct reading *reading)
+static enum err_code read_note(struct reading *reading)
 {
     struct note note = {0};
     struct history_point point = {.revision = reading->cursor.point.revision};
@@ -258,6 +259,7 @@ static enum err_code read_renames(struct reading *reading)
         reading->cursor.is_jump ? ERR_OK : history_read_note(reading->source, &point);
     if (code || !note_decode(point.note, reading->source->arena, &note))
         note.rename_count = 0;
+    reading->is_complete = note.action != 0;
     reading->renames = note.renames;
     reading->rename_count = 0;
     for (size_t i = 0; i < note.rename_count; i++) {
@@ -302,9 +304,12 @@ static enum err_code begin_revision(struct reading *reading, const struct change
                                            .point = point,
                                            .since = row->revision.main - 1,
                                            .is_jump = is_jump};
-    emit(reading, &(struct feed_item){.kind = FEED_BEGIN, .point = point, .is_jump = is_jump});
     if (!code)
-        code = read_renames(reading);
+        code = read_note(reading);
+    emit(reading, &(struct feed_item){.kind = FEED_BEGIN,
+                                      .point = point,
+                                      .is_jump = is_jump,
+                                      .is_complete = reading->is_complete});
     for (size_t i = 0; i < reading->rename_count; i++) {
         const struct note_rename *rename = &reading->renames[i];
         if (!rename->is_link)
@@ -366,7 +371,7 @@ static enum err_code read_changes(struct reading *reading)
     bool is_changing = cursor->phase == FEED_CHANGING;
     struct feed_point seen = cursor->point;
     kv_rev limit = find_limit(reading);
-    enum err_code code = is_changing ? read_renames(reading) : ERR_OK;
+    enum err_code code = is_changing ? read_note(reading) : ERR_OK;
     change_cursor_init(
         &changes, reading->view,
         (struct revision){is_changing ? cursor->at : cursor->point.revision + 1, cursor->index});

@@ -9,7 +9,8 @@
 #include "proto/level.h"
 
 /* A program without generations ignores them, and drops them from the records that it changes.
- * LEVEL_SAFEGUARDS adds no stored format. */
+ * The same holds for the mark of unfinished files. It also ignores the system keys and settings of
+ * LEVEL_SAFEGUARDS. */
 static unsigned level_to_read(unsigned level)
 {
     return level == LEVEL_GENERATIONS || level == LEVEL_SAFEGUARDS ? LEVEL_MOUNTS : level;

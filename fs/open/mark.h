@@ -1,0 +1,33 @@
+/* The mark of an unfinished file (meta.is_unfinished), from LEVEL_SAFEGUARDS on.
+ *
+ * Other hosts see a new file before it is complete: O_EXCL commits the name, and each pause of the
+ * writer publishes. These saves mark the file, unless it was opened for appending. It is readable,
+ * but causes no close_write, --on-change or rollout.
+ *
+ * Every other save removes the mark for good. The last close does so together with the remaining
+ * content, and needs a revision of its own only if nothing else is left to save.
+ *
+ * Loop thread only.
+ */
+#ifndef FS_OPEN_MARK_H
+#define FS_OPEN_MARK_H
+
+#include "fs/open/image.h"
+
+/* Returns true if a file that is created with these flags of open(2) begins unfinished. */
+bool mark_applies(struct fs *fs, int flags);
+/* Returns true if the last close of image has a mark to remove. After a refused save it stays. */
+bool mark_awaits_close(const struct image *image);
+
+/* Makes the next save of image remove the mark. A pending name has it from the start. */
+void mark_request_removal(struct image *image);
+/* The same after a last close, if mark_awaits_close. */
+void mark_on_closed(struct image *image);
+/* Returns true if that needs a save, even if nothing is staged. */
+bool mark_needs_save(const struct image *image);
+/* Returns true if the version that the running save makes is unfinished. */
+bool mark_stays(const struct image *image);
+/* Notes that the frozen changes are saved. */
+void mark_on_saved(struct image *image);
+
+#endif
