@@ -56,6 +56,14 @@ bool rollout_policy_is_valid(const struct rollout_policy *policy)
     return last->kind == ROLLOUT_STEP_PERCENT && last->number == 100;
 }
 
+bool rollout_hosts_contain(const struct rollout_hosts *hosts, uint64_t number)
+{
+    for (size_t i = 0; i < hosts->count; i++)
+        if (hosts->numbers[i] == number)
+            return true;
+    return false;
+}
+
 const struct rollout_result *rollout_result_of(const struct rollout_record *record, kv_rev revision)
 {
     for (size_t i = 0; i < record->result_count; i++)

@@ -56,8 +56,8 @@ static inline bool rollout_is_author(const struct author *author)
 #define ROLLOUT_RESULTS_MAX 8
 #define ROLLOUT_SAMPLES_MAX 32
 #define ROLLOUT_LOSSES_MAX 4
-#define ROLLOUT_LOST_HOSTS_MAX 32 /* of one attempt */
-#define ROLLOUT_GROUP_SIZE 65     /* as FLEET_NAME_SIZE */
+#define ROLLOUT_HOSTS_MAX 32
+#define ROLLOUT_GROUP_SIZE 65 /* as FLEET_NAME_SIZE */
 #define ROLLOUT_TEXT_SIZE 400
 #define ROLLOUT_BAKE_MAX_MS (INT64_C(7) * 24 * 3600 * 1000)
 
@@ -183,19 +183,26 @@ struct rollout_change {
     size_t sample_count;
 };
 
+struct rollout_hosts {
+    uint64_t numbers[ROLLOUT_HOSTS_MAX]; /* rollout_host_number */
+    size_t count;
+};
+
+bool rollout_hosts_contain(const struct rollout_hosts *hosts, uint64_t number);
+
 /* An attempt that has ended before its last step, and its hosts that have not recovered since. */
 struct rollout_loss {
     kv_rev target;
     struct rollout_change change;
-    uint64_t hosts[ROLLOUT_LOST_HOSTS_MAX]; /* rollout_host_number */
-    size_t host_count;                      /* 1 or more */
-    bool has_only_stops;                    /* all its hosts have stopped cleanly */
+    struct rollout_hosts hosts; /* 1 or more */
+    bool has_only_stops;        /* all its hosts have stopped cleanly */
 };
 
 /* cluster/fleet/rollout/losses.h has the rules. */
 struct rollout_losses {
     struct rollout_loss attempts[ROLLOUT_LOSSES_MAX]; /* oldest first */
     size_t count;
+    struct rollout_hosts canaries; /* have failed since the last confirmation, and go first */
     /* For display: the hosts that are failing or unreachable, and a few of their names. */
     uint32_t lost;
     char lost_hosts[ROLLOUT_TEXT_SIZE];

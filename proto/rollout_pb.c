@@ -7,6 +7,7 @@
 enum { FIELD_STEPS = 1, FIELD_RESULTS = 14, FIELD_LOSSES = 24 };
 
 #define NUMBER_SIZE sizeof(uint64_t)
+#define HOSTS_SIZE_MAX (ROLLOUT_HOSTS_MAX * NUMBER_SIZE)
 #define SAMPLE_SIZE (2 * NUMBER_SIZE)
 
 /* ---- encoding ---- */
@@ -62,17 +63,24 @@ static void encode_change(const struct rollout_change *change, struct buf *ret)
     flat_encode(&message.base, ret);
 }
 
+/* The result borrows from space. */
+static ProtobufCBinaryData encode_hosts(const struct rollout_hosts *hosts,
+                                        uint8_t space[HOSTS_SIZE_MAX])
+{
+    for (size_t i = 0; i < hosts->count; i++)
+        put_be64(space + i * NUMBER_SIZE, hosts->numbers[i]);
+    return flat_array(space, hosts->count * NUMBER_SIZE);
+}
+
 static void put_loss(const struct rollout_loss *loss, struct buf *ret)
 {
     Rollout__Loss message = ROLLOUT__LOSS__INIT;
-    uint8_t hosts[ROLLOUT_LOST_HOSTS_MAX * NUMBER_SIZE] = {0};
+    uint8_t hosts[HOSTS_SIZE_MAX] = {0};
     struct buf change = {0};
-    for (size_t i = 0; i < loss->host_count; i++)
-        put_be64(hosts + i * NUMBER_SIZE, loss->hosts[i]);
     encode_change(&loss->change, &change);
     message.target = loss->target;
     message.change = message_field(buf_bytes(&change));
-    message.hosts = flat_array(hosts, loss->host_count * NUMBER_SIZE);
+    message.hosts = encode_hosts(&loss->hosts, hosts);
     message.has_only_stops = loss->has_only_stops;
     put_message(&message.base, FIELD_LOSSES, ret);
     buf_release(&change);
@@ -102,6 +110,7 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
 {
     struct buf progress = {0}, repeated = {0};
     Rollout__Record message = ROLLOUT__RECORD__INIT;
+    uint8_t canaries[HOSTS_SIZE_MAX] = {0};
     encode_progress(&record->progress, &progress);
     encode_change(&record->repeats.last, &repeated);
     message.bake_ms = record->policy.bake_ms;
@@ -130,6 +139,7 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.ignored = record->ignored;
     message.is_aborted = record->is_aborted;
     message.lost = record->losses.lost;
+    message.canaries = encode_hosts(&record->losses.canaries, canaries);
     message.lost_hosts = flat_text(record->losses.lost_hosts);
     message.lost_outer_size = record->losses.outer_size;
     flat_encode(&message.base, ret);
@@ -229,18 +239,24 @@ static bool get_change(struct bytes from, struct rollout_change *ret)
     return true;
 }
 
+static bool get_hosts(ProtobufCBinaryData from, struct rollout_hosts *ret)
+{
+    if (from.len % NUMBER_SIZE || from.len > HOSTS_SIZE_MAX)
+        return false;
+    ret->count = from.len / NUMBER_SIZE;
+    for (size_t i = 0; i < ret->count; i++)
+        ret->numbers[i] = get_be64(from.data + i * NUMBER_SIZE);
+    return true;
+}
+
 static bool get_loss(struct bytes from, struct rollout_loss *ret)
 {
     Rollout__Loss message = ROLLOUT__LOSS__INIT;
-    if (!flat_decode(from, &message.base) || message.hosts.len % NUMBER_SIZE ||
-        message.hosts.len > ROLLOUT_LOST_HOSTS_MAX * NUMBER_SIZE)
+    if (!flat_decode(from, &message.base))
         return false;
-    *ret = (struct rollout_loss){.target = message.target,
-                                 .host_count = message.hosts.len / NUMBER_SIZE,
-                                 .has_only_stops = message.has_only_stops};
-    for (size_t i = 0; i < ret->host_count; i++)
-        ret->hosts[i] = get_be64(message.hosts.data + i * NUMBER_SIZE);
-    return ret->target > 0 && ret->host_count &&
+    *ret =
+        (struct rollout_loss){.target = message.target, .has_only_stops = message.has_only_stops};
+    return ret->target > 0 && get_hosts(message.hosts, &ret->hosts) && ret->hosts.count &&
            get_change(message_bytes(message.change), &ret->change);
 }
 
@@ -261,6 +277,7 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
     ret->losses.outer_size = narrow(message->lost_outer_size);
     return ret->returned >= 0 && ret->repeats.until >= 0 &&
            get_change(message_bytes(message->repeat_last), &ret->repeats.last) &&
+           get_hosts(message->canaries, &ret->losses.canaries) &&
            flat_copy_text(message->lost_hosts, ret->losses.lost_hosts,
                           sizeof ret->losses.lost_hosts);
 }

@@ -18,7 +18,7 @@ static const char help[] =
     "usage: concordfs rollout set DIR [--steps STEPS] [--bake TIME] [--max-failures N]\n"
     "       concordfs rollout status [--join FILE] [DIR]\n"
     "       concordfs rollout promote [--force] DIR\n"
-    "       concordfs rollout abort|unset DIR\n"
+    "       concordfs rollout abort|retry|unset DIR\n"
     "\n"
     "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
     "fail, the cluster restores the last confirmed state. Run the command on a member.\n"
@@ -27,11 +27,12 @@ static const char help[] =
     "  status              print the progress and the last results; without DIR, of all policies\n"
     "  promote             skip the remaining steps: send DIR as it is to all hosts\n"
     "  abort               fail the rollout that runs, and restore the confirmed state\n"
+    "  retry               forget lost hosts and delays, so that a change can reach other hosts\n"
     "  unset               remove the policy\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs rollout set /cfg/nginx --steps 1,10%,100% --bake 2m\n"
-    "  concordfs rollout set /cfg/app --steps canary,25% --max-failures 2\n"
+    "  concordfs rollout set /cfg/app --steps canary,25% --max-failures 2%\n"
     "  concordfs rollout status\n"
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy.\n";
@@ -138,7 +139,11 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
     }
     if (!order->was_needed)
         buf_append_format(&text, "nothing to %s: ",
-                          order->request == ROLLOUT_REQUEST_ABORT ? "abort" : "promote");
+                          order->request == ROLLOUT_REQUEST_ABORT   ? "abort"
+                          : order->request == ROLLOUT_REQUEST_RETRY ? "retry"
+                                                                    : "promote");
+    else if (order->request == ROLLOUT_REQUEST_RETRY)
+        buf_append_format(&text, "cleared the lost hosts and delays\n");
     if (after->state != ROLLOUT_ENDED && (!count || rollout_view_base(&order->after)))
         rollout_format_state(&order->after, clock_wall_ns(clock_system()), &text);
     print_text(&text);
@@ -246,6 +251,7 @@ static const struct action {
     {"status", .run = status},
     {"promote", .request = ROLLOUT_REQUEST_PROMOTE},
     {"abort", .request = ROLLOUT_REQUEST_ABORT},
+    {"retry", .request = ROLLOUT_REQUEST_RETRY},
     {"unset", .request = ROLLOUT_REQUEST_UNSET},
 };
 

@@ -144,6 +144,8 @@ void policy_format(const struct rollout_policy *policy, struct buf *ret)
     policy_format_steps(policy, ret);
     buf_append(ret, BYTES_LITERAL(", bake "));
     policy_format_time(policy->bake_ms, ret);
-    buf_append_format(ret, ", max failures %" PRIu32 "%s", policy->max_failures,
-                      policy->is_once ? ", for one change" : "");
+    buf_append_format(
+        ret, ", max failures %" PRIu32 "%s%s",
+        policy->max_failures_percent ? policy->max_failures_percent : policy->max_failures,
+        policy->max_failures_percent ? "%" : "", policy->is_once ? ", for one change" : "");
 }

@@ -48,10 +48,16 @@ static int take_bake(const struct option_use *use)
 static int take_max_failures(const struct option_use *use)
 {
     struct policy_options *options = use->field;
+    struct bytes text = bytes_of_text(use->value);
+    bool is_percent = text.size && text.data[text.size - 1] == '%';
     uint64_t count;
-    if (!units_count(bytes_of_text(use->value), &count) || count > UINT32_MAX)
-        return cmd_usage(use->command, "%s is no number of hosts: \"%s\"", use->name, use->value);
-    options->given.max_failures = (uint32_t)count;
+    if (!units_count(bytes_of(text.data, text.size - is_percent), &count) ||
+        count > (is_percent ? 99 : UINT32_MAX))
+        return cmd_usage(use->command,
+                         "%s is no number of hosts, or percentage below 100%%: \"%s\"", use->name,
+                         use->value);
+    options->given.max_failures = is_percent ? 0 : (uint32_t)count;
+    options->given.max_failures_percent = is_percent ? (uint32_t)count : 0;
     options->has_max_failures = true;
     return CMD_OK;
 }
@@ -62,7 +68,8 @@ const struct option_row policy_option_rows[] = {
      .take = take_steps, .since = 4},
     {"bake", 0, "TIME", "watch the hosts so long after each step (default: 30s)", .take = take_bake,
      .since = 4},
-    {"max-failures", 0, "N", "undo a change if more hosts fail (default: 0)",
+    {"max-failures", 0, "N",
+     "undo a change if more hosts fail; N% is a share of those that got it (default: 0)",
      .take = take_max_failures, .since = 4},
     {0},
 };
@@ -75,8 +82,10 @@ static void merge_options(const struct policy_options *options, struct rollout_p
     }
     if (options->has_bake)
         policy->bake_ms = options->given.bake_ms;
-    if (options->has_max_failures)
+    if (options->has_max_failures) {
         policy->max_failures = options->given.max_failures;
+        policy->max_failures_percent = options->given.max_failures_percent;
+    }
     policy->is_once = options->given.is_once;
     CHECK(rollout_policy_is_valid(policy));
 }
@@ -102,6 +111,18 @@ static enum err_code check_level(struct client *client, struct err *err)
                    "rollouts need feature level %d: upgrade every member to version 0.4 or later. "
                    "\"concordfs status\" shows the level",
                    LEVEL_ROLLOUTS);
+}
+
+static enum err_code check_safeguards(struct client *client, const char *feature, struct err *err)
+{
+    unsigned level;
+    enum err_code code = client_read_level(client, &level, err);
+    if (code || level >= LEVEL_SAFEGUARDS)
+        return code;
+    return err_set(
+        err, ERR_NOT_CAPABLE,
+        "%s needs feature level %d: upgrade every member. \"concordfs status\" shows the level",
+        feature, LEVEL_SAFEGUARDS);
 }
 
 static enum err_code check_folder(struct invocation *invocation, struct bytes folder,
@@ -205,6 +226,8 @@ enum err_code rollout_check(struct invocation *invocation, struct bytes folder,
     struct survey *survey = NULL;
     struct rollout_list list = {0};
     enum err_code code = check_level(client, err);
+    if (!code && options->given.max_failures_percent)
+        code = check_safeguards(client, "a percentage for --max-failures", err);
     if (!code)
         code = check_folder(invocation, folder, err);
     if (!code)
@@ -281,7 +304,8 @@ static void start_afresh(struct rollout_view *view, const struct rollout_list *l
                                                                                  : old->confirmed,
                                     .result_count = old->result_count,
                                     .confirmed_total = old->confirmed_total,
-                                    .failed_total = old->failed_total};
+                                    .failed_total = old->failed_total,
+                                    .losses = old->losses};
     struct buf folders = {0};
     memcpy(record.results, old->results, sizeof record.results);
     view->record = record;
@@ -363,6 +387,12 @@ static enum err_code check_promotion(const struct rollout_view *view, struct err
                    failure->target);
 }
 
+static bool has_something_to_retry(const struct rollout_view *view)
+{
+    enum rollout_phase phase = rollout_view_phase(view);
+    return view->record.losses.count || view->record.repeats.count || phase == ROLLOUT_PHASE_FAILED;
+}
+
 static enum err_code try_request(struct invocation *invocation, struct bytes folder,
                                  struct rollout_order *order, struct err *err)
 {
@@ -371,12 +401,16 @@ static enum err_code try_request(struct invocation *invocation, struct bytes fol
     enum err_code code = rollout_view_read(&invocation->client, folder, &order->before, err);
     if (code)
         return code;
-    if (view->record.state == ROLLOUT_ENDED)
+    /* Lost hosts outlast a policy for one change. */
+    bool is_retry = order->request == ROLLOUT_REQUEST_RETRY;
+    if (view->record.state == ROLLOUT_ENDED && !(is_retry && view->record.losses.count))
         return no_policy(invocation, folder, err);
     kv_rev base = rollout_view_base(view);
     bool is_unset = order->request == ROLLOUT_REQUEST_UNSET;
     order->after = *view;
-    order->was_needed = base || is_unset;
+    if (is_retry && (code = check_safeguards(&invocation->client, "retry", err)))
+        return code;
+    order->was_needed = is_retry ? has_something_to_retry(view) : base || is_unset;
     if (!order->was_needed || view->record.request == order->request)
         return ERR_OK;
     if (view->record.request != ROLLOUT_REQUEST_NONE)

@@ -269,6 +269,7 @@ static void json_policy(const struct rollout_policy *policy, struct buf *ret)
     }
     buf_append_format(ret, "],\"bake_ms\":%" PRId64 ",\"max_failures\":%" PRIu32 ",\"once\":%s",
                       policy->bake_ms, policy->max_failures, policy->is_once ? "true" : "false");
+    buf_append_format(ret, ",\"max_failures_percent\":%" PRIu32, policy->max_failures_percent);
     policy_format(policy, &text);
     json_finish(&text, ret);
 }

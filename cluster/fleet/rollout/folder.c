@@ -126,6 +126,8 @@ void folder_turn(struct rollout_folder *folder, const struct folder_stored *stor
         folder_work_idle(&work);
     else if (work.are_pins_known)
         work_ended(&work);
+    if (state != ROLLOUT_RUNNING && folder->task.state == TASK_IDLE)
+        folder_review_losses(&work);
 }
 
 /* ---- life ---- */

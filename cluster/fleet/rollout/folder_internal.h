@@ -42,7 +42,7 @@ struct rollout_folder {
     struct folder_diff *comparing; /* FOLDER_COMPARE */
     struct buf announcement;       /* is logged when the write has succeeded */
     kv_rev written;                /* older copies of the keys lack the last write */
-    int64_t pause_until_ms, written_ms;
+    int64_t pause_until_ms, written_ms, next_review_ms;
 
     /* the changes that wait */
     struct observed first_change, last_change, last_edit;
@@ -156,6 +156,8 @@ void folder_work_running(struct work *work);
 /* Prepares the write that ends the running attempt unconfirmed, while the record still has its
  * target and step. Returns true if a host may have shown the target. */
 bool folder_end_attempt(struct work *work);
+/* Follows the recovery of lost hosts between attempts. */
+void folder_review_losses(struct work *work);
 
 void folder_work_undoing(struct work *work);
 void folder_on_restored(struct work *work);

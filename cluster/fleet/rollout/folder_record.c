@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cluster/fleet/rollout/folder_internal.h"
+#include "cluster/fleet/rollout/losses.h"
 #include "proto/hook_output.h"
 
 /* ---- writing ---- */
@@ -93,6 +94,8 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     if (outcome < ROLLOUT_UNDONE) {
         result->cause[0] = '\0';
         record->repeats = (struct rollout_repeats){0};
+        if (outcome == ROLLOUT_PROMOTED || result->applied)
+            losses_confirm(&record->losses);
     }
     record->confirmed_total += outcome < ROLLOUT_UNDONE;
     record->failed_total += outcome >= ROLLOUT_UNDONE;

@@ -33,6 +33,8 @@ static void promote(struct work *work, bool is_unset)
     bool has_target = rollout_has_target(record) || resume_failed(record);
     if (has_target)
         folder_add_result(work, ROLLOUT_PROMOTED, 0);
+    if (is_unset)
+        record->losses = (struct rollout_losses){0};
     folder_confirm(work, has_target ? record->target : record->confirmed, is_unset);
 }
 
@@ -73,7 +75,7 @@ void folder_follow_request(struct work *work)
 {
     enum rollout_request request = work->record.request;
     work->record.request = ROLLOUT_REQUEST_NONE;
-    if (work->record.state == ROLLOUT_ENDED)
+    if (work->record.state == ROLLOUT_ENDED && request != ROLLOUT_REQUEST_RETRY)
         folder_write_record(work);
     else if (request == ROLLOUT_REQUEST_ABORT)
         abort_changes(work);

@@ -1,11 +1,13 @@
 /* Runs an attempt: stores what steps.h decides, unless the change is withdrawn or must wait. */
 #include "cluster/fleet/rollout/folder_internal.h"
+#include "cluster/fleet/rollout/losses.h"
 #include "cluster/fleet/rollout/repeats.h"
 #include "proto/base/mutant.h"
 
 #define PROGRESS_PAUSE_MS 1000
 #define COMPARE_PAUSE_MS 500
-#define RACES_MAX 8 /* then saves that never pause no longer hold the attempt back */
+#define REVIEW_PAUSE_MS 1000 /* and 1 ms for each host, since their records are read again */
+#define RACES_MAX 8          /* then saves that never pause no longer hold the attempt back */
 
 /* roster is NULL if no view is ready. */
 static struct steps_input input_of(const struct work *work)
@@ -17,7 +19,9 @@ static struct steps_input input_of(const struct work *work)
                                 .record = &work->record,
                                 .extent = &folder->change.extent,
                                 .roster = roster_view(work->turn->roster, work->turn->now_ms),
-                                .now = clock_wall_ns(folder->options->clock)};
+                                .now = clock_wall_ns(folder->options->clock),
+                                .revision = stored->revision,
+                                .has_safeguards = work->has_safeguards};
     if (!stored->admitted || !rollout_admitted_decode(stored->admitted->value, &input.admitted) ||
         input.admitted.target != work->record.target)
         input.admitted = (struct rollout_admitted){0};
@@ -28,7 +32,10 @@ bool folder_end_attempt(struct work *work)
 {
     struct steps_input input = input_of(work);
     CHECK(work->record.state == ROLLOUT_RUNNING);
-    return work->has_safeguards && input.admitted.hosts.size;
+    if (!work->has_safeguards)
+        return false;
+    losses_add(&work->record.losses, &input);
+    return census_may_have_shown(&input);
 }
 
 static void restart(struct work *work)
@@ -142,13 +149,14 @@ static void continue_rollout(struct work *work, const struct steps_decision *dec
                              bool has_advanced)
 {
     struct buf value = {0};
-    if (decision->hosts.size) {
+    if (decision->is_admitted_changed) {
         rollout_admitted_encode(&(struct rollout_admitted){.target = work->record.target,
-                                                           .hosts = buf_bytes(&decision->hosts)},
+                                                           .hosts = buf_bytes(&decision->hosts),
+                                                           .test = decision->test},
                                 &value);
         folder_put(work->folder, ROLLOUT_ADMITTED_PREFIX, &value);
     }
-    if (decision->hosts.size || has_advanced ||
+    if (decision->is_admitted_changed || has_advanced ||
         (work->turn->now_ms - work->folder->written_ms >= PROGRESS_PAUSE_MS && !is_stored(work)))
         folder_write_record(work);
     buf_release(&value);
@@ -211,6 +219,9 @@ static void follow_decision(struct work *work, const struct steps_input *input,
     } else if (decision->verdict == STEPS_CONFIRM) {
         folder_add_result(work, ROLLOUT_CONFIRMED, 0);
         folder_confirm(work, record->target, false);
+    } else if (decision->verdict == STEPS_RESTART) {
+        if (!work->stored->changed || folder_examine_waiting(work) >= READINESS_SCRATCH)
+            restart(work);
     } else {
         continue_rollout(work, decision, has_advanced);
     }
@@ -228,7 +239,23 @@ void folder_work_running(struct work *work)
         return;
     if (!input.roster)
         return;
+    losses_review(&work->record.losses, &input);
     decide(work, &input, &decision);
     follow_decision(work, &input, &decision);
     buf_release(&decision.hosts);
+}
+
+void folder_review_losses(struct work *work)
+{
+    if (!work->record.losses.count || work->turn->now_ms < work->folder->next_review_ms)
+        return;
+    struct steps_input input = input_of(work);
+    work->turn->is_busy = true;
+    if (!input.roster)
+        return;
+    work->folder->next_review_ms =
+        work->turn->now_ms + REVIEW_PAUSE_MS + (int64_t)input.roster->count;
+    losses_review(&work->record.losses, &input);
+    if (!is_stored(work))
+        folder_write_record(work);
 }

@@ -2,7 +2,7 @@
  *
  *   S1  Only connected hosts whose files the change touches are admitted: first those that have an
  *       unconfirmed state, then those with --probe, then those with --on-change, each by number.
- *       One that has vanished with a failed state is first too.
+ *       Below LEVEL_SAFEGUARDS, one that has vanished with a failed state is first too.
  *   S2  A step ends when each admitted host has a result, at least one has succeeded (in a step of
  *       a group, one of that group), the bake time has passed, and no probe's last pass is more
  *       than STEPS_PROBE_AGE_MS before its end. Steps that add no host are skipped, but not while
@@ -17,25 +17,44 @@
  *   S5  The rollout fails with more failures than the policy allows, or if hosts have failed and
  *       none is left that could succeed.
  *
+ * From LEVEL_SAFEGUARDS on, only fair tests count. Hosts up to release 0.4 take no tests
+ * (proto/host_report.h), report no stops, and are admitted last among equals.
+ *
+ *   S6  A host is admitted only after it has tested the confirmed state for this step. Without an
+ *       answer within STEPS_TEST_MS, it is failing on that state (S4).
+ *   S7  A success needs the answer to a test that was requested after the bake.
+ *   S8  A host that stops cleanly gives no verdict, and is not replaced. If the step then has no
+ *       success, a new attempt begins.
+ *   S9  After an outage of members, no step ends while their hosts are awaited (outages.h). Those
+ *       that stay away are treated as in S8.
+ *   S10 Hosts that have failed since the last confirmation are admitted first. If losses.h demands
+ *       it, a lost host must succeed and bake before the first step.
+ *
  * Pure.
  */
 #ifndef CLUSTER_FLEET_ROLLOUT_STEPS_H
 #define CLUSTER_FLEET_ROLLOUT_STEPS_H
 
 #include "cluster/fleet/rollout/extent.h"
-#include "cluster/fleet/rollout/roster.h"
+#include "cluster/fleet/rollout/outages.h"
 #include "proto/rollout.h"
 
 #define STEPS_PATIENCE_MS 30000
 #define STEPS_PROBE_AGE_MS 3000
+#define STEPS_TEST_MS 150000   /* above the time limits of a check and a probe together */
+#define STEPS_REBOOT_MS 120000 /* so long, a host that has stopped cleanly may come back */
 
 /* What the leader remembers of one rollout. A new leader begins afresh. Monotonic ms. */
 struct steps_clock {
     int64_t began_ms;    /* when it took the rollout over */
     int64_t admitted_ms; /* when it last admitted hosts, or began_ms */
-    uint32_t baking;     /* 1 + the step whose bake has begun; 0: none */
+    uint32_t baking;     /* the stage whose bake has begun; 0: none */
     int64_t bake_began_ms;
     kv_time bake_began;
+    bool has_final_test; /* test was requested after that bake */
+    uint64_t test;       /* the last one that it has requested, and when; 0: none */
+    int64_t test_ms;
+    struct outages outages;
     /* Of the admitted hosts that are not connected, since there were none. */
     size_t most_away, fewest_away; /* the peak, and the minimum after it */
     int64_t returning_until_ms;    /* STANDING_RECONNECT_MS after that minimum last fell */
@@ -49,14 +68,18 @@ struct steps_input {
     const struct extent *extent; /* from base to target */
     const struct roster_view *roster;
     kv_time now;
+    kv_rev revision;     /* as of which record and admitted were read */
+    bool has_safeguards; /* LEVEL_SAFEGUARDS */
 };
 
 struct steps_decision {
-    enum { STEPS_CONTINUE, STEPS_CONFIRM, STEPS_FAIL } verdict;
+    enum { STEPS_CONTINUE, STEPS_CONFIRM, STEPS_FAIL, STEPS_RESTART } verdict;
     uint32_t step;
     struct rollout_progress progress;
     char cause[ROLLOUT_TEXT_SIZE]; /* FAIL */
-    struct buf hosts;              /* CONTINUE: the new list of admitted hosts; empty: no change */
+    bool is_admitted_changed; /* CONTINUE: hosts and test are to be stored as rollout_admitted */
+    struct buf hosts;
+    uint64_t test;
 };
 
 /* Release ret->hosts afterwards. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "cluster/command/fleet/policy_text.h"
-#include "cluster/fleet/rollout/steps.h"
+#include "cluster/fleet/rollout/losses.h"
 #include "tests/test.h"
 
 enum { CLUSTER = 9, BASE = 10, TARGET = 12, HOSTS = 20, START_MS = 100000 };
@@ -17,6 +17,11 @@ struct fleet {
     struct steps_clock clock;
     int64_t now_ms;
     struct steps_decision decision;
+    struct report_page members;
+    struct roster_view roster;
+    bool has_safeguards;
+    kv_rev revision;
+    uint64_t test;
 };
 
 static void report(struct fleet *fleet, size_t host, kv_rev revision, enum hook_outcome outcome)
@@ -24,7 +29,9 @@ static void report(struct fleet *fleet, size_t host, kv_rev revision, enum hook_
     fleet->entries[host].report = (struct host_report){
         .cluster_id = CLUSTER,
         .revision = revision,
-        .hook = {outcome, revision, revision, .exit_status = 1, .message = "bad\nline"}};
+        .hook = {outcome, revision, revision, .exit_status = 1, .message = "bad\nline"},
+        .takes_tests = fleet->has_safeguards,
+        .tested = fleet->entries[host].report.tested};
 }
 
 static void set_steps(struct fleet *fleet, const char *steps)
@@ -69,19 +76,30 @@ static int teardown(void **state)
     return 0;
 }
 
+static struct steps_input input_of(struct fleet *fleet)
+{
+    fleet->roster =
+        (struct roster_view){fleet->hosts, HOSTS, &fleet->members, CLUSTER, fleet->now_ms};
+    return (struct steps_input){.folder = BYTES_LITERAL("/a/"),
+                                .folders = buf_bytes(&fleet->folders),
+                                .record = &fleet->record,
+                                .admitted = {.target = fleet->record.target,
+                                             .hosts = buf_bytes(&fleet->admitted),
+                                             .test = fleet->test},
+                                .extent = &fleet->extent,
+                                .roster = &fleet->roster,
+                                .revision = ++fleet->revision,
+                                .has_safeguards = fleet->has_safeguards};
+}
+
 /* Returns a bit for each admitted host. */
 static unsigned decide(struct fleet *fleet)
 {
-    struct roster_view roster = {fleet->hosts, HOSTS, &(struct report_page){0}, CLUSTER,
-                                 fleet->now_ms};
-    struct steps_input input = {.folder = BYTES_LITERAL("/a/"),
-                                .folders = buf_bytes(&fleet->folders),
-                                .record = &fleet->record,
-                                .admitted = {TARGET, buf_bytes(&fleet->admitted)},
-                                .extent = &fleet->extent,
-                                .roster = &roster};
+    struct steps_input input = input_of(fleet);
     unsigned bits = 0;
+    losses_review(&fleet->record.losses, &input);
     steps_decide(&input, &fleet->clock, &fleet->decision);
+    fleet->test = fleet->decision.test;
     fleet->record.step = fleet->decision.step;
     if (fleet->decision.hosts.size)
         buf_assign(&fleet->admitted, buf_bytes(&fleet->decision.hosts));
@@ -305,6 +323,255 @@ static void a_key_with_the_name_of_the_folder_is_no_change(void **state)
     }
 }
 
+/* ---- LEVEL_SAFEGUARDS ---- */
+
+/* Begins an attempt that sets one file to content, and a second one unless other is 0. */
+static void begin(struct fleet *fleet, uint64_t content, uint64_t other)
+{
+    struct history_difference files[] = {{.key = BYTES_LITERAL("/a/web/conf"), .digest = content},
+                                         {.key = BYTES_LITERAL("/a/web/more"), .digest = other}};
+    for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
+        files[i].aspects = HISTORY_EXISTENCE;
+        files[i].after.exists = true;
+    }
+    extent_release(&fleet->extent);
+    extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
+               &(struct history_result){.differences = files, .count = other ? 2 : 1});
+    fleet->record.first = fleet->record.target = ++fleet->revision;
+    fleet->record.step = 0;
+    fleet->clock = (struct steps_clock){.began_ms = fleet->now_ms, .admitted_ms = fleet->now_ms};
+    fleet->test = 0;
+    buf_clear(&fleet->admitted);
+    decide(fleet);
+}
+
+static int setup_safeguards(void **state)
+{
+    setup(state);
+    struct fleet *fleet = *state;
+    fleet->has_safeguards = true;
+    fleet->revision = TARGET - 1;
+    fleet->members =
+        (struct report_page){.source_count = 1, .sources = {{.id = 1, .complete_ms = INT64_MAX}}};
+    for (size_t i = 0; i < HOSTS; i++) {
+        fleet->hosts[i].presence.member = &fleet->members.sources[0];
+        report(fleet, i, BASE, HOOK_SUCCEEDED);
+    }
+    begin(fleet, 1, 0);
+    return 0;
+}
+
+/* The connected hosts from first on answer the test. Returns as decide. */
+static unsigned answer(struct fleet *fleet, size_t first)
+{
+    for (size_t i = first; i < HOSTS; i++)
+        if (fleet->hosts[i].presence.is_connected)
+            fleet->entries[i].report.tested = fleet->test;
+    return decide(fleet);
+}
+
+static unsigned show_target(struct fleet *fleet, size_t host, enum hook_outcome outcome)
+{
+    report(fleet, host, fleet->record.target, outcome);
+    return decide(fleet);
+}
+
+static void disconnect(struct fleet *fleet, size_t host)
+{
+    fleet->hosts[host].presence.is_connected = false;
+    fleet->hosts[host].presence.seen_ms = fleet->now_ms;
+}
+
+static void stop(struct fleet *fleet, size_t host)
+{
+    fleet->entries[host].report.has_stopped = true;
+    disconnect(fleet, host);
+    decide(fleet);
+}
+
+/* The losses pass through the stored form, as for another leader. */
+static void end_attempt(struct fleet *fleet)
+{
+    struct steps_input input = input_of(fleet);
+    struct buf stored = {0};
+    losses_add(&fleet->record.losses, &input);
+    rollout_record_encode(&fleet->record, &stored);
+    assert_true(rollout_record_decode(buf_bytes(&stored), &fleet->record));
+    buf_release(&stored);
+}
+
+/* host is the only one admitted. It fails, and also after its return. */
+static void lose(struct fleet *fleet, size_t host)
+{
+    assert_int_equal(answer(fleet, 0), 1U << host);
+    show_target(fleet, host, HOOK_FAILED);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    end_attempt(fleet);
+    report(fleet, host, ++fleet->revision, HOOK_FAILED);
+}
+
+static void a_host_tests_the_confirmed_files_first(void **state)
+{
+    struct fleet *fleet = *state;
+    assert_int_equal(answer(fleet, 2), 0);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_TESTS);
+    report(fleet, 0, BASE, HOOK_FAILED);
+    assert_int_equal(decide(fleet), 0);
+    fleet->now_ms += STEPS_TEST_MS + 1;
+    assert_int_equal(decide(fleet), 1U << 2);
+}
+
+static void old_releases_are_last_among_equals(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "2,100%");
+    fleet->entries[0].report.takes_tests = fleet->entries[5].report.takes_tests = false;
+    fleet->entries[5].report.has_probe = true;
+    assert_int_equal(decide(fleet), 1U << 5);
+    assert_int_equal(answer(fleet, 0), 1U << 5 | 1U << 1);
+}
+
+static void a_success_needs_a_round_trip_after_the_bake(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 1000;
+    answer(fleet, 0);
+    show_target(fleet, 0, HOOK_SUCCEEDED);
+    answer(fleet, 0);
+    fleet->now_ms += 1000;
+    decide(fleet);
+    assert_int_equal(answer(fleet, 1), 1);
+    assert_int_equal(answer(fleet, 0), 0x1f);
+}
+
+static void a_clean_stop_is_no_verdict(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "100%");
+    answer(fleet, 0);
+    succeed(fleet, HOSTS);
+    stop(fleet, 3);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    answer(fleet, 0);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+static void a_change_that_stops_hosts_gets_two_attempts(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "2,100%");
+    for (size_t host = 0; host < 4; host += 2) {
+        answer(fleet, 0);
+        stop(fleet, host);
+        assert_int_equal(decide(fleet), 3U << host);
+        stop(fleet, host + 1);
+        assert_int_equal(fleet->decision.verdict, STEPS_RESTART);
+        end_attempt(fleet);
+        begin(fleet, 1, 0);
+    }
+    assert_int_equal(answer(fleet, 0), 0);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_LOST);
+    losses_confirm(&fleet->record.losses);
+    assert_int_equal(decide(fleet), 3U << 4);
+}
+
+static void an_outage_is_awaited_and_blames_no_host(void **state)
+{
+    struct fleet *fleet = *state;
+    struct report_source *member = &fleet->members.sources[0];
+    answer(fleet, 0);
+    disconnect(fleet, 0);
+    member->complete_ms = member->heard_ms = fleet->now_ms;
+    for (int phase = 0; phase < 2; phase++) { /* silent, then back */
+        fleet->now_ms += OUTAGE_PATIENCE_MS;
+        assert_int_equal(decide(fleet), 1);
+        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+        assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_OUTAGE);
+        member->complete_ms = INT64_MAX;
+        decide(fleet);
+    }
+    fleet->now_ms++;
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_RESTART);
+}
+
+static void a_host_that_is_cut_off_blocks_only_its_change(void **state)
+{
+    struct fleet *fleet = *state;
+    answer(fleet, 0);
+    disconnect(fleet, 0);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    end_attempt(fleet);
+    begin(fleet, 1, 7);
+    assert_int_equal(answer(fleet, 0), 0);
+    assert_string_equal(fleet->record.losses.lost_hosts, "h0: not connected");
+    begin(fleet, 2, 7);
+    assert_int_equal(answer(fleet, 0), 2);
+}
+
+static void repeats_reach_only_the_lost_host(void **state)
+{
+    struct fleet *fleet = *state;
+    for (int repeat = 0; repeat < 3; repeat++) {
+        lose(fleet, 0);
+        begin(fleet, 1, 0);
+    }
+    assert_int_equal(fleet->record.losses.count, 1);
+    fleet->hosts[0].number = 0; /* it is revoked */
+    assert_int_equal(answer(fleet, 0), 2);
+}
+
+static void after_two_losses_a_lost_host_must_succeed(void **state)
+{
+    struct fleet *fleet = *state;
+    for (size_t host = 0; host < 2; host++) {
+        lose(fleet, host);
+        begin(fleet, host + 2, 0);
+    }
+    assert_int_equal(answer(fleet, 0), 1);
+    assert_int_equal(show_target(fleet, 0, HOOK_FAILED), 3);
+    assert_int_equal(show_target(fleet, 1, HOOK_FAILED), 3);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_LOST);
+    assert_int_equal(show_target(fleet, 1, HOOK_SUCCEEDED), 3);
+    assert_int_equal(answer(fleet, 0), 0x3f);
+}
+
+static void a_host_that_has_recovered_is_first_again(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->entries[7].report.has_probe = true;
+    lose(fleet, 7);
+    fleet->record.base = fleet->record.confirmed = fleet->revision;
+    report(fleet, 7, fleet->revision, HOOK_SUCCEEDED);
+    begin(fleet, 2, 0);
+    assert_int_equal(fleet->record.losses.count, 0);
+    assert_int_equal(answer(fleet, 0), 1U << 7);
+}
+
+static void a_percentage_is_of_the_admitted_hosts(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.max_failures_percent = 19;
+    set_steps(fleet, "10,100%");
+    answer(fleet, 0);
+    show_target(fleet, 0, HOOK_FAILED);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+    show_target(fleet, 1, HOOK_FAILED);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
+static void a_cloned_host_gives_no_verdict(void **state)
+{
+    struct fleet *fleet = *state;
+    answer(fleet, 0);
+    fleet->hosts[0].presence.is_cloned = true;
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(show_target(fleet, 0, HOOK_SUCCEEDED), 3);
+}
+
+#define WITH_SAFEGUARDS(test) cmocka_unit_test_setup_teardown(test, setup_safeguards, teardown)
 #define WITH_FLEET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -324,6 +591,18 @@ int main(void)
         WITH_FLEET(a_bake_ends_only_after_a_recent_probe),
         WITH_FLEET(a_host_that_a_failed_change_has_cut_off_is_not_replaced),
         WITH_FLEET(a_key_with_the_name_of_the_folder_is_no_change),
+        WITH_SAFEGUARDS(a_host_tests_the_confirmed_files_first),
+        WITH_SAFEGUARDS(old_releases_are_last_among_equals),
+        WITH_SAFEGUARDS(a_success_needs_a_round_trip_after_the_bake),
+        WITH_SAFEGUARDS(a_clean_stop_is_no_verdict),
+        WITH_SAFEGUARDS(a_change_that_stops_hosts_gets_two_attempts),
+        WITH_SAFEGUARDS(an_outage_is_awaited_and_blames_no_host),
+        WITH_SAFEGUARDS(a_host_that_is_cut_off_blocks_only_its_change),
+        WITH_SAFEGUARDS(repeats_reach_only_the_lost_host),
+        WITH_SAFEGUARDS(after_two_losses_a_lost_host_must_succeed),
+        WITH_SAFEGUARDS(a_host_that_has_recovered_is_first_again),
+        WITH_SAFEGUARDS(a_percentage_is_of_the_admitted_hosts),
+        WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

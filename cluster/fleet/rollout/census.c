@@ -1,0 +1,304 @@
+#include "cluster/fleet/rollout/census.h"
+
+#include <stdio.h>
+
+#include "proto/base/mem.h"
+#include "proto/base/mutant.h"
+
+#define NAMED_MAX 3 /* hosts in one text */
+
+/* ---- facts ---- */
+
+const struct hook_status *census_failure(const struct steps_input *input,
+                                         const struct roster_host *host, kv_rev revision)
+{
+    struct presence settled = host->presence;
+    settled.is_connected = false;
+    return standing_failure(&settled,
+                            &(struct wanted_change){input->roster->cluster_id, revision, false});
+}
+
+bool census_takes_tests(const struct steps_input *input, const struct roster_host *host)
+{
+    return input->has_safeguards && host->presence.entry &&
+           host->presence.entry->report.takes_tests;
+}
+
+bool census_has_stopped(const struct steps_input *input, const struct roster_host *host)
+{
+    return census_takes_tests(input, host) && host->presence.entry->report.has_stopped &&
+           !MUTANT(ROLLOUT_BLAMES_STOPPED);
+}
+
+bool census_is_testing(const struct census *census, const struct roster_host *host)
+{
+    return census_takes_tests(census->input, host) &&
+           host->presence.entry->report.tested != census->clock->test;
+}
+
+bool census_may_have_shown(const struct steps_input *input)
+{
+    size_t rejections = 0;
+    for (size_t i = 0; input->roster && i < input->roster->count; i++) {
+        const struct roster_host *host = &input->roster->hosts[i];
+        const struct hook_status *failure = census_failure(input, host, input->record->target);
+        rejections += failure && failure->command == HOOK_CHECK &&
+                      rollout_admitted_find(&input->admitted, host->number);
+    }
+    return rejections < input->admitted.hosts.size / ROLLOUT_ADMISSION_SIZE;
+}
+
+static bool is_contested(const struct steps_input *input, struct bytes prefix)
+{
+    struct cursor list = cursor_of(input->folders);
+    struct bytes folder;
+    while (prefix.size < input->folder.size && rollout_folders_next(&list, &folder))
+        if (bytes_starts_with(folder, prefix) && !bytes_equal(folder, input->folder))
+            return true;
+    return false;
+}
+
+/* A change that has cut its host off would otherwise take a new one after each further change. */
+static bool has_failed_state(const struct steps_input *input, const struct presence *presence)
+{
+    const struct rollout_result *failure = rollout_unconfirmed_failure(input->record);
+    return failure && presence->entry &&
+           presence->entry->report.cluster_id == input->roster->cluster_id &&
+           presence->entry->report.revision > input->record->base;
+}
+
+/* Returns the time of the outage that explains why the host is not connected, or REPORT_NEVER. */
+static int64_t outage_of(const struct census *census, const struct census_entry *entry)
+{
+    const struct steps_clock *clock = census->clock;
+    const struct presence *presence = &entry->host->presence;
+    if (!census->input->has_safeguards || MUTANT(ROLLOUT_BLAMES_OUTAGE))
+        return REPORT_NEVER;
+    int64_t outage_ms = outages_explain(&clock->outages, census->input->roster, presence);
+    /* The cluster may have had no quorum then. */
+    bool has_left_before_election = entry->admission && presence->seen_ms < clock->began_ms;
+    return has_left_before_election && outage_ms < clock->began_ms ? clock->began_ms : outage_ms;
+}
+
+static bool is_recent(const struct census *census, int64_t time_ms, int64_t age_max_ms)
+{
+    return time_ms >= census->input->roster->now_ms - age_max_ms;
+}
+
+/* ---- hosts that are not admitted ---- */
+
+static enum role examine_absent(struct census *census, struct census_entry *entry)
+{
+    const struct roster_view *roster = census->input->roster;
+    const struct presence *presence = &entry->host->presence;
+    entry->reason = "absent";
+    if (census_has_stopped(census->input, entry->host)) {
+        census->may_reboot |= is_recent(census, presence->seen_ms, STEPS_REBOOT_MS) &&
+                              host_report_result(&presence->entry->report)->outcome != HOOK_FAILED;
+        return ROLE_ABSENT;
+    }
+    if (!census->input->has_safeguards && has_failed_state(census->input, presence))
+        return ROLE_BROKEN_BY_CHANGE;
+    census->is_in_doubt |= presence->seen_ms > roster->now_ms - STANDING_RECONNECT_MS ||
+                           presence_is_in_doubt(presence, roster->members, roster->now_ms);
+    census->awaits_outage |= is_recent(census, outage_of(census, entry), OUTAGE_PATIENCE_MS);
+    return ROLE_ABSENT;
+}
+
+/* After a return, the confirmed files have a revision above base. Only a test tells that a failure
+ * is about them. */
+static bool fails_on_confirmed(const struct census *census, struct census_entry *entry)
+{
+    const struct rollout_record *record = census->input->record;
+    const struct host_report *report = &entry->host->presence.entry->report;
+    bool was_tested =
+        census_takes_tests(census->input, entry->host) && report->tested > (uint64_t)record->target;
+    if (was_tested && report->hook.outcome == HOOK_FAILED) {
+        entry->failure = &report->hook;
+        return true;
+    }
+    entry->failure = census_failure(census->input, entry->host, record->confirmed);
+    return entry->failure && entry->failure->first <= record->base;
+}
+
+static enum role examine_waiting(struct census *census, struct census_entry *entry)
+{
+    const struct rollout_record *record = census->input->record;
+    const struct roster_host *host = entry->host;
+    if (is_contested(census->input, host->prefix)) {
+        entry->reason = "two policies concern it";
+        return ROLE_CONTESTED;
+    }
+    if (!host->presence.is_connected || census_has_stopped(census->input, host))
+        return examine_absent(census, entry);
+    entry->reason = presence_problem(&host->presence);
+    if ((fails_on_confirmed(census, entry) && !MUTANT(ROLLOUT_TRIES_BROKEN)) || entry->reason[0])
+        return ROLE_FAILING;
+    if (census_is_testing(census, host) &&
+        !is_recent(census, census->clock->test_ms, STEPS_TEST_MS)) {
+        entry->reason = "its test of the confirmed files has not ended";
+        return ROLE_FAILING;
+    }
+    const struct host_report *report = &host->presence.entry->report;
+    if (host_report_result(report)->outcome == HOOK_FAILED ||
+        rollout_hosts_contain(&record->losses.canaries, host->number))
+        return ROLE_BROKEN_BY_CHANGE;
+    return report->revision > record->base ? ROLE_AHEAD : ROLE_READY;
+}
+
+/* ---- admitted hosts ---- */
+
+static enum role examine_disconnected(struct census *census, struct census_entry *entry)
+{
+    const struct steps_clock *clock = census->clock;
+    int64_t outage_ms = outage_of(census, entry);
+    entry->reason = "not connected";
+    if (is_recent(census, outage_ms, OUTAGE_PATIENCE_MS)) {
+        census->awaits_outage = true;
+        return ROLE_PENDING;
+    }
+    if (outage_ms != REPORT_NEVER) {
+        entry->reason = "absent since an outage of members";
+        return ROLE_DEPARTED;
+    }
+    if (is_recent(census, entry->host->presence.seen_ms, STEPS_PATIENCE_MS) ||
+        is_recent(census, clock->began_ms, STEPS_PATIENCE_MS) ||
+        clock->returning_until_ms >= census->input->roster->now_ms || MUTANT(ROLLOUT_AWAITS_ABSENT))
+        return ROLE_PENDING;
+    entry->reason = "it has reached no member for 30 s";
+    return entry->admission == ROLLOUT_ADMITTED_FAILING ? ROLE_UNABLE : ROLE_FAILED;
+}
+
+static enum role examine_admitted(struct census *census, struct census_entry *entry)
+{
+    const struct steps_input *input = census->input;
+    const struct presence *presence = &entry->host->presence;
+    struct wanted_change change = {input->roster->cluster_id, input->record->target, false};
+    enum role failed =
+        entry->admission == ROLLOUT_ADMITTED_FAILING ? ROLE_FAILED_AGAIN : ROLE_FAILED;
+    entry->failure = census_failure(input, entry->host, change.revision);
+    if (entry->failure)
+        return failed;
+    if (census_has_stopped(input, entry->host)) {
+        entry->reason = "it has stopped";
+        return ROLE_DEPARTED;
+    }
+    if (!presence->is_connected)
+        return examine_disconnected(census, entry);
+    if (standing_of(presence, &change) == STANDING_APPLIED)
+        return ROLE_APPLIED;
+    entry->reason = presence_problem(presence);
+    if (!entry->reason[0] || is_recent(census, census->clock->admitted_ms, STEPS_PATIENCE_MS))
+        return ROLE_PENDING;
+    bool is_cloned = strcmp(entry->reason, REPORT_CLONE_PROBLEM) == 0;
+    return is_cloned || !presence_has_change(presence, &change) ? ROLE_UNABLE : failed;
+}
+
+/* ---- all hosts ---- */
+
+static void examine_all(struct census *census)
+{
+    const struct steps_input *input = census->input;
+    census->entries = mem_xalloc((input->roster->count + 1) * sizeof *census->entries);
+    for (size_t i = 0; i < input->roster->count; i++) {
+        const struct roster_host *host = &input->roster->hosts[i];
+        if (!host->number || !rollout_overlaps(input->folder, host->prefix))
+            continue;
+        struct census_entry entry = {.host = host,
+                                     .admission =
+                                         rollout_admitted_find(&input->admitted, host->number),
+                                     .reason = ""};
+        if (!entry.admission && !extent_touches(input->extent, host->prefix))
+            continue;
+        entry.role =
+            entry.admission ? examine_admitted(census, &entry) : examine_waiting(census, &entry);
+        census->roles[entry.role]++;
+        census->entries[census->count++] = entry;
+    }
+}
+
+/* Thousands of hosts that have lost their member need longer than STEPS_PATIENCE_MS to reach
+ * another one. Only a new minimum counts, so a host that comes and goes hides no other's loss. */
+static void note_returns(const struct census *census, struct steps_clock *clock)
+{
+    size_t away = 0;
+    for (size_t i = 0; i < census->count; i++)
+        away += census->entries[i].admission && !census->entries[i].host->presence.is_connected;
+    if (!away || away > clock->most_away) {
+        clock->most_away = clock->fewest_away = away;
+    } else if (away < clock->fewest_away) {
+        clock->fewest_away = away;
+        clock->returning_until_ms = census->input->roster->now_ms + STANDING_RECONNECT_MS;
+    }
+}
+
+void census_take(const struct steps_input *input, struct steps_clock *clock, struct census *ret)
+{
+    *ret = (struct census){.input = input, .clock = clock};
+    outages_update(&clock->outages, input->roster);
+    examine_all(ret);
+    note_returns(ret, clock);
+}
+
+void census_set_role(struct census *census, struct census_entry *entry, enum role role,
+                     const char *reason)
+{
+    census->roles[entry->role]--;
+    census->roles[role]++;
+    entry->role = role;
+    entry->failure = NULL;
+    entry->reason = reason;
+}
+
+/* ---- texts ---- */
+
+static void append_entry(const struct census_entry *entry, struct buf *text)
+{
+    buf_append_format(text, "%s%s%s", text->size ? "; " : "", entry->host->name,
+                      entry->failure || entry->reason[0] ? ": " : "");
+    if (entry->failure)
+        hook_failure_format(entry->failure, text);
+    else
+        buf_append(text, bytes_of_text(entry->reason));
+    if (entry->role == ROLE_FAILED_AGAIN)
+        buf_append_format(
+            text, " (%s)",
+            entry->is_lost
+                ? "lost in an earlier attempt; \"concordfs rollout retry\" allows other hosts"
+                : "it was failing before");
+}
+
+void census_name_hosts(const struct census *census, unsigned roles, char ret[ROLLOUT_TEXT_SIZE])
+{
+    struct buf text = {0};
+    char more[32] = "";
+    size_t found = 0, named = 0;
+    for (size_t i = 0; i < census->count; i++) {
+        if (!(roles & ROLE_BIT(census->entries[i].role)))
+            continue;
+        found++;
+        if (named < NAMED_MAX && text.size < ROLLOUT_TEXT_SIZE / 4) {
+            append_entry(&census->entries[i], &text);
+            named++;
+        }
+    }
+    if (found > named)
+        (void)snprintf(more, sizeof more, "; and %zu more", found - named);
+    size_t size =
+        text.size < ROLLOUT_TEXT_SIZE - sizeof more ? text.size : ROLLOUT_TEXT_SIZE - sizeof more;
+    while (size && size < text.size && (text.data[size] & 0xc0) == 0x80)
+        size--;
+    for (size_t i = 0; i < size; i++)
+        ret[i] = (char)(text.data[i] < ' ' || text.data[i] == 0x7f ? ' ' : text.data[i]);
+    memcpy(ret + size, more, sizeof more);
+    buf_release(&text);
+}
+
+uint32_t census_outer_size(const struct census *census)
+{
+    size_t shortest = census->input->folder.size;
+    for (size_t i = 0; i < census->count; i++)
+        if (census->entries[i].host->prefix.size < shortest)
+            shortest = census->entries[i].host->prefix.size;
+    return (uint32_t)(census->input->folder.size - shortest);
+}

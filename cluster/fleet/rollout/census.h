@@ -1,0 +1,69 @@
+/* Gives each host of a running rollout its role, by rules S3, S4 and S6 to S9 of steps.h.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_CENSUS_H
+#define CLUSTER_FLEET_ROLLOUT_CENSUS_H
+
+#include "cluster/fleet/rollout/steps.h"
+
+enum role {
+    /* not admitted, in the order of admission */
+    ROLE_BROKEN_BY_CHANGE, /* it fails on an unconfirmed state, or has done so */
+    ROLE_AHEAD,            /* it has one */
+    ROLE_READY,
+    ROLE_FAILING, /* on the confirmed state */
+    ROLE_ABSENT,
+    ROLE_CONTESTED, /* two policies concern it */
+    /* admitted */
+    ROLE_PENDING,
+    ROLE_APPLIED,
+    ROLE_FAILED,
+    ROLE_FAILED_AGAIN, /* as on the confirmed state */
+    ROLE_DEPARTED,     /* without a verdict: it has stopped cleanly, or left in an outage */
+    ROLE_UNABLE,       /* to get the change, or to stay connected, as before */
+    ROLE_COUNT
+};
+
+#define ROLE_BIT(role) (1U << (role))
+
+struct census_entry {
+    const struct roster_host *host;
+    enum role role;
+    enum rollout_admission admission;
+    const struct hook_status *failure; /* NULL: reason says why it has this role */
+    const char *reason;
+    bool is_lost; /* set by losses_mark */
+};
+
+struct census {
+    const struct steps_input *input;
+    const struct steps_clock *clock;
+    struct census_entry *entries; /* by number */
+    size_t count, roles[ROLE_COUNT];
+    bool is_in_doubt;   /* absent hosts may be about to return */
+    bool awaits_outage; /* they are awaited because of an outage of members */
+    bool may_reboot;    /* a host that is not admitted has stopped cleanly a short time ago */
+};
+
+/* Borrows input and clock. Free ret->entries afterwards. */
+void census_take(const struct steps_input *input, struct steps_clock *clock, struct census *ret);
+void census_set_role(struct census *census, struct census_entry *entry, enum role role,
+                     const char *reason);
+
+/* Returns the failure of host on a state with revision, even if it is trying again; or NULL. */
+const struct hook_status *census_failure(const struct steps_input *input,
+                                         const struct roster_host *host, kv_rev revision);
+bool census_has_stopped(const struct steps_input *input, const struct roster_host *host);
+bool census_takes_tests(const struct steps_input *input, const struct roster_host *host);
+/* Returns true if host takes tests, and has not answered the current one. */
+bool census_is_testing(const struct census *census, const struct roster_host *host);
+/* Returns false if --check has kept the target from all admitted hosts. The roster may be NULL. */
+bool census_may_have_shown(const struct steps_input *input);
+
+/* Names a few hosts whose ROLE_BIT is in roles, with reasons, in one line that can be logged. */
+void census_name_hosts(const struct census *census, unsigned roles, char ret[ROLLOUT_TEXT_SIZE]);
+/* Returns rollout_progress.outer_size. */
+uint32_t census_outer_size(const struct census *census);
+
+#endif

@@ -1,0 +1,33 @@
+/* Remembers the hosts that failed attempts have left broken, so that a repeated change does not
+ * break one more host each time.
+ *
+ *   L1  An attempt that ends unconfirmed before its last step lists its hosts in a loss. The damage
+ *       may show later, so that includes those that look healthy. A host is in at most one loss.
+ *   L2  A host leaves the list when it has recovered or is revoked, but not while it is admitted:
+ *       its success with a target counts only after the bake.
+ *   L3  A listed host must succeed first if the target contains the whole change of its loss, or if
+ *       there are two losses. Only hosts that can be admitted to the target count for this.
+ *   L4  A loss whose hosts have all stopped cleanly counts only towards those two, and only until
+ *       the next confirmation.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_LOSSES_H
+#define CLUSTER_FLEET_ROLLOUT_LOSSES_H
+
+#include "cluster/fleet/rollout/census.h"
+
+/* Why a lost host must succeed first. */
+enum losses_demand { LOSSES_NO_DEMAND, LOSSES_SAME_CHANGE, LOSSES_TWO_ATTEMPTS };
+
+/* Applies L3, and sets is_lost in the entries of which one must succeed. */
+enum losses_demand losses_mark(struct census *census);
+
+/* Adds the attempt of input, which ends unconfirmed, to losses. input->roster may be NULL. */
+void losses_add(struct rollout_losses *losses, const struct steps_input *input);
+/* Applies L2, and updates the fields for display. input needs no extent and no running attempt. */
+void losses_review(struct rollout_losses *losses, const struct steps_input *input);
+/* Call it when a change is promoted, or hosts have confirmed it. */
+void losses_confirm(struct rollout_losses *losses);
+
+#endif
