@@ -31,8 +31,8 @@ static bool is_reachable(const struct waiting *waiting, const struct presence *p
     const struct survey *survey = waiting->survey;
     return presence->is_connected ||
            (presence->seen_ms > waiting->begun_ms &&
-            presence->seen_ms > survey->polled_ms - STANDING_RECONNECT_MS) ||
-           presence_is_in_doubt(presence, &survey->members, survey->polled_ms);
+            presence->seen_ms > survey->view.now_ms - STANDING_RECONNECT_MS) ||
+           presence_is_in_doubt(presence, &survey->members, survey->view.now_ms);
 }
 
 static enum progress progress_of(const struct waiting *waiting, const struct survey_host *host)
@@ -40,7 +40,7 @@ static enum progress progress_of(const struct waiting *waiting, const struct sur
     const struct presence *presence = &host->presence;
     const struct host_report *report =
         presence->entry ? &presence->entry->report : &(const struct host_report){0};
-    if (report->cluster_id == waiting->survey->cluster_id &&
+    if (report->cluster_id == waiting->survey->view.cluster_id &&
         report->oldest_stored >= waiting->revision)
         return CLEAN;
     if (bytes_starts_with(bytes_of_text(report->version), BYTES_LITERAL("0.3.")))

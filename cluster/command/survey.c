@@ -45,10 +45,11 @@ static enum err_code find_changes(struct survey *survey, struct survey_prefix *p
     prefix->changes = ARENA_NEW_ARRAY(&survey->arena, struct history_point, found.count);
     for (size_t i = 0; i < found.count; i++)
         prefix->changes[i] = found.points[i];
-    prefix->wanted =
-        (struct wanted_change){.cluster_id = survey->cluster_id,
+    prefix->judged.wanted =
+        (struct wanted_change){.cluster_id = survey->view.cluster_id,
                                .revision = found.count ? found.points[0].revision : found.floor,
                                .is_bound = !found.count};
+    prefix->judged.time = options->only_changed && found.count ? found.points[0].time : 0;
     return ERR_OK;
 }
 
@@ -83,7 +84,8 @@ static bool is_concerned(const struct survey *survey, const struct survey_prefix
     if (folder && !history_scope_contains(folder, mounted.key) &&
         !history_scope_contains(&mounted, folder->key))
         return false;
-    return !survey->options.only_changed || prefix->wanted.revision == survey->options.revision;
+    return !survey->options.only_changed ||
+           prefix->judged.wanted.revision == survey->options.revision;
 }
 
 static bool is_settled(const struct survey *survey, const struct survey_prefix *prefix)
@@ -91,7 +93,7 @@ static bool is_settled(const struct survey *survey, const struct survey_prefix *
     const struct survey_settled *settled = survey->options.settled;
     for (size_t i = 0; i < survey->options.settled_count; i++)
         if (rollout_overlaps(settled[i].folder, prefix->key) &&
-            (prefix->wanted.revision <= settled[i].through ||
+            (prefix->judged.wanted.revision <= settled[i].through ||
              bytes_starts_with(prefix->key, settled[i].folder)))
             return true;
     return false;
@@ -169,7 +171,7 @@ static enum err_code read_records(struct survey *survey, struct err *err)
         return err_set(err, ERR_FUTURE,
                        "revision %" PRId64 " is in the future; the newest is %" PRId64,
                        survey->options.revision, header.revision);
-    survey->cluster_id = header.cluster_id;
+    survey->view.cluster_id = header.cluster_id;
     survey->options.revision =
         survey->options.revision ? survey->options.revision : header.revision;
     return ERR_OK;
@@ -187,93 +189,70 @@ static enum err_code select_hosts(struct survey *survey, struct err *err)
         if (is_concerned(survey, host.prefix) && !is_settled(survey, host.prefix))
             survey->hosts[survey->host_count++] = host;
     }
+    size_t count_max = survey->host_count + KV_MEMBERS_MAX;
+    survey->view.hosts = survey->viewed =
+        ARENA_NEW_ARRAY(&survey->arena, struct roster_host, count_max);
+    survey->change.prefixes = survey->judged =
+        ARENA_NEW_ARRAY(&survey->arena, const struct judged_prefix *, count_max);
     return ERR_OK;
 }
 
-/* Finds a member's own mount with --on-change. A member that responds tells whether it has one;
- * for a silent one, its record counts. */
-static bool find_mount(const struct survey *survey, const struct report_source *member,
-                       struct bytes *ret_prefix, struct presence *ret_presence)
+static const struct fleet_mount *find_mount_record(const struct survey *survey, uint64_t member_id)
 {
-    const struct report_entry *entry = NULL;
-    do
-        entry = report_table_find(&survey->reports, BYTES_EMPTY, entry);
-    while (entry && entry->member_id != member->id);
-    if (entry) {
-        *ret_prefix = buf_bytes(&entry->prefix);
-        *ret_presence = presence_of_entry(entry, &survey->members, survey->polled_ms);
-    }
-    if (!report_source_is_silent(member, survey->polled_ms))
-        return entry && ret_presence->is_connected;
     const struct fleet_mount *stored = (const void *)survey->mounts.data;
-    for (size_t i = 0; i < survey->mounts.size / sizeof *stored; i++) {
-        if (stored[i].member_id != member->id)
-            continue;
-        if (!entry || !bytes_equal(*ret_prefix, stored[i].prefix))
-            *ret_presence = (struct presence){.member = member, .seen_ms = member->heard_ms};
-        *ret_prefix = stored[i].prefix;
-        return true;
-    }
-    return false;
+    for (size_t i = 0; i < survey->mounts.size / sizeof *stored; i++)
+        if (stored[i].member_id == member_id)
+            return &stored[i];
+    return NULL;
 }
 
 static enum err_code add_mount(struct survey *survey, const struct report_source *member,
-                               bool is_confirmed, struct err *err)
+                               struct roster_host *ret, struct err *err)
 {
-    struct presence presence;
     struct survey_prefix *prefix;
-    struct bytes key;
-    if (!is_in_group(survey, REPORT_MOUNT_GROUP) || !find_mount(survey, member, &key, &presence))
+    if (!is_in_group(survey, REPORT_MOUNT_GROUP) ||
+        !roster_view_current_mount(&survey->view, &survey->reports, member,
+                                   find_mount_record(survey, member->id), ret))
         return ERR_OK;
-    enum err_code code = prefix_for(survey, key, &prefix, err);
+    enum err_code code = prefix_for(survey, ret->prefix, &prefix, err);
     if (code || !is_concerned(survey, prefix))
         return code;
     struct survey_host *host = host_add(survey);
     *host = (struct survey_host){.record = {.group = REPORT_MOUNT_GROUP, .prefix = prefix->key},
                                  .member_id = member->id,
-                                 .prefix = prefix,
-                                 .presence = presence,
-                                 .standing = standing_of(&presence, &prefix->wanted),
-                                 .is_confirmed = is_confirmed};
+                                 .prefix = prefix};
     memcpy(host->record.name, member->name, sizeof host->record.name);
     return ERR_OK;
 }
 
-static void judge_hold(const struct survey *survey, struct survey_host *host, struct bytes id)
+static enum err_code fill_view(struct survey *survey, struct err *err)
 {
-    const struct survey_prefix *prefix = host->prefix;
-    const struct rollout_view *holder = NULL;
-    if (host->standing == STANDING_LATE && !presence_problem(&host->presence)[0] &&
-        !presence_has_change(&host->presence, &prefix->wanted))
-        holder =
-            rollout_overview_holder(&survey->rollouts, id, prefix->key, prefix->wanted.revision);
-    if (holder)
-        host->standing = STANDING_HELD;
-    host->awaits_bake = holder && rollout_view_phase(holder) == ROLLOUT_PHASE_BAKING;
-    host->has_policy = rollout_overview_policy(&survey->rollouts, prefix->key) != NULL;
+    enum err_code code = ERR_OK;
+    for (size_t i = survey->host_count; i-- > 0;)
+        if (survey->hosts[i].member_id)
+            survey->hosts[i] = survey->hosts[--survey->host_count];
+    for (size_t i = 0; i < survey->members.source_count && !code; i++)
+        code = add_mount(survey, &survey->members.sources[i], &survey->viewed[survey->host_count],
+                         err);
+    for (size_t i = 0; i < survey->host_count; i++) {
+        struct survey_host *host = &survey->hosts[i];
+        if (!host->member_id)
+            survey->viewed[i] = roster_view_host(&survey->view, &survey->reports, &host->record);
+        host->presence = survey->viewed[i].presence;
+        survey->judged[i] = &host->prefix->judged;
+    }
+    survey->view.count = survey->host_count;
+    return code;
 }
 
-static enum err_code judge_hosts(struct survey *survey, struct err *err)
+void survey_judge(struct survey *survey)
 {
-    const struct report_page *members = &survey->members;
-    bool is_confirmed[KV_MEMBERS_MAX] = {0};
-    for (size_t i = survey->host_count; i-- > 0;) {
-        struct survey_host *host = &survey->hosts[i];
-        if (host->member_id) {
-            for (size_t k = 0; k < members->source_count; k++)
-                is_confirmed[k] |= host->is_confirmed && members->sources[k].id == host->member_id;
-            *host = survey->hosts[--survey->host_count];
-            continue;
-        }
-        struct bytes id = bytes_of(&host->record.id, sizeof host->record.id);
-        host->presence = presence_of_host(&survey->reports, members, id, survey->polled_ms);
-        host->standing = standing_of(&host->presence, &host->prefix->wanted);
-        judge_hold(survey, host, id);
-    }
-    enum err_code code = ERR_OK;
-    for (size_t i = 0; i < members->source_count && !code; i++)
-        code = add_mount(survey, &members->sources[i], is_confirmed[i], err);
-    return code;
+    struct verdict *verdict = &survey->verdict;
+    survey->change.now = survey->polled;
+    verdict_judge(verdict, &survey->view, &survey->change,
+                  verdict->guard ? VERDICT_RULES_GUARD : VERDICT_RULES_WAIT);
+    for (size_t i = 0; i < survey->host_count; i++)
+        survey->hosts[i].standing = verdict->hosts[i].standing;
 }
 
 /* ---- reports ---- */
@@ -293,25 +272,33 @@ static enum err_code read_page(struct survey *survey, struct err *err)
         return err_set(err, code, "only root and the member's user may see the hosts");
     if (code)
         return code;
-    survey->polled_ms = deadline_now_ms();
+    survey->view.now_ms = deadline_now_ms();
     survey->polled = clock_wall_ns(clock_system());
-    if (!report_page_decode(response.status, survey->polled_ms, &survey->members))
+    if (!report_page_decode(response.status, survey->view.now_ms, &survey->members))
         return err_set(err, ERR_CORRUPT, "the member has sent malformed reports");
-    report_table_merge(&survey->reports, response.status, 0, survey->polled_ms);
+    report_table_merge(&survey->reports, response.status, 0, survey->view.now_ms);
     return ERR_OK;
 }
 
-enum err_code survey_poll(struct survey *survey, struct err *err)
+enum err_code survey_fetch(struct survey *survey, struct err *err)
 {
     enum err_code code;
     do
         code = read_page(survey, err);
     while (!code && survey->members.has_more);
-    if (!code && survey->polled_ms >= survey->rollouts_due_ms) {
-        survey->rollouts_due_ms = survey->polled_ms + ROLLOUTS_POLL_MS;
+    if (!code && survey->view.now_ms >= survey->rollouts_due_ms) {
+        survey->rollouts_due_ms = survey->view.now_ms + ROLLOUTS_POLL_MS;
         code = rollout_overview_read(survey->client, true, &survey->rollouts, err);
     }
-    return code ? code : judge_hosts(survey, err);
+    return code ? code : fill_view(survey, err);
+}
+
+enum err_code survey_poll(struct survey *survey, struct err *err)
+{
+    enum err_code code = survey_fetch(survey, err);
+    if (!code)
+        survey_judge(survey);
+    return code;
 }
 
 enum err_code survey_complete(struct survey *survey, struct err *err)
@@ -324,23 +311,12 @@ enum err_code survey_complete(struct survey *survey, struct err *err)
 
 bool survey_is_complete(const struct survey *survey)
 {
-    for (size_t i = 0; i < survey->members.source_count; i++) {
-        const struct report_source *member = &survey->members.sources[i];
-        bool is_down = member->heard_ms < survey->polled_ms - STANDING_SILENT_MS;
-        int64_t patience_ms = is_down ? DOWN_PATIENCE_MS : STANDING_SILENT_MS;
-        if (member->complete_ms < survey->begun_ms && !member->is_outdated &&
-            survey->polled_ms <= survey->begun_ms + patience_ms)
-            return false;
-    }
-    return true;
+    return roster_view_is_complete(&survey->view, survey->change.begun_ms, DOWN_PATIENCE_MS);
 }
 
 kv_time survey_last_seen(const struct survey *survey, const struct survey_host *host)
 {
-    if (host->presence.seen_ms == REPORT_NEVER)
-        return host->record.seen;
-    int64_t age_ms = survey->polled_ms - host->presence.seen_ms;
-    return age_ms < survey->polled / NS_PER_MS ? survey->polled - age_ms * NS_PER_MS : 0;
+    return roster_view_last_seen(&survey->view, &host->presence, host->record.seen, survey->polled);
 }
 
 kv_rev survey_find_later_change(struct survey *survey, const struct survey_host *host)
@@ -389,7 +365,9 @@ enum err_code survey_open(struct survey **ret, struct client *client,
     struct survey *survey = *ret = mem_xzalloc(sizeof *survey);
     survey->client = client;
     survey->options = *options;
-    survey->begun_ms = deadline_now_ms();
+    survey->view.members = &survey->members;
+    survey->change =
+        (struct judged_change){.rollouts = &survey->rollouts, .begun_ms = deadline_now_ms()};
     report_table_init(&survey->reports, 1);
     if (client->remote)
         return err_set(err, ERR_NOT_CAPABLE,
@@ -409,6 +387,7 @@ void survey_free(struct survey *survey)
     report_table_release(&survey->reports);
     hash_table_release(&survey->prefixes);
     rollout_overview_release(&survey->rollouts);
+    verdict_release(&survey->verdict);
     buf_release(&survey->mounts);
     arena_release(&survey->arena);
     free(survey->hosts);

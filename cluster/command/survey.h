@@ -9,9 +9,7 @@
 #define CLUSTER_COMMAND_SURVEY_H
 
 #include "cluster/client/client.h"
-#include "cluster/fleet/records.h"
-#include "cluster/fleet/rollout_overview.h"
-#include "cluster/fleet/standing.h"
+#include "cluster/fleet/rollout/verdict.h"
 
 #define SURVEY_POLL_MS 20
 
@@ -37,7 +35,7 @@ struct survey_options {
 struct survey_prefix {
     struct hash_link by_key;
     struct bytes key;
-    struct wanted_change wanted;   /* its last change */
+    struct judged_prefix judged;   /* its last change */
     struct history_point *changes; /* newest first */
     size_t change_count;
     /* private: as far as known, it is unchanged up to the first, and changed at the second */
@@ -51,39 +49,46 @@ struct survey_host {
     /* These are set by each poll. */
     struct presence presence;
     enum standing standing;
-    bool has_policy;
-    bool awaits_bake; /* it is held, and that rollout is baking */
     /* These are set by the caller. */
     bool is_ignored;
-    bool is_confirmed;     /* it has succeeded with exactly the wanted state; polls keep this */
     kv_rev later_revision; /* a change that it has in addition, or that supersedes the wanted one */
 };
 
 struct survey {
     struct client *client;
     struct survey_options options; /* with the revision that is used */
-    uint64_t cluster_id;
-    struct survey_host *hosts; /* callers may reorder them */
+    struct survey_host *hosts;     /* callers may reorder them */
     size_t host_count, host_capacity;
     struct report_page members;
     struct rollout_overview rollouts; /* as of a recent poll */
-    int64_t begun_ms, polled_ms;      /* monotonic */
-    kv_time polled;                   /* the same moment by the wall clock */
+    /* These list the hosts in their order at the last poll. */
+    struct roster_view view;
+    struct judged_change change;
+    struct verdict verdict;
+    kv_time polled; /* view.now_ms by the wall clock */
 
     /* private */
     struct report_table reports;
     struct hash_table prefixes;
     int64_t rollouts_due_ms;
-    struct buf mounts; /* struct fleet_mount: as stored */
+    struct roster_host *viewed;          /* view.hosts */
+    const struct judged_prefix **judged; /* change.prefixes */
+    struct buf mounts;                   /* struct fleet_mount: as stored */
     struct arena arena;
 };
 
-/* Free *ret in any case. Errors as host_wait (host_wait.h). */
+/* Free *ret in any case. Errors:
+ *   COMPACTED, FUTURE  the revision
+ *   NOT_CAPABLE        the server is remote, or a member of version 0.1 or 0.2
+ *   DENIED, and those of client_call */
 enum err_code survey_open(struct survey **ret, struct client *client,
                           const struct survey_options *options, struct err *err) MUST_USE;
 void survey_free(struct survey *survey); /* accepts NULL */
 /* Does not wait for other members. Members' mounts come and go with their reports. */
 enum err_code survey_poll(struct survey *survey, struct err *err) MUST_USE;
+/* The two halves of survey_poll. Between them, the caller may set the successors of prefixes. */
+enum err_code survey_fetch(struct survey *survey, struct err *err) MUST_USE;
+void survey_judge(struct survey *survey);
 /* Polls until survey_is_complete. */
 enum err_code survey_complete(struct survey *survey, struct err *err) MUST_USE;
 /* Returns true once each member has responded since the survey began, or counts as silent. */

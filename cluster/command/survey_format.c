@@ -12,8 +12,9 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
 {
     const struct survey_prefix *prefix = host->prefix;
     const struct report_entry *entry = host->presence.entry;
-    struct survey_lag lag = {.is_known = presence_has_change(&host->presence, &prefix->wanted)};
-    if (lag.is_known || !entry || entry->report.cluster_id != survey->cluster_id)
+    struct survey_lag lag = {.is_known =
+                                 presence_has_change(&host->presence, &prefix->judged.wanted)};
+    if (lag.is_known || !entry || entry->report.cluster_id != survey->view.cluster_id)
         return lag;
     while (lag.changes < prefix->change_count &&
            prefix->changes[lag.changes].revision > entry->report.through)
@@ -90,11 +91,11 @@ void survey_format_reason(const struct survey_host *host, struct buf *ret)
         return;
     } else if (report->hook.is_running || report->rejection.is_running) {
         buf_append_format(ret, "the command is running");
-    } else if (report->cluster_id != host->prefix->wanted.cluster_id) {
+    } else if (report->cluster_id != host->prefix->judged.wanted.cluster_id) {
         buf_append_format(ret, "%s",
                           report->cluster_id ? "the copy is of another cluster"
                                              : "there is no copy yet");
-    } else if (presence_has_change(&host->presence, &host->prefix->wanted)) {
+    } else if (presence_has_change(&host->presence, &host->prefix->judged.wanted)) {
         buf_append_format(ret, "the command has not run yet");
     }
 }
@@ -103,7 +104,7 @@ void survey_format_silent_members(const struct survey *survey, struct buf *ret)
 {
     for (size_t i = 0; i < survey->members.source_count; i++) {
         const struct report_source *member = &survey->members.sources[i];
-        if (!report_source_is_silent(member, survey->polled_ms))
+        if (!report_source_is_silent(member, survey->view.now_ms))
             continue;
         buf_append_format(ret, "member ");
         survey_format_name(member->name, ret);
@@ -153,7 +154,8 @@ static void json_report(const struct host_report *report, struct buf *ret)
     buf_append_format(ret, ",\"running\":%s", hook->is_running ? "true" : "false");
 }
 
-static void json_host(const struct survey *survey, const struct survey_host *host, struct buf *ret)
+void survey_format_json_host(const struct survey *survey, const struct survey_host *host,
+                             struct buf *ret)
 {
     const struct presence *presence = &host->presence;
     struct survey_lag lag = survey_lag_of(survey, host);
@@ -191,11 +193,11 @@ void survey_format_json_fields(const struct survey *survey, struct buf *ret)
     buf_append_format(ret, "\"hosts\":[");
     for (size_t i = 0; i < survey->host_count; i++) {
         buf_append_format(ret, "%s", i ? "," : "");
-        json_host(survey, &survey->hosts[i], ret);
+        survey_format_json_host(survey, &survey->hosts[i], ret);
     }
     buf_append_format(ret, "],\"silent_members\":[");
     for (size_t i = 0; i < survey->members.source_count; i++) {
-        if (!report_source_is_silent(&survey->members.sources[i], survey->polled_ms))
+        if (!report_source_is_silent(&survey->members.sources[i], survey->view.now_ms))
             continue;
         buf_append_format(ret, "%s", separator);
         json_string(bytes_of_text(survey->members.sources[i].name), ret);

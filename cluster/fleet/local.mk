@@ -7,6 +7,7 @@ libcluster_a_SOURCES += \
 	cluster/fleet/reports.c cluster/fleet/reports.h \
 	cluster/fleet/rollout_metrics.c cluster/fleet/rollout_metrics.h \
 	cluster/fleet/rollout_overview.c cluster/fleet/rollout_overview.h \
+	cluster/fleet/roster_view.c cluster/fleet/roster_view.h \
 	cluster/fleet/standing.c cluster/fleet/standing.h
 libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.h \
 	cluster/fleet/records_pb.c cluster/fleet/records.h \
@@ -25,6 +26,7 @@ libcluster_a_SOURCES += \
 libcluster_a_SOURCES += \
 	cluster/fleet/rollout/exclusions.c cluster/fleet/rollout/exclusions.h \
 	cluster/fleet/rollout/guard.c cluster/fleet/rollout/guard.h \
+	cluster/fleet/rollout/verdict.c cluster/fleet/rollout/verdict.h \
 	cluster/fleet/rollout/guard_record_pb.c cluster/fleet/rollout/guard_record.h \
 	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h \
 	cluster/fleet/rollout/extent.c cluster/fleet/rollout/extent.h \

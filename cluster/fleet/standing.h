@@ -14,7 +14,7 @@
 /* In the order of lists. */
 enum standing {
     STANDING_FAILED,
-    STANDING_SUPERSEDED, /* only in the wait of a publish (host_wait.h) */
+    STANDING_SUPERSEDED, /* only in the wait of a publish (rollout/verdict.h) */
     STANDING_LATE,
     STANDING_ABSENT,
     STANDING_HELD, /* by a rollout; only in a survey (survey.h) */

@@ -18,10 +18,10 @@ static int64_t absence_ms(const struct survey *survey, const struct survey_host 
     int64_t ms = INT64_MAX;
     for (size_t i = 0; i < survey->members.source_count; i++) {
         const struct report_source *member = &survey->members.sources[i];
-        bool is_silent = report_source_is_silent(member, survey->polled_ms);
+        bool is_silent = report_source_is_silent(member, survey->view.now_ms);
         int64_t known_since_ms = is_silent ? member->heard_ms : member->started_ms;
-        if (known_since_ms != REPORT_NEVER && survey->polled_ms - known_since_ms < ms)
-            ms = survey->polled_ms - known_since_ms;
+        if (known_since_ms != REPORT_NEVER && survey->view.now_ms - known_since_ms < ms)
+            ms = survey->view.now_ms - known_since_ms;
     }
     int64_t by_record_ms = (survey->polled - host->record.seen) / NS_PER_MS -
                            FLEET_DAY_NS / NS_PER_MS - EXPIRY_INTERVAL_MS;
@@ -34,7 +34,7 @@ static int64_t absence_ms(const struct survey *survey, const struct survey_host 
 
 static bool is_in_doubt(const struct survey *survey, const struct survey_host *host)
 {
-    return presence_is_in_doubt(&host->presence, &survey->members, survey->polled_ms);
+    return presence_is_in_doubt(&host->presence, &survey->members, survey->view.now_ms);
 }
 
 static enum err_code forget_one(struct host_admin *admin, const struct survey_host *host)

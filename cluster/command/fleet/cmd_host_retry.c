@@ -80,10 +80,10 @@ static enum err_code await_hosts(struct host_admin *admin, struct survey *survey
 {
     struct tally tally = {0};
     enum err_code code = ERR_OK;
-    int64_t until_ms = survey->polled_ms + ACKNOWLEDGEMENT_MAX_MS;
+    int64_t until_ms = survey->view.now_ms + ACKNOWLEDGEMENT_MAX_MS;
     while (!(code = survey_poll(survey, &admin->err))) {
         count_hosts(survey, revision, &tally);
-        if (!tally.pending || survey->polled_ms > until_ms)
+        if (!tally.pending || survey->view.now_ms > until_ms)
             break;
         (void)poll(NULL, 0, SURVEY_POLL_MS);
     }

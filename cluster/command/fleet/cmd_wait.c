@@ -1,11 +1,8 @@
 /* concordfs wait: waits until hosts have applied a change. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "cluster/command/flags.h"
 #include "cluster/command/publisher_join.h"
 #include "cluster/command/revision_argument.h"
-#include "cluster/command/fleet/rollout_follow.h"
+#include "cluster/command/fleet/wait_output.h"
 
 static const char help[] =
     "usage: concordfs wait [OPTION..] [REVISION]\n"
@@ -49,27 +46,10 @@ static const struct option_row options[] = {
     {0},
 };
 
-static void print_result(const struct host_wait_result *result, bool is_json)
-{
-    struct buf text = {0};
-    if (is_json) {
-        host_wait_format_json(result, &text);
-    } else {
-        buf_append_format(&text, "revision %" PRId64 ": ", result->revision);
-        host_wait_format_summary(result, &text);
-        buf_append_u8(&text, '\n');
-        host_wait_format_details(result, &text);
-    }
-    (void)fwrite(text.data, 1, text.size, stdout);
-    buf_release(&text);
-}
-
 static int wait_for_hosts(struct client *client, const char *when,
                           struct host_wait_options *rollout, bool is_json)
 {
     struct revision_argument found = {0};
-    struct host_wait_result result;
-    struct err err = {0};
     int status =
         when ? revision_argument_resolve(client, "wait", when, NULL, REVISION_NUMBER, &found)
              : CMD_OK;
@@ -78,17 +58,10 @@ static int wait_for_hosts(struct client *client, const char *when,
     bool is_number = when && revision_argument_is_number(when, &found.revision);
     rollout->target = is_number ? HOST_WAIT_CHANGE : HOST_WAIT_STATE;
     rollout->revision = found.revision;
-    struct rollout_follow follow = {.command = "wait", .options = *rollout, .is_json = is_json};
-    if (rollout_follow(client, &follow, &status))
-        return status;
-    enum err_code code = host_wait(client, rollout, &result, &err);
-    if (code) {
-        status = cmd_fail_history("wait", code, &err);
-    } else {
-        print_result(&result, is_json);
-        status = result.outcome == HOST_WAIT_APPLIED ? CMD_OK : CMD_FAILED;
-    }
-    host_wait_result_release(&result);
+    struct host_wait wait = {
+        .client = client, .command = "wait", .options = *rollout, .is_json = is_json};
+    status = wait_output_run(&wait, NULL);
+    host_wait_release(&wait);
     return status;
 }
 
@@ -118,4 +91,4 @@ static int wait_main(void *state, struct command_line *line)
 
 COMMAND(wait, CMD_GROUP_MEMBERS, "[OPTION..] [REVISION]",
         "wait until the hosts have applied a change", help, options, wait_main,
-        CMD_DEFAULTS(struct wait_command, .rollout.shows_progress = true), CMD_OPERANDS("WHEN", 1));
+        CMD_STATE(struct wait_command), CMD_OPERANDS("WHEN", 1));

@@ -6,284 +6,336 @@
 #include <unistd.h>
 
 #include "cluster/client/patience.h"
+#include "cluster/command/fleet/publish_successors.h"
+#include "cluster/command/fleet/staged_search.h"
+#include "cluster/command/fleet/wait_format.h"
+#include "cluster/command/rollout_view.h"
 #include "cluster/command/signals.h"
-#include "cluster/command/survey_format.h"
 
 #define FIRST_POLL_MS 2 /* the pause doubles up to SURVEY_POLL_MS */
-#define REASONS_MAX 5   /* lines for each standing */
-#define NAMES_MAX 10    /* on each line */
+#define ERASE_LINE "\r\033[K"
 
-/* ---- waiting ---- */
+/* What one poll has found. */
+struct round {
+    enum { ROUND_INCOMPLETE, ROUND_WAITING, ROUND_DECIDED } state;
+    bool has_progress;
+    bool is_logged;  /* the line is printed even without a terminal */
+    struct buf line; /* WAITING */
+};
 
-bool host_wait_would_ignore(const struct survey *survey, const struct survey_host *host)
+typedef enum err_code poll_function(struct host_wait *wait, void *subject, struct round *ret);
+
+/* ---- the loop ---- */
+
+static void extend_default_timeout(struct host_wait *wait)
 {
-    return !host->presence.is_connected &&
-           !presence_is_in_doubt(&host->presence, &survey->members, survey->polled_ms);
+    if (!wait->options.timeout_ms)
+        wait->until_ms = deadline_after_ms(HOST_WAIT_TIMEOUT_MS);
 }
 
-/* A host that went offline after the change may be its victim, and is not ignored. */
-static bool was_offline_before(const struct survey *survey, const struct survey_host *host)
+static enum err_code pause_for(struct host_wait *wait, int pause_ms)
 {
-    const struct presence *presence = &host->presence;
-    if (!host_wait_would_ignore(survey, host))
-        return false;
-    if (!survey->options.only_changed)
-        return presence->seen_ms < survey->begun_ms;
-    return survey_last_seen(survey, host) < host->prefix->changes[0].time;
-}
-
-/* The successors are read after the reports, so a confirmed host cannot have seen any of them. */
-static enum err_code confirm_hosts(struct host_wait_successors *successors, struct survey *survey,
-                                   struct err *err)
-{
-    bool has_result = false;
-    for (size_t i = 0; i < survey->host_count; i++) {
-        const struct survey_host *host = &survey->hosts[i];
-        has_result |= host->standing == STANDING_APPLIED && !host->is_confirmed;
-    }
-    enum err_code code = successors->update(successors, has_result, err);
-    for (size_t i = 0; i < survey->host_count && !code; i++) {
-        struct survey_host *host = &survey->hosts[i];
-        if (host->is_confirmed)
-            continue;
-        host->later_revision = successors->find(successors, host->prefix->key);
-        host->is_confirmed = host->standing == STANDING_APPLIED && !host->later_revision;
-        if (host->later_revision && host->standing != STANDING_FAILED)
-            host->standing = STANDING_SUPERSEDED;
-    }
-    return code;
-}
-
-static void find_later_states(struct survey *survey)
-{
-    for (size_t i = 0; i < survey->host_count; i++)
-        if (survey->hosts[i].standing == STANDING_APPLIED)
-            survey->hosts[i].later_revision = survey_find_later_change(survey, &survey->hosts[i]);
-}
-
-static void count_hosts(const struct host_wait_options *options, struct host_wait_result *result)
-{
-    struct survey *survey = result->survey;
-    size_t counts[STANDING_COUNT] = {0};
-    result->ignored = 0;
-    result->awaits_bake = false;
-    result->superseded_by = 0;
-    for (size_t i = 0; i < survey->host_count; i++) {
-        struct survey_host *host = &survey->hosts[i];
-        host->is_ignored = (options->ignores_absent || host->has_policy) &&
-                           host->standing != STANDING_APPLIED && was_offline_before(survey, host);
-        result->ignored += host->is_ignored;
-        result->awaits_bake |= host->awaits_bake;
-        counts[host->standing] += !host->is_ignored;
-        if (host->later_revision && !host->is_ignored &&
-            (!result->superseded_by || host->later_revision < result->superseded_by))
-            result->superseded_by = host->later_revision;
-    }
-    result->excused = options->excuses ? options->excuses->count(options->excuses, survey) : 0;
-    result->concerned = survey->host_count - result->ignored;
-    result->applied = counts[STANDING_APPLIED];
-    result->failed = counts[STANDING_FAILED];
-    result->superseded = counts[STANDING_SUPERSEDED];
-    result->held = counts[STANDING_HELD];
-    result->late = counts[STANDING_LATE] + result->held;
-    result->absent = counts[STANDING_ABSENT];
-    if (result->failed)
-        result->outcome = HOST_WAIT_FAILED;
-    else if (result->superseded)
-        result->outcome = HOST_WAIT_SUPERSEDED;
-    else if (result->late || result->absent)
-        result->outcome = HOST_WAIT_LATE;
-    else
-        result->outcome = result->concerned ? HOST_WAIT_APPLIED : HOST_WAIT_NO_HOSTS;
-}
-
-static bool is_decided(const struct host_wait_options *options,
-                       const struct host_wait_result *result)
-{
-    return (!result->late && !result->absent) ||
-           (options->stops_at_failure && result->failed > result->excused);
-}
-
-/* shown is the line on the terminal. */
-static void show_progress(const struct host_wait_result *result, struct buf *shown)
-{
-    struct buf line = {0};
-    host_wait_format_summary(result, &line);
-    if (!bytes_equal(buf_bytes(&line), buf_bytes(shown)))
-        (void)fprintf(stderr, HOST_WAIT_ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
-    buf_release(shown);
-    *shown = line;
-}
-
-enum err_code host_wait_pause(const struct host_wait_options *options, int pause_ms,
-                              struct err *err)
-{
-    if (!options->is_interruptible) {
+    if (!wait->options.is_interruptible) {
         (void)poll(NULL, 0, pause_ms);
         return ERR_OK;
     }
     if (!signals_are_kept())
         signals_wait(pause_ms);
-    return signals_are_kept() ? err_set(err, ERR_CANCELED, "the wait for hosts was interrupted")
-                              : ERR_OK;
+    return signals_are_kept()
+               ? err_set(&wait->err, ERR_CANCELED, "the wait for hosts was interrupted")
+               : ERR_OK;
 }
 
-struct survey_options host_wait_survey_options(const struct host_wait_options *options)
+/* A terminal gets one line that changes, which is kept in shown. */
+static void show_progress(const struct round *round, struct buf *shown)
+{
+    struct bytes line = buf_bytes(&round->line);
+    if (!isatty(STDERR_FILENO)) {
+        if (round->is_logged)
+            (void)fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
+    } else if (!bytes_equal(line, buf_bytes(shown))) {
+        (void)fprintf(stderr, ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
+        buf_assign(shown, line);
+    }
+}
+
+static void await(struct host_wait *wait, poll_function *poll_subject, void *subject)
+{
+    struct buf shown = {0};
+    for (int pause_ms = FIRST_POLL_MS; !wait->code;) {
+        struct round round = {0};
+        wait->code = poll_subject(wait, subject, &round);
+        if (round.has_progress)
+            extend_default_timeout(wait);
+        if (round.state == ROUND_WAITING)
+            show_progress(&round, &shown);
+        buf_release(&round.line);
+        bool has_timed_out = round.state == ROUND_WAITING && !deadline_left_ms(wait->until_ms);
+        if (wait->code || round.state == ROUND_DECIDED || has_timed_out)
+            break;
+        wait->code = pause_for(wait, pause_ms);
+        pause_ms = 2 * pause_ms < SURVEY_POLL_MS ? 2 * pause_ms : SURVEY_POLL_MS;
+    }
+    if (shown.size)
+        (void)fputs(ERASE_LINE, stderr);
+    buf_release(&shown);
+}
+
+/* ---- hosts ---- */
+
+static struct survey_options survey_options_of(const struct host_wait_options *options)
 {
     return (struct survey_options){.group = options->group,
                                    .folder = options->folder,
                                    .revision = options->revision,
                                    .only_changed = options->target == HOST_WAIT_CHANGE,
-                                   .change_limit = 1,
-                                   .settled = options->settled,
-                                   .settled_count = options->settled_count};
+                                   .change_limit = 1};
 }
 
-enum err_code host_wait(struct client *client, const struct host_wait_options *options,
-                        struct host_wait_result *ret, struct err *err)
+/* After a rollout, success with a later state counts. */
+static struct publish_successors *successors_for_hosts(const struct host_wait *wait)
 {
-    int64_t until_ms =
-        deadline_after_ms(options->timeout_ms ? options->timeout_ms : HOST_WAIT_TIMEOUT_MS);
-    bool shows_progress = options->shows_progress && isatty(STDERR_FILENO);
-    struct survey_options wanted = host_wait_survey_options(options);
-    struct buf shown = {0};
-    *ret = (struct host_wait_result){.outcome = HOST_WAIT_LATE};
-    enum err_code code = survey_open(&ret->survey, client, &wanted, err);
-    ret->revision = ret->survey->options.revision;
-    for (int pause_ms = FIRST_POLL_MS; !code && !(code = survey_poll(ret->survey, err));) {
-        if (options->successors && (code = confirm_hosts(options->successors, ret->survey, err)))
-            break;
-        count_hosts(options, ret);
-        if (ret->awaits_bake && !options->timeout_ms)
-            until_ms = deadline_after_ms(HOST_WAIT_TIMEOUT_MS);
-        bool is_complete = survey_is_complete(ret->survey);
-        if (is_complete && (is_decided(options, ret) || !deadline_left_ms(until_ms)))
-            break;
-        if (is_complete && shows_progress)
-            show_progress(ret, &shown);
-        code = host_wait_pause(options, pause_ms, err);
-        pause_ms = 2 * pause_ms < SURVEY_POLL_MS ? 2 * pause_ms : SURVEY_POLL_MS;
+    return wait->result.staged_count ? NULL : wait->options.successors;
+}
+
+/* The successors are read after the reports, so a confirmed host cannot have seen any of them. */
+static enum err_code poll_hosts(struct host_wait *wait, void *subject, struct round *ret)
+{
+    struct survey *survey = subject;
+    struct publish_successors *successors = successors_for_hosts(wait);
+    enum err_code code = survey_fetch(survey, &wait->err);
+    if (!code && successors) {
+        bool is_strict = verdict_needs_successors(&survey->verdict, &survey->view, &survey->change);
+        code = publish_successors_update(successors, is_strict, &wait->err);
     }
-    if (shown.size)
-        (void)fputs(HOST_WAIT_ERASE_LINE, stderr);
-    buf_release(&shown);
-    if (!code && !options->successors)
-        find_later_states(ret->survey);
-    survey_sort(ret->survey);
-    return code;
-}
-
-void host_wait_result_release(struct host_wait_result *result)
-{
-    survey_free(result->survey);
-    result->survey = NULL;
-}
-
-/* ---- results ---- */
-
-void host_wait_format_summary(const struct host_wait_result *result, struct buf *ret)
-{
-    const struct {
-        size_t count;
-        const char *name;
-    } rest[] = {{result->failed, "failed"},
-                {result->superseded, "superseded"},
-                {result->late - result->held, "late"},
-                {result->held, "held by a rollout"},
-                {result->absent, "absent"},
-                {result->ignored, "offline and ignored"}};
-    const char *separator = ";";
-    if (result->concerned)
-        buf_append_format(ret, "applied on %zu of %zu host%s", result->applied, result->concerned,
-                          result->concerned == 1 ? "" : "s");
-    else
-        buf_append_format(ret, "no host is concerned");
-    for (size_t i = 0; i < ARRAY_COUNT(rest); i++) {
-        if (!rest[i].count)
-            continue;
-        buf_append_format(ret, "%s %zu %s", separator, rest[i].count, rest[i].name);
-        separator = ",";
+    if (code)
+        return code;
+    for (size_t i = 0; successors && i < survey->host_count; i++) {
+        struct survey_prefix *prefix = survey->hosts[i].prefix;
+        prefix->judged.successor = publish_successors_find(successors, prefix->key);
     }
+    survey_judge(survey);
+    if (survey_is_complete(survey))
+        ret->state = survey->verdict.is_decided ? ROUND_DECIDED : ROUND_WAITING;
+    ret->has_progress = survey->verdict.awaits_bake;
+    wait_format_summary(&survey->verdict.counts, &ret->line);
+    return ERR_OK;
 }
 
-/* Hosts of one standing that have the same reason. */
-struct line {
-    struct buf reason, names;
-    size_t count;
-};
-
-static void line_add(struct line *line, const struct survey_host *host)
+/* Returns NULL after an error. */
+static struct survey *await_hosts(struct host_wait *wait, const struct survey_options *wanted,
+                                  bool ignores_absent)
 {
-    if (line->count++ >= NAMES_MAX)
-        return;
-    buf_append_format(&line->names, "%s", line->count > 1 ? ", " : "");
-    survey_format_name(host->record.name, &line->names);
-}
-
-static void line_finish(struct line *line, enum standing standing, struct buf *ret)
-{
-    buf_append_format(ret, "%s: ", standing_name(standing));
-    buf_append(ret, buf_bytes(&line->names));
-    if (line->count > NAMES_MAX)
-        buf_append_format(ret, " and %zu more", line->count - NAMES_MAX);
-    buf_append_format(ret, "%s", line->reason.size ? ": " : "");
-    buf_append(ret, buf_bytes(&line->reason));
-    buf_append_u8(ret, '\n');
-    buf_release(&line->reason);
-    buf_release(&line->names);
-}
-
-static void format_standing(const struct survey *survey, enum standing standing, struct buf *ret)
-{
-    struct line lines[REASONS_MAX + 1] = {0};
-    struct buf reason = {0};
+    struct survey *survey;
+    extend_default_timeout(wait);
+    wait->code = survey_open(&survey, wait->client, wanted, &wait->err);
+    survey->change.ignores_absent = ignores_absent;
+    survey->verdict.guard = wait->options.guard;
+    await(wait, poll_hosts, survey);
+    if (wait->code) {
+        survey_free(survey);
+        return NULL;
+    }
     for (size_t i = 0; i < survey->host_count; i++) {
-        const struct survey_host *host = &survey->hosts[i];
-        if (host->standing != standing || host->is_ignored ||
-            (standing == STANDING_APPLIED && !host->later_revision))
-            continue;
-        buf_clear(&reason);
-        survey_format_reason(host, &reason);
-        struct line *line = lines;
-        while (line < lines + REASONS_MAX && line->count &&
-               !bytes_equal(buf_bytes(&line->reason), buf_bytes(&reason)))
-            line++;
-        if (line == lines + REASONS_MAX)
-            buf_assign(&reason, BYTES_LITERAL("other reasons; see \"concordfs host list\""));
-        buf_assign(&line->reason, buf_bytes(&reason));
-        line_add(line, host);
+        struct survey_host *host = &survey->hosts[i];
+        host->is_ignored = survey->verdict.hosts[i].reason == VERDICT_HOST_IGNORED;
+        host->later_revision = survey->verdict.hosts[i].successor;
+        if (host->standing == STANDING_APPLIED && !successors_for_hosts(wait))
+            host->later_revision = survey_find_later_change(survey, host);
     }
-    for (size_t i = 0; i < ARRAY_COUNT(lines) && lines[i].count; i++)
-        line_finish(&lines[i], standing, ret);
-    buf_release(&reason);
+    survey_sort(survey);
+    return survey;
 }
 
-void host_wait_format_details(const struct host_wait_result *result, struct buf *ret)
+/* ---- rollouts ---- */
+
+/* The result stays in the report while the command runs for the undo. */
+static bool has_failed_on(const struct survey_host *host, const struct staged_change *change)
 {
-    for (enum standing standing = 0; standing < STANDING_COUNT; standing++)
-        format_standing(result->survey, standing, ret);
-    survey_format_silent_members(result->survey, ret);
+    if (host->member_id || !host->presence.entry)
+        return false;
+    const struct hook_status *failure = host_report_result(&host->presence.entry->report);
+    kv_rev target =
+        change->state == STAGED_DECIDED ? change->result.target : change->view.record.target;
+    return failure->outcome == HOOK_FAILED &&
+           rollout_overlaps(change->view.folder, host->prefix->key) &&
+           failure->first >= change->revision && failure->first <= target;
 }
 
-void host_wait_format_json_counts(const struct host_wait_result *result, struct buf *ret)
+/* Copies the reports of failures, which an undo soon replaces. Copied hosts become ignored. */
+static void keep_failures(struct host_wait *wait, const struct staged_change *change)
 {
-    static const char *const outcomes[] = {[HOST_WAIT_APPLIED] = "applied",
-                                           [HOST_WAIT_FAILED] = "failed",
-                                           [HOST_WAIT_SUPERSEDED] = "superseded",
-                                           [HOST_WAIT_LATE] = "late",
-                                           [HOST_WAIT_NO_HOSTS] = "no_hosts"};
-    buf_append_format(ret,
-                      "{\"revision\":%" PRId64 ",\"outcome\":\"%s\",\"concerned\":%zu,"
-                      "\"applied\":%zu,\"failed\":%zu,\"late\":%zu,\"absent\":%zu,\"ignored\":%zu,",
-                      result->revision, outcomes[result->outcome], result->concerned,
-                      result->applied, result->failed, result->late, result->absent,
-                      result->ignored);
-    buf_append_format(ret, "\"superseded\":%zu,", result->superseded);
+    for (size_t i = 0; i < wait->survey->host_count; i++) {
+        struct survey_host *host = &wait->survey->hosts[i];
+        if (host->is_ignored || !has_failed_on(host, change))
+            continue;
+        struct survey_host copy = *host;
+        struct report_entry *entry = ARENA_NEW(&wait->overview.arena, struct report_entry);
+        *entry = *host->presence.entry;
+        copy.presence.entry = entry;
+        copy.standing = STANDING_FAILED;
+        buf_append(&wait->result.failed, bytes_of(&copy, sizeof copy));
+        host->is_ignored = true;
+    }
 }
 
-void host_wait_format_json(const struct host_wait_result *result, struct buf *ret)
+static void note_progress(struct host_wait *wait, const struct staged_change *change,
+                          struct round *ret)
 {
-    host_wait_format_json_counts(result, ret);
-    survey_format_json_fields(result->survey, ret);
-    buf_append_format(ret, "}\n");
+    const struct rollout_record *record = &change->view.record;
+    enum rollout_phase phase = rollout_view_phase(&change->view);
+    struct buf stage = {0};
+    if (phase == ROLLOUT_PHASE_RUNNING && !record->progress.concerned)
+        phase = ROLLOUT_PHASE_PENDING; /* the leader has not counted the hosts yet */
+    buf_append_format(&stage, "%" PRId64 " %" PRIu32 " %d", record->target, record->step, phase);
+    bool is_new_stage = !bytes_equal(buf_bytes(&stage), buf_bytes(&wait->stage));
+    ret->has_progress =
+        is_new_stage || phase == ROLLOUT_PHASE_BAKING || record->progress.applied > wait->applied;
+    ret->is_logged = is_new_stage && phase != ROLLOUT_PHASE_PENDING &&
+                     record->state == ROLLOUT_RUNNING && !wait->is_json;
+    wait_format_progress(change, &ret->line);
+    wait->applied = record->progress.applied;
+    buf_release(&wait->stage);
+    wait->stage = stage;
+}
+
+/* The reads need no leader. After a change of members, a view may be older than the change. */
+static enum err_code poll_rollout(struct host_wait *wait, void *subject, struct round *ret)
+{
+    struct staged_change *change = subject;
+    struct rollout_view view;
+    enum err_code code = rollout_view_poll(wait->client, change->view.folder, &view, &wait->err);
+    if (code)
+        return code;
+    if (view.revision >= change->revision) {
+        change->view = view;
+        verdict_judge_staged(change);
+    }
+    /* The outcome does not depend on the reports. */
+    if (wait->is_json && survey_poll(wait->survey, &(struct err){0}) == ERR_OK)
+        keep_failures(wait, change);
+    ret->state = change->state == STAGED_PENDING ? ROUND_WAITING : ROUND_DECIDED;
+    if (ret->state == ROUND_WAITING)
+        note_progress(wait, change, ret);
+    return ERR_OK;
+}
+
+void host_wait_for_rollout(struct host_wait *wait, struct staged_change *change)
+{
+    if (change->state == STAGED_PENDING)
+        await(wait, poll_rollout, change);
+    else if (wait->is_json && change->result.failed &&
+             survey_complete(wait->survey, &(struct err){0}) == ERR_OK)
+        keep_failures(wait, change);
+}
+
+/* A rollout takes all changes that wait, so hosts may never have had the state of a publish.
+ * Returns the first change that came between it and the end of its rollout, or 0. */
+static kv_rev find_successor(struct host_wait *wait)
+{
+    struct publish_successors *successors = wait->options.successors;
+    for (size_t i = 0; successors && i < wait->result.staged_count; i++) {
+        const struct staged_change *change = &wait->result.staged[i];
+        /* After a compaction it is unknown, and the rollout's result stands. */
+        if (change->state != STAGED_DECIDED || change->result.target <= change->revision ||
+            publish_successors_update(successors, true, &(struct err){0}) != ERR_OK)
+            continue;
+        kv_rev later = publish_successors_find(successors, change->view.folder);
+        if (later && later <= change->result.target)
+            return later;
+    }
+    return 0;
+}
+
+/* Several undos are rare; the last one is awaited. One that is not confirmed reaches no host yet.
+ */
+static void await_undo(struct host_wait *wait)
+{
+    struct survey_options wanted = survey_options_of(&wait->options);
+    wanted.only_changed = true;
+    wanted.revision = 0;
+    for (size_t i = 0; i < wait->result.staged_count; i++) {
+        const struct staged_change *change = &wait->result.staged[i];
+        kv_rev undo = staged_change_has_outcome(change, ROLLOUT_UNDONE) ? change->result.undo : 0;
+        if (undo > change->result.target && undo <= change->view.record.confirmed &&
+            undo > wanted.revision)
+            wanted.revision = undo;
+    }
+    if (wanted.revision)
+        wait->result.rollback = await_hosts(wait, &wanted, true);
+}
+
+static enum verdict_outcome await_others(struct host_wait *wait)
+{
+    struct wait_result *result = &wait->result;
+    struct survey_options wanted = survey_options_of(&wait->options);
+    struct survey_settled *settled =
+        ARENA_NEW_ARRAY(&wait->overview.arena, struct survey_settled, result->staged_count);
+    wanted.revision = result->revision;
+    wanted.settled = settled;
+    for (size_t i = 0; i < result->staged_count; i++)
+        if (staged_change_has_outcome(&result->staged[i], ROLLOUT_CONFIRMED))
+            settled[wanted.settled_count++] = (struct survey_settled){
+                result->staged[i].view.folder, result->staged[i].result.target};
+    result->hosts = await_hosts(wait, &wanted, wait->options.ignores_absent);
+    /* A long rollout has outlived the history, which no longer tells which hosts it concerns. */
+    if (wait->code == ERR_COMPACTED)
+        wait->code = ERR_OK;
+    if (result->hosts && result->hosts->verdict.counts.concerned)
+        return result->hosts->verdict.outcome;
+    return wait->code ? VERDICT_LATE : VERDICT_APPLIED;
+}
+
+static enum verdict_outcome finish_rollouts(struct host_wait *wait)
+{
+    enum verdict_outcome outcome =
+        verdict_of_staged(wait->result.staged, wait->result.staged_count);
+    if (outcome == VERDICT_FAILED && !wait->code)
+        await_undo(wait);
+    if (outcome != VERDICT_APPLIED)
+        return outcome;
+    CHECK(!wait->code); /* an error leaves its change pending */
+    wait->result.superseded_by = find_successor(wait);
+    return wait->result.superseded_by ? VERDICT_SUPERSEDED : await_others(wait);
+}
+
+/* ---- life ---- */
+
+void host_wait_begin(struct host_wait *wait)
+{
+    struct survey_options wanted = survey_options_of(&wait->options);
+    wait->until_ms = deadline_after_ms(wait->options.timeout_ms);
+    extend_default_timeout(wait);
+    enum err_code code = wait->options.is_unstaged ? ERR_OK : staged_search(wait, &wanted);
+    /* The wait for hosts reports these. After others, it might count an undone change as applied.
+     */
+    bool is_lasting = code == ERR_COMPACTED || code == ERR_FUTURE || code == ERR_DENIED ||
+                      code == ERR_NOT_CAPABLE;
+    wait->code = is_lasting ? ERR_OK : code;
+    if (code)
+        wait->result.staged_count = 0;
+}
+
+void host_wait_finish(struct host_wait *wait)
+{
+    struct wait_result *result = &wait->result;
+    struct survey_options wanted = survey_options_of(&wait->options);
+    if (result->staged_count) {
+        result->outcome = finish_rollouts(wait);
+    } else if (!wait->code &&
+               (result->hosts = await_hosts(wait, &wanted, wait->options.ignores_absent))) {
+        result->outcome = result->hosts->verdict.outcome;
+        result->revision = result->hosts->options.revision;
+        result->superseded_by = result->hosts->verdict.superseded_by;
+    }
+}
+
+void host_wait_release(struct host_wait *wait)
+{
+    survey_free(wait->result.hosts);
+    survey_free(wait->result.rollback);
+    survey_free(wait->survey);
+    rollout_overview_release(&wait->overview);
+    buf_release(&wait->result.failed);
+    buf_release(&wait->stage);
 }

@@ -23,7 +23,10 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_wait.c cluster/command/fleet/publish_wait.h \
 	cluster/command/fleet/publish_warnings.c cluster/command/fleet/publish_warnings.h \
 	cluster/command/fleet/rollout_admin.c cluster/command/fleet/rollout_admin.h \
-	cluster/command/fleet/rollout_follow.c cluster/command/fleet/rollout_follow.h \
 	cluster/command/fleet/staged_files.c cluster/command/fleet/staged_files.h \
 	cluster/command/fleet/rollout_format.c cluster/command/fleet/rollout_format.h \
-	cluster/command/fleet/source_tree.c cluster/command/fleet/source_tree.h
+	cluster/command/fleet/source_tree.c cluster/command/fleet/source_tree.h \
+	cluster/command/fleet/staged_search.c cluster/command/fleet/staged_search.h \
+	cluster/command/fleet/wait_format.c cluster/command/fleet/wait_format.h \
+	cluster/command/fleet/wait_output.c cluster/command/fleet/wait_output.h
+EXTRA_DIST += cluster/command/fleet/README.md

@@ -46,13 +46,6 @@ static enum err_code compare(struct client *client, struct rollback *rollback, s
     return ERR_OK;
 }
 
-static uint64_t number_of(const struct survey_host *host)
-{
-    return host->member_id
-               ? host->member_id
-               : rollout_host_number(bytes_of(&host->record.id, sizeof host->record.id));
-}
-
 /* ---- before the publish ---- */
 
 static bool have_same_patterns(const struct exclusions *left, const struct exclusions *right)
@@ -70,12 +63,15 @@ static bool is_unconfirmed(const struct guard_record *earlier, const struct publ
 {
     for (size_t i = 0; i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
-        const struct guard_host *guarded = guard_record_find(earlier, number_of(host));
+        const struct guard_host *guarded =
+            guard_record_find(earlier, guard_host_number(&survey->view.hosts[i]));
         if (!guarded)
             continue;
-        enum standing standing =
-            guard_host_standing(guarded, earlier, &host->presence, survey->cluster_id);
-        if ((standing == STANDING_LATE || standing == STANDING_FAILED) &&
+        struct wanted_change change = {.cluster_id = survey->view.cluster_id,
+                                       .revision = earlier->revision};
+        enum standing standing = standing_of(&host->presence, &change);
+        bool has_failed = standing == STANDING_FAILED && !guard_host_is_excused(guarded, earlier);
+        if ((standing == STANDING_LATE || has_failed) &&
             publish_plan_affects(plan, host->prefix->key))
             return true;
     }
@@ -108,12 +104,13 @@ static void add_host(struct publish_rollback *self, const struct guard_record *e
                      const struct survey *survey, const struct survey_host *host, bool is_ignored)
 {
     struct guard_host *added = &self->record.hosts[self->record.host_count++];
-    *added = (struct guard_host){number_of(host), is_ignored ? GUARD_HOST_WAS_ABSENT : 0};
+    uint64_t number = guard_host_number(&survey->view.hosts[host - survey->hosts]);
+    *added = (struct guard_host){number, is_ignored ? GUARD_HOST_WAS_ABSENT : 0};
     const struct guard_host *known = earlier ? guard_record_find(earlier, added->number) : NULL;
     added->flags |= known ? known->flags & ~(unsigned)GUARD_HOST_WAS_ABSENT : 0;
     added->flags |= !earlier && host->standing == STANDING_APPLIED ? GUARD_HOST_HAS_ACCEPTED : 0;
     guard_host_observe(added, earlier ? earlier : &self->record, &host->presence,
-                       survey->cluster_id);
+                       survey->view.cluster_id);
 }
 
 enum err_code publish_rollback_prepare(struct publish_rollback *self,
@@ -138,7 +135,8 @@ enum err_code publish_rollback_prepare(struct publish_rollback *self,
         if ((!options->group || strcmp(options->group, host->record.group) == 0) &&
             publish_plan_affects(plan, host->prefix->key))
             add_host(self, self->continues_guard ? &earlier : NULL, survey, host,
-                     options->ignores_absent && host_wait_would_ignore(survey, host));
+                     options->ignores_absent &&
+                         roster_view_is_offline(&survey->view, &host->presence));
     }
     if (guard_record_encode(&self->record, &self->guard))
         return ERR_OK;
@@ -151,33 +149,12 @@ enum err_code publish_rollback_prepare(struct publish_rollback *self,
 
 /* ---- after the publish ---- */
 
-static size_t count_excused(struct host_wait_excuses *excuses, const struct survey *survey)
-{
-    struct guard_record *record = &container_of(excuses, struct publish_rollback, excuses)->record;
-    size_t count = 0;
-    for (size_t i = 0; i < survey->host_count; i++) {
-        const struct survey_host *host = &survey->hosts[i];
-        struct guard_host *guarded = guard_record_find(record, number_of(host));
-        if (guarded)
-            guard_host_observe(guarded, record, &host->presence, survey->cluster_id);
-    }
-    guard_record_sum_up(record);
-    for (size_t i = 0; i < survey->host_count; i++) {
-        const struct survey_host *host = &survey->hosts[i];
-        const struct guard_host *guarded = guard_record_find(record, number_of(host));
-        count += host->standing == STANDING_FAILED && !host->is_ignored && guarded &&
-                 guard_host_is_excused(guarded, record);
-    }
-    return count;
-}
-
 /* Apply has the last word on the base. If that cannot be read, the expected one stays, and apply
  * refuses a rollback to a wrong one. */
 void publish_rollback_begin(struct publish_rollback *self, const struct publish_plan *plan,
                             kv_rev published)
 {
     struct kv_item item;
-    self->excuses.count = count_excused;
     self->record.revision = published;
     if (!self->continues_guard)
         self->record.base = published - 1;

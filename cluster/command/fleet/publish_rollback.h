@@ -15,7 +15,6 @@ struct publish_rollback {
     struct buf guard; /* for the publish; empty: none */
     bool continues_guard;
     struct guard_record record; /* revision and base also without a guard */
-    struct host_wait_excuses excuses;
 
     /* private */
     struct arena arena;

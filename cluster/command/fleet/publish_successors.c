@@ -2,11 +2,6 @@
 
 #include <inttypes.h>
 
-static struct publish_successors *self_of(struct host_wait_successors *interface)
-{
-    return container_of(interface, struct publish_successors, interface);
-}
-
 static enum err_code add_revision(struct publish_successors *self, kv_rev revision, struct err *err)
 {
     struct publish_plan *plan = self->plan;
@@ -20,9 +15,9 @@ static enum err_code add_revision(struct publish_successors *self, kv_rev revisi
     return code;
 }
 
-static enum err_code update(struct host_wait_successors *interface, bool is_strict, struct err *err)
+enum err_code publish_successors_update(struct publish_successors *self, bool is_strict,
+                                        struct err *err)
 {
-    struct publish_successors *self = self_of(interface);
     struct history_query query = {.kind = HISTORY_LOG,
                                   .scope = self->plan->location->scope,
                                   .limit = 1,
@@ -50,9 +45,9 @@ static enum err_code update(struct host_wait_successors *interface, bool is_stri
     return ERR_OK;
 }
 
-static kv_rev find(struct host_wait_successors *interface, struct bytes prefix)
+kv_rev publish_successors_find(const struct publish_successors *self, struct bytes prefix)
 {
-    const struct change_list *changes = &self_of(interface)->changes;
+    const struct change_list *changes = &self->changes;
     struct history_scope mounted = history_scope_of_directory(prefix);
     kv_rev first = 0;
     for (size_t i = 0; i < changes->count; i++) {
@@ -67,8 +62,7 @@ static kv_rev find(struct host_wait_successors *interface, struct bytes prefix)
 void publish_successors_init(struct publish_successors *successors, struct publish_plan *plan,
                              kv_rev revision)
 {
-    *successors =
-        (struct publish_successors){.interface = {update, find}, .plan = plan, .known = revision};
+    *successors = (struct publish_successors){.plan = plan, .known = revision};
 }
 
 void publish_successors_release(struct publish_successors *successors)

@@ -13,7 +13,7 @@ struct publish_wait {
 };
 
 /* Call it before the plan is applied; it prepares the rollback. Errors: INVALID if a group or a
- * rollback is wanted, but the wait would have no host; those of host_wait. */
+ * rollback is wanted, but the wait would have no host; those of survey_open. */
 enum err_code publish_wait_check(struct publish_wait *wait, struct err *err) MUST_USE;
 
 /* Waits until the hosts have the invocation's folder as of revision, and prints the result after

@@ -144,8 +144,8 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
         web_line(bytes_of_text(host->record.group)), "prefix", web_key(host->prefix->key, false),
         "state", standing_name(host->standing), "reason", web_take_line(&reason), "revision",
         number_if(report && report->cluster_id, report ? report->revision : 0), "wanted",
-        number_if(!host->prefix->wanted.is_bound, host->prefix->wanted.revision), "lagSeconds",
-        number_if(lag.changes, lag.seconds), "version",
+        number_if(!host->prefix->judged.wanted.is_bound, host->prefix->judged.wanted.revision),
+        "lagSeconds", number_if(lag.changes, lag.seconds), "version",
         web_line(bytes_of_text(report ? report->version : "")), "isConnected",
         presence->is_connected, "seen", web_time(survey_last_seen(survey, host)));
 }

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cluster/fleet/rollout/guard_record.h"
 #include "cluster/fleet/rollout/rollback.h"
 #include "cluster/fleet/rollout/task.h"
+#include "cluster/fleet/rollout/verdict.h"
 #include "proto/base/mem.h"
 #include "proto/hook_output.h"
 #include "proto/rollout.h"
@@ -71,50 +71,24 @@ static void note_failure(struct rollout_guard *guard, const struct roster_host *
         guard->message.size = HISTORY_MESSAGE_SIZE_MAX;
 }
 
-/* A credential writes its own guard, and must not learn of hosts outside the folder by it. */
-static struct guard_host *find_guarded(const struct rollout_guard *guard,
-                                       const struct roster_host *host)
-{
-    if (!rollout_overlaps(guard->folder, host->prefix))
-        return NULL;
-    return guard_record_find(&guard->record,
-                             host->number ? host->number : host->presence.member->id);
-}
-
-static void observe(struct rollout_guard *guard, const struct roster_view *view)
-{
-    for (const struct roster_host *host = view->hosts; host < view->hosts + view->count; host++) {
-        struct guard_host *guarded = find_guarded(guard, host);
-        if (guarded)
-            guard_host_observe(guarded, &guard->record, &host->presence, view->cluster_id);
-    }
-    guard_record_sum_up(&guard->record);
-}
-
 /* Decides what the hosts call for. One that was revoked no longer counts. The roster may lack a new
  * host for a moment, so the guard ends only if it has awaited none for the whole grace time. */
 static void judge(struct rollout_guard *guard, const struct roster_view *view)
 {
     const struct guard_record *record = &guard->record;
     bool is_over = record->timeout_ms && view->now_ms - guard->begun_ms > record->timeout_ms;
-    observe(guard, view);
-    if (guard->awaited_ms == NOT_JUDGED)
+    struct verdict verdict = {.guard = &guard->record};
+    verdict_judge(&verdict, view, &(struct judged_change){.folder = guard->folder},
+                  VERDICT_RULES_STORED_GUARD);
+    if (guard->awaited_ms == NOT_JUDGED || (!verdict.is_decided && !is_over))
         guard->awaited_ms = view->now_ms;
-    for (const struct roster_host *host = view->hosts; host < view->hosts + view->count; host++) {
-        const struct guard_host *guarded = find_guarded(guard, host);
-        enum standing standing =
-            guarded ? guard_host_standing(guarded, record, &host->presence, view->cluster_id)
-                    : STANDING_APPLIED;
-        if (standing == STANDING_FAILED) {
-            note_failure(guard, host, view->cluster_id);
-            enter(guard, GUARD_RESTORING, view->now_ms + GUARD_GRACE_MS);
-            return;
-        }
-        if (standing != STANDING_APPLIED && !is_over)
-            guard->awaited_ms = view->now_ms;
-    }
-    if (view->now_ms - guard->awaited_ms >= GUARD_GRACE_MS)
+    if (verdict.outcome == VERDICT_FAILED) {
+        note_failure(guard, verdict.culprit, view->cluster_id);
+        enter(guard, GUARD_RESTORING, view->now_ms + GUARD_GRACE_MS);
+    } else if (view->now_ms - guard->awaited_ms >= GUARD_GRACE_MS) {
         enter(guard, GUARD_ENDING, view->now_ms);
+    }
+    verdict_release(&verdict);
 }
 
 /* ---- requests ---- */

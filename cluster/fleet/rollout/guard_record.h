@@ -1,5 +1,5 @@
-/* What the guard of a "publish --rollback" contains (guard.h), and how hosts count for it. The
- * command and the leader use the same rules.
+/* What the guard of a "publish --rollback" contains (guard.h), and what it remembers of each host
+ * for verdict.h.
  *
  * Encoding: proto/schema/rollout.proto. Pure.
  */
@@ -7,7 +7,7 @@
 #define CLUSTER_FLEET_ROLLOUT_GUARD_RECORD_H
 
 #include "cluster/fleet/rollout/exclusions.h"
-#include "cluster/fleet/standing.h"
+#include "cluster/fleet/roster_view.h"
 
 #define GUARD_PATTERNS_SIZE_MAX 16384 /* the leader matches them on its loop */
 
@@ -44,6 +44,7 @@ bool guard_record_encode(struct guard_record *record, struct buf *ret) MUST_USE;
 bool guard_record_decode(const struct kv_item *item, struct arena *arena,
                          struct guard_record *ret) MUST_USE;
 
+uint64_t guard_host_number(const struct roster_host *host);
 /* Returns NULL if the guard does not have the host. */
 struct guard_host *guard_record_find(const struct guard_record *record, uint64_t number);
 
@@ -55,8 +56,5 @@ void guard_host_observe(struct guard_host *host, const struct guard_record *reco
 void guard_record_sum_up(struct guard_record *record);
 /* Returns true if a failure of host causes no rollback. */
 bool guard_host_is_excused(const struct guard_host *host, const struct guard_record *record);
-/* Returns where the host stands with record->revision; APPLIED if it does not count. */
-enum standing guard_host_standing(const struct guard_host *host, const struct guard_record *record,
-                                  const struct presence *presence, uint64_t cluster_id);
 
 #endif

@@ -85,6 +85,11 @@ bool guard_record_decode(const struct kv_item *item, struct arena *arena, struct
 
 /* ---- hosts ---- */
 
+uint64_t guard_host_number(const struct roster_host *host)
+{
+    return host->id.size ? host->number : host->presence.member->id;
+}
+
 struct guard_host *guard_record_find(const struct guard_record *record, uint64_t number)
 {
     struct guard_host wanted = {.number = number};
@@ -133,14 +138,4 @@ bool guard_host_is_excused(const struct guard_host *host, const struct guard_rec
 {
     return host->flags & GUARD_HOST_HAS_FAILED ||
            (record->is_base_rejected && !(host->flags & GUARD_HOST_HAS_ACCEPTED));
-}
-
-enum standing guard_host_standing(const struct guard_host *host, const struct guard_record *record,
-                                  const struct presence *presence, uint64_t cluster_id)
-{
-    struct wanted_change change = {.cluster_id = cluster_id, .revision = record->revision};
-    enum standing standing = standing_of(presence, &change);
-    bool is_ignored = standing == STANDING_ABSENT && host->flags & GUARD_HOST_WAS_ABSENT;
-    bool is_excused = standing == STANDING_FAILED && guard_host_is_excused(host, record);
-    return is_ignored || is_excused ? STANDING_APPLIED : standing;
 }

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/range_follower.h"
-#include "cluster/fleet/records.h"
 #include "proto/base/mem.h"
 #include "proto/rollout.h"
 
@@ -12,17 +11,10 @@
  * enrolment causes a turn, but must not cause a scan of all hosts. */
 #define HOSTS_PER_PAUSE_MS 100
 
-struct enrolled {
-    uint64_t number;
-    struct member_key id;
-    char name[FLEET_NAME_SIZE], group[FLEET_NAME_SIZE];
-    struct bytes prefix; /* borrows from the copy of the records */
-};
-
 struct roster {
     struct range_follower records;
     roster_survey *survey;
-    struct enrolled *enrolled; /* by number */
+    struct fleet_host *enrolled; /* by number; they borrow from the copy of the records */
     size_t enrolled_count;
     int64_t loaded_ms;
     struct roster_host *hosts; /* has space for the members' mounts too */
@@ -32,35 +24,28 @@ struct roster {
     int64_t polled_ms, polling_since_ms;
 };
 
-static int enrolled_compare(const void *left, const void *right)
+static uint64_t number_of(const struct fleet_host *host)
 {
-    const struct enrolled *a = left, *b = right;
-    return (a->number > b->number) - (a->number < b->number);
+    return rollout_host_number(bytes_of(&host->id, sizeof host->id));
 }
 
-static struct bytes id_of(const struct enrolled *host)
+static int enrolled_compare(const void *left, const void *right)
 {
-    return bytes_of(host->id.bytes, sizeof host->id.bytes);
+    uint64_t a = number_of(left), b = number_of(right);
+    return (a > b) - (a < b);
 }
 
 static void load(struct roster *roster)
 {
     const struct kv_range_result *stored = &range_follower_copy(&roster->records)->result.range;
-    struct fleet_host record;
     roster->enrolled =
         mem_xrealloc(roster->enrolled, (stored->count + 1) * sizeof *roster->enrolled);
     roster->hosts =
         mem_xrealloc(roster->hosts, (stored->count + KV_MEMBERS_MAX) * sizeof *roster->hosts);
     roster->enrolled_count = 0;
-    for (size_t i = 0; i < stored->count; i++) {
-        if (!fleet_host_decode(&stored->items[i], &record))
-            continue;
-        struct enrolled *host = &roster->enrolled[roster->enrolled_count++];
-        *host = (struct enrolled){.id = record.id, .prefix = record.prefix};
-        host->number = rollout_host_number(id_of(host));
-        memcpy(host->name, record.name, sizeof host->name);
-        memcpy(host->group, record.group, sizeof host->group);
-    }
+    for (size_t i = 0; i < stored->count; i++)
+        if (fleet_host_decode(&stored->items[i], &roster->enrolled[roster->enrolled_count]))
+            roster->enrolled_count++;
     qsort(roster->enrolled, roster->enrolled_count, sizeof *roster->enrolled, enrolled_compare);
 }
 
@@ -70,43 +55,26 @@ static bool are_reports_complete(struct roster *roster, int64_t now_ms)
     if (now_ms - roster->polled_ms > STANDING_SILENT_MS / 2)
         roster->polling_since_ms = now_ms;
     roster->polled_ms = now_ms;
-    for (size_t i = 0; i < roster->members.source_count; i++) {
-        const struct report_source *source = &roster->members.sources[i];
-        if (!source->is_outdated && source->complete_ms < roster->polling_since_ms &&
-            now_ms - roster->polling_since_ms < STANDING_SILENT_MS)
-            return false;
-    }
-    return true;
+    struct roster_view view = {.members = &roster->members, .now_ms = now_ms};
+    return roster_view_is_complete(&view, roster->polling_since_ms, STANDING_SILENT_MS);
 }
 
 static void fill_view(struct roster *roster, const struct report_table *table, int64_t now_ms)
 {
-    size_t count = 0;
-    for (const struct report_entry *entry = NULL;
-         count < KV_MEMBERS_MAX && (entry = report_table_find(table, BYTES_EMPTY, entry));) {
-        struct presence presence = presence_of_entry(entry, &roster->members, now_ms);
-        if (presence.member)
-            roster->hosts[count++] = (struct roster_host){.name = presence.member->name,
-                                                          .group = entry->group,
-                                                          .prefix = buf_bytes(&entry->prefix),
-                                                          .presence = presence};
-    }
-    for (size_t i = 0; i < roster->enrolled_count; i++) {
-        const struct enrolled *host = &roster->enrolled[i];
-        if (host->number == (i ? host[-1].number : 0))
-            continue; /* only made-up keys collide; the two then share their admission */
-        roster->hosts[count++] = (struct roster_host){
-            .number = host->number,
-            .id = id_of(host),
-            .name = host->name,
-            .group = host->group,
-            .prefix = host->prefix,
-            .presence = presence_of_host(table, &roster->members, id_of(host), now_ms)};
-    }
+    struct roster_view *view = &roster->view;
     struct kv_status status;
     kv_status_get(roster->records.kv, &status);
-    roster->view =
-        (struct roster_view){roster->hosts, count, &roster->members, status.cluster_id, now_ms};
+    *view = (struct roster_view){roster->hosts, 0, &roster->members, status.cluster_id, now_ms};
+    for (size_t i = 0; i < roster->members.source_count; i++)
+        if (roster_view_reported_mount(view, table, &roster->members.sources[i],
+                                       &roster->hosts[view->count]))
+            view->count++;
+    /* Only made-up keys collide; the two then share their admission. */
+    for (size_t i = 0; i < roster->enrolled_count; i++) {
+        struct roster_host host = roster_view_host(view, table, &roster->enrolled[i]);
+        if (host.number != (i ? number_of(&roster->enrolled[i - 1]) : 0))
+            roster->hosts[view->count++] = host;
+    }
 }
 
 const struct roster_view *roster_view(struct roster *roster, int64_t now_ms)

@@ -7,28 +7,12 @@
 #ifndef CLUSTER_FLEET_ROLLOUT_ROSTER_H
 #define CLUSTER_FLEET_ROLLOUT_ROSTER_H
 
-#include "cluster/fleet/standing.h"
+#include "cluster/fleet/roster_view.h"
 
 struct roster;
 
 /* reports_survey (reports.h) */
 typedef const struct report_table *roster_survey(void *context, struct report_page *ret_members);
-
-struct roster_host {
-    uint64_t number; /* rollout_host_number; 0: a member's own mount, which has --on-change */
-    struct bytes id;
-    const char *name, *group;
-    struct bytes prefix;
-    struct presence presence;
-};
-
-struct roster_view {
-    const struct roster_host *hosts; /* by number */
-    size_t count;
-    const struct report_page *members;
-    uint64_t cluster_id;
-    int64_t now_ms;
-};
 
 struct roster *roster_new(struct kv *kv, roster_survey *survey, void (*wake)(void *context),
                           void *context);

@@ -1,5 +1,5 @@
 /* The output of a wait for many hosts, whose reports have any text. */
-#include "cluster/command/fleet/host_wait.h"
+#include "cluster/command/fleet/wait_format.h"
 #include "cluster/command/survey.h"
 #include "tests/test.h"
 
@@ -8,7 +8,6 @@
 static struct report_entry entries[HOSTS];
 static struct survey_host hosts[HOSTS];
 static struct survey survey = {.hosts = hosts, .host_count = HOSTS};
-static const struct host_wait_result result = {.survey = &survey};
 
 /* Every other host has a message of its own. */
 static int set_up(void **state)
@@ -32,7 +31,7 @@ static void details_are_grouped_bounded_and_escaped(void **state)
 {
     struct buf text = {0};
     (void)state;
-    host_wait_format_details(&result, &text);
+    wait_format_details(&survey, &text);
     buf_append_u8(&text, 0);
     assert_string_equal((const char *)text.data,
                         "failed: h0, h2, h4, h6, h8, h10, h12, h14, h16, h18 and 485 more: "
@@ -51,7 +50,7 @@ static void json_stays_valid(void **state)
 {
     struct buf text = {0};
     (void)state;
-    host_wait_format_json(&result, &text);
+    wait_format_json(&(struct host_wait){.result.hosts = &survey}, &text);
     buf_append_u8(&text, 0);
     assert_non_null(
         strstr((const char *)text.data, "\"message\":\"a\\\"\\\\\\u000a\\u001b\\ufffd\","));

@@ -1,6 +1,6 @@
 /* The record of a guard, how hosts count for it, and the paths that its rollback keeps. */
-#include "cluster/fleet/rollout/guard_record.h"
 #include "cluster/fleet/rollout/rollback.h"
+#include "cluster/fleet/rollout/verdict.h"
 #include "proto/history_edit.h"
 #include "proto/rollout.h"
 #include "tests/test.h"
@@ -44,6 +44,21 @@ static void a_record_survives_encoding_unless_it_is_too_large(void **state)
     arena_release(&arena);
 }
 
+/* Returns the standing of the only host of a guard; APPLIED if it does not count. */
+static enum standing judge(struct guard_host *host, const struct presence *presence)
+{
+    struct guard_record record = published;
+    struct roster_host viewed = {.id = BYTES_LITERAL("id"), .presence = *presence};
+    struct roster_view view = {.hosts = &viewed, .count = 1, .cluster_id = CLUSTER};
+    struct verdict verdict = {.guard = &record};
+    record.hosts = host;
+    record.host_count = 1;
+    verdict_judge(&verdict, &view, &(struct judged_change){0}, VERDICT_RULES_STORED_GUARD);
+    struct verdict_host judged = verdict.hosts[0];
+    verdict_release(&verdict);
+    return judged.reason == VERDICT_HOST_COUNTED ? judged.standing : STANDING_APPLIED;
+}
+
 /* Reports the result of --on-change for one revision, and returns the host's standing. */
 static enum standing after_run(struct guard_host *host, const char *version, kv_rev revision,
                                enum hook_outcome outcome)
@@ -55,8 +70,7 @@ static enum standing after_run(struct guard_host *host, const char *version, kv_
                    .hook = {.outcome = outcome, .first = revision, .last = revision}}};
     struct presence presence = {.entry = &entry, .is_connected = true};
     memcpy(entry.report.version, version, strlen(version));
-    guard_host_observe(host, &published, &presence, CLUSTER);
-    return guard_host_standing(host, &published, &presence, CLUSTER);
+    return judge(host, &presence);
 }
 
 static void only_a_failure_on_the_base_excuses_a_host(void **state)
@@ -100,14 +114,12 @@ static void rejections_and_absence_count(void **state)
     struct presence presence = {.entry = &entry}, unseen = {0};
     struct guard_host host = {0};
     (void)state;
-    assert_int_equal(guard_host_standing(&host, &published, &unseen, CLUSTER), STANDING_ABSENT);
+    assert_int_equal(judge(&host, &unseen), STANDING_ABSENT);
     host.flags = GUARD_HOST_WAS_ABSENT;
-    assert_int_equal(guard_host_standing(&host, &published, &unseen, CLUSTER), STANDING_APPLIED);
-    guard_host_observe(&host, &published, &presence, CLUSTER);
-    assert_int_equal(guard_host_standing(&host, &published, &presence, CLUSTER), STANDING_FAILED);
+    assert_int_equal(judge(&host, &unseen), STANDING_APPLIED);
+    assert_int_equal(judge(&host, &presence), STANDING_FAILED);
     entry.report.rejection.first = BASE;
-    guard_host_observe(&host, &published, &presence, CLUSTER);
-    assert_int_equal(guard_host_standing(&host, &published, &presence, CLUSTER), STANDING_APPLIED);
+    assert_int_equal(judge(&host, &presence), STANDING_APPLIED);
 }
 
 static void take(struct rollback *rollback, kv_rev since, const char *key, bool more)

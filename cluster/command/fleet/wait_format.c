@@ -1,0 +1,222 @@
+#include "cluster/command/fleet/wait_format.h"
+
+#include <inttypes.h>
+
+#include "cluster/command/describe_json.h"
+#include "cluster/command/fleet/rollout_format.h"
+#include "cluster/command/survey_format.h"
+#include "cluster/platform/clock.h"
+
+#define REASONS_MAX 5 /* lines for each standing */
+#define NAMES_MAX 10  /* on each line */
+
+/* ---- text ---- */
+
+void wait_format_summary(const struct verdict_counts *counts, struct buf *ret)
+{
+    const struct {
+        size_t count;
+        const char *name;
+    } rest[] = {{counts->by_standing[STANDING_FAILED], "failed"},
+                {counts->by_standing[STANDING_SUPERSEDED], "superseded"},
+                {counts->by_standing[STANDING_LATE], "late"},
+                {counts->by_standing[STANDING_HELD], "held by a rollout"},
+                {counts->by_standing[STANDING_ABSENT], "absent"},
+                {counts->ignored, "offline and ignored"}};
+    const char *separator = ";";
+    if (counts->concerned)
+        buf_append_format(ret, "applied on %zu of %zu host%s",
+                          counts->by_standing[STANDING_APPLIED], counts->concerned,
+                          counts->concerned == 1 ? "" : "s");
+    else
+        buf_append_format(ret, "no host is concerned");
+    for (size_t i = 0; i < ARRAY_COUNT(rest); i++) {
+        if (!rest[i].count)
+            continue;
+        buf_append_format(ret, "%s %zu %s", separator, rest[i].count, rest[i].name);
+        separator = ",";
+    }
+}
+
+/* Hosts of one standing that have the same reason. */
+struct line {
+    struct buf reason, names;
+    size_t count;
+};
+
+static void line_add(struct line *line, const struct survey_host *host)
+{
+    if (line->count++ >= NAMES_MAX)
+        return;
+    buf_append_format(&line->names, "%s", line->count > 1 ? ", " : "");
+    survey_format_name(host->record.name, &line->names);
+}
+
+static void line_finish(struct line *line, enum standing standing, struct buf *ret)
+{
+    buf_append_format(ret, "%s: ", standing_name(standing));
+    buf_append(ret, buf_bytes(&line->names));
+    if (line->count > NAMES_MAX)
+        buf_append_format(ret, " and %zu more", line->count - NAMES_MAX);
+    buf_append_format(ret, "%s", line->reason.size ? ": " : "");
+    buf_append(ret, buf_bytes(&line->reason));
+    buf_append_u8(ret, '\n');
+    buf_release(&line->reason);
+    buf_release(&line->names);
+}
+
+static void format_standing(const struct survey *survey, enum standing standing, struct buf *ret)
+{
+    struct line lines[REASONS_MAX + 1] = {0};
+    struct buf reason = {0};
+    for (size_t i = 0; i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        if (host->standing != standing || host->is_ignored ||
+            (standing == STANDING_APPLIED && !host->later_revision))
+            continue;
+        buf_clear(&reason);
+        survey_format_reason(host, &reason);
+        struct line *line = lines;
+        while (line < lines + REASONS_MAX && line->count &&
+               !bytes_equal(buf_bytes(&line->reason), buf_bytes(&reason)))
+            line++;
+        if (line == lines + REASONS_MAX)
+            buf_assign(&reason, BYTES_LITERAL("other reasons; see \"concordfs host list\""));
+        buf_assign(&line->reason, buf_bytes(&reason));
+        line_add(line, host);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(lines) && lines[i].count; i++)
+        line_finish(&lines[i], standing, ret);
+    buf_release(&reason);
+}
+
+void wait_format_details(const struct survey *survey, struct buf *ret)
+{
+    for (enum standing standing = 0; standing < STANDING_COUNT; standing++)
+        format_standing(survey, standing, ret);
+    survey_format_silent_members(survey, ret);
+}
+
+void wait_format_progress(const struct staged_change *change, struct buf *ret)
+{
+    const struct rollout_record *record = &change->view.record;
+    if (!rollout_has_target(record) || change->revision > record->target)
+        buf_append_format(ret, "revision %" PRId64 ": waiting for %s", change->revision,
+                          rollout_has_target(record) ? "" : "its rollout");
+    if (rollout_has_target(record))
+        rollout_format_progress(record, clock_wall_ns(clock_system()), ret);
+}
+
+void wait_format_staged(const struct staged_change *change, struct buf *ret)
+{
+    if (change->state == STAGED_PENDING) {
+        wait_format_progress(change, ret);
+        buf_append_u8(ret, '\n');
+        rollout_format_hosts(&change->view.record.progress, ret);
+    } else if (change->state == STAGED_FORGOTTEN) {
+        buf_append_format(ret,
+                          "revision %" PRId64 ": only the last %d results are kept; \"concordfs "
+                          "log\" shows whether it was undone\n",
+                          change->revision, ROLLOUT_RESULTS_MAX);
+    } else if (change->state == STAGED_DECIDED) {
+        rollout_format_result(&change->result, ret);
+        buf_append_u8(ret, '\n');
+    }
+    if (staged_change_has_outcome(change, ROLLOUT_FAILED))
+        buf_append_format(ret, "the change stays in the folder, and the next rollout includes it; "
+                               "see \"concordfs rollout status\"\n");
+}
+
+/* ---- JSON ---- */
+
+/* Appends the beginning of an object, up to the comma after the counts. */
+static void json_counts(kv_rev revision, enum verdict_outcome outcome,
+                        const struct verdict_counts *counts, struct buf *ret)
+{
+    static const char *const outcomes[] = {[VERDICT_LATE] = "late",
+                                           [VERDICT_APPLIED] = "applied",
+                                           [VERDICT_FAILED] = "failed",
+                                           [VERDICT_EXCUSED] = "failed",
+                                           [VERDICT_SUPERSEDED] = "superseded",
+                                           [VERDICT_NO_HOSTS] = "no_hosts"};
+    const size_t *hosts = counts->by_standing;
+    buf_append_format(ret,
+                      "{\"revision\":%" PRId64 ",\"outcome\":\"%s\",\"concerned\":%zu,"
+                      "\"applied\":%zu,\"failed\":%zu,\"late\":%zu,\"absent\":%zu,\"ignored\":%zu,"
+                      "\"superseded\":%zu,",
+                      revision, outcomes[outcome], counts->concerned, hosts[STANDING_APPLIED],
+                      hosts[STANDING_FAILED], hosts[STANDING_LATE] + hosts[STANDING_HELD],
+                      hosts[STANDING_ABSENT], counts->ignored, hosts[STANDING_SUPERSEDED]);
+}
+
+static void json_hosts(const struct survey *survey, struct buf *ret)
+{
+    json_counts(survey->options.revision, survey->verdict.outcome, &survey->verdict.counts, ret);
+    survey_format_json_fields(survey, ret);
+    buf_append_u8(ret, '}');
+}
+
+void wait_format_json_member(const char *name, const struct survey *survey, struct buf *ret)
+{
+    if (!survey || !survey->verdict.counts.concerned)
+        return;
+    buf_append_format(ret, ",\"%s\":", name);
+    json_hosts(survey, ret);
+}
+
+static struct verdict_counts count_staged(const struct wait_result *result)
+{
+    enum standing success =
+        result->outcome == VERDICT_SUPERSEDED ? STANDING_SUPERSEDED : STANDING_APPLIED;
+    struct verdict_counts sum = {0};
+    for (size_t i = 0; i < result->staged_count; i++) {
+        const struct staged_change *change = &result->staged[i];
+        struct rollout_result rollout = change->state == STAGED_DECIDED
+                                            ? change->result
+                                            : rollout_result_so_far(&change->view.record);
+        sum.concerned += rollout.concerned;
+        sum.by_standing[success] += rollout.applied;
+        sum.by_standing[STANDING_FAILED] += rollout.failed;
+        sum.by_standing[STANDING_LATE] += rollout.concerned - rollout.applied - rollout.failed;
+        sum.ignored += rollout.excused;
+    }
+    return sum;
+}
+
+static void json_staged(const struct staged_change *change, struct buf *ret)
+{
+    buf_append_format(ret, "{\"revision\":%" PRId64, change->revision);
+    describe_json_text("prefix", change->view.folder, ret);
+    buf_append_format(ret, ",\"result\":%s", change->state == STAGED_DECIDED ? "" : "null");
+    if (change->state == STAGED_DECIDED)
+        rollout_format_result_json(&change->result, ret);
+    buf_append_u8(ret, '}');
+}
+
+void wait_format_json(const struct host_wait *wait, struct buf *ret)
+{
+    const struct wait_result *result = &wait->result;
+    if (!result->staged_count) {
+        json_hosts(result->hosts, ret);
+        return;
+    }
+    struct verdict_counts counts = count_staged(result);
+    const struct survey_host *failed = (const void *)result->failed.data;
+    size_t failed_count =
+        counts.by_standing[STANDING_FAILED] ? result->failed.size / sizeof *failed : 0;
+    json_counts(result->revision, result->outcome, &counts, ret);
+    buf_append_format(ret, "\"hosts\":[");
+    for (size_t i = 0; i < failed_count; i++) {
+        buf_append_format(ret, "%s", i ? "," : "");
+        survey_format_json_host(wait->survey, &failed[i], ret);
+    }
+    buf_append_format(ret, "],\"silent_members\":[],\"rollouts\":[");
+    for (size_t i = 0; i < result->staged_count; i++) {
+        buf_append_format(ret, "%s", i ? "," : "");
+        json_staged(&result->staged[i], ret);
+    }
+    buf_append_u8(ret, ']');
+    wait_format_json_member("rollback", result->rollback, ret);
+    wait_format_json_member("other_hosts", result->hosts, ret);
+    buf_append_u8(ret, '}');
+}

@@ -1,0 +1,22 @@
+/* Text and JSON about a wait. Everything appends to a buffer. Text from hosts is escaped. */
+#ifndef CLUSTER_COMMAND_FLEET_WAIT_FORMAT_H
+#define CLUSTER_COMMAND_FLEET_WAIT_FORMAT_H
+
+#include "cluster/command/fleet/host_wait.h"
+
+/* Appends "applied on 997 of 1000 hosts; 2 failed, 1 late", without a line end. */
+void wait_format_summary(const struct verdict_counts *counts, struct buf *ret);
+/* Appends a bounded number of lines that name silent members, and hosts that are not applied or
+ * only with a later state. */
+void wait_format_details(const struct survey *survey, struct buf *ret);
+/* Appends how far a pending change is, without a line end. */
+void wait_format_progress(const struct staged_change *change, struct buf *ret);
+/* Appends whole lines about what has become of change. */
+void wait_format_staged(const struct staged_change *change, struct buf *ret);
+
+/* Appends the result as one object. It must have hosts or staged changes. */
+void wait_format_json(const struct host_wait *wait, struct buf *ret);
+/* Appends ,"name":{...}, unless survey is NULL or concerns no host. */
+void wait_format_json_member(const char *name, const struct survey *survey, struct buf *ret);
+
+#endif

@@ -1,0 +1,121 @@
+/* Decides whether a change has succeeded on the hosts: for "wait", "publish" and the leader's
+ * guards. Under a policy the leader has decided (steps.h), and its record is read instead of the
+ * reports. Those would mislead: a host that never got an undone change has a later revision.
+ *
+ * Invariants
+ *   V1  Each host of the view is unconcerned, ignored, or counted under exactly one standing.
+ *   V2  A host whose files have changed again is applied only if its success was seen before that.
+ *   V3  For the hosts of a guard, the command and the leader find the same failures in one view.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_VERDICT_H
+#define CLUSTER_FLEET_ROLLOUT_VERDICT_H
+
+#include "cluster/fleet/rollout/guard_record.h"
+#include "cluster/fleet/rollout_overview.h"
+#include "cluster/fleet/roster_view.h"
+
+enum verdict_outcome {
+    VERDICT_LATE, /* none of the following: hosts are late or absent */
+    VERDICT_APPLIED,
+    VERDICT_FAILED,
+    VERDICT_EXCUSED,    /* hosts have failed, but the guard's base is no better */
+    VERDICT_SUPERSEDED, /* none has failed, but the files of some have changed again */
+    VERDICT_NO_HOSTS,   /* none is concerned, or all of them are ignored */
+};
+
+/* ---- by the reports of hosts ---- */
+
+enum verdict_rules {
+    VERDICT_RULES_WAIT,  /* it is decided when every host has a result */
+    VERDICT_RULES_GUARD, /* or at the first failure that the guard does not excuse */
+    /* The same, but only the guard tells which hosts are concerned, and which were absent. */
+    VERDICT_RULES_STORED_GUARD,
+};
+
+/* What the hosts of one prefix must have. */
+struct judged_prefix {
+    struct wanted_change wanted;
+    kv_time time; /* of that change; 0: absence is measured from judged_change.begun_ms */
+    /* A later change that supersedes it, or 0. Look for one after reading the reports. */
+    kv_rev successor;
+};
+
+struct judged_change {
+    struct bytes folder; /* STORED_GUARD needs only this, and the other rules only the rest */
+    const struct judged_prefix *const *prefixes; /* for each host of the view */
+    const struct rollout_overview *rollouts;
+    bool ignores_absent; /* hosts under a policy are ignored like this in any case */
+    int64_t begun_ms;
+    kv_time now; /* the time of the view by the wall clock */
+};
+
+struct verdict_host {
+    enum standing standing;
+    enum {
+        VERDICT_HOST_UNCONCERNED,
+        VERDICT_HOST_IGNORED, /* it was offline before the change */
+        VERDICT_HOST_EXCUSED, /* it has failed, which causes no rollback */
+        VERDICT_HOST_COUNTED,
+    } reason;
+    kv_rev successor;
+};
+
+struct verdict_counts {
+    size_t concerned; /* the sum of by_standing */
+    size_t by_standing[STANDING_COUNT];
+    size_t ignored;
+};
+
+/* One for all rounds of a change. Zeroed memory is a verdict before the first round. */
+struct verdict {
+    enum verdict_outcome outcome;
+    bool is_decided;
+    bool awaits_bake; /* a host is held by a rollout that is baking */
+    struct verdict_counts counts;
+    kv_rev superseded_by;              /* the first successor of a host that counts, or 0 */
+    const struct roster_host *culprit; /* FAILED: the first host that is not excused */
+    struct verdict_host *hosts;        /* for each host of the view */
+
+    /* What earlier rounds have shown. */
+    struct guard_record *guard; /* the caller sets it, unless the rules are WAIT; borrowed */
+    struct buf confirmed;       /* sorted numbers of hosts that have applied exactly the change */
+};
+
+void verdict_judge(struct verdict *verdict, const struct roster_view *view,
+                   const struct judged_change *change, enum verdict_rules rules);
+/* Returns true if the next round may confirm a host, and so must know all successors. */
+bool verdict_needs_successors(const struct verdict *verdict, const struct roster_view *view,
+                              const struct judged_change *change);
+void verdict_release(struct verdict *verdict);
+
+/* ---- by the record of a policy ---- */
+
+/* The change of one folder. */
+struct staged_change {
+    struct rollout_view view;
+    kv_rev revision;
+    enum {
+        STAGED_NEVER, /* hosts get it at once: it is an undo, or was made without a policy */
+        STAGED_PENDING,
+        STAGED_DECIDED,
+        STAGED_FORGOTTEN, /* the record has dropped its result, and failures */
+    } state;
+    struct rollout_result result; /* DECIDED */
+};
+
+static inline bool staged_change_has_outcome(const struct staged_change *change,
+                                             enum rollout_outcome outcome)
+{
+    return change->state == STAGED_DECIDED && change->result.outcome == outcome;
+}
+
+/* Returns the folder's last change, or 0 if all is confirmed. */
+kv_rev verdict_last_unconfirmed(const struct rollout_view *view);
+/* Sets the state and result of change from its view and revision. */
+void verdict_judge_staged(struct staged_change *change);
+/* Returns FAILED, LATE or APPLIED for changes that have been judged. */
+enum verdict_outcome verdict_of_staged(const struct staged_change *changes, size_t count);
+
+#endif
