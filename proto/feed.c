@@ -31,6 +31,10 @@ enum item_field {
     ITEM_SCRUBBED,
     ITEM_TEST,
     ITEM_COMPLETE,
+    ITEM_RETURNED_TO,
+    ITEM_RESERVED,
+    ITEM_CONFIRMED,
+    ITEM_RECONNECT_ODDS,
     ITEM_FIELD_END
 };
 
@@ -99,34 +103,47 @@ bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor 
     return left->phase == right->phase && left->point.revision == right->point.revision &&
            left->since == right->since && left->at == right->at && left->pin == right->pin &&
            left->is_jump == right->is_jump && left->index == right->index &&
+           left->returned_to.revision == right->returned_to.revision &&
            left->offset == right->offset && bytes_equal(left->key, right->key);
+}
+
+void feed_item_renew(struct feed_item *item, struct feed_point point)
+{
+    if (bytes_starts_with(item->key, BYTES_LITERAL(KV_SYSTEM_PREFIX)))
+        return;
+    item->point = point;
+    item->version += item->kind == FEED_PUT;
 }
 
 void feed_item_encode(const struct feed_item *item, struct buf *ret)
 {
-    const uint64_t numbers[ITEM_FIELD_END] = {[ITEM_REVISION] = (uint64_t)item->point.revision,
-                                              [ITEM_TIME] = (uint64_t)item->point.time,
-                                              [ITEM_CREATE_REVISION] =
-                                                  (uint64_t)item->created.revision,
-                                              [ITEM_CREATE_TIME] = (uint64_t)item->created.time,
-                                              [ITEM_VALUE_KIND] = item->value_kind,
-                                              [ITEM_VERSION] = (uint64_t)item->version,
-                                              [ITEM_PIECE_ID] = item->piece_id,
-                                              [ITEM_OFFSET] = item->offset,
-                                              [ITEM_BARRIER] = item->barrier,
-                                              [ITEM_TEST] = item->test,
-                                              [ITEM_REMAINING] = item->remaining,
-                                              [ITEM_EXCHANGE] = item->is_exchange,
-                                              [ITEM_CLUSTER_ID] = item->source.cluster_id,
-                                              [ITEM_ORIGIN_ID] = item->source.origin_id,
-                                              [ITEM_GUARDED] = item->source.is_guarded,
-                                              [ITEM_LEVEL] = item->source.level,
-                                              [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
-                                              [ITEM_JUMP] = item->is_jump,
-                                              [ITEM_COMPLETE] = item->is_complete,
-                                              [ITEM_PINNED] = item->source.is_pinned,
-                                              [ITEM_SCRUBBED] = (uint64_t)item->source.scrubbed,
-                                              [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
+    const uint64_t numbers[ITEM_FIELD_END] = {
+        [ITEM_REVISION] = (uint64_t)item->point.revision,
+        [ITEM_TIME] = (uint64_t)item->point.time,
+        [ITEM_CREATE_REVISION] = (uint64_t)item->created.revision,
+        [ITEM_CREATE_TIME] = (uint64_t)item->created.time,
+        [ITEM_VALUE_KIND] = item->value_kind,
+        [ITEM_VERSION] = (uint64_t)item->version,
+        [ITEM_PIECE_ID] = item->piece_id,
+        [ITEM_OFFSET] = item->offset,
+        [ITEM_BARRIER] = item->barrier,
+        [ITEM_TEST] = item->test,
+        [ITEM_RETURNED_TO] = (uint64_t)item->source.returned_to,
+        [ITEM_RESERVED] = (uint64_t)item->trial.reserved,
+        [ITEM_CONFIRMED] = (uint64_t)item->trial.confirmed,
+        [ITEM_RECONNECT_ODDS] = item->trial.reconnect_odds,
+        [ITEM_REMAINING] = item->remaining,
+        [ITEM_EXCHANGE] = item->is_exchange,
+        [ITEM_CLUSTER_ID] = item->source.cluster_id,
+        [ITEM_ORIGIN_ID] = item->source.origin_id,
+        [ITEM_GUARDED] = item->source.is_guarded,
+        [ITEM_LEVEL] = item->source.level,
+        [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
+        [ITEM_JUMP] = item->is_jump,
+        [ITEM_COMPLETE] = item->is_complete,
+        [ITEM_PINNED] = item->source.is_pinned,
+        [ITEM_SCRUBBED] = (uint64_t)item->source.scrubbed,
+        [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
     const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
                                                 [ITEM_TO] = item->to,
                                                 [ITEM_VALUE] = item->value,
@@ -228,6 +245,18 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_SCRUBBED:
         ret->source.scrubbed = read_count(cursor, field);
+        break;
+    case ITEM_RETURNED_TO:
+        ret->source.returned_to = read_count(cursor, field);
+        break;
+    case ITEM_RESERVED:
+        ret->trial.reserved = read_count(cursor, field);
+        break;
+    case ITEM_CONFIRMED:
+        ret->trial.confirmed = read_count(cursor, field);
+        break;
+    case ITEM_RECONNECT_ODDS:
+        ret->trial.reconnect_odds = wire_below(cursor, field, UINT32_MAX);
         break;
     case ITEM_ROLLOUT:
         ret->source.rollout = read_count(cursor, field);

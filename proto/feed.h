@@ -14,6 +14,9 @@
  * change keeps its own revision, because records refer to those (meta.h). A host that takes no
  * jumps gets a seed instead.
  *
+ * A return is a seed of the confirmed files for a host that has unconfirmed ones. It has a higher
+ * revision than those, which no other state of that host has (rollout_reserved_revision).
+ *
  * The feed has only keys that feed_covers accepts, and only those bytes of pieces that their values
  * use. It has no leases, authors or pins, and no rename with an end outside the prefix.
  *
@@ -71,9 +74,17 @@ struct feed_source {
     kv_rev rollout;
     /* As kv_status.scrub_revision. A host replaces a copy that was seeded before it. Not stored. */
     kv_rev scrubbed;
-    /* The seed is read from a pin, so its keys have other revisions than in the cluster. Only
-     * another seed can follow it. A member sets this in the SEED. */
+    /* The seed is read from a pin or is a return, so its keys have other revisions than in the
+     * cluster. Only another seed can follow it. A member sets this and the next in the SEED. */
     bool is_pinned;
+    kv_rev returned_to; /* the seed is a return, and has the files of this revision; or 0 */
+};
+
+/* What a host must know of a state to return from it by itself. Zeros below level 6. */
+struct feed_trial {
+    kv_rev reserved;         /* for the return; 0: the state is not on trial */
+    kv_rev confirmed;        /* as in rollout_record */
+    uint32_t reconnect_odds; /* one of so many hosts reconnects after its reload; 0: none */
 };
 
 /* What a host has, when it subscribes. */
@@ -110,6 +121,7 @@ enum feed_kind {
 struct feed_item {
     enum feed_kind kind;
     struct feed_source source;
+    struct feed_trial trial; /* SEED, BEGIN, PROGRESS: of the state at point */
     struct feed_point point, created;
     struct bytes key, to, value;
     enum feed_value value_kind;
@@ -120,6 +132,10 @@ struct feed_item {
     bool is_exchange, is_jump;
     bool is_complete; /* a publish, restore or undo, which is no step of a larger change */
 };
+
+/* Makes a PUT or FOLDER of a return a change at point, with a new modification time. Records stay
+ * as they are: their times then count no longer, but all else does (meta.h). */
+void feed_item_renew(struct feed_item *item, struct feed_point point);
 
 void feed_item_encode(const struct feed_item *item, struct buf *ret);
 /* Reads the next item, which borrows from the message. Returns false at the end, and for malformed
@@ -145,10 +161,18 @@ struct feed_cursor {
     kv_rev since, at; /* CHANGING: it has the changes after since */
     bool is_jump;     /* CHANGING */
     kv_rev pin;       /* the last seed is or was read from this pin; 0: from history */
+    /* That seed is a return to this revision, and changed files get this time; or zeros. */
+    struct feed_point returned_to;
     int64_t index;
     struct bytes key;
     uint64_t offset; /* in the next value, up to which its pieces were sent */
 };
+
+/* Returns true if only a seed can follow. */
+static inline bool feed_cursor_is_pinned(const struct feed_cursor *cursor)
+{
+    return cursor->pin || cursor->returned_to.revision;
+}
 
 bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor *right);
 
@@ -157,17 +181,19 @@ bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor 
 struct feed_query {
     struct bytes prefix;
     struct feed_cursor cursor;
-    kv_rev admitted;  /* as feed_source.rollout; an outdated one counts as 0 */
-    bool takes_jumps; /* as in feed_position */
-    bool wants_jump;  /* to the newest revision, whatever has changed */
-    bool only_checks; /* the cursor; the page has no items */
+    kv_rev admitted;    /* as feed_source.rollout; an outdated one counts as 0 */
+    bool takes_jumps;   /* as in feed_position */
+    bool takes_returns; /* it takes jumps, and the cluster has level 6 */
+    bool wants_jump;    /* to the newest revision, whatever has changed */
+    bool only_checks;   /* the cursor; the page has no items */
 };
 
 struct feed_page {
     struct bytes items; /* may be empty although more follow */
     struct feed_cursor next;
     struct feed_point newest;
-    bool is_held; /* a rollout allows nothing after next, which is CURRENT or UNSEEDED */
+    struct feed_trial trial; /* of next */
+    bool is_held;            /* a rollout allows nothing after next, which is CURRENT or UNSEEDED */
 };
 
 #endif

@@ -63,6 +63,7 @@ struct host_report {
     bool takes_tests;     /* and sets has_stopped; false up to release 0.4 */
     uint64_t tested;      /* the last test that it has completed since its start, or 0 */
     bool has_stopped;     /* cleanly: this is the last report of its daemon */
+    kv_rev returned_to;   /* revision is a return (feed.h) to the files of this one; or 0 */
 };
 
 /* Returns the newest result: the rejection if there is one, otherwise hook. */

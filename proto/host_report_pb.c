@@ -63,6 +63,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.takes_tests = report->takes_tests;
     message.tested = report->tested;
     message.has_stopped = report->has_stopped;
+    message.returned_to = (uint64_t)report->returned_to;
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
 }
@@ -116,6 +117,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                                 .takes_tests = message.takes_tests,
                                 .tested = message.tested,
                                 .has_stopped = message.has_stopped,
+                                .returned_to = (kv_rev)message.returned_to,
                                 .hook = {.outcome = (enum hook_outcome)message.hook_outcome,
                                          .first = (kv_rev)message.hook_first,
                                          .last = (kv_rev)message.hook_last,

@@ -237,7 +237,7 @@ struct rollout_record {
     size_t result_count;
     uint64_t confirmed_total, failed_total; /* of results */
     /* level 6 */
-    kv_rev returned;      /* is reserved for the return to the confirmed files; 0: none */
+    kv_rev returned;      /* reserved by the last attempt that hosts must return from; or 0 */
     uint32_t withdrawals; /* attempts that plain saves have ended since the last confirmation */
     kv_rev reverted;      /* after base: the edits up to it have left no difference; 0: none */
     kv_rev ignored;  /* while changed/FOLDER has this mod revision, its changes need no rollout */
@@ -249,6 +249,13 @@ struct rollout_record {
 static inline bool rollout_has_target(const struct rollout_record *record)
 {
     return record->state == ROLLOUT_RUNNING || record->state == ROLLOUT_UNDOING;
+}
+
+/* Returns the revision for a return (feed.h) from the target. It is no change of the folder and no
+ * later target, because the writes that start an attempt and admit a host come first. */
+static inline kv_rev rollout_reserved_revision(const struct rollout_record *record)
+{
+    return record->target + 1;
 }
 
 /* Returns the last failure whose changes are still in the folder and unconfirmed, or NULL. */

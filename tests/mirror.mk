@@ -50,6 +50,12 @@ tests_unit_fleet_test_gate_SOURCES = tests/unit/fleet/test_gate.c tests/sim/mirr
 tests_unit_fleet_test_gate_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_gate_LDADD = $(concordfs_LDADD) $(CMOCKA_LIBS)
 
+UNIT += tests/unit/fleet/test_return
+tests_unit_fleet_test_return_SOURCES = tests/unit/fleet/test_return.c tests/sim/mirror/checked.c tests/sim/mirror/host.c \
+	tests/sim/mirror/source.c tests/sim/door/kv_direct.c tests/sim/door/sim_worker.c
+tests_unit_fleet_test_return_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_return_LDADD = $(concordfs_LDADD) $(CMOCKA_LIBS)
+
 UNIT += tests/unit/fleet/test_steps
 tests_unit_fleet_test_steps_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_steps_LDADD = $(CLUSTER_LDADD)

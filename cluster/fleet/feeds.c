@@ -10,6 +10,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/history.h"
+#include "proto/level.h"
 #include "proto/rollout.h"
 
 #define WATCH_COUNT 3 /* keys, their records, and the records of folders */
@@ -48,8 +49,9 @@ struct feed_cohort {
     struct feed_cursor cursor;
     struct buf key; /* of the cursor */
     struct feed_read read;
-    kv_rev admitted; /* as in struct feed_query */
-    kv_rev held;     /* at this revision a rollout allowed nothing after the cursor; or 0 */
+    kv_rev admitted;         /* as in struct feed_query */
+    kv_rev held;             /* at this revision a rollout allowed nothing after the cursor; or 0 */
+    struct feed_trial trial; /* of the cursor, at the last read */
     bool is_checked, takes_jumps;
     bool keeps_up; /* it has reached the newest revision, so its reads do not count as late */
 };
@@ -181,6 +183,7 @@ static struct feed_cohort *cohort_split(const struct feed_cohort *cohort)
     part->is_checked = cohort->is_checked;
     part->takes_jumps = cohort->takes_jumps;
     part->admitted = cohort->admitted;
+    part->trial = cohort->trial;
     cohort_move(part, &cohort->cursor);
     return part;
 }
@@ -479,6 +482,7 @@ static struct blob *progress_new(const struct feed_cohort *cohort, uint64_t barr
         feed_item_encode(&(struct feed_item){.kind = FEED_PROGRESS,
                                              .point = cohort->cursor.point,
                                              .barrier = barrier,
+                                             .trial = cohort->trial,
                                              .test = test},
                          &item);
     struct blob *message = message_new(cohort, buf_bytes(&item));
@@ -567,20 +571,25 @@ static void finish_check(struct feed_cohort *cohort)
     cohort->is_checked = true;
 }
 
-/* The subscribers' positions keep the revisions of their copies. */
-static void begin_seed(struct feed_cohort *cohort)
+/* During a seed, the subscribers' positions keep the revisions of their copies. */
+static void note_copies(struct feed_cohort *cohort)
 {
     const struct feed_cursor *cursor = &cohort->cursor;
     LIST_FOR_EACH(link, &cohort->subscribers)
         if (cursor->phase != FEED_SEEDING)
             subscriber_of(link)->position.point.revision =
                 cursor->phase == FEED_CHANGING ? cursor->since : cursor->point.revision;
+}
+
+static void begin_seed(struct feed_cohort *cohort)
+{
+    note_copies(cohort);
     cohort->keeps_up = false;
     cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
 }
 
-/* A host that has had a failed target is ahead of the confirmed state. It waits for a later seed.
- */
+/* A host that has had a failed target is ahead of the confirmed state. It waits for a return or
+ * a later seed. */
 static void leave_newer_copies(struct feed_cohort *cohort, kv_rev seed)
 {
     LIST_FOR_EACH_SAFE(link, &cohort->subscribers) {
@@ -606,6 +615,8 @@ static void finish_page(struct feed_cohort *cohort)
         const struct feed_page *page = request->history->feed;
         if (page->items.size && cohort->cursor.phase == FEED_UNSEEDED)
             leave_newer_copies(cohort, page->next.point.revision);
+        if (cohort->cursor.phase == FEED_CURRENT && page->next.phase == FEED_SEEDING)
+            note_copies(cohort);
         if (page->items.size)
             send_items(cohort, page->items);
         cohort_move(cohort, &page->next);
@@ -622,18 +633,24 @@ static void finish_read(struct feed_cohort *cohort)
         finish_page(cohort);
     else if (!list_is_empty(&cohort->subscribers))
         finish_check(cohort);
+    if (!cohort->read.code)
+        cohort->trial = cohort->read.request.history->feed->trial;
     read_release(&cohort->read);
 }
 
 static void start_read(struct feed_cohort *cohort)
 {
     struct feeds *feeds = cohort->group->feeds;
+    struct kv_status status;
+    kv_status_get(feeds->kv, &status);
     feeds->late_reads += cohort->is_checked && !cohort->keeps_up;
     read_submit(feeds, &cohort->read,
                 (struct feed_query){.prefix = buf_bytes(&cohort->group->prefix),
                                     .cursor = cohort->cursor,
                                     .admitted = cohort->admitted,
                                     .takes_jumps = cohort->takes_jumps,
+                                    .takes_returns =
+                                        cohort->takes_jumps && status.level >= LEVEL_SAFEGUARDS,
                                     .only_checks = !cohort->is_checked},
                 on_cohort_read);
 }
@@ -646,10 +663,11 @@ static bool has_ready_subscriber(struct feed_cohort *cohort)
     return false;
 }
 
+/* Only a read tells how a trial ends. */
 static bool has_all_changes(const struct feed_cohort *cohort)
 {
-    return cohort->cursor.phase == FEED_CURRENT && !cohort->cursor.pin &&
-           cohort->cursor.point.revision >= cohort->group->last_change;
+    return cohort->cursor.phase == FEED_CURRENT && !feed_cursor_is_pinned(&cohort->cursor) &&
+           !cohort->trial.reserved && cohort->cursor.point.revision >= cohort->group->last_change;
 }
 
 /* Passes the revisions that did not change the prefix, without reading them. */

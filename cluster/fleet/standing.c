@@ -87,6 +87,8 @@ bool presence_has_change(const struct presence *presence, const struct wanted_ch
     const struct report_entry *entry = presence->entry;
     if (!entry || entry->report.cluster_id != change->cluster_id)
         return false;
+    if (entry->report.returned_to)
+        return entry->report.returned_to >= change->revision;
     bool is_member = entry->id.size == 0; /* it reports only when its files change */
     return entry->report.through >= change->revision ||
            entry->report.revision >= change->revision ||

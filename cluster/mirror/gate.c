@@ -76,6 +76,12 @@ static void enter(struct gate *gate, enum stage stage)
     mirror_wake(gate->shown);
 }
 
+/* Applies G3. */
+static bool is_received_valid(const struct gate *gate)
+{
+    return gate->received->intake.is_confirmed || label_of(gate->received)->source.returned_to;
+}
+
 static bool is_check_running(const struct gate *gate)
 {
     return gate->stage == CHECKING || gate->stage == RECHECKING;
@@ -101,10 +107,18 @@ void gate_note_hook(struct gate *gate, const struct hook_status *status)
     gate->files.was_applied |= status->outcome == HOOK_SUCCEEDED && is_applied(gate);
 }
 
+/* Returns true if the files before those of shown may still come back in a return. */
+static bool may_return(const struct gate *gate)
+{
+    const struct mirror *received = gate->received;
+    return trial_is_running(received) ||
+           (received->current && label_of(received)->source.returned_to);
+}
+
 /* Applies G6. */
 static bool restores_applied_files(const struct gate *gate)
 {
-    bool is_return = label_of(gate->received)->source.is_pinned;
+    bool is_return = label_of(gate->received)->source.returned_to != 0;
     return gate->step_sum && gate->files.sum + gate->step_sum == 0 &&
            (is_return || !is_applied(gate)) && !MUTANT(GATE_CHECKS_APPLIED_FILES);
 }
@@ -336,8 +350,10 @@ static void examine(struct gate *gate)
         return;
     }
     /* Changes that have undone each other leave new times on their folders. */
-    bool is_equal = difference == DIFFERENCE_NONE && !gate->shown->is_broken &&
-                    gate->shown_generation != label_of(gate->received)->generation;
+    bool is_equal =
+        difference == DIFFERENCE_NONE && !gate->shown->is_broken &&
+        label_of(gate->shown)->source.returned_to == label_of(gate->received)->source.returned_to &&
+        gate->shown_generation != label_of(gate->received)->generation;
     set_verdict(gate, is_equal ? SHOWN : ACCEPTED);
 }
 
@@ -352,7 +368,7 @@ static bool is_testing(const struct gate *gate)
 static bool may_recheck(const struct gate *gate)
 {
     return gate->stage == IDLE && gate->state == gate->received->change_count &&
-           gate->received->intake.is_confirmed &&
+           is_received_valid(gate) &&
            (gate->verdict == REJECTED || (gate->verdict == SHOWN && has_hook_result(gate)));
 }
 
@@ -479,8 +495,7 @@ static int64_t advance(struct gate *gate, bool may_check, int64_t now_ns)
         send_page(gate);
     else if (gate->stage == LANDING && has_taken_all(gate->shown))
         set_verdict(gate, SHOWN);
-    bool may_examine =
-        gate->verdict == UNDECIDED && may_check && gate->received->intake.is_confirmed;
+    bool may_examine = gate->verdict == UNDECIDED && may_check && is_received_valid(gate);
     if (gate->stage != IDLE || !(may_examine || gate->verdict == ACCEPTED) ||
         !has_taken_all(gate->shown))
         return INT64_MAX;
@@ -552,13 +567,15 @@ void gate_state_get(struct gate *gate, struct gate_state *ret)
     *ret = (struct gate_state){.is_checking = gate->stage == CHECKING,
                                .is_testing = is_testing(gate),
                                .test_failure = gate->test_failure,
-                               .unapplied = is_applied(gate) ? 0 : gate->files.sum,
+                               .unapplied =
+                                   is_applied(gate) && !may_return(gate) ? 0 : gate->files.sum,
                                .rejection = gate->rejection,
                                .rejected_cluster_id = gate->rejected_cluster_id};
     mirror_state_get(gate->received, &received);
     mirror_state_get(gate->shown, state);
     state->rollout = received.rollout;
     state->test = received.test;
+    state->is_on_trial = received.is_on_trial;
     if (received.oldest_stored < state->oldest_stored)
         state->oldest_stored = received.oldest_stored;
     state->is_connected = received.is_connected;

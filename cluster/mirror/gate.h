@@ -12,8 +12,8 @@
  *   G1  shown only gets states that were accepted, or that differ from its own in nothing but
  *       times (feed_reduce_value). It never stores any other, so no crash or seed can reveal one.
  *   G2  received does not change from the start of a check until shown has its result.
- *   G3  A check begins only while the source confirms received. Verdicts are not stored: after a
- *       restart, a state that differs from shown is checked again.
+ *   G3  A check begins only while the source confirms received, or on a return. Verdicts are not
+ *       stored: after a restart, a state that differs from shown is checked again.
  *   G4  A barrier of shown passes when the source has answered it, and all that came before has a
  *       verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
  *   G5  After a scrub has replaced received (M5), its first accepted state is passed on as a seed.

@@ -197,6 +197,15 @@ static enum err_code check_space(struct mirror *mirror, const struct feed_item *
                    (item->remaining + SPACE_MARGIN) / MIB + 1);
 }
 
+/* Returns true if seed has other files than the return old, under the same revision. That happens
+ * if a change is confirmed although this host has returned from it. */
+static bool contradicts_return(const struct copy_label *old, const struct copy_label *seed,
+                               kv_rev confirmed)
+{
+    return old->source.returned_to && old->point.revision == seed->point.revision &&
+           (!seed->source.returned_to || old->source.returned_to < confirmed);
+}
+
 static enum err_code take_seed(struct mirror *mirror, const struct feed_item *item, struct err *err)
 {
     struct intake *intake = &mirror->intake;
@@ -205,9 +214,12 @@ static enum err_code take_seed(struct mirror *mirror, const struct feed_item *it
                                .source = intake->source,
                                .point = point,
                                .seeded = point.revision,
+                               .reserved = item->trial.reserved,
                                .confirmed = clock_wall_ns(mirror->options.clock)};
     bool continues_history = false;
     label.source.is_pinned |= item->source.is_pinned;
+    if (item->source.returned_to)
+        label.source.returned_to = item->source.returned_to;
     if (point.revision < 1)
         return err_set(err, ERR_INVALID, "the feed has a seed without a revision");
     const struct copy_label *old = mirror->current ? copy_label(mirror->current) : NULL;
@@ -221,10 +233,13 @@ static enum err_code take_seed(struct mirror *mirror, const struct feed_item *it
                             point.revision >= old->point.revision;
         if (!is_adopted && !continues_history && !MUTANT(MIRROR_TAKES_ANY_CLUSTER))
             return refuse_older(err);
+        continues_history &= !contradicts_return(old, &label, item->trial.confirmed);
     }
     intake->needs_seed = true;
     intake->seed_bytes = 0;
     mirror_begin_seed(mirror, &label, continues_history);
+    if (continues_history)
+        trial_note_item(mirror, item);
     return ERR_OK;
 }
 
@@ -273,8 +288,11 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
     if (copy_is_in_revision(mirror->current) || item->point.revision < label.point.revision ||
         item->barrier > intake->barrier_sent)
         return err_set(err, ERR_INVALID, "the feed has progress that is out of place");
-    if (item->point.revision > label.point.revision) {
-        label.point = item->point;
+    mirror->has_unsaved_label |= item->trial.reserved != label.reserved;
+    if (item->point.revision > label.point.revision || item->trial.reserved != label.reserved) {
+        if (item->point.revision > label.point.revision)
+            label.point = item->point;
+        label.reserved = item->trial.reserved;
         enum err_code code = copy_relabel(mirror->current, &label, err);
         if (code)
             return code;
@@ -289,6 +307,7 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
     intake->is_confirmed = mirror->has_unsaved_progress = true;
     mirror->confirmed = clock_wall_ns(mirror->options.clock);
     mirror->problem = mirror->fault = (struct err){0};
+    trial_note_item(mirror, item);
     follow_scrub(mirror);
     return ERR_OK;
 }
@@ -304,6 +323,8 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     enum err_code code = check_space(mirror, item, err);
     if (!code)
         code = copy_apply(mirror->current, item, err);
+    if (!code && item->kind == FEED_BEGIN)
+        trial_note_item(mirror, item);
     if (code || item->kind != FEED_END)
         return code;
     mirror->change_count += is_jump ? 2 : 1;
@@ -446,6 +467,7 @@ void mirror_receive(struct mirror *mirror, struct bytes message)
     memcpy(copy->bytes, message.data, message.size);
     list_push_back(&intake->messages, &copy->link);
     intake->bytes += message.size;
+    trial_note_message(mirror);
     if (mirror->options.avoids_gaps)
         find_gaps(mirror, message);
     intake->awaits_gap = get_bounds(mirror).limit != GAPS_NO_LIMIT;

@@ -2,7 +2,7 @@
 libcluster_a_SOURCES += \
 	cluster/mirror/feeder.h cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/mirror.h \
 	cluster/mirror/mirror_internal.h cluster/mirror/serving.c cluster/mirror/gate.c cluster/mirror/gate.h \
-	cluster/mirror/self_test.c cluster/mirror/self_test.h \
+	cluster/mirror/self_test.c cluster/mirror/self_test.h cluster/mirror/trial.c \
 	cluster/mirror/grpc_link.h cluster/mirror/grpc_link_uv.c
 libcluster_a_SOURCES += \
 	cluster/mirror/etcd_feeder.c cluster/mirror/etcd_feeder.h \

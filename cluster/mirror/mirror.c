@@ -3,6 +3,7 @@
 
 #include "cluster/mirror/mirror_internal.h"
 #include "mvcc/backend/values.h"
+#include "mvcc/mirror/fallback.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
@@ -13,10 +14,10 @@
 
 static unsigned other_slot(const struct mirror *mirror)
 {
-    return MIRROR_SLOT_COUNT - 1 - mirror->slot;
+    return 1 - mirror->slot;
 }
 
-static void say(const struct mirror *mirror, enum log_level level, const char *line)
+void mirror_say(const struct mirror *mirror, enum log_level level, const char *line)
 {
     if (mirror->options.say)
         mirror->options.say(mirror->options.context, level, line);
@@ -25,7 +26,7 @@ static void say(const struct mirror *mirror, enum log_level level, const char *l
 void mirror_set_problem(struct mirror *mirror, const struct err *why)
 {
     if (strcmp(mirror->problem.text, why->text) != 0)
-        say(mirror, LOG_LEVEL_WARNING, why->text);
+        mirror_say(mirror, LOG_LEVEL_WARNING, why->text);
     mirror->problem = *why;
 }
 
@@ -49,6 +50,14 @@ static enum err_code create_seed(struct mirror *mirror, struct err *err)
     if (!code)
         code = slots->open(slots, other_slot(mirror), true, &backend, err);
     return code ? code : copy_create(&mirror->created, backend, &mirror->seed_label, err);
+}
+
+static enum err_code build_return(struct mirror *mirror, struct err *err)
+{
+    enum err_code code = create_seed(mirror, err);
+    return code ? code
+                : fallback_restore(mirror->options.slots, mirror->current, mirror->created,
+                                   mirror->return_time, err);
 }
 
 static struct backend *current_backend(const struct mirror *mirror)
@@ -76,6 +85,12 @@ static void run_job(struct worker_job *job)
         mirror->job_code = make_durable(mirror, err);
     else if (mirror->job_kind == JOB_COLLECT)
         mirror->job_code = values_collect_step(current_backend(mirror), err);
+    else if (mirror->job_kind == JOB_STORE_FALLBACK)
+        mirror->job_code = fallback_store(slots, mirror->current, err);
+    else if (mirror->job_kind == JOB_ERASE_FALLBACK)
+        mirror->job_code = slots->erase(slots, MIRROR_SLOT_FALLBACK, err);
+    else if (mirror->job_kind == JOB_RETURN)
+        mirror->job_code = build_return(mirror, err);
     else if (!MUTANT(MIRROR_SWITCHES_EARLY))
         mirror->job_code = store_checkpoint(copy_store(mirror->seed), err);
 }
@@ -87,7 +102,7 @@ static void on_job_done(struct worker_job *job)
     mirror_wake(mirror);
 }
 
-static void start_job(struct mirror *mirror, enum mirror_job kind)
+void mirror_start_job(struct mirror *mirror, enum mirror_job kind)
 {
     CHECK(mirror->job_kind == JOB_NONE);
     mirror->job_kind = kind;
@@ -110,8 +125,8 @@ void mirror_abandon(struct mirror *mirror)
         drop(&mirror->seed);
 }
 
-void mirror_begin_seed(struct mirror *mirror, const struct copy_label *label,
-                       bool continues_history)
+static void prepare_seed(struct mirror *mirror, const struct copy_label *label,
+                         bool continues_history)
 {
     mirror_abandon(mirror);
     drop(&mirror->previous);
@@ -121,18 +136,32 @@ void mirror_begin_seed(struct mirror *mirror, const struct copy_label *label,
     mirror->seed_stream = mirror->intake.number;
     mirror->seed_continues_history = continues_history;
     mirror->other_slot_is_used = true;
-    start_job(mirror, JOB_BEGIN_SEED);
+}
+
+void mirror_begin_seed(struct mirror *mirror, const struct copy_label *label,
+                       bool continues_history)
+{
+    prepare_seed(mirror, label, continues_history);
+    mirror_start_job(mirror, JOB_BEGIN_SEED);
+}
+
+void mirror_begin_return(struct mirror *mirror, const struct copy_label *label)
+{
+    CHECK(!mirror->intake.feeder && label->source.returned_to);
+    prepare_seed(mirror, label, true);
+    mirror->return_time = clock_wall_ns(mirror->options.clock);
+    mirror_start_job(mirror, JOB_RETURN);
 }
 
 void mirror_end_seed(struct mirror *mirror)
 {
-    start_job(mirror, JOB_END_SEED);
+    mirror_start_job(mirror, JOB_END_SEED);
 }
 
 static void note_durable(struct mirror *mirror)
 {
     mirror->durable = mirror->durable_through = copy_label(mirror->current)->point.revision;
-    mirror->has_unsaved_change = mirror->has_unsaved_progress = false;
+    mirror->has_unsaved_change = mirror->has_unsaved_progress = mirror->has_unsaved_label = false;
 }
 
 static void switch_to_seed(struct mirror *mirror)
@@ -148,13 +177,19 @@ static void switch_to_seed(struct mirror *mirror)
     mirror->is_scrubbed = mirror->has_remains = false;
     mirror->confirmed = copy_label(mirror->current)->confirmed;
     note_durable(mirror);
+    if (!mirror->seed_continues_history)
+        trial_discard_fallback(mirror);
     serving_switch(mirror, old, mirror->seed_continues_history);
     if (old && !mirror->seed_continues_history && mirror->options.adopted)
         mirror->options.adopted(mirror->options.context);
     if (!mirror->previous)
         copy_close(old);
-    char *line = mem_xformat("fetched a new copy at revision %" PRId64, mirror->durable);
-    say(mirror, LOG_LEVEL_INFO, line);
+    kv_rev returned_to = copy_label(mirror->current)->source.returned_to;
+    char *line =
+        returned_to
+            ? mem_xformat("returned to the confirmed files of revision %" PRId64, returned_to)
+            : mem_xformat("fetched a new copy at revision %" PRId64, mirror->durable);
+    mirror_say(mirror, LOG_LEVEL_INFO, line);
     free(line);
     if (mirror->seed_stream != mirror->intake.number && mirror->intake.feeder) {
         struct err why;
@@ -177,6 +212,12 @@ static void finish_job(struct mirror *mirror)
         mirror_break(mirror, err);
     } else if (kind == JOB_CHECKPOINT) {
         note_durable(mirror);
+    } else if (kind == JOB_RETURN && !mirror->job_code) {
+        mirror->seed = mirror->created;
+        mirror->created = NULL;
+        switch_to_seed(mirror);
+    } else if (kind == JOB_RETURN || kind == JOB_STORE_FALLBACK || kind == JOB_ERASE_FALLBACK) {
+        trial_finish_job(mirror, kind);
     } else if (mirror->job_code) {
         drop(&mirror->seed);
         err_wrap(err, mirror->job_code, "cannot store a new copy");
@@ -202,8 +243,9 @@ static int64_t checkpoint(struct mirror *mirror)
     struct copy_label label = *copy_label(mirror->current);
     if (!mirror->has_unsaved_change && !mirror->has_unsaved_progress)
         return INT64_MAX;
-    int64_t pause_ms =
-        mirror->has_unsaved_change ? MIRROR_CHECKPOINT_MS : MIRROR_IDLE_CHECKPOINT_MS;
+    int64_t pause_ms = mirror->has_unsaved_change || mirror->has_unsaved_label
+                           ? MIRROR_CHECKPOINT_MS
+                           : MIRROR_IDLE_CHECKPOINT_MS;
     int64_t now_ns = mirror_now(mirror), due_ns = mirror->checkpoint_ns + pause_ms * NS_PER_MS;
     if (due_ns < mirror->unsaved_ns + MIRROR_CHECKPOINT_DELAY_MS * NS_PER_MS)
         due_ns = mirror->unsaved_ns + MIRROR_CHECKPOINT_DELAY_MS * NS_PER_MS;
@@ -214,7 +256,7 @@ static int64_t checkpoint(struct mirror *mirror)
     if (copy_relabel(mirror->current, &label, &err) != ERR_OK)
         mirror_break(mirror, &err);
     else
-        start_job(mirror, JOB_CHECKPOINT);
+        mirror_start_job(mirror, JOB_CHECKPOINT);
     return INT64_MAX;
 }
 
@@ -264,7 +306,7 @@ static int64_t clear_other_slot(struct mirror *mirror)
         !serving_may_compact(mirror, store_compact_revision(copy_store(mirror->current))))
         return mirror_now(mirror) + RESCUE_POLL_NS;
     drop(&mirror->previous);
-    start_job(mirror, JOB_ERASE);
+    mirror_start_job(mirror, JOB_ERASE);
     return INT64_MAX;
 }
 
@@ -281,8 +323,10 @@ static bool may_write(const struct mirror *mirror)
 int64_t mirror_turn(struct mirror *mirror)
 {
     int64_t due_ns = INT64_MAX;
-    if (mirror->job_is_done && !(mirror->is_held && mirror->job_kind == JOB_END_SEED))
+    bool replaces_copy = mirror->job_kind == JOB_END_SEED || mirror->job_kind == JOB_RETURN;
+    if (mirror->job_is_done && !(mirror->is_held && replaces_copy))
         finish_job(mirror);
+    int64_t trial_due_ns = mirror->job_kind == JOB_NONE ? trial_turn(mirror) : INT64_MAX;
     if (mirror->job_kind == JOB_NONE)
         due_ns = intake_turn(mirror);
     if (may_write(mirror))
@@ -290,10 +334,10 @@ int64_t mirror_turn(struct mirror *mirror)
     if (may_write(mirror) && !mirror->is_stopping && !copy_is_in_revision(mirror->current))
         due_ns = earlier(due_ns, forget_history(mirror));
     if (may_write(mirror) && !mirror->is_stopping && values_collect_is_due(current_backend(mirror)))
-        start_job(mirror, JOB_COLLECT);
+        mirror_start_job(mirror, JOB_COLLECT);
     if (mirror->job_kind == JOB_NONE && mirror->other_slot_is_used && !mirror->seed)
         due_ns = earlier(due_ns, clear_other_slot(mirror));
-    return earlier(due_ns, serving_turn(mirror));
+    return earlier(earlier(due_ns, trial_due_ns), serving_turn(mirror));
 }
 
 /* ---- life ---- */
@@ -313,7 +357,7 @@ static enum err_code open_slot(struct mirror *mirror, unsigned slot, struct copy
         drop(ret);
     if (code == ERR_CORRUPT) {
         err_wrap(&why, code, "a local copy is damaged or unfinished, and is not used");
-        say(mirror, LOG_LEVEL_WARNING, why.text);
+        mirror_say(mirror, LOG_LEVEL_WARNING, why.text);
     }
     if (!code || code == ERR_CORRUPT || code == ERR_NOT_FOUND)
         return ERR_OK;
@@ -357,6 +401,7 @@ enum err_code mirror_open(struct mirror **ret, const struct mirror_options *opti
         note_durable(mirror);
         serving_switch(mirror, NULL, false);
     }
+    trial_open(mirror);
     *ret = mirror;
     return ERR_OK;
 }
@@ -412,6 +457,7 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
                                  .rollout = mirror->intake.rollout,
                                  .test = mirror->intake.test,
                                  .is_connected = mirror->intake.is_confirmed,
+                                 .is_on_trial = trial_is_running(mirror),
                                  .is_seeding = mirror->seed || mirror->job_kind == JOB_BEGIN_SEED,
                                  .seed_bytes = mirror->intake.seed_bytes,
                                  .fault = mirror->fault.code ? &mirror->fault : NULL,
@@ -422,6 +468,11 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
     ret->revision = copy_label(mirror->current)->point.revision;
     if (!mirror->other_slot_is_used && !mirror->has_remains)
         ret->oldest_stored = copy_label(mirror->current)->seeded;
+    if (ret->source.returned_to && ret->source.returned_to < ret->oldest_stored)
+        ret->oldest_stored = ret->source.returned_to;
+    if (mirror->trial.fallback != FALLBACK_NONE &&
+        mirror->trial.fallback_revision < ret->oldest_stored)
+        ret->oldest_stored = mirror->trial.fallback_revision;
     if (MUTANT(MIRROR_REPORTS_EARLY))
         ret->durable = ret->durable_through = ret->revision;
 }

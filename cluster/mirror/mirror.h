@@ -3,7 +3,7 @@
  *
  * Invariants
  *   M1  Readers see the prefix exactly as it was at one revision of the source, and observers hear
- *       of each change before a reader sees it.
+ *       of each change before a reader sees it. Only a return has a higher number than its files.
  *   M2  The revision of an open mirror falls only by adoption.
  *   M3  No error removes the copy. After a failed write it stays readable, and a seed builds a new
  *       one beside it. The two are exchanged when the new one is complete and durable.
@@ -11,6 +11,9 @@
  *   M5  A copy that was seeded before the source's last scrub is replaced by a seed, once it has
  *       reached the revision of the scrub. Until then a rollout may hold it on an older state.
  *       If that seed fails, the copy is updated as before, and the seed is repeated later.
+ *   M6  Before it takes unconfirmed files of a rollout, it stores the confirmed ones, if there is
+ *       space. It returns (feed.h) to these when the source is silent for too long, also after a
+ *       restart. The end of the trial erases them, and so does a scrub.
  *
  * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
  * reaches back to the last seed or jump, and at most MIRROR_HISTORY_S. After either, the observer
@@ -28,12 +31,16 @@
 #include "mvcc/mirror/slots.h"
 #include "proto/base/log.h"
 #include "proto/feed.h"
+#include "proto/host_report.h"
 
 #define MIRROR_HISTORY_S 86400
 #define MIRROR_HISTORY_BYTES (64ULL * MIB) /* or as much as the files have, if that is more */
 #define MIRROR_CHECKPOINT_MS 1000          /* at least, from one to the next */
 #define MIRROR_CHECKPOINT_DELAY_MS 100     /* after a change, so that a burst needs only one */
 #define MIRROR_IDLE_CHECKPOINT_MS 600000   /* of progress without a change */
+/* The silence that ends a trial, before and after a member has answered a successful reload. */
+#define MIRROR_TRIAL_FIRST_MS 30000
+#define MIRROR_TRIAL_LATER_MS 300000
 
 struct mirror;
 
@@ -82,6 +89,7 @@ struct mirror_state {
     kv_rev rollout;            /* as in the last feed_source */
     uint64_t test;             /* as in the last PROGRESS */
     bool is_connected;         /* the current stream has confirmed it */
+    bool is_on_trial;          /* the copy has unconfirmed files of a rollout */
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */
     const char *problem; /* why the copy is not updated, or NULL; valid until the next call */
@@ -112,6 +120,9 @@ void mirror_receive(struct mirror *mirror, struct bytes message);
 bool mirror_wants_input(const struct mirror *mirror);
 /* Ends the stream, if there is one. why becomes mirror_state.problem; NULL keeps that. */
 void mirror_disconnect(struct mirror *mirror, const char *why);
+/* Notes a report that is about to be sent. Returns true if the feeder must first connect again,
+ * because a reload may have closed a firewall to all but open connections. */
+bool mirror_note_report(struct mirror *mirror, const struct host_report *report) MUST_USE;
 /* Lets the next seed replace the copy, whatever its cluster and revision. Connect again
  * afterwards. */
 void mirror_adopt(struct mirror *mirror);

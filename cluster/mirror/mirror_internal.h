@@ -1,5 +1,5 @@
 /* What the files of the mirror share: mirror.c (copies, their durability and history), intake.c
- * (the stream), serving.c (the kv) and gate.c. */
+ * (the stream), serving.c (the kv), trial.c (M6) and gate.c. */
 #ifndef CLUSTER_MIRROR_MIRROR_INTERNAL_H
 #define CLUSTER_MIRROR_MIRROR_INTERNAL_H
 
@@ -15,6 +15,21 @@ enum mirror_job {
     JOB_BEGIN_SEED, /* creates the seed in the other slot */
     JOB_END_SEED,   /* makes it durable */
     JOB_ERASE,      /* the other slot */
+    JOB_STORE_FALLBACK,
+    JOB_ERASE_FALLBACK,
+    JOB_RETURN, /* builds a durable seed from the fallback */
+};
+
+struct trial {
+    enum { FALLBACK_NONE, FALLBACK_WANTED, FALLBACK_STORED, FALLBACK_OBSOLETE } fallback;
+    kv_rev fallback_revision; /* of its files; 0: unknown */
+    /* intake.number and change_count when an unconfirmed state last began to arrive. */
+    uint64_t arriving_stream, arriving_count;
+    uint32_t reconnect_odds;
+    kv_rev reloaded, answered; /* the reserved revisions of the last trials that got so far */
+    uint64_t answer_stream;    /* the first one whose messages answer the reload */
+    int64_t heard_ns;          /* the last message, or else the opening */
+    int64_t retry_ns;          /* after a failed job */
 };
 
 struct intake {
@@ -74,15 +89,18 @@ struct mirror {
     struct copy *created;
     uint64_t seed_stream;
     bool seed_continues_history;
+    kv_time return_time; /* of the files that JOB_RETURN changes */
 
     kv_rev durable, durable_through;
     kv_time confirmed;
     bool has_unsaved_change, has_unsaved_progress;
-    int64_t unsaved_ns; /* the first change since the last checkpoint */
+    bool has_unsaved_label; /* progress of a trial, which is saved as soon as a change */
+    int64_t unsaved_ns;     /* the first change since the last checkpoint */
     int64_t checkpoint_ns, retention_due_ns;
 
     struct intake intake;
     struct serving serving;
+    struct trial trial;
 };
 
 static inline int64_t mirror_now(const struct mirror *mirror)
@@ -97,6 +115,10 @@ static inline void mirror_wake(const struct mirror *mirror)
 
 /* ---- mirror.c ---- */
 
+void mirror_say(const struct mirror *mirror, enum log_level level, const char *line);
+void mirror_start_job(struct mirror *mirror, enum mirror_job kind);
+/* Starts JOB_RETURN. */
+void mirror_begin_return(struct mirror *mirror, const struct copy_label *label);
 /* Starts JOB_BEGIN_SEED. continues_history: equal revisions of both copies are equal. */
 void mirror_begin_seed(struct mirror *mirror, const struct copy_label *label,
                        bool continues_history);
@@ -117,6 +139,25 @@ void intake_fail(struct mirror *mirror, const struct err *why);
 /* Requests the barrier barrier_sent + 1, unless one is awaited or there is no stream. */
 void intake_request_barrier(struct mirror *mirror);
 void intake_release(struct intake *intake);
+
+/* ---- trial.c ---- */
+
+static inline bool trial_is_running(const struct mirror *mirror)
+{
+    const struct copy_label *label = mirror->current ? copy_label(mirror->current) : NULL;
+    return label && label->reserved > label->point.revision;
+}
+
+/* Finds the fallback of the current copy. */
+void trial_open(struct mirror *mirror);
+/* Notes a SEED, BEGIN or PROGRESS that continues the history of the copy. It may start a job. */
+void trial_note_item(struct mirror *mirror, const struct feed_item *item);
+void trial_note_message(struct mirror *mirror);
+void trial_discard_fallback(struct mirror *mirror);
+/* Takes the result of a job for the fallback, or the failure of JOB_RETURN. */
+void trial_finish_job(struct mirror *mirror, enum mirror_job kind);
+/* Call it before intake_turn, while there is no job. Returns when it is due next. */
+int64_t trial_turn(struct mirror *mirror);
 
 /* ---- serving.c ---- */
 

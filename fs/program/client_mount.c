@@ -184,6 +184,8 @@ static void send_report(void *context)
     if (problem)
         snprintf(report.problem, sizeof report.problem, "%s", problem);
     self->sent = report;
+    if (self->feeder && mirror_note_report(fed_mirror(self), &report))
+        self->feeder->reconnect(self->feeder);
     pass_report(self);
 }
 

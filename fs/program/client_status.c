@@ -52,6 +52,12 @@ static void write_copy(const struct status_writer *to, struct kv *copy,
     write_taken(to, "cluster", mem_xformat("%016" PRIx64, state->source.cluster_id));
     write_taken(to, "prefix", bytes_to_text(state->source.prefix));
     status_write_number(to, "revision", (uint64_t)state->revision);
+    if (state->is_on_trial)
+        status_write_text(to, "rollout", "the files are not confirmed yet");
+    else if (state->source.returned_to)
+        write_taken(
+            to, "rollout",
+            mem_xformat("returned to the files of revision %" PRId64, state->source.returned_to));
     status_write_number(to, "durable", (uint64_t)state->durable_through);
     buf_append_format(to->text, "age: %" PRId64 " s\n", age_s);
     status_report_add_number(to->report, "age_s", (uint64_t)age_s);

@@ -47,9 +47,22 @@ static void emit(struct reading *reading, const struct feed_item *item)
     feed_item_encode(item, &reading->items);
 }
 
+/* Emits the SEED or BEGIN of the state at the cursor. */
+static void emit_beginning(struct reading *reading, struct feed_item *item)
+{
+    item->trial = feed_window_get_trial(&reading->window, &reading->cursor);
+    emit(reading, item);
+}
+
+/* Returns the revision whose files are sent. */
+static kv_rev files_revision(const struct feed_cursor *cursor)
+{
+    return cursor->returned_to.revision ? cursor->returned_to.revision : cursor->point.revision;
+}
+
 static kv_rev read_revision(const struct feed_cursor *cursor)
 {
-    return cursor->pin ? cursor->pin : cursor->point.revision;
+    return cursor->pin ? cursor->pin : files_revision(cursor);
 }
 
 static enum err_code point_of(const struct history_source *source, kv_rev revision,
@@ -183,6 +196,22 @@ static enum err_code find_same(struct reading *reading, const struct head *head,
     return code;
 }
 
+static struct feed_point renewal_point(const struct feed_cursor *cursor)
+{
+    return (struct feed_point){cursor->point.revision, cursor->returned_to.time};
+}
+
+/* Renews a key of a return if the host may have another version of it. */
+static enum err_code renew_if_changed(struct reading *reading, struct feed_item *put)
+{
+    struct head newest;
+    enum err_code code = index_get(reading->view, put->key, reading->source->newest, NULL, &newest,
+                                   NULL, reading->err);
+    if (code || newest.mod.main > reading->cursor.returned_to.revision)
+        feed_item_renew(put, renewal_point(&reading->cursor));
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
 /* The cursor's offset is not 0 afterwards if the page became full before the end of the value. */
 static enum err_code emit_put(struct reading *reading, struct bytes key, const struct head *head)
 {
@@ -193,8 +222,10 @@ static enum err_code emit_put(struct reading *reading, struct bytes key, const s
     if (reading->cursor.phase == FEED_SEEDING || reading->cursor.is_jump)
         item.point = (struct feed_point){head->mod.main, head->mod_time};
     if (reading->cursor.pin) /* which keeps the times, but not the revisions */
-        item.point.revision = item.created.revision = reading->cursor.point.revision;
+        item.point.revision = item.created.revision = files_revision(&reading->cursor);
     enum err_code code = find_same(reading, head, &item);
+    if (!code && reading->cursor.returned_to.revision)
+        code = renew_if_changed(reading, &item);
     if (!code && item.value_kind != FEED_VALUE_SAME && head->list_size) {
         struct head old;
         item.value_kind = FEED_VALUE_LIST;
@@ -218,8 +249,9 @@ static enum err_code emit_put(struct reading *reading, struct bytes key, const s
 static void emit_folder(struct reading *reading, const struct folder_change *folder)
 {
     struct feed_point point = {folder->revision, folder->time};
-    if (point.revision > reading->cursor.point.revision)
-        point = reading->cursor.point;
+    const struct feed_cursor *cursor = &reading->cursor;
+    if (point.revision > files_revision(cursor))
+        point = cursor->returned_to.revision ? renewal_point(cursor) : cursor->point;
     emit(reading, &(struct feed_item){.kind = FEED_FOLDER, .key = folder->key, .point = point});
 }
 
@@ -306,10 +338,10 @@ static enum err_code begin_revision(struct reading *reading, const struct change
                                            .is_jump = is_jump};
     if (!code)
         code = read_note(reading);
-    emit(reading, &(struct feed_item){.kind = FEED_BEGIN,
-                                      .point = point,
-                                      .is_jump = is_jump,
-                                      .is_complete = reading->is_complete});
+    emit_beginning(reading, &(struct feed_item){.kind = FEED_BEGIN,
+                                                .point = point,
+                                                .is_jump = is_jump,
+                                                .is_complete = reading->is_complete});
     for (size_t i = 0; i < reading->rename_count; i++) {
         const struct note_rename *rename = &reading->renames[i];
         if (!rename->is_link)
@@ -325,8 +357,9 @@ static void end_revision(struct reading *reading)
 {
     if (reading->cursor.phase != FEED_CURRENT)
         emit(reading, &(struct feed_item){.kind = FEED_END});
-    reading->cursor =
-        (struct feed_cursor){.point = reading->cursor.point, .pin = reading->cursor.pin};
+    reading->cursor = (struct feed_cursor){.point = reading->cursor.point,
+                                           .pin = reading->cursor.pin,
+                                           .returned_to = reading->cursor.returned_to};
 }
 
 /* A put is left out if the same revision changes its key again: its pieces may be gone. So is a
@@ -489,20 +522,35 @@ static enum err_code seed_folders(struct reading *reading)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
+static enum err_code begin_seed(struct reading *reading)
+{
+    const struct history_source *source = reading->source;
+    const struct feed_window *window = &reading->window;
+    const struct history_pin *pin = &window->pin;
+    struct feed_cursor *cursor = &reading->cursor;
+    enum err_code code = ERR_OK;
+    *cursor = (struct feed_cursor){
+        .phase = FEED_SEEDING, .point = {pin->source, pin->time}, .pin = pin->revision};
+    if (window->is_return_due) {
+        cursor->returned_to.revision = window->high;
+        code = history_time_of(source, source->newest, &cursor->returned_to.time);
+        if (!code)
+            code = point_of(source, window->attempts.returned, &cursor->point);
+    } else if (!cursor->pin) {
+        code = point_of(source, window->high, &cursor->point);
+    }
+    emit_beginning(reading,
+                   &(struct feed_item){.kind = FEED_SEED,
+                                       .point = cursor->point,
+                                       .source = {.is_pinned = feed_cursor_is_pinned(cursor),
+                                                  .returned_to = cursor->returned_to.revision}});
+    return code;
+}
+
 static enum err_code read_seed(struct reading *reading)
 {
     struct feed_cursor *cursor = &reading->cursor;
-    const struct history_pin *pin = &reading->window.pin;
-    enum err_code code = ERR_OK;
-    if (cursor->phase == FEED_UNSEEDED) {
-        *cursor = (struct feed_cursor){
-            .phase = FEED_SEEDING, .point = {pin->source, pin->time}, .pin = pin->revision};
-        if (!cursor->pin)
-            code = point_of(reading->source, reading->window.high, &cursor->point);
-        emit(reading, &(struct feed_item){.kind = FEED_SEED,
-                                          .point = cursor->point,
-                                          .source.is_pinned = cursor->pin != 0});
-    }
+    enum err_code code = cursor->phase == FEED_UNSEEDED ? begin_seed(reading) : ERR_OK;
     while (!code && cursor->phase == FEED_SEEDING && !is_full(reading)) {
         if (cursor->index == PART_FOLDERS)
             code = seed_folders(reading);
@@ -532,10 +580,11 @@ static enum err_code check_point(const struct history_source *source, struct fee
 static enum err_code check_floor(const struct history_source *source,
                                  const struct feed_cursor *cursor)
 {
-    kv_rev needed = cursor->phase == FEED_CHANGING ? cursor->since : cursor->point.revision;
+    kv_rev needed = cursor->phase == FEED_CHANGING ? cursor->since : files_revision(cursor);
+    bool needs_seed = cursor->phase == FEED_CURRENT && feed_cursor_is_pinned(cursor);
     if (cursor->pin && cursor->phase == FEED_SEEDING)
         return pins_check_exists(source->view, cursor->pin, source->newest, source->err);
-    if (cursor->phase == FEED_UNSEEDED || (needed >= source->floor && !cursor->pin))
+    if (cursor->phase == FEED_UNSEEDED || (needed >= source->floor && !needs_seed))
         return ERR_OK;
     return err_set(source->err, ERR_COMPACTED, "revision %" PRId64 " is compacted", needed);
 }
@@ -565,18 +614,20 @@ enum err_code feed_read(const struct history_source *source, const struct feed_q
     if (query->only_checks && !query->cursor.point.revision)
         return code;
     if (!code)
-        code = feed_window_find(source, query->prefix, query->admitted, &reading.window);
-    if (!query->takes_jumps)
-        reading.window.pin = (struct history_pin){0};
+        code = feed_window_find(source, query, &reading.window);
     if (query->wants_jump)
         reading.window.low = reading.window.high;
     if (!code && !is_at_limit(&reading) && !MUTANT(FEED_SKIPS_COMPACTED))
         code = check_floor(source, &query->cursor);
+    ret->trial = feed_window_get_trial(&reading.window, &reading.cursor);
     if (query->only_checks)
         return code ? code : check_point(source, query->cursor.point);
+    if (!code && reading.window.is_return_due)
+        code = begin_seed(&reading);
     if (!code && !is_at_limit(&reading))
-        code = query->cursor.phase < FEED_UNSEEDED ? read_changes(&reading) : read_seed(&reading);
+        code = reading.cursor.phase < FEED_UNSEEDED ? read_changes(&reading) : read_seed(&reading);
     ret->is_held = is_at_limit(&reading) && reading.cursor.point.revision < source->newest;
+    ret->trial = feed_window_get_trial(&reading.window, &reading.cursor);
     ret->next = reading.cursor;
     ret->next.key = arena_copy(source->arena, reading.cursor.key);
     ret->items = arena_copy(source->arena, buf_bytes(&reading.items));

@@ -5,13 +5,17 @@
 #include "proto/base/mutant.h"
 #include "proto/rollout.h"
 
+#define RECONNECTS_MAX 16 /* on average; a larger first step must not flood the members */
+
 struct search {
     const struct history_source *source;
-    kv_rev admitted;
+    const struct feed_query *query;
     struct feed_window window;
     size_t policies;
     struct bytes folder; /* of the last policy */
     kv_rev state;        /* that it allows */
+    bool is_admitted;
+    bool expects_undo; /* at once, which costs a host less than a return */
 };
 
 static struct bytes key_of(const struct search *search, const char *prefix, struct bytes folder)
@@ -29,6 +33,19 @@ static enum err_code find_unchanged(const struct search *search, struct bytes fo
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
+static void note_attempts(struct search *search, const struct rollout_record *record)
+{
+    enum rollout_wait wait = record->progress.wait;
+    search->expects_undo =
+        record->state == ROLLOUT_UNDOING && wait != ROLLOUT_WAIT_JOB && wait != ROLLOUT_WAIT_SPACE;
+    search->window.attempts = (struct feed_attempts){
+        .confirmed = record->confirmed,
+        .base = record->base,
+        .returned = record->returned,
+        .reserved = rollout_has_target(record) ? rollout_reserved_revision(record) : 0,
+        .reconnect_odds = record->step ? 0 : 1 + record->progress.admitted / RECONNECTS_MAX};
+}
+
 /* A record that cannot be decoded limits nothing, like for the leader, which ignores it. */
 static enum err_code add_record(struct search *search, struct bytes folder, struct bytes value)
 {
@@ -37,7 +54,7 @@ static enum err_code add_record(struct search *search, struct bytes folder, stru
     if (!rollout_record_decode(value, &record))
         return ERR_OK;
     bool is_admitted = rollout_has_target(&record) &&
-                       (record.target == search->admitted || MUTANT(ROLLOUT_ADMITS_ALL));
+                       (record.target == search->query->admitted || MUTANT(ROLLOUT_ADMITS_ALL));
     kv_rev low = is_admitted ? record.target : record.confirmed, high = record.base;
     if (low > window->low && !MUTANT(ROLLOUT_SHOWS_STEPS_BETWEEN))
         window->low = low;
@@ -49,6 +66,8 @@ static enum err_code add_record(struct search *search, struct bytes folder, stru
     search->policies++;
     search->folder = folder;
     search->state = low;
+    search->is_admitted = is_admitted;
+    note_attempts(search, &record);
     return code;
 }
 
@@ -92,6 +111,9 @@ static enum err_code add_records_within(struct search *search, struct bytes pref
 
 static enum err_code find_pin(struct search *search)
 {
+    if (search->policies != 1 || !search->query->takes_jumps ||
+        !bytes_starts_with(search->query->prefix, search->folder))
+        return ERR_OK;
     struct history_scope scope = history_scope_of_directory(search->folder);
     struct feed_window *window = &search->window;
     struct history_pin pin;
@@ -104,16 +126,71 @@ static enum err_code find_pin(struct search *search)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-enum err_code feed_window_find(const struct history_source *source, struct bytes prefix,
-                               kv_rev admitted, struct feed_window *ret)
+static enum err_code stop_at_target(struct search *search, const struct feed_cursor *cursor)
 {
-    struct search search = {.source = source, .admitted = admitted, .window.high = source->newest};
-    enum err_code code = add_records_above(&search, prefix);
-    if (!code)
-        code = add_records_within(&search, prefix);
-    if (!code && search.window.high < source->floor && search.policies == 1 &&
-        bytes_starts_with(prefix, search.folder))
-        code = find_pin(&search);
-    *ret = search.window;
+    struct feed_window *window = &search->window;
+    kv_rev target = search->state;
+    if (window->low != target)
+        return ERR_OK;
+    bool is_compacted = target < search->source->floor;
+    enum err_code code = is_compacted && !window->pin.revision ? find_pin(search) : ERR_OK;
+    if (window->pin.revision) {
+        window->pin.source = target;
+        window->pin.time = 0;
+    }
+    if (!is_compacted || window->pin.revision || cursor->point.revision == target)
+        window->high = target;
     return code;
+}
+
+static bool is_return_due(const struct search *search, const struct feed_cursor *cursor)
+{
+    const struct feed_window *window = &search->window;
+    const struct feed_attempts *attempts = &window->attempts;
+    if (cursor->phase != FEED_CURRENT && cursor->phase != FEED_UNSEEDED)
+        return false;
+    kv_rev copy = cursor->point.revision + (cursor->phase == FEED_UNSEEDED);
+    bool has_confirmed_files =
+        copy <= attempts->base || cursor->returned_to.revision >= attempts->confirmed;
+    bool is_readable = window->high >= search->source->floor || window->pin.revision;
+    return attempts->base && !has_confirmed_files && cursor->point.revision < attempts->returned &&
+           is_readable && !search->expects_undo && !MUTANT(RETURN_NOT_SENT);
+}
+
+enum err_code feed_window_find(const struct history_source *source, const struct feed_query *query,
+                               struct feed_window *ret)
+{
+    struct search search = {.source = source, .query = query, .window.high = source->newest};
+    struct feed_window *window = &search.window;
+    enum err_code code = add_records_above(&search, query->prefix);
+    if (!code)
+        code = add_records_within(&search, query->prefix);
+    if (!code && window->high < source->floor)
+        code = find_pin(&search);
+    if (code || !query->takes_returns || search.policies != 1 || window->low > window->high)
+        window->attempts = (struct feed_attempts){0};
+    else if (search.is_admitted)
+        code = stop_at_target(&search, &query->cursor);
+    else
+        window->is_return_due = is_return_due(&search, &query->cursor);
+    *ret = *window;
+    return code;
+}
+
+/* It does not depend on the admission, which a member may learn late. */
+struct feed_trial feed_window_get_trial(const struct feed_window *window,
+                                        const struct feed_cursor *cursor)
+{
+    const struct feed_attempts *attempts = &window->attempts;
+    struct feed_trial trial = {.confirmed = attempts->confirmed};
+    kv_rev revision = cursor->point.revision;
+    if (!attempts->base || revision <= attempts->base || cursor->returned_to.revision)
+        return trial;
+    if (revision < attempts->returned) {
+        trial.reserved = attempts->returned;
+    } else if (revision < attempts->reserved) {
+        trial.reserved = attempts->reserved;
+        trial.reconnect_odds = attempts->reconnect_odds;
+    }
+    return trial;
 }

@@ -29,6 +29,8 @@ enum label_field {
     FIELD_NEXT_SUB,
     FIELD_SEEDED,
     FIELD_AHEAD,
+    FIELD_RESERVED,
+    FIELD_ANSWERED,
 };
 
 struct copy {
@@ -39,6 +41,7 @@ struct copy {
     bool keeps_piece_ids, keeps_history;
     bool has_pieces_ahead;   /* of a revision that has not ended */
     struct feed_point point; /* of the unfinished seed or revision; zeros: none */
+    kv_rev reserved;         /* of its trial */
     struct buf pending;      /* its items, encoded, with this store's ids of pieces */
     kv_rev reached;          /* not 0: it is a jump, whose next change has at least this revision */
     struct buf folders;      /* the items of a jump that follow all others */
@@ -73,6 +76,8 @@ static void label_put(struct copy *copy, const struct copy_label *label)
     wire_put_u64(&row, FIELD_NEXT_SUB, (uint64_t)copy->next_sub);
     wire_put_some_u64(&row, FIELD_SEEDED, (uint64_t)label->seeded);
     wire_put_some_u64(&row, FIELD_AHEAD, copy->has_pieces_ahead);
+    wire_put_some_u64(&row, FIELD_RESERVED, (uint64_t)label->reserved);
+    wire_put_some_u64(&row, FIELD_ANSWERED, (uint64_t)label->answered);
     batch_put(copy->store->batch, BYTES_LITERAL(LABEL_ROW), buf_bytes(&row));
     buf_release(&source);
     buf_release(&row);
@@ -96,6 +101,8 @@ static enum err_code label_load(struct copy *copy, struct err *err)
                                    .source = item.source,
                                    .point = item.point,
                                    .seeded = (kv_rev)wire_find_u64(row, FIELD_SEEDED),
+                                   .reserved = (kv_rev)wire_find_u64(row, FIELD_RESERVED),
+                                   .answered = (kv_rev)wire_find_u64(row, FIELD_ANSWERED),
                                    .confirmed = (kv_time)wire_find_u64(row, FIELD_CONFIRMED)});
     copy->next_sub = (int64_t)wire_find_u64(row, FIELD_NEXT_SUB);
     copy->has_pieces_ahead = wire_find_u64(row, FIELD_AHEAD);
@@ -362,6 +369,7 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
         code = hide_jump(copy, err);
     buf_release(&copy->pending);
     label.point = copy->point;
+    label.reserved = copy->reserved;
     label.is_complete |= is_last;
     copy->has_pieces_ahead &= !is_last;
     if (is_last)
@@ -454,6 +462,7 @@ static enum err_code take(struct copy *copy, const struct feed_item *item, struc
     switch (item->kind) {
     case FEED_BEGIN:
         copy->point = item->point;
+        copy->reserved = item->trial.reserved;
         copy->reached = item->is_jump ? copy->label.point.revision + 1 : 0;
         return forget_pieces_ahead(copy, err);
     case FEED_FOLDER:
@@ -589,6 +598,7 @@ static enum err_code begin_seed(struct copy *copy, const struct copy_label *labe
     store->state.floor = label->point.revision;
     store->state.floor_time = label->point.time;
     copy->point = label->point;
+    copy->reserved = label->reserved;
     return commit(copy, label, code, err);
 }
 
@@ -619,4 +629,10 @@ struct store *copy_store(struct copy *copy)
 const struct copy_label *copy_label(const struct copy *copy)
 {
     return &copy->label;
+}
+
+kv_rev copy_files_revision(const struct copy *copy)
+{
+    const struct copy_label *label = &copy->label;
+    return label->source.returned_to ? label->source.returned_to : label->point.revision;
 }

@@ -26,6 +26,8 @@ struct copy_label {
     struct feed_point point; /* the store's revision */
     kv_rev seeded;           /* the revision of its seed; 0: unknown */
     kv_time confirmed;       /* as in mirror_state */
+    kv_rev reserved;         /* of the feed_trial of its state */
+    kv_rev answered;         /* equals reserved once a member has answered after the reload */
 };
 
 /* Both take the backend, also on failure. Errors: those of store_open. */
@@ -37,6 +39,8 @@ void copy_close(struct copy *copy); /* accepts NULL */
 
 struct store *copy_store(struct copy *copy);
 const struct copy_label *copy_label(const struct copy *copy);
+/* Returns the revision of the source whose files it has. After a return, its own is higher. */
+kv_rev copy_files_revision(const struct copy *copy);
 
 /* Declares that the feed comes from another copy, whose pieces have their final ids. Both copies
  * can then continue with the feed of the source. */

@@ -1,5 +1,5 @@
-/* The two places of a mirror's stores: one has the current copy, and a seed builds the next one in
- * the other.
+/* The places of a mirror's stores. One of the first two has the current copy, and a seed builds the
+ * next one in the other. The third has the confirmed files during a rollout (fallback.h).
  *
  * Threads: any, one call at a time. The calls block. Errors: IO, NO_SPACE.
  */
@@ -8,7 +8,8 @@
 
 #include "mvcc/backend/backend.h"
 
-#define MIRROR_SLOT_COUNT 2
+#define MIRROR_SLOT_FALLBACK 2
+#define MIRROR_SLOT_COUNT 3
 
 struct mirror_slots {
     /* The caller closes the backend. NOT_FOUND: the slot is empty and create is not set. CORRUPT.
@@ -23,7 +24,7 @@ struct mirror_slots {
 
 /* LevelDB, in a data folder that exists and that the caller has locked:
  *
- *     DATA/copy-0, DATA/copy-1   the slots
+ *     DATA/copy-0 to copy-2      the slots
  *     DATA/copy-old              a slot that is being erased
  *     DATA/reserve               space that is released if a copy cannot be opened on a full disk
  */

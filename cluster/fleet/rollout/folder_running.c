@@ -35,6 +35,8 @@ bool folder_end_attempt(struct work *work)
     if (!work->has_safeguards)
         return false;
     losses_add(&work->record.losses, &input);
+    if (input.admitted.hosts.size)
+        work->record.returned = rollout_reserved_revision(&work->record);
     return census_may_have_shown(&input);
 }
 

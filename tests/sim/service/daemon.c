@@ -301,6 +301,8 @@ static void update_report(struct daemon *daemon, const struct gate_state *state)
     if (daemon->process.gate)
         gate_note_hook(daemon->process.gate, &report->hook);
     self_test_report(state, hook_is_testing(daemon->process.hook), report);
+    if (mirror_note_report(daemon->process.received, report))
+        close_link(daemon, NULL, 0);
     send_report(daemon);
 }
 

@@ -266,6 +266,10 @@ static void encode_put(const struct feed_item *item)
     put.is_pinned = item->source.is_pinned;
     put.scrubbed = item->source.scrubbed;
     put.test = item->test;
+    put.returned_to = item->source.returned_to;
+    put.reserved = item->trial.reserved;
+    put.confirmed = item->trial.confirmed;
+    put.reconnect_odds = item->trial.reconnect_odds;
     message.n_put = 1;
     message.put = items;
     message_append(&message.base, &encoded);
@@ -301,8 +305,10 @@ static void items_match_the_schema(void **state)
     check_put((struct feed_item){.source.is_pinned = true}, "3203b80101");
     check_put((struct feed_item){.source.scrubbed = 7}, "3203c00107");
     check_put((struct feed_item){.test = 7}, "3203c80107");
+    check_put((struct feed_item){.source.returned_to = 1, .trial = {2, 3, 4}},
+              "320cd80101e00102e80103f00104");
     check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0,
-                                            false},
+                                            false, 0},
                                  .point = {300, -2},
                                  .created = {3, 4},
                                  .key = BYTES_LITERAL("/x/a"),

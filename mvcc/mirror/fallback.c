@@ -1,0 +1,142 @@
+#include "mvcc/mirror/fallback.h"
+
+#include "mvcc/index/folders.h"
+#include "mvcc/index/index.h"
+#include "proto/history.h"
+
+#define SPACE_MARGIN ((uint64_t)8 * MIB) /* for the logs of both stores, and the change itself */
+
+struct transfer {
+    struct copy *from, *to;
+    const struct view *replaced; /* what differs from this copy is renewed; NULL: nothing */
+    struct feed_point renewal;
+};
+
+static bool needs_renewal(const struct transfer *transfer, const struct feed_item *item)
+{
+    struct arena arena = {0};
+    struct folder_change folder;
+    struct head head;
+    bool differs = false;
+    if (item->kind == FEED_PUT)
+        differs = index_get(transfer->replaced, item->key, transfer->renewal.revision, NULL, &head,
+                            NULL, NULL) != ERR_OK ||
+                  head.mod.main != item->point.revision;
+    else if (item->kind == FEED_FOLDER)
+        differs =
+            folder_change_get(transfer->replaced, item->key, &arena, &folder, NULL) != ERR_OK ||
+            folder.revision != item->point.revision;
+    arena_release(&arena);
+    return differs;
+}
+
+static enum err_code apply_page(const struct transfer *transfer, struct bytes page, struct err *err)
+{
+    struct feed_item item;
+    enum err_code code = ERR_OK;
+    for (struct cursor items = cursor_of(page); !code && feed_item_next(&items, &item);) {
+        if (transfer->replaced && needs_renewal(transfer, &item))
+            feed_item_renew(&item, transfer->renewal);
+        if (item.kind != FEED_SEED)
+            code = copy_apply(transfer->to, &item, err);
+    }
+    return code;
+}
+
+static enum err_code run_transfer(const struct transfer *transfer, struct err *err)
+{
+    struct feed_query feed = {.prefix = copy_label(transfer->from)->source.prefix,
+                              .cursor.phase = FEED_UNSEEDED};
+    struct history_query query = {.kind = HISTORY_FEED, .feed = &feed};
+    struct buf key = {0};
+    enum err_code code = ERR_OK;
+    copy_keep_piece_ids(transfer->to);
+    while (!code && !copy_label(transfer->to)->is_complete) {
+        struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &query};
+        code = store_read(copy_store(transfer->from), &request, 0);
+        if (code) {
+            err_set(err, code, "%s", request.err.text);
+        } else {
+            const struct feed_page *page = request.history->feed;
+            CHECK(page->next.phase != FEED_UNSEEDED);
+            code = apply_page(transfer, page->items, err);
+            buf_assign(&key, page->next.key);
+            feed.cursor = page->next;
+            feed.cursor.key = buf_bytes(&key);
+        }
+        kv_request_release(&request);
+    }
+    buf_release(&key);
+    return code ? code : store_checkpoint(copy_store(transfer->to), err);
+}
+
+enum err_code fallback_store(struct mirror_slots *slots, struct copy *current, struct err *err)
+{
+    struct transfer transfer = {.from = current};
+    struct copy_label label = *copy_label(current);
+    struct store_history history;
+    struct backend *backend;
+    label.is_complete = false;
+    store_history_get(copy_store(current), &history);
+    enum err_code code = slots->erase(slots, MIRROR_SLOT_FALLBACK, err);
+    if (code)
+        return code;
+    if (slots->free_bytes(slots) < 2 * history.live + SPACE_MARGIN)
+        return err_set(err, ERR_NO_SPACE, "the disk has no space for two more copies");
+    code = slots->open(slots, MIRROR_SLOT_FALLBACK, true, &backend, err);
+    if (!code)
+        code = copy_create(&transfer.to, backend, &label, err);
+    if (!code)
+        code = run_transfer(&transfer, err);
+    copy_close(transfer.to);
+    return code;
+}
+
+static bool precedes(const struct copy_label *fallback, const struct copy_label *current)
+{
+    return fallback->source.cluster_id == current->source.cluster_id &&
+           fallback->source.adopted == current->source.adopted &&
+           fallback->point.revision < current->point.revision;
+}
+
+/* The caller closes *ret, also after an error. */
+static enum err_code open_fallback(struct mirror_slots *slots, const struct copy *current,
+                                   struct copy **ret, struct err *err)
+{
+    struct backend *backend;
+    enum err_code code = slots->open(slots, MIRROR_SLOT_FALLBACK, false, &backend, err);
+    if (!code)
+        code = copy_open(ret, backend, err);
+    if (code)
+        return code;
+    if (!current || !copy_label(*ret)->is_complete ||
+        !precedes(copy_label(*ret), copy_label(current)))
+        return err_set(err, ERR_CORRUPT, "the stored files do not belong to this copy");
+    return ERR_OK;
+}
+
+enum err_code fallback_find(struct mirror_slots *slots, const struct copy *current, kv_rev *ret,
+                            struct err *err)
+{
+    struct copy *fallback = NULL;
+    enum err_code code = open_fallback(slots, current, &fallback, err);
+    if (!code)
+        *ret = copy_files_revision(fallback);
+    copy_close(fallback);
+    return code;
+}
+
+enum err_code fallback_restore(struct mirror_slots *slots, struct copy *current, struct copy *seed,
+                               kv_time now, struct err *err)
+{
+    struct view replaced = view_open(store_backend(copy_store(current)));
+    struct transfer transfer = {
+        .to = seed, .replaced = &replaced, .renewal = {copy_label(seed)->point.revision, now}};
+    CHECK(transfer.renewal.revision > copy_label(current)->point.revision);
+    enum err_code code = open_fallback(slots, current, &transfer.from, err);
+    if (!code)
+        code = run_transfer(&transfer, err);
+    copy_close(transfer.from);
+    view_release(&replaced);
+    return code;
+}

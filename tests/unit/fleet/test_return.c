@@ -1,0 +1,318 @@
+/* Returns to the confirmed files, with real feeds and a real mirror. The tests play the leader. */
+#include "tests/test.h"
+
+#include "cluster/mirror/mirror_internal.h"
+#include "proto/level.h"
+#include "proto/rollout.h"
+#include "tests/sim/door/sim_worker.h"
+#include "tests/sim/mirror/host.h"
+
+#define FOLDER "/app/"
+#define FIRST_S (MIRROR_TRIAL_FIRST_MS / 1000)
+#define LATER_S (MIRROR_TRIAL_LATER_MS / 1000)
+
+static struct sim_clock clock_of_test;
+static struct rand choices;
+static struct source source = {.rand = &choices};
+static struct kv_direct member;
+static struct feeds *feeds;
+static struct host host; /* for its disks and its worker */
+static struct rollout_record record;
+
+/* ---- the host ---- */
+
+static bool is_ready(struct feed_subscriber *subscriber)
+{
+    return subscriber == &host.subscriber;
+}
+
+static void deliver(struct feed_subscriber *subscriber, struct blob *message)
+{
+    (void)subscriber;
+    mirror_receive(host.mirror, blob_bytes(message));
+}
+
+static void ignore_wake(void *context)
+{
+    (void)context;
+}
+
+static void run(int seconds)
+{
+    for (int i = 0; i < 10 * seconds; i++) {
+        sim_clock_advance(&clock_of_test, 100 * NS_PER_MS);
+        feeds_turn(feeds, clock_monotonic_ns(&clock_of_test.door) / NS_PER_MS);
+        kv_direct_turn(&member);
+        host_advance_job(&host);
+        mirror_turn(host.mirror);
+    }
+}
+
+static void cut_off(void)
+{
+    feeds_unsubscribe(feeds, &host.subscriber);
+    mirror_disconnect(host.mirror, NULL);
+}
+
+static void reconnect(void)
+{
+    cut_off();
+    struct feed_position position = mirror_connect(host.mirror, &host.feeder);
+    feeds_subscribe(feeds, &host.subscriber, BYTES_LITERAL(FOLDER), &position);
+    run(5);
+}
+
+static void lose_power(void)
+{
+    cut_off();
+    host_crash(&host);
+    host_open_mirror(&host);
+}
+
+static struct mirror_state state_of_host(void)
+{
+    struct mirror_state state;
+    mirror_state_get(host.mirror, &state);
+    return state;
+}
+
+/* Returns the modification time. value is NULL for a file that must not exist. */
+static kv_time expect_file(const char *key, const char *value)
+{
+    struct kv_request request = {.kind = KV_RANGE,
+                                 .range = {.key = bytes_of_text(key), .want_times = true}};
+    const struct kv_range_result *found = &request.result.range;
+    assert_int_equal(store_read(copy_store(host.mirror->current), &request, 0), ERR_OK);
+    assert_int_equal(found->count, value != NULL);
+    if (value)
+        assert_bytes_equal(found->items[0].value, bytes_of_text(value));
+    kv_time time = value ? found->items[0].mod_time : 0;
+    kv_request_release(&request);
+    return time;
+}
+
+static bool report_reload(enum hook_outcome outcome)
+{
+    kv_rev shown = state_of_host().revision;
+    return mirror_note_report(host.mirror,
+                              &(struct host_report){.revision = shown,
+                                                    .through = shown,
+                                                    .hook = {.outcome = outcome, .last = shown}});
+}
+
+/* ---- the leader ---- */
+
+static void store_record(void)
+{
+    struct buf value = {0}, hosts = {0}, admitted = {0};
+    rollout_record_encode(&record, &value);
+    if (record.state == ROLLOUT_RUNNING)
+        rollout_admitted_append(host.subscriber.host, ROLLOUT_ADMITTED, &hosts);
+    rollout_admitted_encode(
+        &(struct rollout_admitted){.target = record.target, .hosts = buf_bytes(&hosts)}, &admitted);
+    struct kv_op ops[] = {
+        {.kind = KV_OP_PUT,
+         .put = {.key = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX FOLDER), .value = buf_bytes(&value)}},
+        {.kind = KV_OP_PUT,
+         .put = {.key = BYTES_LITERAL(ROLLOUT_ADMITTED_PREFIX FOLDER),
+                 .value = buf_bytes(&admitted)}}};
+    assert_true(kv_direct_other_txn(&member, &(struct kv_txn){.success = ops, .success_count = 2}));
+    buf_release(&value);
+    buf_release(&hosts);
+    buf_release(&admitted);
+}
+
+static void try_change(const char *value)
+{
+    record.base = record.base ? record.base : store_revision(member.store);
+    record.first = record.target = kv_direct_other_put(&member, FOLDER "conf", value);
+    record.state = ROLLOUT_RUNNING;
+    store_record();
+    run(5);
+    expect_file(FOLDER "conf", value);
+    assert_int_equal(state_of_host().revision, record.target);
+}
+
+static void end_attempt(bool is_confirmed)
+{
+    if (is_confirmed) {
+        record.confirmed = record.target;
+        record.base = 0;
+    } else {
+        record.returned = rollout_reserved_revision(&record);
+    }
+    record.state = ROLLOUT_IDLE;
+    record.first = record.target = 0;
+    store_record();
+}
+
+/* ---- tests; each begins with a host on trial ---- */
+
+static kv_time kept_time, good_time, bad_time;
+
+static int set_up(void **state)
+{
+    (void)state;
+    sim_clock_init(&clock_of_test);
+    rand_init(&choices, rand_system_seed());
+    kv_direct_init(&member);
+    kv_direct_set_level(&member, LEVEL_SAFEGUARDS);
+    feeds = feeds_new(&member.kv, ignore_wake, NULL);
+    host_init(&host, &source, 0, &clock_of_test.door);
+    host.subscriber.is_ready = is_ready;
+    host.subscriber.send = deliver;
+    host_open_mirror(&host);
+    kv_direct_other_put(&member, FOLDER "kept", "kept");
+    kv_direct_other_put(&member, FOLDER "removed", "removed");
+    kv_rev confirmed = kv_direct_other_put(&member, FOLDER "conf", "good");
+    record = (struct rollout_record){
+        .policy = {.steps = {{ROLLOUT_STEP_PERCENT, 100, ""}}, .step_count = 1},
+        .confirmed = confirmed,
+        .base = confirmed};
+    reconnect();
+    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+    kept_time = expect_file(FOLDER "kept", "kept");
+    good_time = expect_file(FOLDER "conf", "good");
+    kv_direct_other_delete(&member, FOLDER "removed");
+    kv_direct_other_put(&member, FOLDER "added", "added");
+    try_change("bad");
+    bad_time = expect_file(FOLDER "conf", "bad");
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    cut_off();
+    feeds_stop(feeds);
+    run(1);
+    feeds_free(feeds);
+    host_release(&host);
+    kv_direct_release(&member);
+    return 0;
+}
+
+static void expect_return(kv_rev revision)
+{
+    kv_time time = expect_file(FOLDER "conf", "good");
+    assert_true(time != good_time && time != bad_time);
+    assert_int_equal(expect_file(FOLDER "kept", "kept"), kept_time);
+    expect_file(FOLDER "removed", "removed");
+    expect_file(FOLDER "added", NULL);
+    assert_int_equal(state_of_host().durable, revision);
+    assert_int_equal(state_of_host().source.returned_to, record.base);
+    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+}
+
+static void expect_return_after(int seconds)
+{
+    run(seconds - 3);
+    assert_true(state_of_host().is_on_trial);
+    run(6);
+    expect_return(rollout_reserved_revision(&record));
+}
+
+static void a_member_sends_the_return_and_then_a_correction(void **state)
+{
+    (void)state;
+    end_attempt(false);
+    run(5);
+    expect_return(record.returned);
+    reconnect();
+    expect_return(record.returned);
+    assert_true(state_of_host().is_connected);
+    try_change("corrected");
+    end_attempt(true);
+    run(5);
+    assert_false(state_of_host().source.is_pinned);
+    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+}
+
+static void a_host_returns_if_no_new_connection_answers_its_reload(void **state)
+{
+    (void)state;
+    assert_false(report_reload(HOOK_FAILED));
+    assert_true(report_reload(HOOK_SUCCEEDED));
+    run(5);
+    lose_power();
+    expect_return_after(FIRST_S);
+}
+
+static void after_an_answer_it_waits_longer(void **state)
+{
+    (void)state;
+    assert_true(report_reload(HOOK_SUCCEEDED));
+    reconnect();
+    assert_false(report_reload(HOOK_SUCCEEDED));
+    lose_power();
+    expect_return_after(LATER_S);
+}
+
+static void it_never_returns_to_a_failed_change(void **state)
+{
+    (void)state;
+    end_attempt(false);
+    try_change("worse");
+    cut_off();
+    expect_return_after(FIRST_S);
+    end_attempt(false);
+    reconnect();
+    try_change("worst");
+    cut_off();
+    run(FIRST_S + 3);
+    expect_file(FOLDER "conf", "good");
+}
+
+static void it_returns_to_a_change_whose_confirmation_it_has_missed(void **state)
+{
+    (void)state;
+    end_attempt(true);
+    try_change("worse");
+    cut_off();
+    run(FIRST_S + 3);
+    expect_file(FOLDER "conf", "bad");
+}
+
+static void it_follows_a_change_that_was_confirmed_without_it(void **state)
+{
+    (void)state;
+    cut_off();
+    expect_return_after(FIRST_S);
+    reconnect();
+    expect_file(FOLDER "conf", "good");
+    end_attempt(true);
+    run(5);
+    lose_power();
+    run(LATER_S + 3);
+    expect_file(FOLDER "conf", "bad");
+}
+
+static void a_scrub_erases_the_fallback(void **state)
+{
+    (void)state;
+    struct buf message = {0};
+    struct feed_item item = {.kind = FEED_SOURCE, .source = state_of_host().source};
+    assert_non_null(host.disks[MIRROR_SLOT_FALLBACK]);
+    item.source.scrubbed = store_revision(member.store);
+    feed_item_encode(&item, &message);
+    mirror_receive(host.mirror, buf_bytes(&message));
+    buf_release(&message);
+    run(2);
+    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_member_sends_the_return_and_then_a_correction),
+        TEST(a_host_returns_if_no_new_connection_answers_its_reload),
+        TEST(after_an_answer_it_waits_longer),
+        TEST(it_never_returns_to_a_failed_change),
+        TEST(it_returns_to_a_change_whose_confirmation_it_has_missed),
+        TEST(it_follows_a_change_that_was_confirmed_without_it),
+        TEST(a_scrub_erases_the_fallback),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
