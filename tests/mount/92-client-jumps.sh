@@ -11,14 +11,16 @@ rollout() { ends 0 "$program" rollout "$@" "$app"; }
 hold() { rollout set --steps nobody --bake 0; }
 applied() { ends 0 concordfs wait --timeout "${WAIT_S}s"; }
 seeds() { grep -c 'fetched a new copy' "$(field "$1" data)/log"; }
-runs() { wc -l <"$work/runs"; }
+# Each rollout checks the confirmed files again, so checks count once for each state.
+runs() { sort -u "$work/checks" | cat - "$work/runs" | wc -l; }
 has_no_problem() { is "the last error of $1" "$(field "$1" 'last error')" none; }
 
 mkdir "$app/local" "$app/folder"
 echo 1 | tee "$app/edited" "$app/moved" >"$app/folder/removed"
 head -c 3000000 /dev/urandom >"$app/large"
 mount_client "$plain" --join "$invitation"
-mount_client "$checked" --join "$invitation" --check 'echo >>"$work/runs"' --on-change 'echo >>"$work/runs"'
+mount_client "$checked" --join "$invitation" --on-change 'echo >>"$work/runs"' \
+    --check 'stat -c %y "$work/checked/edited" >>"$work/checks" 2>&1 || true'
 applied
 for host in "$plain" "$checked"; do mount -t tmpfs tmpfs "$host/local" && touch "$host/local/own"; done
 first_seeds="$(seeds "$plain") $(seeds "$checked")"

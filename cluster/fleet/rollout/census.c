@@ -30,6 +30,13 @@ bool census_has_stopped(const struct steps_input *input, const struct roster_hos
            !MUTANT(ROLLOUT_BLAMES_STOPPED);
 }
 
+bool census_has_returned(const struct steps_input *input, const struct roster_host *host)
+{
+    const struct report_entry *entry = host->presence.entry;
+    return entry && entry->report.cluster_id == input->roster->cluster_id &&
+           entry->report.returned_to && entry->report.revision > input->record->target;
+}
+
 bool census_is_testing(const struct census *census, const struct roster_host *host)
 {
     return census_takes_tests(census->input, host) &&
@@ -85,6 +92,23 @@ static bool is_recent(const struct census *census, int64_t time_ms, int64_t age_
     return time_ms >= census->input->roster->now_ms - age_max_ms;
 }
 
+static int64_t latest_outage(const struct census *census)
+{
+    int64_t latest_ms = outages_latest(&census->clock->outages, census->input->roster);
+    if (!census->input->has_safeguards || MUTANT(ROLLOUT_BLAMES_OUTAGE))
+        return REPORT_NEVER;
+    return census->clock->has_taken_over && latest_ms < census->clock->began_ms
+               ? census->clock->began_ms
+               : latest_ms;
+}
+
+/* The first report on a connection still has the problem that ended the last one. */
+static bool may_have_stale_problem(const struct census *census, const struct presence *presence)
+{
+    return presence->entry->report.problem[0] &&
+           is_recent(census, presence->entry->connected_ms, STANDING_RECONNECT_MS);
+}
+
 /* ---- hosts that are not admitted ---- */
 
 static enum role examine_absent(struct census *census, struct census_entry *entry)
@@ -132,6 +156,8 @@ static enum role examine_waiting(struct census *census, struct census_entry *ent
     if (!host->presence.is_connected || census_has_stopped(census->input, host))
         return examine_absent(census, entry);
     entry->reason = presence_problem(&host->presence);
+    census->awaits_outage |= may_have_stale_problem(census, &host->presence) &&
+                             is_recent(census, latest_outage(census), OUTAGE_PATIENCE_MS);
     if ((fails_on_confirmed(census, entry) && !MUTANT(ROLLOUT_TRIES_BROKEN)) || entry->reason[0])
         return ROLE_FAILING;
     if (census_is_testing(census, host) &&
@@ -179,6 +205,11 @@ static enum role examine_admitted(struct census *census, struct census_entry *en
     entry->failure = census_failure(input, entry->host, change.revision);
     if (entry->failure)
         return failed;
+    if (census_has_returned(input, entry->host)) {
+        entry->reason = "it reached no member with the change, and returned to the confirmed files";
+        census->is_spoiled = latest_outage(census) >= census->clock->began_ms;
+        return census->is_spoiled ? ROLE_PENDING : failed;
+    }
     if (census_has_stopped(input, entry->host)) {
         entry->reason = "it has stopped";
         return ROLE_DEPARTED;
@@ -189,6 +220,9 @@ static enum role examine_admitted(struct census *census, struct census_entry *en
         return ROLE_APPLIED;
     entry->reason = presence_problem(presence);
     if (!entry->reason[0] || is_recent(census, census->clock->admitted_ms, STEPS_PATIENCE_MS))
+        return ROLE_PENDING;
+    if (may_have_stale_problem(census, presence) &&
+        is_recent(census, census->clock->troubled_ms, STEPS_PATIENCE_MS))
         return ROLE_PENDING;
     bool is_cloned = strcmp(entry->reason, REPORT_CLONE_PROBLEM) == 0;
     return is_cloned || !presence_has_change(presence, &change) ? ROLE_UNABLE : failed;
@@ -232,10 +266,26 @@ static void note_returns(const struct census *census, struct steps_clock *clock)
     }
 }
 
+/* Limits the patience with a host that keeps reconnecting with a problem. */
+static void note_problems(const struct steps_input *input, struct steps_clock *clock)
+{
+    uint64_t troubled = 0;
+    for (size_t i = 0; i < input->roster->count; i++) {
+        const struct roster_host *host = &input->roster->hosts[i];
+        if (presence_problem(&host->presence)[0] &&
+            rollout_admitted_find(&input->admitted, host->number))
+            troubled += host->number;
+    }
+    if (troubled != clock->troubled)
+        clock->troubled_ms = input->roster->now_ms;
+    clock->troubled = troubled;
+}
+
 void census_take(const struct steps_input *input, struct steps_clock *clock, struct census *ret)
 {
     *ret = (struct census){.input = input, .clock = clock};
     outages_update(&clock->outages, input->roster);
+    note_problems(input, clock);
     examine_all(ret);
     note_returns(ret, clock);
 }

@@ -43,6 +43,7 @@ struct census {
     size_t count, roles[ROLE_COUNT];
     bool is_in_doubt;   /* absent hosts may be about to return */
     bool awaits_outage; /* they are awaited because of an outage of members */
+    bool is_spoiled;    /* an outage may have made a host return to the confirmed files */
     bool may_reboot;    /* a host that is not admitted has stopped cleanly a short time ago */
 };
 
@@ -55,6 +56,8 @@ void census_set_role(struct census *census, struct census_entry *entry, enum rol
 const struct hook_status *census_failure(const struct steps_input *input,
                                          const struct roster_host *host, kv_rev revision);
 bool census_has_stopped(const struct steps_input *input, const struct roster_host *host);
+/* Returns true if host has left the target for the confirmed files. It cannot take it again. */
+bool census_has_returned(const struct steps_input *input, const struct roster_host *host);
 bool census_takes_tests(const struct steps_input *input, const struct roster_host *host);
 /* Returns true if host takes tests, and has not answered the current one. */
 bool census_is_testing(const struct census *census, const struct roster_host *host);

@@ -108,14 +108,23 @@ enum losses_demand losses_mark(struct census *census)
 
 /* ---- the end of an attempt ---- */
 
-enum condition { CONDITION_HARMED, CONDITION_UNCERTAIN, CONDITION_STOPPED, CONDITION_COUNT };
+enum condition {
+    CONDITION_REJECTED,
+    CONDITION_HARMED,
+    CONDITION_UNCERTAIN,
+    CONDITION_STOPPED,
+    CONDITION_COUNT
+};
 
 static enum condition condition_of(const struct steps_input *input, uint64_t number)
 {
     const struct roster_host *host = input->roster ? find_host(input->roster, number) : NULL;
     if (!host)
         return CONDITION_UNCERTAIN;
-    if (census_failure(input, host, input->record->target))
+    const struct hook_status *failure = census_failure(input, host, input->record->target);
+    if (failure && failure->command == HOOK_CHECK)
+        return CONDITION_REJECTED;
+    if (failure || census_has_returned(input, host))
         return CONDITION_HARMED;
     if (census_has_stopped(input, host))
         return CONDITION_STOPPED;
@@ -145,6 +154,7 @@ void losses_add(struct rollout_losses *losses, const struct steps_input *input)
         if (rollout_admitted_find(&input->admitted, number) == ROLLOUT_ADMITTED)
             add_host(&hosts[condition_of(input, number)], number);
     }
+    add_hosts(&losses->canaries, &hosts[CONDITION_REJECTED]);
     add_hosts(&losses->canaries, &hosts[CONDITION_HARMED]);
 
     struct rollout_loss loss = {.target = record->target, .hosts = hosts[CONDITION_HARMED]};

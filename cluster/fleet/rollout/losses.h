@@ -2,7 +2,8 @@
  * break one more host each time.
  *
  *   L1  An attempt that ends unconfirmed before its last step lists its hosts in a loss. The damage
- *       may show later, so that includes those that look healthy. A host is in at most one loss.
+ *       may show later, so that includes those that look healthy, unless their --check has
+ *       rejected the target. A host is in at most one loss.
  *   L2  A host leaves the list when it has recovered or is revoked, but not while it is admitted:
  *       its success with a target counts only after the bake.
  *   L3  A listed host must succeed first if the target contains the whole change of its loss, or if

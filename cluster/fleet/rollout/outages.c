@@ -35,6 +35,16 @@ static int64_t last_event_ms(const struct outages *outages, const struct report_
     return changed_ms > member->started_ms ? changed_ms : member->started_ms;
 }
 
+int64_t outages_latest(const struct outages *outages, const struct roster_view *roster)
+{
+    int64_t latest_ms = REPORT_NEVER;
+    for (size_t i = 0; i < roster->members->source_count; i++) {
+        int64_t event_ms = last_event_ms(outages, &roster->members->sources[i]);
+        latest_ms = event_ms > latest_ms ? event_ms : latest_ms;
+    }
+    return latest_ms;
+}
+
 /* A member closes its streams before it stops, and notices broken ones only after it is back. */
 static bool has_left_during(struct outage outage, const struct presence *presence)
 {
@@ -57,10 +67,5 @@ int64_t outages_explain(const struct outages *outages, const struct roster_view 
     }
     if (presence->entry) /* its member was removed */
         return presence->seen_ms;
-    int64_t latest_ms = REPORT_NEVER; /* it may be the host of any member */
-    for (size_t i = 0; i < roster->members->source_count; i++) {
-        int64_t event_ms = last_event_ms(outages, &roster->members->sources[i]);
-        latest_ms = event_ms > latest_ms ? event_ms : latest_ms;
-    }
-    return latest_ms;
+    return outages_latest(outages, roster); /* it may be the host of any member */
 }

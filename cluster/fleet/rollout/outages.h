@@ -22,8 +22,10 @@ struct outages {
     struct outage members[KV_MEMBERS_MAX]; /* in the order of the roster's sources */
 };
 
-/* Call it with each view, before outages_explain. */
+/* Call it with each view, before the other functions. */
 void outages_update(struct outages *outages, const struct roster_view *roster);
+/* Returns when any member has last failed or come back, or REPORT_NEVER. */
+int64_t outages_latest(const struct outages *outages, const struct roster_view *roster);
 /* Returns when the member of a host that is not connected has last failed or come back. Returns
  * REPORT_NEVER if the host has left a member that was working. */
 int64_t outages_explain(const struct outages *outages, const struct roster_view *roster,

@@ -351,13 +351,17 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock,
     uint32_t last = (uint32_t)policy->step_count - 1; /* the policy may have been changed */
     CHECK(input->record->state == ROLLOUT_RUNNING && rollout_policy_is_valid(policy));
     *ret = (struct steps_decision){.step = input->record->step < last ? input->record->step : last};
-    if (input->has_safeguards && (!clock->test || !input->admitted.test))
+    if (input->has_safeguards && (!clock->test || !input->admitted.test)) {
+        clock->has_taken_over = input->admitted.hosts.size;
         request_test(input, clock);
+    }
     census_take(input, clock, &turn.census);
     if (census->roles[ROLE_FAILED] > allowed_failures(census))
         ret->verdict = STEPS_FAIL;
     else if (input->extent->kind == EXTENT_NOTHING)
         ret->verdict = STEPS_CONFIRM;
+    else if (census->is_spoiled)
+        ret->verdict = census->awaits_outage ? STEPS_CONTINUE : STEPS_RESTART;
     else
         advance(&turn);
     CHECK(ret->verdict == STEPS_CONTINUE || !turn.added);

@@ -26,7 +26,8 @@
  *   S8  A host that stops cleanly gives no verdict, and is not replaced. If the step then has no
  *       success, a new attempt begins.
  *   S9  After an outage of members, no step ends while their hosts are awaited (outages.h). Those
- *       that stay away are treated as in S8.
+ *       that stay away are treated as in S8. A host that has returned to the confirmed files by
+ *       itself has failed, but after an outage a new attempt begins instead.
  *   S10 Hosts that have failed since the last confirmation are admitted first. If losses.h demands
  *       it, a lost host must succeed and bake before the first step.
  *
@@ -55,6 +56,9 @@ struct steps_clock {
     uint64_t test;       /* the last one that it has requested, and when; 0: none */
     int64_t test_ms;
     struct outages outages;
+    bool has_taken_over; /* hosts were admitted before began_ms */
+    uint64_t troubled;   /* the sum of the numbers of admitted hosts that report a problem */
+    int64_t troubled_ms; /* when that last changed */
     /* Of the admitted hosts that are not connected, since there were none. */
     size_t most_away, fewest_away; /* the peak, and the minimum after it */
     int64_t returning_until_ms;    /* STANDING_RECONNECT_MS after that minimum last fell */

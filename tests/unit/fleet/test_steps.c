@@ -571,6 +571,33 @@ static void a_cloned_host_gives_no_verdict(void **state)
     assert_int_equal(show_target(fleet, 0, HOOK_SUCCEEDED), 3);
 }
 
+static void only_a_lasting_problem_is_a_failure(void **state)
+{
+    struct fleet *fleet = *state;
+    answer(fleet, 0);
+    show_target(fleet, 0, HOOK_SUCCEEDED);
+    fleet->entries[0].report.problem[0] = 'x';
+    for (int connection = 0; connection < 2; connection++) {
+        fleet->now_ms += STEPS_PATIENCE_MS + 1;
+        fleet->entries[0].connected_ms = fleet->now_ms;
+        decide(fleet);
+        assert_int_equal(fleet->decision.verdict, connection ? STEPS_FAIL : STEPS_CONTINUE);
+    }
+}
+
+static void a_return_is_a_failure_except_after_an_outage(void **state)
+{
+    struct fleet *fleet = *state;
+    answer(fleet, 0);
+    report(fleet, 0, TARGET + 1, HOOK_SUCCEEDED);
+    fleet->entries[0].report.returned_to = BASE;
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    fleet->members.sources[0].started_ms = fleet->now_ms;
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_RESTART);
+}
+
 #define WITH_SAFEGUARDS(test) cmocka_unit_test_setup_teardown(test, setup_safeguards, teardown)
 #define WITH_FLEET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
@@ -603,6 +630,8 @@ int main(void)
         WITH_SAFEGUARDS(a_host_that_has_recovered_is_first_again),
         WITH_SAFEGUARDS(a_percentage_is_of_the_admitted_hosts),
         WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
+        WITH_SAFEGUARDS(only_a_lasting_problem_is_a_failure),
+        WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
