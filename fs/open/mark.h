@@ -19,11 +19,14 @@ bool mark_applies(struct fs *fs, int flags);
 /* Returns true if the last close of image has a mark to remove. After a refused save it stays. */
 bool mark_awaits_close(const struct image *image);
 
-/* Makes the next save of image remove the mark. A pending name has it from the start. */
-void mark_request_removal(struct image *image);
+/* Makes the next save of image remove the mark, which a pending name has from the start. If image
+ * has no writer, the caller of op needs the right to write. */
+void mark_request_removal(struct image *image, const struct fs_op *op);
 /* The same after a last close, if mark_awaits_close. */
 void mark_on_closed(struct image *image);
-/* Returns true if that needs a save, even if nothing is staged. */
+/* Keeps the mark at the close of a handle whose writes were lost, as by a crash of the daemon. */
+void mark_on_lost_writes(struct image *image);
+/* Returns true if a removal needs a save, even if nothing is staged. */
 bool mark_needs_save(const struct image *image);
 /* Returns true if the version that the running save makes is unfinished. */
 bool mark_stays(const struct image *image);

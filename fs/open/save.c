@@ -818,7 +818,7 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
     if (op) {
         op->step = step;
         image_confirm(image);
-        mark_request_removal(image);
+        mark_request_removal(image, op);
     }
     if (save_is_running(save)) {
         bool started = save->state != SAVE_QUEUED;

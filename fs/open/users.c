@@ -386,6 +386,8 @@ enum users_verdict users_on_release(struct handle *handle)
     struct image *image = handle->image;
     bool was_in_use = handle->users.count > 0 || handle->users.has_left_unnoticed;
     users_clear(&handle->users);
+    if (handle->refused)
+        mark_on_lost_writes(image);
     /* The remaining users did not have the file, so the killed one was the last. */
     if (was_in_use && handle->users.is_closer_killed && !is_in_use(handle))
         image->is_interrupted = true;

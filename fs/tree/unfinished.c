@@ -7,7 +7,8 @@
 #define SCAN_PAGE_KEYS 256
 #define SCAN_PAUSE_MS 10
 #define NAMED_MAX 4
-#define ADVICE "a new file causes no reload until its writer closes it, or \"sync FILE\" is run"
+#define ADVICE                                                                                     \
+    "a new file causes no reload until its writer closes it, or \"sync FILE\" runs on a member"
 
 struct entry {
     struct hash_link by_key;

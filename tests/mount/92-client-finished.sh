@@ -42,6 +42,7 @@ exec 3>"$app/closed" 4>"$app/put"
 set +C
 echo half >&3
 until_true "the unfinished file is readable" test -s "$plain/closed"
+ends 0 sync "$plain/closed" "$app/.snapshot/$(revision)/closed" # read-only, so no save
 applied
 until_true "the creations" has_events CREATE 4
 is "runs before the close" "$(runs)" ""

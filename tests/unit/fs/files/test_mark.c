@@ -105,6 +105,20 @@ static void a_close_finishes_after_a_running_or_uncertain_save(void **state)
     }
 }
 
+static void a_file_that_has_lost_writes_stays_unfinished_until_a_sync(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = create(mount, O_WRONLY | O_EXCL, "");
+    struct handle *handle = handle_by_id(mount->fs->handles, file.handle);
+    handle->refused = EIO;
+    users_clear(&handle->users);
+    sim_release(mount, &file);
+    assert_true(is_marked(mount));
+    file = open_as(mount, "f", O_RDONLY, P2);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    assert_false(is_marked(mount));
+}
+
 static void a_lower_level_has_no_mark(void **state)
 {
     struct sim_mount *mount = *state;
@@ -121,6 +135,7 @@ int main(void)
         WITH_FILES(logs_locks_and_synced_files_are_finished),
         WITH_FILES(a_put_finishes_and_a_reader_does_not),
         WITH_FILES(a_close_finishes_after_a_running_or_uncertain_save),
+        WITH_FILES(a_file_that_has_lost_writes_stays_unfinished_until_a_sync),
         cmocka_unit_test_setup_teardown(a_lower_level_has_no_mark, setup, teardown_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
