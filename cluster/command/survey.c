@@ -22,14 +22,19 @@ static enum err_code find_changes(struct survey *survey, struct survey_prefix *p
                                   struct err *err)
 {
     const struct survey_options *options = &survey->options;
-    struct history_query query = {.kind = HISTORY_LOG,
-                                  .scope = history_scope_of_directory(prefix->key),
-                                  .revision = options->revision,
-                                  .limit = options->change_limit,
-                                  .serializable = true};
+    struct history_query query = {
+        .kind = HISTORY_LOG,
+        .scope = history_scope_of_directory(prefix->key),
+        .revision = rollout_overview_expected(&survey->rollouts, prefix->key, options->revision),
+        .limit = options->change_limit,
+        .serializable = true};
     struct history_result found;
     for (;;) {
         enum err_code code = client_query_history(survey->client, &query, &found, err);
+        if (code == ERR_COMPACTED && query.revision < options->revision) {
+            query.revision = options->revision;
+            continue;
+        }
         if (code)
             return code;
         if (found.count || !found.next || (options->only_changed && found.next < options->revision))
@@ -280,16 +285,20 @@ static enum err_code read_page(struct survey *survey, struct err *err)
     return ERR_OK;
 }
 
+static enum err_code read_rollouts(struct survey *survey, struct err *err)
+{
+    survey->rollouts_due_ms = survey->view.now_ms + ROLLOUTS_POLL_MS;
+    return rollout_overview_read(survey->client, true, &survey->rollouts, err);
+}
+
 enum err_code survey_fetch(struct survey *survey, struct err *err)
 {
     enum err_code code;
     do
         code = read_page(survey, err);
     while (!code && survey->members.has_more);
-    if (!code && survey->view.now_ms >= survey->rollouts_due_ms) {
-        survey->rollouts_due_ms = survey->view.now_ms + ROLLOUTS_POLL_MS;
-        code = rollout_overview_read(survey->client, true, &survey->rollouts, err);
-    }
+    if (!code && survey->view.now_ms >= survey->rollouts_due_ms)
+        code = read_rollouts(survey, err);
     return code ? code : fill_view(survey, err);
 }
 
@@ -373,6 +382,8 @@ enum err_code survey_open(struct survey **ret, struct client *client,
         return err_set(err, ERR_NOT_CAPABLE,
                        "hosts are only known on a member's host, not through --endpoints");
     enum err_code code = read_page(survey, err); /* the other members respond meanwhile */
+    if (!code)
+        code = read_rollouts(survey, err);
     if (!code)
         code = read_records(survey, err);
     if (!code)

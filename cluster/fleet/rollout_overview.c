@@ -3,7 +3,7 @@
 static bool is_taken(const struct rollout_record *record, kv_rev revision)
 {
     return record->state == ROLLOUT_ENDED || revision <= record->confirmed ||
-           revision <= record->ignored ||
+
            (rollout_has_target(record) && revision <= record->target) ||
            rollout_result_of(record, revision);
 }
@@ -17,6 +17,10 @@ bool rollout_view_decode(const struct kv_item *record, const struct kv_item *cha
     view->mod_revision = record->mod_revision;
     if (is_taken(&view->record, changed->mod_revision))
         return true;
+    if (changed->mod_revision <= view->record.ignored) {
+        view->ignored_first = changed->create_revision;
+        return true;
+    }
     /* The mark also has an undo, if an edit has followed that. */
     kv_rev confirmed = view->record.confirmed;
     view->waiting_first =
@@ -89,6 +93,15 @@ const struct rollout_view *rollout_overview_policy(const struct rollout_overview
     return NULL;
 }
 
+kv_rev rollout_overview_expected(const struct rollout_overview *overview, struct bytes prefix,
+                                 kv_rev revision)
+{
+    const struct rollout_view *view = rollout_overview_policy(overview, prefix);
+    bool is_ignored = view && view->ignored_first && bytes_starts_with(prefix, view->folder) &&
+                      revision >= view->ignored_first;
+    return is_ignored ? view->ignored_first - 1 : revision;
+}
+
 const struct rollout_view *rollout_overview_holder(const struct rollout_overview *overview,
                                                    struct bytes id, struct bytes prefix,
                                                    kv_rev revision)
@@ -96,6 +109,8 @@ const struct rollout_view *rollout_overview_holder(const struct rollout_overview
     for (size_t i = 0; i < overview->count && id.size >= sizeof(uint64_t); i++) {
         const struct rollout_view *view = &overview->views[i];
         kv_rev base = rollout_view_base(view);
+        if (!base && view->ignored_first)
+            base = view->ignored_first - 1;
         if (!base || revision <= base || !rollout_overlaps(view->folder, prefix))
             continue;
         bool is_admitted = view->admitted.target == view->record.target &&

@@ -10,6 +10,7 @@ struct rollout_view {
     struct rollout_record record;         /* without a stored one: zeros, and ENDED */
     kv_rev create_revision, mod_revision; /* of the record; 0: there is none */
     kv_rev waiting_first, waiting_last;   /* the changes that no rollout has taken; 0: none */
+    kv_rev ignored_first;                 /* instead, if they need none (rollout_record.ignored) */
     kv_rev revision;                      /* the view has all changes up to it */
     struct rollout_admitted admitted;     /* only in an overview */
 };
@@ -38,6 +39,10 @@ void rollout_overview_release(struct rollout_overview *overview);
 /* Returns a folder with a policy that concerns the hosts of prefix, or NULL. */
 const struct rollout_view *rollout_overview_policy(const struct rollout_overview *overview,
                                                    struct bytes prefix);
+/* Returns the last revision up to revision that the client mounts of prefix are meant to get:
+ * the one before any changes that need no rollout. */
+kv_rev rollout_overview_expected(const struct rollout_overview *overview, struct bytes prefix,
+                                 kv_rev revision);
 /* Returns the folder whose rollout keeps revision from the client mount with this id and prefix, or
  * NULL. */
 const struct rollout_view *rollout_overview_holder(const struct rollout_overview *overview,

@@ -67,7 +67,8 @@ static void format_wait(const struct rollout_record *record, kv_time now, struct
         buf_append_format(ret,
                           "; these files have failed %" PRIu32 " times, and wait %" PRId64
                           " s more: correct them, or use \"concordfs rollout retry\"",
-                          record->repeats.count, left_s);
+                          record->repeats.count,
+                          progress->baked > now ? (progress->baked - now) / NS_PER_S + 1 : 0);
     } else if (progress->wait == ROLLOUT_WAIT_RESULTS) {
         if (late > 0)
             buf_append_format(ret, "; waiting for %" PRId64 " host%s", late, late == 1 ? "" : "s");

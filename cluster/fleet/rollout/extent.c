@@ -10,12 +10,12 @@
 
 struct file {
     struct rollout_sample sample; /* first, for hash_compare */
-    unsigned aspects;             /* enum history_aspect; 0: its withdrawal is dismissed */
+    unsigned aspects;             /* enum history_aspect */
 };
 
-static struct file *files_of(const struct buf *list)
+static const struct file *files_of(const struct buf *list)
 {
-    return (struct file *)list->data;
+    return (const struct file *)list->data;
 }
 
 static size_t count_of(const struct buf *list)
@@ -198,7 +198,7 @@ static bool is_taken_back(const struct file *file, const struct extent *later)
     const struct file *now = find_file(&later->edited, file->sample.path);
     unsigned decisive =
         file->aspects & CONTENT_ASPECTS ? CONTENT_ASPECTS : file->aspects | HISTORY_EXISTENCE;
-    return file->aspects && !(now && now->aspects & decisive);
+    return !now || !(now->aspects & decisive);
 }
 
 bool extent_is_withdrawn(const struct extent *extent, const struct extent *later)
@@ -208,12 +208,4 @@ bool extent_is_withdrawn(const struct extent *extent, const struct extent *later
         if (is_taken_back(&files_of(&extent->edited)[i], later))
             return true;
     return extent->kind == EXTENT_UNKNOWN || later->kind == EXTENT_UNKNOWN;
-}
-
-void extent_dismiss_withdrawn(struct extent *extent, const struct extent *later)
-{
-    struct file *files = files_of(&extent->edited);
-    for (size_t i = 0; later->kind != EXTENT_UNKNOWN && i < count_of(&extent->edited); i++)
-        if (is_taken_back(&files[i], later))
-            files[i].aspects = 0;
 }

@@ -52,7 +52,5 @@ bool extent_contains(const struct extent *extent, const struct rollout_change *c
 /* Both extents begin at the same state. Returns true if an edit of extent is taken back in later:
  * its content, or if it has only changed attributes, those. */
 bool extent_is_withdrawn(const struct extent *extent, const struct extent *later);
-/* Makes extent_is_withdrawn ignore the edits that are taken back in later. */
-void extent_dismiss_withdrawn(struct extent *extent, const struct extent *later);
 
 #endif

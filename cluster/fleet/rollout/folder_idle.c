@@ -57,8 +57,12 @@ static bool needs_attempt(const struct work *work, const struct roster_view *ros
 {
     const struct rollout_record *record = &work->record;
     const struct folder_diff *waiting = &work->folder->waiting;
+    /* Its temporary file has prevented the undo of the job, which only another failure can bring.
+     */
+    bool has_job_continued = work->edits.last > waiting->from &&
+                             !extent_has_edits(&waiting->extent) && !folder_has_several_jobs(work);
     if (record->base && record->base < waiting->from)
-        return record->first || !rollout_unconfirmed_failure(record);
+        return record->first || !rollout_unconfirmed_failure(record) || has_job_continued;
     if (waiting->extent.has_unfinished_replacement &&
         folder_age_ms(work, &work->folder->last_edit) < GAP_MAX_MS)
         return false;
@@ -85,7 +89,9 @@ static void handle_scratch(struct work *work)
 bool folder_has_waiting(const struct work *work)
 {
     const struct kv_item *changed = work->stored->changed;
-    return changed && (changed->mod_revision != work->record.ignored ||
+    bool holds_compacted =
+        !work->record.base && folder_is_compacted(work, folder_unchanged_through(work));
+    return changed && (changed->mod_revision != work->record.ignored || holds_compacted ||
                        work->turn->now_ms >= work->folder->ignored_until_ms);
 }
 

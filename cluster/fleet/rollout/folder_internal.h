@@ -159,6 +159,8 @@ bool folder_end_attempt(struct work *work);
 /* Follows the recovery of lost hosts between attempts. */
 void folder_review_losses(struct work *work);
 
+/* Returns true if more than one job has made the unconfirmed edits. */
+bool folder_has_several_jobs(const struct work *work);
 void folder_work_undoing(struct work *work);
 void folder_on_restored(struct work *work);
 void folder_on_identified(struct rollout_folder *folder);

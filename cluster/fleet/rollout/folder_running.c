@@ -77,7 +77,7 @@ static void withdraw(struct work *work, bool is_by_command, bool has_result)
 static bool examine_edits(struct work *work)
 {
     struct rollout_folder *folder = work->folder;
-    struct extent *change = &folder->change.extent;
+    const struct extent *change = &folder->change.extent;
     const struct extent *later =
         folder_compare_later(work, folder->examined + 1, work->stored->revision);
     if (!later)
@@ -89,7 +89,6 @@ static bool examine_edits(struct work *work)
         withdraw(work, is_by_command, is_by_command && is_certain);
         return true;
     }
-    extent_dismiss_withdrawn(change, later);
     folder->examined = folder->later.to;
     return false;
 }
@@ -97,10 +96,10 @@ static bool examine_edits(struct work *work)
 static bool is_examination_due(const struct work *work)
 {
     const struct rollout_folder *folder = work->folder;
-    if (folder->later.to > folder->examined)
-        return true; /* it has begun */
-    return last_possible_withdrawal(work) > folder->examined &&
-           work->turn->now_ms - folder->later.began_ms >= COMPARE_PAUSE_MS;
+    bool has_begun = folder->later.to > folder->examined;
+    bool may_begin = work->edits.last_command > folder->examined ||
+                     work->turn->now_ms - folder->later.began_ms >= COMPARE_PAUSE_MS;
+    return has_begun || (may_begin && last_possible_withdrawal(work) > folder->examined);
 }
 
 /* Lets the next write succeed only if nothing was withdrawn (F4). Returns false if edits have to be
@@ -169,6 +168,11 @@ static bool wants_later_changes(const struct work *work, const struct roster_vie
 {
     const struct extent *change = &work->folder->change.extent;
     enum rollout_phase phase = rollout_phase_of(&work->record, true);
+    /* A correction does not wait for the remains of the change that it corrects. */
+    const struct extent *later = &work->folder->later.extent;
+    if (work->record.step == 0 && !extent_has_edits(change) && later->is_complete &&
+        extent_has_edits(later))
+        return true;
     if (phase == ROLLOUT_PHASE_BLOCKED &&
         (work->edits.last > work->record.target || !extent_has_edits(change)))
         return true;

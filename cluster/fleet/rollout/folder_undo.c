@@ -116,13 +116,16 @@ static void end_rolled_back(struct work *work)
         folder_compare_later(work, undo, is_last ? work->stored->revision : undo);
     if (!rest)
         return;
+    /* The revisions in between had the failed files too, so a wait for one of them must fail. */
+    if (changed && changed->create_revision < undo)
+        work->record.target = undo - 1;
     if (!extent_has_transients(rest)) {
         confirm_undo(work, undo);
         return;
     }
     folder_add_result(work, ROLLOUT_UNDONE, undo);
     folder_enter_idle(work);
-    work->record.reverted = undo;
+    work->record.first = work->record.reverted = undo;
     folder_write_record(work);
 }
 
@@ -155,7 +158,7 @@ static void try_restore(struct work *work)
     }
 }
 
-static bool has_other_jobs(const struct work *work)
+bool folder_has_several_jobs(const struct work *work)
 {
     kv_rev other = work->edits.last_of_others;
     return other > work->record.base && other > work->record.reverted &&
@@ -181,7 +184,7 @@ static void undo_job(struct work *work)
         end_failed(work, work->folder->undo_error);
     } else if (undo == UNDO_RESTORED) {
         end_unchanged(work);
-    } else if (!record->is_aborted && has_other_jobs(work)) {
+    } else if (!record->is_aborted && folder_has_several_jobs(work)) {
         end_failed(work, "; several jobs have made the changes");
     } else if (record->is_aborted || !may_job_continue(work)) {
         try_restore(work);
