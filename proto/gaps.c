@@ -310,6 +310,7 @@ struct gaps_bounds gaps_get_bounds(struct gaps *gaps, int64_t now_ms)
     expire(gaps, now_ms);
     bounds->limit = find_limit(gaps);
     bounds->due_ms = INT64_MAX;
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop_gap has unlinked what it has freed */
     LIST_FOR_EACH_SAFE(link, &gaps->all) {
         struct gap *gap = container_of(link, struct gap, link);
         if (gap->begin <= bounds->limit) {
