@@ -6,12 +6,12 @@
 
 #include <stdlib.h>
 
+#include "cluster/fleet/admitted_lists.h"
 #include "cluster/fleet/range_follower.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/history.h"
 #include "proto/level.h"
-#include "proto/rollout.h"
 
 #define WATCH_COUNT 3 /* keys, their records, and the records of folders */
 #define LAG_MAX_MS 10000
@@ -67,9 +67,7 @@ struct feeds {
     bool is_stopping, has_empty_group;
 
     struct range_follower admissions;
-    struct rollout_admitted lists[ROLLOUT_FOLDERS_MAX]; /* borrow from its copy */
-    struct bytes folders[ROLLOUT_FOLDERS_MAX];          /* of these */
-    size_t list_count;
+    struct admitted_lists lists; /* borrow from its copy */
     kv_rev lists_revision;
     uint64_t newest_test;
 
@@ -352,29 +350,12 @@ static void group_follow_round(struct group *group, kv_rev newest)
 
 /* ---- rollouts ---- */
 
-static kv_rev find_admission(const struct feeds *feeds, uint64_t host)
-{
-    for (size_t i = 0; i < feeds->list_count; i++)
-        if (rollout_admitted_find(&feeds->lists[i], host))
-            return feeds->lists[i].target;
-    return 0;
-}
-
-static uint64_t find_test(const struct feeds *feeds, struct bytes prefix)
-{
-    uint64_t test = 0;
-    for (size_t i = 0; i < feeds->list_count; i++)
-        if (feeds->lists[i].test > test && rollout_overlaps(feeds->folders[i], prefix))
-            test = feeds->lists[i].test;
-    return test;
-}
-
 /* A cohort that is not checked has one subscriber, and has read nothing yet. */
-static void cohort_follow_admissions(struct feed_cohort *cohort)
+static void cohort_follow_admissions(struct feed_cohort *cohort, const struct admitted_lists *lists)
 {
     struct feed_cohort *part = NULL;
     LIST_FOR_EACH_SAFE(link, &cohort->subscribers) {
-        kv_rev admitted = find_admission(cohort->group->feeds, subscriber_of(link)->host);
+        kv_rev admitted = admitted_lists_find_target(lists, subscriber_of(link)->host);
         if (!cohort->is_checked)
             cohort->admitted = admitted;
         if (admitted == cohort->admitted)
@@ -395,22 +376,15 @@ static void follow_admissions(struct feeds *feeds)
     if (!range_follower_update(&feeds->admissions))
         return;
     const struct kv_request *copy = range_follower_copy(&feeds->admissions);
-    const struct kv_range_result *stored = &copy->result.range;
     feeds->lists_revision = copy->revision;
-    feeds->list_count = 0;
-    for (size_t i = 0; i < stored->count && i < ARRAY_COUNT(feeds->lists); i++) {
-        feeds->folders[feeds->list_count] =
-            bytes_skip(stored->items[i].key, strlen(ROLLOUT_ADMITTED_PREFIX));
-        feeds->list_count +=
-            rollout_admitted_decode(stored->items[i].value, &feeds->lists[feeds->list_count]);
-    }
-    uint64_t newest_test = find_test(feeds, BYTES_EMPTY);
+    admitted_lists_set(&feeds->lists, &copy->result.range);
+    uint64_t newest_test = admitted_lists_find_test(&feeds->lists, BYTES_EMPTY);
     if (newest_test > feeds->newest_test)
         feeds->next_period_ms = 0; /* a PROGRESS carries it */
     feeds->newest_test = newest_test;
     LIST_FOR_EACH(group_link, &feeds->groups) {
         LIST_FOR_EACH(link, &container_of(group_link, struct group, link)->cohorts)
-            cohort_follow_admissions(container_of(link, struct feed_cohort, link));
+            cohort_follow_admissions(container_of(link, struct feed_cohort, link), &feeds->lists);
     }
 }
 
@@ -477,7 +451,8 @@ static void send_items(struct feed_cohort *cohort, struct bytes items)
 static struct blob *progress_new(const struct feed_cohort *cohort, uint64_t barrier)
 {
     struct buf item = {0};
-    uint64_t test = find_test(cohort->group->feeds, buf_bytes(&cohort->group->prefix));
+    const struct group *group = cohort->group;
+    uint64_t test = admitted_lists_find_test(&group->feeds->lists, buf_bytes(&group->prefix));
     if (cohort->cursor.phase == FEED_CURRENT)
         feed_item_encode(&(struct feed_item){.kind = FEED_PROGRESS,
                                              .point = cohort->cursor.point,
@@ -826,7 +801,7 @@ int64_t feeds_turn(struct feeds *feeds, int64_t now_ms)
         retire_groups(feeds);
     if (list_is_empty(&feeds->groups) || feeds->is_stopping) {
         range_follower_stop(&feeds->admissions);
-        feeds->list_count = 0;
+        feeds->lists.count = 0;
         feeds->periodic_done = 0;
         feeds->next_period_ms = 0;
         return INT64_MAX;
@@ -886,7 +861,7 @@ void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, st
     struct feed_cohort *cohort = cohort_new(group_for(feeds, prefix));
     cohort->cursor.point = position->point;
     cohort->takes_jumps = position->takes_jumps;
-    cohort->admitted = find_admission(feeds, subscriber->host);
+    cohort->admitted = admitted_lists_find_target(&feeds->lists, subscriber->host);
     subscriber->position = *position;
     subscriber->barrier = subscriber->progress_round = 0;
     list_init(&subscriber->expecting);
