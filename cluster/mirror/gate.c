@@ -41,6 +41,7 @@ struct gate {
         kv_rev revision;  /* from which shown has its files */
         uint64_t sum;     /* differences_sum from the applied files before them */
         bool was_applied; /* at any time */
+        bool is_on_trial; /* until received changed */
     } files;
     uint64_t step_sum; /* differences_sum from shown to the present state */
     bool is_restoring; /* that state is accepted by G6 */
@@ -118,7 +119,7 @@ static bool may_return(const struct gate *gate)
 /* Applies G6. */
 static bool restores_applied_files(const struct gate *gate)
 {
-    bool is_return = label_of(gate->received)->source.returned_to != 0;
+    bool is_return = gate->files.is_on_trial || label_of(gate->received)->source.returned_to;
     return gate->step_sum && gate->files.sum + gate->step_sum == 0 &&
            (is_return || !is_applied(gate)) && !MUTANT(GATE_CHECKS_APPLIED_FILES);
 }
@@ -517,6 +518,8 @@ int64_t gate_turn(struct gate *gate, bool may_check)
     if (gate->verdict == REJECTED)
         gate->rejection.last = label_of(gate->received)->point.revision;
     int64_t due_ns = advance(gate, may_check, now_ns);
+    if (gate->verdict == SHOWN)
+        gate->files.is_on_trial = trial_is_running(gate->received);
     follow_scrub(gate);
     if (may_check && may_recheck(gate))
         due_ns = recheck_if_due(gate, now_ns);

@@ -18,7 +18,7 @@
  *       verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
  *   G5  After a scrub has replaced received (M5), its first accepted state is passed on as a seed.
  *   G6  The files that were last applied are accepted without a check, which might read what a
- *       failed reload has left behind. This holds for a return, and whenever the commands
+ *       failed reload has left behind. This holds after a trial, and whenever the commands
  *       have no success on shown.
  *   G7  A test (host_report.h) checks the present state again, unless the host is admitted. A
  * failed check is repeated every GATE_REPEAT_MS. Neither takes a state away from shown.
