@@ -20,7 +20,7 @@ echo 1 | tee "$app/edited" "$app/moved" >"$app/folder/removed"
 head -c 3000000 /dev/urandom >"$app/large"
 mount_client "$plain" --join "$invitation"
 mount_client "$checked" --join "$invitation" --on-change 'echo >>"$work/runs"' \
-    --check 'stat -c %y "$work/checked/edited" >>"$work/checks" 2>&1 || true'
+    --check 'stat -c %y "$work/checked/edited" >>"$work/checks" 2>&1; test ! -e "$work/broken"'
 applied
 for host in "$plain" "$checked"; do mount -t tmpfs tmpfs "$host/local" && touch "$host/local/own"; done
 first_seeds="$(seeds "$plain") $(seeds "$checked")"
@@ -70,8 +70,28 @@ applied
 says "confirmed; applied on 2 of 2"
 is "runs after a new time" "$(runs)" "$count"
 
-# A copy that has jumped accepts a seed, and so does one that was read from the pin of a rollout.
+# A check that fails for a local reason stops neither an undo nor the next change.
+status_has() { "$program" rollout status "$app" | grep -q "$1"; }
+bake() { # content, number of hosts
+    rollout set --steps 100% --bake 1h
+    echo "$1" >"$app/edited"
+    until_true "the bake of $1" status_has "applied on $2 of $2 .*baking"
+}
+bake aborted 2
+touch "$work/broken"
+rollout abort
+until_true "the undo is not checked" grep -qx 2 "$checked/edited"
+bake good 1
+rm "$work/broken"
+ends 0 "$program" host retry "$checked"
+until_true "the repaired host is admitted" grep -qx good "$checked/edited"
+
+# A host that stops cleanly gives no verdict.
 ends 0 "$program" umount "$plain"
+rollout set --steps 1 --bake 0
+until_true "the change is confirmed" status_has "confirmed; applied on 1 of 1"
+
+# A copy that has jumped accepts a seed, and so does one that was read from the pin of a rollout.
 echo 3 >"$app/edited"
 applied
 hold
