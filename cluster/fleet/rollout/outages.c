@@ -18,8 +18,12 @@ void outages_update(struct outages *outages, const struct roster_view *roster)
         struct outage outage = find_outage(outages, member->id);
         bool is_silent = report_source_is_silent(member, roster->now_ms);
         if (is_silent && outage.state != OUTAGE_ONGOING) {
+            /* While the hosts of its last outage are awaited, that one continues. */
+            if (outage.state == OUTAGE_NONE ||
+                member->heard_ms > outage.changed_ms + OUTAGE_PATIENCE_MS)
+                outage.began_ms = member->heard_ms;
             outage.state = OUTAGE_ONGOING;
-            outage.began_ms = outage.changed_ms = member->heard_ms;
+            outage.changed_ms = member->heard_ms;
         } else if (!is_silent && outage.state == OUTAGE_ONGOING) {
             outage.state = OUTAGE_OVER;
             outage.changed_ms = roster->now_ms;

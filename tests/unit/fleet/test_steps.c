@@ -482,12 +482,13 @@ static void an_outage_is_awaited_and_blames_no_host(void **state)
     answer(fleet, 0);
     disconnect(fleet, 0);
     member->complete_ms = member->heard_ms = fleet->now_ms;
-    for (int phase = 0; phase < 2; phase++) { /* silent, then back */
+    for (int phase = 0; phase < 4; phase++) { /* silent and then back, twice */
         fleet->now_ms += OUTAGE_PATIENCE_MS;
         assert_int_equal(decide(fleet), 1);
         assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
         assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_OUTAGE);
-        member->complete_ms = INT64_MAX;
+        member->heard_ms = fleet->now_ms;
+        member->complete_ms = phase == 1 ? fleet->now_ms : INT64_MAX;
         decide(fleet);
     }
     fleet->now_ms++;
