@@ -7,6 +7,7 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/mirror/host.h tests/sim/mirror/simulate.c tests/sim/mirror/source.c \
 	tests/sim/mirror/source.h tests/sim/mirror/mirrors.c tests/sim/mirror/scenario.h \
 	tests/sim/rollout/agents.c tests/sim/rollout/judge.c tests/sim/rollout/members.c \
+	tests/sim/rollout/verdicts.c cluster/fleet/rollout/rollback.c cluster/fleet/rollout/verdict.c \
 	tests/sim/rollout/operator.c tests/sim/rollout/rollouts.c tests/sim/rollout/world.h \
 	tests/sim/service/cluster.c tests/sim/service/daemon.c tests/sim/service/machine.c \
 	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
@@ -25,9 +26,10 @@ TESTS += tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh
 EXTRA_DIST += tests/sim/mirror/README.md tests/sim/rollout/README.md tests/sim/service/README.md
 
 .PHONY: sim-mirrors sim-mirror-mutants sim-rollouts sim-rollout-mutants sim-services sim-service-mutants
-sim-mirrors sim-rollouts sim-services: tests/sim/mirror/simulate
+.PHONY: sim-verdicts sim-verdict-mutants
+sim-mirrors sim-rollouts sim-services sim-verdicts: tests/sim/mirror/simulate
 	tests/sim/mirror/simulate $(@:sim-%=%) $(if $(SEED),1 $(SEED),$(SEEDS))
-sim-mirror-mutants sim-rollout-mutants sim-service-mutants: tests/sim/mirror/simulate
+sim-mirror-mutants sim-rollout-mutants sim-service-mutants sim-verdict-mutants: tests/sim/mirror/simulate
 	tests/sim/mirror/simulate $(@:sim-%-mutants=%s) mutants
 
 dist_check_SCRIPTS += tests/script/client-owner tests/script/etcd-relay

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "proto/base/mutant.h"
 #include "proto/history_edit.h"
 
 #define DIFFERENCES_MAX 128 /* of a page */
@@ -77,7 +78,8 @@ struct history_change rollback_change(struct rollback *rollback)
                                    .unchanged_since = rollback->published,
                                    .edits = buf_bytes(&rollback->edits),
                                    .has_new_times = rollback->is_guarded,
-                                   .ends_guard = rollback->is_guarded};
+                                   .ends_guard =
+                                       rollback->is_guarded && !MUTANT(GUARD_ROLLS_BACK_TWICE)};
 }
 
 void rollback_format_message(const struct rollback *rollback, struct buf *ret)

@@ -19,7 +19,7 @@ struct scenario {
     } mutants[SCENARIO_MUTANTS_MAX];
 };
 
-extern const struct scenario mirror_scenario, rollout_scenario, service_scenario;
+extern const struct scenario mirror_scenario, rollout_scenario, service_scenario, verdict_scenario;
 
 struct scenario_clock {
     struct clock clock;

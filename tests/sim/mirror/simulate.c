@@ -97,9 +97,10 @@ int main(int argc, char **argv)
         series.scenario = strcmp(argv[1], "mirrors") == 0    ? &mirror_scenario
                           : strcmp(argv[1], "rollouts") == 0 ? &rollout_scenario
                           : strcmp(argv[1], "services") == 0 ? &service_scenario
+                          : strcmp(argv[1], "verdicts") == 0 ? &verdict_scenario
                                                              : NULL;
     if (!series.scenario) {
-        fprintf(stderr, "usage: %s mirrors|rollouts|services COUNT|mutants [FIRST_SEED]\n",
+        fprintf(stderr, "usage: %s mirrors|rollouts|services|verdicts COUNT|mutants [FIRST_SEED]\n",
                 argv[0]);
         return 2;
     }
