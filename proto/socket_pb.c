@@ -359,6 +359,7 @@ static Kv__SocketReport__Field *report_field_build(struct arena *arena, const st
     message->type = field->type;
     message->text = binary(field->text);
     message->number = field->number;
+    message->problem = field->problem;
     return message;
 }
 
@@ -378,6 +379,7 @@ static Kv__SocketReport__Member *report_member_build(struct arena *arena, const 
     message->was_heard = member->was_heard;
     message->heard_ms = member->heard_ms;
     message->is_low_on_disk = member->is_low_on_disk;
+    message->is_missing = member->is_missing;
     return message;
 }
 
@@ -385,6 +387,7 @@ static Kv__SocketReport *report_build(struct arena *arena, const struct status_r
 {
     BUILD(arena, Kv__SocketReport, KV__SOCKET_REPORT__INIT);
     size_t field_count = 0, member_count = 0;
+    message->has_codes = report->has_codes;
     for (const struct status_field *field = report->fields; field; field = field->next)
         field_count++;
     for (const struct status_member *member = report->members; member; member = member->next)
@@ -619,7 +622,7 @@ static struct status_member report_member_of(const Kv__SocketReport__Member *fro
         .is_self = from->is_self, .is_encrypted = from->is_encrypted,
         .has_match = from->has_match, .match_index = from->match_index,
         .was_heard = from->was_heard, .heard_ms = from->heard_ms,
-        .is_low_on_disk = from->is_low_on_disk,
+        .is_low_on_disk = from->is_low_on_disk, .is_missing = from->is_missing,
     };
 }
 
@@ -630,11 +633,14 @@ static enum err_code report_decode(struct decoder *decoder, struct bytes from, s
     if (!message)
         return broken(decoder, "answer");
     *ret = status_report_new(decoder->arena);
+    (*ret)->has_codes = message->has_codes;
     for (size_t i = 0; i < message->n_fields; i++) {
         const Kv__SocketReport__Field *field = message->fields[i];
+        enum status_problem problem = field->problem < STATUS_PROBLEM_COUNT ? field->problem : STATUS_PROBLEM_NONE;
         if (field->type <= STATUS_FLAG)
             status_report_add(*ret, &(struct status_field){.name = message_bytes(field->name), .type = field->type,
-                                                           .text = message_bytes(field->text), .number = field->number});
+                                                           .text = message_bytes(field->text), .number = field->number,
+                                                           .problem = problem});
     }
     for (size_t i = 0; i < message->n_members; i++) {
         struct status_member member = report_member_of(message->members[i]);

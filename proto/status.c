@@ -84,6 +84,8 @@ static void format_alarm(const struct status_writer *to, const struct kv_status 
         before = ", ";
     }
     write_pieces(to, status->is_alarmed ? "alarm" : "low on disk", &value);
+    if (status->is_alarmed)
+        status_report_mark(to->report, STATUS_PROBLEM_DISK_FULL);
 }
 
 /* Beside a full disk. The first line "alarm" is the most urgent one. */
@@ -94,9 +96,12 @@ static void format_other_alarms(const struct status_writer *to, const struct kv_
         buf_append_format(&value, "%s, raised by a client for member %016" PRIx64 "; \"concordfs alarm disarm\" ends it",
                           kv_alarm_name(status->alarms.items[i].kind), status->alarms.items[i].member_id);
         write_pieces(to, "alarm", &value);
+        status_report_mark(to->report, STATUS_PROBLEM_CLIENT_ALARM);
     }
-    if (status->is_quota_full)
+    if (status->is_quota_full) {
         status_write_text(to, "alarm", STATUS_QUOTA_FULL);
+        status_report_mark(to->report, STATUS_PROBLEM_QUOTA_FULL);
+    }
 }
 
 /* "missing: b, heard 12 s ago; c, never heard" */
@@ -108,6 +113,7 @@ static void format_missing(const struct status_writer *to, const struct kv_statu
         const struct kv_member_status *member = &status->members[i];
         if (!is_missing(status, member))
             continue;
+        status_report_add_member(to->report, &(struct status_member){.id = member->id, .is_missing = true});
         buf_append_format(&value, "%s", before);
         format_name(&value, member);
         if (member->last_contact_ns)
@@ -219,9 +225,14 @@ static void format_history(const struct status_writer *to, const struct kv_statu
     status_format_time(&value, status->history_since);
     const char *reason = status->history_reason < ARRAY_COUNT(reasons) ? reasons[status->history_reason] : NULL;
     int64_t kept_s = (status->clock - status->history_since) / NS_PER_S;
-    if (reason && kept_s < (int64_t)status->history_s)
+    bool is_shortened = reason && kept_s < (int64_t)status->history_s;
+    if (is_shortened)
         buf_append_format(&value, "%s", reason);
     write_pieces(to, "history", &value);
+    if (is_shortened && status->history_reason == KV_HISTORY_QUOTA)
+        status_report_mark(to->report, STATUS_PROBLEM_HISTORY_QUOTA);
+    if (is_shortened && status->history_reason == KV_HISTORY_DISK)
+        status_report_mark(to->report, STATUS_PROBLEM_HISTORY_DISK);
 }
 
 static void format_last_backup(const struct status_writer *to, const struct kv_status *status)
@@ -347,6 +358,8 @@ void status_write(const struct status_writer *to, const struct kv_status *status
         status_write_text(to, "last error", status->last_error);
     else
         status_write_none(to, "last error", "none");
+    if (status->last_error[0] && status->damage.is_damaged)
+        status_report_mark(to->report, STATUS_PROBLEM_STORE_DAMAGED);
 }
 
 void status_format(struct buf *ret, const struct kv_status *status, const char *data_folder)

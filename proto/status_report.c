@@ -49,6 +49,20 @@ void status_report_add_member(struct status_report *report, const struct status_
     report->last_member = copy;
 }
 
+void status_report_mark(struct status_report *report, enum status_problem problem)
+{
+    if (report)
+        report->last_field->problem = problem;
+}
+
+const struct status_field *status_report_find(const struct status_report *report, const char *name)
+{
+    const struct status_field *field = report->fields;
+    while (field && !bytes_equal(field->name, bytes_of_text(name)))
+        field = field->next;
+    return field;
+}
+
 /* ---- the writer ---- */
 
 void status_write_text(const struct status_writer *to, const char *name, const char *value)

@@ -12,12 +12,27 @@
 /* The numbers are sent over the local socket. */
 enum status_type { STATUS_NONE, STATUS_TEXT, STATUS_NUMBER, STATUS_FLAG };
 
+/* What is wrong, where the name of a field does not tell. These numbers are sent too. */
+enum status_problem {
+    STATUS_PROBLEM_NONE,
+    STATUS_PROBLEM_DISK_FULL,
+    STATUS_PROBLEM_QUOTA_FULL,
+    STATUS_PROBLEM_CLIENT_ALARM,
+    STATUS_PROBLEM_NO_SPACE, /* one of those three: etcd's API does not tell which */
+    STATUS_PROBLEM_STORE_DAMAGED,
+    STATUS_PROBLEM_HISTORY_QUOTA, /* history was shortened */
+    STATUS_PROBLEM_HISTORY_DISK,
+    STATUS_PROBLEM_KEEPER_LOST,
+    STATUS_PROBLEM_COUNT
+};
+
 struct status_field {
     struct status_field *next;
     struct bytes name;
     enum status_type type;
     struct bytes text;
     uint64_t number; /* also of a flag */
+    enum status_problem problem;
 };
 
 struct status_member {
@@ -25,6 +40,7 @@ struct status_member {
     uint64_t id;
     struct bytes name, address; /* empty: unknown */
     bool is_voter, has_joined, is_leader, is_self, is_encrypted, is_low_on_disk;
+    bool is_missing; /* only in a status, where a member lists just these */
     bool has_match, was_heard;
     uint64_t match_index, heard_ms;
 };
@@ -33,6 +49,8 @@ struct status_report {
     struct arena *arena;
     struct status_field *fields, *last_field; /* a name may occur more than once */
     struct status_member *members, *last_member;
+    bool has_codes; /* problem and is_missing are set; not up to version 0.4, or through etcd's API
+                     */
 };
 
 struct status_report *status_report_new(struct arena *arena);
@@ -40,6 +58,10 @@ struct status_report *status_report_new(struct arena *arena);
 void status_report_add(struct status_report *report, const struct status_field *field);
 void status_report_add_number(struct status_report *report, const char *name, uint64_t number);
 void status_report_add_member(struct status_report *report, const struct status_member *member);
+/* Sets the problem of the field that was added last. */
+void status_report_mark(struct status_report *report, enum status_problem problem);
+/* Returns the first field of that name, or NULL. */
+const struct status_field *status_report_find(const struct status_report *report, const char *name);
 
 /* Each function appends one line to text, and its values to report. */
 struct status_writer {

@@ -10,8 +10,8 @@
 #include "cluster/client/client.h"
 #include "cluster/client/patience.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/report.h"
 #include "cluster/command/terminal.h"
-#include "proto/base/units.h"
 #include "proto/status.h"
 
 #define TIMEOUT_DEFAULT_MS 3000
@@ -57,67 +57,83 @@ static const struct option_row options[] = {
     {0},
 };
 
-/* Appends the line of status with that name, if it says anything. Returns whether it does. */
-static bool add_fact(struct buf *facts, struct bytes status, const char *name)
+/* Appends the line of status with that name, if it says anything. */
+static void add_fact(struct buf *facts, struct bytes status, const char *name)
 {
     struct bytes value = status_find(status, name);
     if (!value.size || bytes_equal(value, BYTES_LITERAL("none")))
-        return false;
+        return;
     buf_append_format(facts, "%s%s: %.*s", facts->size ? "; " : "", name, (int)value.size,
                       (const char *)value.data);
-    return true;
 }
 
-/* etcd's API gives only the kind of an alarm, as in "memberID:1 alarm:NOSPACE ". */
-static void explain_alarm(struct buf *facts, struct bytes error)
+static bool has_value(const struct status_report *report, const char *name)
 {
-    if (error.size && memmem(error.data, error.size, "alarm:NOSPACE", strlen("alarm:NOSPACE")))
+    const struct status_field *field = status_report_find(report, name);
+    return field && (field->type == STATUS_TEXT || field->number);
+}
+
+static bool has_problem(const struct status_report *report, enum status_problem problem)
+{
+    const struct status_field *field = report->fields;
+    while (field && field->problem != problem)
+        field = field->next;
+    return field != NULL;
+}
+
+/* etcd's API gives only the kind of an alarm. */
+static void explain_alarm(struct buf *facts, const struct status_report *report)
+{
+    if (has_problem(report, STATUS_PROBLEM_NO_SPACE))
         buf_append_format(facts,
                           "(the quota or a disk is full: delete data, or raise the quota; if a "
                           "client has raised the alarm, run \"concordfs alarm disarm\")");
 }
 
 /* A lost connection alone is tolerated until the copy is too old. */
-static bool judge_client(struct bytes status, int age_max_ms, struct buf *ret_facts)
+static bool judge_client(struct bytes status, const struct status_report *report, int age_max_ms,
+                         struct buf *ret_facts)
 {
-    struct bytes age = status_find(status, "age");
-    uint64_t age_s;
-    if (age.size < strlen(" s") ||
-        !units_count(bytes_of(age.data, age.size - strlen(" s")), &age_s)) {
+    const struct status_field *age = status_report_find(report, "age_s");
+    if (!age) {
         buf_append_format(ret_facts, "there is no copy yet");
         return false;
     }
-    bool is_recent = age_s <= (uint64_t)age_max_ms / 1000;
+    bool is_recent = age->number <= (uint64_t)age_max_ms / 1000;
     add_fact(ret_facts, status, "revision");
     add_fact(ret_facts, status, "age");
     if (!is_recent)
         buf_append_format(ret_facts, ", more than %d s", age_max_ms / 1000);
-    if (add_fact(ret_facts, status, "alarm"))
+    add_fact(ret_facts, status, "alarm");
+    if (has_value(report, "alarm"))
         return false;
     add_fact(ret_facts, status, "last error");
     return is_recent;
 }
 
-static bool judge(struct bytes status, int age_max_ms, struct buf *ret_facts)
+static bool judge(struct bytes status, const struct status_report *report, int age_max_ms,
+                  struct buf *ret_facts)
 {
-    if (status_is_of_backup(status))
-        return add_fact(ret_facts, status, "role");
+    if (status_is_of_backup(status)) {
+        add_fact(ret_facts, status, "role");
+        return true;
+    }
     if (status_is_of_client(status))
-        return judge_client(status, age_max_ms, ret_facts);
+        return judge_client(status, report, age_max_ms, ret_facts);
     add_fact(ret_facts, status, "quorum");
     add_fact(ret_facts, status, "missing");
-    bool has_alarm = add_fact(ret_facts, status, "alarm"),
-         has_error = add_fact(ret_facts, status, "last error");
-    explain_alarm(ret_facts, status_find(status, "last error"));
+    add_fact(ret_facts, status, "alarm");
+    add_fact(ret_facts, status, "last error");
+    explain_alarm(ret_facts, report);
     add_fact(ret_facts, status, "refused"); /* a stranger must not decide the verdict */
-    return !has_alarm && !has_error &&
-           bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
+    return has_value(report, "quorum") && !has_value(report, "alarm") &&
+           !has_value(report, "last error");
 }
 
 /* The mount still serves, so this does not change the verdict. */
-static void warn_of_lost_keeper(struct buf *facts, struct bytes status)
+static void warn_of_lost_keeper(struct buf *facts, const struct status_report *report)
 {
-    if (bytes_starts_with(status_find(status, "restart"), BYTES_LITERAL(STATUS_KEEPER_LOST)))
+    if (has_problem(report, STATUS_PROBLEM_KEEPER_LOST))
         buf_append_format(facts, "; warning: the keeper has ended, so a crash needs a remount (run "
                                  "\"concordfs upgrade\" to start another one)");
 }
@@ -150,9 +166,11 @@ static void probe(const struct remote_options *where, int age_max_ms)
     if (code == ERR_OK)
         code =
             client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
-    bool is_healthy = code == ERR_OK && judge(response.status, age_max_ms, &facts);
-    if (code == ERR_OK)
-        warn_of_lost_keeper(&facts, response.status);
+    const struct status_report *report =
+        code ? NULL : report_with_codes(response.report, response.status, &client.arena);
+    bool is_healthy = report && judge(response.status, report, age_max_ms, &facts);
+    if (report)
+        warn_of_lost_keeper(&facts, report);
     if (is_healthy && !status_is_of_client(response.status))
         announce_read(response.status);
     if (is_healthy)

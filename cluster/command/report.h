@@ -14,4 +14,10 @@ void report_print_members(const struct status_report *list);
 struct status_report *report_parse_status(struct bytes text, struct arena *arena);
 struct status_report *report_parse_members(struct bytes text, struct arena *arena);
 
+/* Returns a copy of a status in arena, with the codes of its problems. If the server has sent none,
+ * they are derived from text, and missing members have a name instead of an id. report may be NULL.
+ */
+struct status_report *report_with_codes(const struct status_report *report, struct bytes text,
+                                        struct arena *arena);
+
 #endif

@@ -1,10 +1,12 @@
-/* Parses the status and the member list of versions 0.1 and 0.2. Their text no longer changes. */
+/* Parses the status and the member list of versions 0.1 and 0.2, and the problems of etcd and of
+ * versions up to 0.4. Their text no longer changes. */
 #include "cluster/command/report.h"
 
 #include <stdlib.h>
 
 #include "proto/base/check.h"
 #include "proto/base/units.h"
+#include "proto/status.h"
 
 /* Reads the number behind before. Returns false if text does not contain before. */
 static bool find_number(const char *text, const char *before, uint64_t *ret)
@@ -123,4 +125,61 @@ static void add_line(struct status_report *report, char *name)
 struct status_report *report_parse_status(struct bytes text, struct arena *arena)
 {
     return parse(text, arena, add_line);
+}
+
+/* ---- problems ---- */
+
+static enum status_problem parse_problem(const struct status_field *field, struct bytes text)
+{
+    static const struct {
+        const char *name, *words;
+        enum status_problem problem;
+    } problems[] = {
+        {"alarm", "disk nearly full", STATUS_PROBLEM_DISK_FULL},
+        {"alarm", "quota full", STATUS_PROBLEM_QUOTA_FULL},
+        {"alarm", "raised by a client", STATUS_PROBLEM_CLIENT_ALARM},
+        {"last error", "alarm:NOSPACE", STATUS_PROBLEM_NO_SPACE},
+        {"last error", "the store is damaged", STATUS_PROBLEM_STORE_DAMAGED},
+        {"history", "quota nearly full", STATUS_PROBLEM_HISTORY_QUOTA},
+        {"history", "disk nearly full", STATUS_PROBLEM_HISTORY_DISK},
+        {"restart", "the keeper has ended", STATUS_PROBLEM_KEEPER_LOST},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(problems); i++) {
+        if (!bytes_equal(field->name, bytes_of_text(problems[i].name)))
+            continue;
+        struct bytes line =
+            field->type == STATUS_TEXT ? field->text : status_find(text, problems[i].name);
+        if (line.size && memmem(line.data, line.size, problems[i].words, strlen(problems[i].words)))
+            return problems[i].problem;
+    }
+    return STATUS_PROBLEM_NONE;
+}
+
+/* Reads "b, heard 12 s ago; c, never heard". */
+static void add_missing(struct status_report *report, struct bytes line)
+{
+    char *text = bytes_to_text(line), *rest = NULL;
+    for (char *part = strtok_r(text, ";", &rest); part; part = strtok_r(NULL, ";", &rest)) {
+        struct bytes name = units_trim(bytes_of(part, strcspn(part, ",")));
+        status_report_add_member(report, &(struct status_member){.name = name, .is_missing = true});
+    }
+    free(text);
+}
+
+struct status_report *report_with_codes(const struct status_report *report, struct bytes text,
+                                        struct arena *arena)
+{
+    struct status_report *copy = status_report_new(arena);
+    report = report ? report : report_parse_status(text, arena);
+    copy->has_codes = true;
+    for (const struct status_field *field = report->fields; field; field = field->next) {
+        status_report_add(copy, field);
+        if (!report->has_codes)
+            status_report_mark(copy, parse_problem(field, text));
+    }
+    for (const struct status_member *member = report->members; member; member = member->next)
+        status_report_add_member(copy, member);
+    if (!report->has_codes)
+        add_missing(copy, status_find(text, "missing"));
+    return copy;
 }

@@ -6,7 +6,7 @@
 #include "cluster/fleet/reports.h"
 #include "cluster/rpc/metrics_text.h"
 
-enum { COUNT_CONNECTED, COUNT_FAILED, COUNT_LATE, COUNT_KINDS };
+enum { COUNT_CONNECTED, COUNT_FAILED, COUNT_LATE, COUNT_DISCONNECTED, COUNT_KINDS };
 
 struct groups {
     size_t count;
@@ -46,9 +46,7 @@ static void count_entry(struct group *group, const struct report_entry *entry, u
     group->counts[COUNT_LATE] += entry->id.size && (is_behind || report->problem[0]);
 }
 
-void report_metrics_write(struct report_metrics *metrics, const struct report_table *table,
-                          const struct rollout_overview *rollouts, const struct kv_status *status,
-                          int64_t now_ms, struct buf *ret)
+static void write_kind(const struct groups *groups, size_t kind, struct buf *ret)
 {
     static const struct {
         const char *name, *help;
@@ -56,7 +54,21 @@ void report_metrics_write(struct report_metrics *metrics, const struct report_ta
         {"concordfs_hosts_connected", "Hosts that are connected to this member."},
         {"concordfs_hosts_failed", "Connected hosts whose last --on-change command has failed."},
         {"concordfs_hosts_late", "Connected hosts whose copy is not being updated."},
+        {"concordfs_hosts_disconnected",
+         "Hosts that reach no member, and have not stopped cleanly."},
     };
+    metrics_text_header(ret, kinds[kind].name, METRIC_GAUGE, kinds[kind].help);
+    for (size_t i = 0; i < groups->count; i++) {
+        char label[REPORT_NAME_SIZE + sizeof "group=\"\""];
+        (void)snprintf(label, sizeof label, "group=\"%s\"", groups->items[i].name);
+        metrics_text_sample(ret, kinds[kind].name, label, (double)groups->items[i].counts[kind]);
+    }
+}
+
+void report_metrics_write(struct report_metrics *metrics, const struct report_table *table,
+                          const struct rollout_overview *rollouts, const struct kv_status *status,
+                          int64_t now_ms, struct buf *ret)
+{
     if (now_ms - metrics->sampled_ms >= REPORT_METRICS_LATE_MS || !metrics->sampled)
         *metrics = (struct report_metrics){metrics->sampled, status->revision, now_ms};
     struct groups groups = {.count = 1, .items[0].name = REPORT_MOUNT_GROUP};
@@ -67,12 +79,17 @@ void report_metrics_write(struct report_metrics *metrics, const struct report_ta
             count_entry(group_for(&groups, entry->group), entry, status->cluster_id, metrics->due,
                         rollouts);
     }
-    for (size_t kind = 0; kind < COUNT_KINDS; kind++) {
-        metrics_text_header(ret, kinds[kind].name, METRIC_GAUGE, kinds[kind].help);
-        for (size_t i = 0; i < groups.count; i++) {
-            char label[REPORT_NAME_SIZE + sizeof "group=\"\""];
-            (void)snprintf(label, sizeof label, "group=\"%s\"", groups.items[i].name);
-            metrics_text_sample(ret, kinds[kind].name, label, (double)groups.items[i].counts[kind]);
-        }
+    for (size_t kind = 0; kind <= COUNT_LATE; kind++)
+        write_kind(&groups, kind, ret);
+}
+
+void report_metrics_write_disconnected(const struct roster_view *view, struct buf *ret)
+{
+    struct groups groups = {.count = 1, .items[0].name = REPORT_MOUNT_GROUP};
+    for (size_t i = 0; i < view->count; i++) {
+        const struct roster_host *host = &view->hosts[i];
+        group_for(&groups, host->group)->counts[COUNT_DISCONNECTED] +=
+            host->id.size && roster_view_is_disconnected(view, &host->presence);
     }
+    write_kind(&groups, COUNT_DISCONNECTED, ret);
 }

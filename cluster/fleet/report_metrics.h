@@ -1,9 +1,9 @@
-/* The metrics of the hosts that are connected to one member, by group. Pure. */
+/* The metrics of hosts, by group. Pure. */
 #ifndef CLUSTER_FLEET_REPORT_METRICS_H
 #define CLUSTER_FLEET_REPORT_METRICS_H
 
-#include "cluster/fleet/report_table.h"
 #include "cluster/fleet/rollout_overview.h"
+#include "cluster/fleet/roster_view.h"
 
 #define REPORT_METRICS_GROUPS_MAX 64 /* the others are added up as "(other)" */
 #define REPORT_METRICS_LATE_MS 30000
@@ -20,5 +20,7 @@ struct report_metrics {
 void report_metrics_write(struct report_metrics *metrics, const struct report_table *table,
                           const struct rollout_overview *rollouts, const struct kv_status *status,
                           int64_t now_ms, struct buf *ret);
+/* Appends the client mounts of the whole cluster that are disconnected. */
+void report_metrics_write_disconnected(const struct roster_view *view, struct buf *ret);
 
 #endif

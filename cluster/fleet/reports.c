@@ -12,6 +12,7 @@
 #define SOCKET_PAGE_BYTES ((size_t)MIB)
 #define REQUEST_PAUSE_MS 10 /* however many commands poll */
 #define REQUEST_REPEAT_MS 250
+#define COUNT_PAUSE_MS 2000 /* between counts of disconnected hosts, which read all records */
 #define SWEEP_PERIOD_MS (3600 * INT64_C(1000))
 #define ENTRY_LIFE_MS (INT64_C(30) * 24 * SWEEP_PERIOD_MS)
 
@@ -29,6 +30,10 @@ struct reports {
     struct report_table table;
     struct report_metrics metrics;
     const struct range_follower *rollout_keys;
+    void (*survey)(void *context);
+    void *survey_context;
+    struct buf disconnected; /* the metric, as counted after an earlier scrape */
+    int64_t count_due_ms;
     int64_t started_ms, swept_ms;
     size_t peer_count;
     struct peer peers[KV_MEMBERS_MAX];
@@ -282,11 +287,30 @@ static void write_metrics(struct fleet_handler *handler, struct buf *ret)
                          ret);
     rollout_metrics_write(&rollouts, ret);
     rollout_overview_release(&rollouts);
+    buf_append(ret, buf_bytes(&reports->disconnected));
+    if (reports->survey && now_ms(reports) >= reports->count_due_ms) {
+        reports->count_due_ms = now_ms(reports) + COUNT_PAUSE_MS;
+        reports->survey(reports->survey_context);
+    }
 }
 
-void reports_set_rollout_keys(struct reports *reports, const struct range_follower *keys)
+void reports_set_rollouts(struct reports *reports, const struct range_follower *keys,
+                          void (*survey)(void *context), void *context)
 {
     reports->rollout_keys = keys;
+    reports->survey = survey;
+    reports->survey_context = context;
+}
+
+void reports_expect_hosts(struct reports *reports)
+{
+    reports->count_due_ms = now_ms(reports);
+}
+
+void reports_count_disconnected(struct reports *reports, const struct roster_view *view)
+{
+    buf_clear(&reports->disconnected);
+    report_metrics_write_disconnected(view, &reports->disconnected);
 }
 
 struct reports *reports_new(struct node *node)
@@ -298,12 +322,16 @@ struct reports *reports_new(struct node *node)
     reports->link->handler = &reports->handler;
     reports->started_ms = reports->swept_ms = now_ms(reports);
     report_table_init(&reports->table, rand_system_seed() | 1);
+    reports->count_due_ms = INT64_MAX;
+    reports_count_disconnected(reports, &(struct roster_view){0});
     return reports;
 }
 
 void reports_free(struct reports *reports)
 {
-    if (reports)
-        report_table_release(&reports->table);
+    if (!reports)
+        return;
+    buf_release(&reports->disconnected);
+    report_table_release(&reports->table);
     free(reports);
 }

@@ -17,6 +17,7 @@
 struct node;
 struct range_follower;
 struct reports;
+struct roster_view;
 struct report_entry;
 struct report_page;
 struct report_table;
@@ -49,8 +50,13 @@ void reports_disconnect(struct reports *reports, struct reporter *reporter);
 void reports_update_mount(struct reports *reports, struct bytes prefix,
                           const struct host_report *report);
 
-/* Lets the metrics include the rollouts in keys, which is borrowed. */
-void reports_set_rollout_keys(struct reports *reports, const struct range_follower *keys);
+/* Lets the metrics include the rollouts in keys, which is borrowed. survey requests a later call of
+ * reports_count_disconnected. */
+void reports_set_rollouts(struct reports *reports, const struct range_follower *keys,
+                          void (*survey)(void *context), void *context);
+/* This member listens for hosts, so its metrics count the disconnected ones. */
+void reports_expect_hosts(struct reports *reports);
+void reports_count_disconnected(struct reports *reports, const struct roster_view *view);
 
 /* Returns all reports that this member has, sets the sources of ret_members, and requests newer
  * reports from the other members. It does not wait for them. */

@@ -43,6 +43,12 @@ static size_t get_hosts(const struct rollout_view *view, struct sample *ret)
     return ARRAY_COUNT(counts);
 }
 
+static size_t get_lost(const struct rollout_view *view, struct sample *ret)
+{
+    ret->value = view->record.losses.lost;
+    return 1;
+}
+
 static size_t get_confirmed(const struct rollout_view *view, struct sample *ret)
 {
     ret->value = (double)view->record.confirmed;
@@ -79,6 +85,8 @@ static const struct metric {
      get_steps},
     {"concordfs_rollout_hosts", "kind", "The hosts of the running rollout.", METRIC_GAUGE,
      get_hosts},
+    {"concordfs_rollout_lost_hosts", NULL, "Hosts that a rollout has left failing or unreachable.",
+     METRIC_GAUGE, get_lost},
     {"concordfs_rollout_confirmed_revision", NULL, "The last confirmed revision of the folder.",
      METRIC_GAUGE, get_confirmed},
     {"concordfs_rollout_results_total", "result", "Rollouts that have ended.", METRIC_COUNTER,

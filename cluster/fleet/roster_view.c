@@ -79,3 +79,9 @@ bool roster_view_is_offline(const struct roster_view *view, const struct presenc
 {
     return !presence->is_connected && !presence_is_in_doubt(presence, view->members, view->now_ms);
 }
+
+bool roster_view_is_disconnected(const struct roster_view *view, const struct presence *presence)
+{
+    bool has_stopped = presence->entry && presence->entry->report.has_stopped;
+    return !has_stopped && roster_view_is_offline(view, presence);
+}

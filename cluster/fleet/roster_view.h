@@ -48,5 +48,7 @@ kv_time roster_view_last_seen(const struct roster_view *view, const struct prese
                               kv_time recorded, kv_time now);
 /* Returns true if a host is neither connected nor on its way to another member. */
 bool roster_view_is_offline(const struct roster_view *view, const struct presence *presence);
+/* Returns true if a host is offline, and is not known to have stopped cleanly. */
+bool roster_view_is_disconnected(const struct roster_view *view, const struct presence *presence);
 
 #endif

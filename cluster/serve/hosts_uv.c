@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/host_service.h"
+#include "cluster/fleet/reports.h"
 #include "cluster/member/node.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/serve/clients.h"
@@ -65,6 +66,7 @@ enum err_code hosts_open(struct hosts **ret, struct ports *ports, const struct s
     struct hosts *hosts = *ret = mem_xzalloc(sizeof *hosts);
     char *addresses = start_hosts_addresses(start);
     hosts->node = node;
+    reports_expect_hosts(reports);
     hosts->has_open_port = start_has_open_clients(start);
     port_init(&hosts->port, ports, RPC_CONNECTIONS_MAX + RPC_UNAUTHENTICATED_MAX,
               CLIENTS_DESCRIPTORS_RESERVED, REPLACE_AFTER_MS);

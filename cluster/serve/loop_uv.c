@@ -149,6 +149,16 @@ static const struct report_table *survey_reports(void *context, struct report_pa
     return reports_survey(((struct member *)context)->reports, ret_members);
 }
 
+static void on_view(void *context, const struct roster_view *view)
+{
+    reports_count_disconnected(((struct member *)context)->reports, view);
+}
+
+static void request_view(void *context)
+{
+    rollouts_request_view(((struct member *)context)->rollouts, on_view);
+}
+
 static void start_rollouts(struct member *member)
 {
     member->rollouts = rollouts_new(&(struct rollouts_options){.kv = node_kv(member->node),
@@ -157,7 +167,7 @@ static void start_rollouts(struct member *member)
                                                                .wake = wake_rollouts,
                                                                .log = loop_say,
                                                                .context = member});
-    reports_set_rollout_keys(member->reports, rollouts_keys(member->rollouts));
+    reports_set_rollouts(member->reports, rollouts_keys(member->rollouts), request_view, member);
     member->rollouts_alarm.fire = on_rollouts_alarm;
     wake_rollouts(member);
 }

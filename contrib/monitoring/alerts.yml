@@ -193,3 +193,27 @@ groups:
         annotations:
           summary: Member {{ $labels.instance }} uses over 80% of its file descriptors.
           description: Find the clients with many connections, or raise the hard limit.
+
+      - alert: ConcordfsHostsDisconnected
+        expr: min by (job, group) (concordfs_hosts_disconnected{job="concordfs"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Hosts of the group {{ $labels.group }} reach no member.
+          description: Run "concordfs host list" to find them, and "concordfs host forget" for those that are gone.
+
+      - alert: ConcordfsRolloutLostHosts
+        expr: max by (job, folder) (concordfs_rollout_lost_hosts{job="concordfs"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A rollout of {{ $labels.folder }} has left hosts failing or unreachable.
+          description: Run "concordfs rollout status" for their names, repair them, and run "concordfs host retry".
+
+      - alert: ConcordfsRolloutBlocked
+        expr: max by (job, folder) (concordfs_rollout_state{job="concordfs", state=~"blocked|failed"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Changes of {{ $labels.folder }} are blocked.
+          description: Run "concordfs rollout status". Correct the files, or run "concordfs rollout retry" or "concordfs rollout abort".

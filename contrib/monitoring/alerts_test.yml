@@ -397,3 +397,47 @@ tests:
             exp_annotations:
               summary: The cluster has no backup from the last two days.
               description: Run "concordfs snapshot save", and check the job that should do so.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_hosts_disconnected{job="concordfs", instance="a", group="web"}
+        values: 2x50
+      - series: concordfs_hosts_disconnected{job="concordfs", instance="b", group="web"}
+        values: 0x20 2x30
+    alert_rule_test:
+      - {alertname: ConcordfsHostsDisconnected, eval_time: 20m}
+      - alertname: ConcordfsHostsDisconnected
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, group: web, severity: warning}
+            exp_annotations:
+              summary: Hosts of the group web reach no member.
+              description: Run "concordfs host list" to find them, and "concordfs host forget" for those that are gone.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_rollout_lost_hosts{job="concordfs", folder="/app/"}
+        values: 0x17 1x33
+    alert_rule_test:
+      - {alertname: ConcordfsRolloutLostHosts, eval_time: 20m}
+      - alertname: ConcordfsRolloutLostHosts
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, folder: /app/, severity: critical}
+            exp_annotations:
+              summary: A rollout of /app/ has left hosts failing or unreachable.
+              description: Run "concordfs rollout status" for their names, repair them, and run "concordfs host retry".
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_rollout_state{job="concordfs", folder="/app/", state="blocked"}
+        values: 0x17 1x33
+    alert_rule_test:
+      - {alertname: ConcordfsRolloutBlocked, eval_time: 20m}
+      - alertname: ConcordfsRolloutBlocked
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, folder: /app/, severity: warning}
+            exp_annotations:
+              summary: Changes of /app/ are blocked.
+              description: Run "concordfs rollout status". Correct the files, or run "concordfs rollout retry" or "concordfs rollout abort".

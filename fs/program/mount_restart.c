@@ -251,6 +251,8 @@ void mount_write_status_for(const struct mount *mount, uid_t uid, const struct s
     if (mount->options->fs.read_only && !mount->handover->is_client)
         status_write_flag(to, "writable", false, "no (mounted with -o ro)");
     status_write_flag(to, "restart", !why, why ? why : "on");
+    if (mount->options->restart == MOUNT_RESTART_ON && !has_keeper(mount))
+        status_report_mark(to->report, STATUS_PROBLEM_KEEPER_LOST);
     if (has_keeper(mount))
         status_write_number(to, "keeper", (uint64_t)mount->handover->peer);
     status_write_number(to, "restarts", restart_facts(mount->fs)->crashes);

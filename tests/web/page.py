@@ -441,6 +441,28 @@ class Test:
         (problem,) = (each for each in problems if "nearly full disk: c." in each["text"])
         assert problem["advice"].startswith("Free space")
 
+    def advises_by_codes(self) -> None:
+        status = json.loads(self.api("status"))
+        status["fields"].append(["alarm", "other words", "quota_full"])
+        (rollout,) = json.loads(self.api("hosts"))["rollouts"]
+        rollout.update(state="blocked", lost=1, lostHosts="web2")
+        problems = self.open("cluster").evaluate(
+            f"import('./problems.js').then(module => [...module.problemsOf({json.dumps(status)}),"
+            f" ...module.problemsOfRollouts({json.dumps(status)}, [{json.dumps(rollout)}])])"
+        )
+        for words in ("config/quota", "lost 1 host: web2", "concordfs rollout retry /app/ --data"):
+            assert words in str(problems), problems
+
+    def shows_a_disconnected_host(self) -> None:
+        lines = (self.work / "web1/.fs/status").read_text().splitlines()
+        os.kill(int(dict(line.split(": ", 1) for line in lines)["keeper"]), signal.SIGKILL)
+        with socket.socket(socket.AF_UNIX) as daemon:
+            daemon.connect(str(self.work / "web1.data/sock"))
+            os.kill(daemon.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED), signal.SIGKILL)
+        subprocess.run(["fusermount3", "-uz", self.work / "web1"], check=True)
+        self.open("hosts").wait_for(".card", "Rollouts of /app/", "1 disconnected")
+        self.open("cluster").wait_for(".problems li", "1 host is disconnected", "host forget")
+
     def shows_lost_members(self) -> None:
         page = self.open("cluster")
         self.kill("c")
@@ -499,6 +521,8 @@ def main() -> None:
             test.shows_rollouts,
             test.fits_a_narrow_window,
             test.names_a_member_that_is_low_on_disk,
+            test.advises_by_codes,
+            test.shows_a_disconnected_host,
             test.shows_lost_members,
             test.has_a_clean_console,
             test.survives_a_lost_connection,

@@ -89,6 +89,8 @@ static void format_row(const struct survey *survey, const struct survey_host *ho
         survey_format_name(host->presence.member->name, &row[MEMBER]);
     format_origin(host, row);
     survey_format_reason(host, &row[NOTE]);
+    if (!row[NOTE].size && roster_view_is_disconnected(&survey->view, &host->presence))
+        buf_append_format(&row[NOTE], "disconnected");
 }
 
 /* Releases the cells. An empty one is "-", so that every row has the same fields. */

@@ -7,6 +7,7 @@
 #include "cluster/command/host_admin.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/fleet/policy_text.h"
+#include "cluster/command/report.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/web/call_jansson.h"
@@ -22,13 +23,23 @@
 
 static json_t *fields_of(const struct status_report *report)
 {
+    static const char *const codes[STATUS_PROBLEM_COUNT] = {
+        [STATUS_PROBLEM_DISK_FULL] = "disk_full",
+        [STATUS_PROBLEM_QUOTA_FULL] = "quota_full",
+        [STATUS_PROBLEM_CLIENT_ALARM] = "client_alarm",
+        [STATUS_PROBLEM_NO_SPACE] = "no_space",
+        [STATUS_PROBLEM_STORE_DAMAGED] = "store_damaged",
+        [STATUS_PROBLEM_HISTORY_QUOTA] = "history_quota",
+        [STATUS_PROBLEM_HISTORY_DISK] = "history_disk",
+        [STATUS_PROBLEM_KEEPER_LOST] = "keeper_lost"};
     json_t *fields = json_array();
     for (const struct status_field *field = report->fields; field; field = field->next) {
         json_t *value = field->type == STATUS_TEXT     ? web_line(field->text)
                         : field->type == STATUS_NUMBER ? json_integer((json_int_t)field->number)
                         : field->type == STATUS_FLAG   ? json_boolean(field->number)
                                                        : json_null();
-        json_array_append_new(fields, json_pack("[oo]", web_line(field->name), value));
+        json_array_append_new(
+            fields, json_pack("[oos?]", web_line(field->name), value, codes[field->problem]));
     }
     return fields;
 }
@@ -38,7 +49,15 @@ static json_t *number_if(bool is_known, int64_t number)
     return is_known ? json_integer(number) : json_null();
 }
 
-static json_t *members_of(const struct status_report *list)
+static bool is_missing(const struct status_report *status, uint64_t id, const char *name)
+{
+    for (const struct status_member *member = status->members; member; member = member->next)
+        if (member->id == id || bytes_equal(member->name, bytes_of_text(name)))
+            return member->is_missing;
+    return false;
+}
+
+static json_t *members_of(const struct status_report *list, const struct status_report *status)
 {
     json_t *members = json_array();
     for (const struct status_member *member = list->members; member; member = member->next) {
@@ -50,11 +69,12 @@ static json_t *members_of(const struct status_report *list)
         terminal_shell_word(name, &word);
         json_array_append_new(
             members,
-            json_pack("{so so so sb sb sb sb sb so so}", "name", web_line(bytes_of_text(name)),
+            json_pack("{so so so sb sb sb sb sb sb so so}", "name", web_line(bytes_of_text(name)),
                       "word", web_take_line(&word), "address", web_line(member->address), "isVoter",
                       member->is_voter, "isLeader", member->is_leader, "isSelf", member->is_self,
                       "hasJoined", member->has_joined, "isLowOnDisk", member->is_low_on_disk,
-                      "match", number_if(is_known, (int64_t)member->match_index), "heardMs",
+                      "isMissing", is_missing(status, member->id, name), "match",
+                      number_if(is_known, (int64_t)member->match_index), "heardMs",
                       number_if(member->was_heard, (int64_t)member->heard_ms)));
         free(name);
     }
@@ -89,12 +109,17 @@ enum err_code web_status(struct web_call *call)
     enum err_code code = client_call(&call->client, &request, &response, &call->err);
     if (code || !response.report)
         return code ? code : err_set(&call->err, ERR_INVALID, "the member is too old");
-    json_object_set_new(call->response, "fields", fields_of(response.report));
+    struct arena arena = {0};
+    const struct status_report *status =
+        report_with_codes(response.report, response.status, &arena);
+    json_object_set_new(call->response, "fields", fields_of(status));
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
-    if ((code = client_call(&call->client, &request, &response, &call->err)) != ERR_OK)
+    if (!(code = client_call(&call->client, &request, &response, &call->err)))
+        json_object_set_new(call->response, "members", members_of(response.report, status));
+    arena_release(&arena);
+    if (code)
         return code;
     terminal_shell_word(call->data, &word);
-    json_object_set_new(call->response, "members", members_of(response.report));
     json_object_set_new(call->response, "dataWord", web_take_line(&word));
     json_object_set_new(call->response, "metrics", read_metrics(call));
     return ERR_OK;
@@ -129,6 +154,27 @@ enum err_code web_activity(struct web_call *call)
 
 /* ---- hosts ---- */
 
+/* The success of a disconnected host may be outdated. */
+static const char *state_of(const struct survey *survey, const struct survey_host *host)
+{
+    bool is_disconnected =
+        !host->member_id && roster_view_is_disconnected(&survey->view, &host->presence);
+    return host->standing == STANDING_APPLIED && is_disconnected ? "disconnected"
+                                                                 : standing_name(host->standing);
+}
+
+/* Returns why a host is late, or NULL. Hosts report their problem only as text. */
+static const char *cause_of(const struct survey_host *host)
+{
+    const char *problem = presence_problem(&host->presence);
+    if (host->standing != STANDING_LATE)
+        return NULL;
+    if (problem[0])
+        return strstr(problem, "concordfs host adopt") ? "diverged" : NULL;
+    const struct host_report *report = &host->presence.entry->report;
+    return report->hook.is_running || report->rejection.is_running ? "running" : NULL;
+}
+
 static json_t *host_of(const struct survey *survey, const struct survey_host *host)
 {
     const struct presence *presence = &host->presence;
@@ -139,11 +185,12 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
     survey_format_id(host, id);
     survey_format_reason(host, &reason);
     return json_pack(
-        "{ss so so so ss so so so so so sb so}", "id", id, "name",
+        "{ss so so so ss ss? so so so so so sb so}", "id", id, "name",
         web_line(bytes_of_text(host->record.name)), "group",
         web_line(bytes_of_text(host->record.group)), "prefix", web_key(host->prefix->key, false),
-        "state", standing_name(host->standing), "reason", web_take_line(&reason), "revision",
-        number_if(report && report->cluster_id, report ? report->revision : 0), "wanted",
+        "state", state_of(survey, host), "cause", cause_of(host), "reason", web_take_line(&reason),
+        "revision", number_if(report && report->cluster_id, report ? report->revision : 0),
+        "wanted",
         number_if(!host->prefix->judged.wanted.is_bound, host->prefix->judged.wanted.revision),
         "lagSeconds", number_if(lag.changes, lag.seconds), "version",
         web_line(bytes_of_text(report ? report->version : "")), "isConnected",
@@ -167,13 +214,19 @@ static json_t *results_of(const struct rollout_record *record)
 
 static json_t *rollout_of(const struct rollout_view *view, kv_time now)
 {
-    struct buf policy = {0}, progress = {0};
+    struct buf policy = {0}, progress = {0}, word = {0};
+    const struct rollout_losses *losses = &view->record.losses;
+    char *folder = bytes_to_text(view->folder);
+    terminal_shell_word(folder, &word);
+    free(folder);
     if (view->record.state != ROLLOUT_ENDED) {
         policy_format(&view->record.policy, &policy);
         rollout_format_state(view, now, &progress);
     }
     json_t *rollout =
-        json_pack("{so ss so so so}", "folder", web_key(view->folder, false), "state",
+        json_pack("{so so sI so ss so so so}", "folder", web_key(view->folder, false), "word",
+                  web_take_line(&word), "lost", (json_int_t)losses->lost, "lostHosts",
+                  web_line(bytes_of_text(losses->lost_hosts)), "state",
                   rollout_phase_name(rollout_view_phase(view)), "policy", web_take_line(&policy),
                   "progress", web_text(buf_bytes(&progress)), "results", results_of(&view->record));
     buf_release(&progress);

@@ -24,6 +24,7 @@ struct rollouts {
     struct list slots;   /* of that term, in the order of their records */
     struct list retired; /* until their requests have ended */
     struct rollout_guards guards;
+    void (*on_view)(void *context, const struct roster_view *view); /* NULL: none is requested */
 };
 
 static struct slot *slot_of(struct list *link)
@@ -117,6 +118,23 @@ static void follow_term(struct rollouts *rollouts, const struct kv_status *statu
     rollouts->term = term;
 }
 
+void rollouts_request_view(struct rollouts *rollouts,
+                           void (*on_view)(void *context, const struct roster_view *view))
+{
+    rollouts->on_view = on_view;
+    rollouts->options.wake(rollouts->options.context);
+}
+
+static void deliver_view(struct rollouts *rollouts, struct folder_turn *turn)
+{
+    const struct roster_view *view = roster_view(rollouts->roster, turn->now_ms);
+    turn->is_busy |= !view;
+    if (!view)
+        return;
+    rollouts->on_view(rollouts->options.context, view);
+    rollouts->on_view = NULL;
+}
+
 int64_t rollouts_turn(struct rollouts *rollouts)
 {
     struct kv_status status;
@@ -132,6 +150,8 @@ int64_t rollouts_turn(struct rollouts *rollouts)
         rollout_guards_turn(&rollouts->guards, &copy->result.range, &turn);
     }
     free_retired(rollouts);
+    if (rollouts->on_view)
+        deliver_view(rollouts, &turn);
     roster_end_turn(rollouts->roster);
     if (!turn.is_busy)
         roster_clear(rollouts->roster);

@@ -34,6 +34,9 @@ struct rollouts *rollouts_new(const struct rollouts_options *options);
 int64_t rollouts_turn(struct rollouts *rollouts);
 /* Returns this member's copy of the keys from ROLLOUT_PREFIX on, which its turns keep recent. */
 const struct range_follower *rollouts_keys(const struct rollouts *rollouts);
+/* Calls on_view once in a later turn, with the context of the options. Any member may. */
+void rollouts_request_view(struct rollouts *rollouts,
+                           void (*on_view)(void *context, const struct roster_view *view));
 /* Cancels its requests and watches. No turn may follow. */
 void rollouts_stop(struct rollouts *rollouts);
 /* Call it after rollouts_stop, once the kv has ended all requests. Accepts NULL. */

@@ -57,11 +57,30 @@ static void json_stays_valid(void **state)
     buf_release(&text);
 }
 
+static void a_policy_lists_its_failed_hosts(void **state)
+{
+    struct staged_change change = {
+        .state = STAGED_DECIDED,
+        .result = {.outcome = ROLLOUT_UNDONE, .concerned = 1, .failed = 1}};
+    struct host_wait wait = {.survey = &survey, .result = {.staged = &change, .staged_count = 1}};
+    struct buf text = {0};
+    (void)state;
+    wait.result.outcome = verdict_of_staged(&change, 1);
+    buf_append(&wait.result.failed, bytes_of(&hosts[1], sizeof *hosts));
+    wait_format_json(&wait, &text);
+    buf_append_u8(&text, 0);
+    assert_non_null(strstr((const char *)text.data, "\"outcome\":\"failed\""));
+    assert_non_null(strstr((const char *)text.data, "\"hosts\":[{\"name\":\"h1\""));
+    buf_release(&wait.result.failed);
+    buf_release(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(details_are_grouped_bounded_and_escaped),
         cmocka_unit_test(json_stays_valid),
+        cmocka_unit_test(a_policy_lists_its_failed_hosts),
     };
     return cmocka_run_group_tests(tests, set_up, NULL);
 }

@@ -5,7 +5,7 @@ import {bytes, clock, counted, duration, moment, number} from "./format.js";
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
 import {badge, card, command, table} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
-import {isMissing, problemsOf, problemsOfHosts, problemsOfRollouts} from "./problems.js";
+import {problemsOf, problemsOfHosts, problemsOfRollouts} from "./problems.js";
 import {address} from "./route.js";
 
 const HOSTS_EVERY_MS = 5000, HOSTS_WAIT_MS = 700;
@@ -50,7 +50,7 @@ function lastBackup(status) {
 /** @param {Status} status */
 function figures(status) {
   const leader = status.members.find(member => member.isLeader);
-  const present = status.members.filter(member => !isMissing(status, member)).length;
+  const present = status.members.filter(member => !member.isMissing).length;
   const applied = fleet.hosts.filter(host => host.state === "applied").length;
   return tag("dl.figures", [
     ["Leader", leader && field(status, "quorum") ? leader.name : "none"],
@@ -83,7 +83,7 @@ function members(status) {
     [tag("strong", member.name), member.isSelf && tag("span.muted", " (this one)")],
     member.isLeader ? badge("leader") : member.isVoter ? "voter" : "learner",
     !member.hasJoined ? badge("absent", "not joined")
-      : isMissing(status, member) ? badge("failed", "missing")
+      : member.isMissing ? badge("failed", "missing")
         : member.isLowOnDisk ? badge("late", "low on disk") : badge("applied", "up"),
     lagOf(status, member),
     member.heardMs === null ? "" : member.heardMs < 2000 ? "now" : `${duration(member.heardMs)} ago`,
@@ -162,7 +162,8 @@ export const cluster = {
     await refreshHosts(context);
     const activity = await request("activity", {step: String(span.stepS)}, context);
     return [
-      summary([...problemsOf(status), ...problemsOfHosts(status, fleet.hosts), ...problemsOfRollouts(fleet.rollouts)]),
+      summary([...problemsOf(status), ...problemsOfHosts(status, fleet.hosts),
+        ...problemsOfRollouts(status, fleet.rollouts)]),
       figures(status),
       tag("div.columns", members(status), space(status), saves(activity, span), latency()),
     ];

@@ -3,13 +3,14 @@ import {field, request} from "./api.js";
 import {element, tag} from "./dom.js";
 import {counted, duration, moment, number} from "./format.js";
 import {badge, buttonLink, card, command, form, link, pager, state, table} from "./parts.js";
-import {commandFor} from "./problems.js";
+import {commandFor, obstaclesOf} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
-const STATES = ["failed", "late", "absent", "held", "applied"]; // in the order of the response
+const STATES = ["failed", "late", "absent", "disconnected", "held", "applied"];
+const RARE_STATES = ["disconnected", "held"];
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
 const ROLLOUT_BADGES = new Map([["confirmed", "applied"], ["no_hosts", "late"], ["undoing", "failed"],
-  ["failed", "failed"], ["ended", "absent"]]);
+  ["failed", "failed"], ["blocked", "failed"], ["ended", "absent"]]);
 
 /**
  * Keeps the order in which the values first occur.
@@ -32,7 +33,7 @@ function groupBy(hosts, valueOf) {
  * @param {Params} params
  */
 function totals(hosts, params) {
-  const states = STATES.filter(name => name !== "held" || hosts.some(host => host.state === name));
+  const states = STATES.filter(name => !RARE_STATES.includes(name) || hosts.some(host => host.state === name));
   return element("nav.figures", {"aria-label": "States"}, [undefined, ...states].map(name => {
     const count = hosts.filter(host => !name || host.state === name).length;
     return element(`a.${name && count ? name : ""}`, {
@@ -42,18 +43,20 @@ function totals(hosts, params) {
   }));
 }
 
+/** @param {Host[]} hosts */
+const stateBadges = hosts =>
+  groupBy(hosts, host => host.state).map(([kind, some]) => badge(kind, `${number(some.length)} ${kind}`));
+
 /**
  * @param {string} name
  * @param {Host[]} hosts
  */
 function group(name, hosts) {
   const reasons = groupBy(hosts.filter(host => host.reason), host => host.reason);
-  const counts = groupBy(hosts, host => host.state)
-    .map(([kind, some]) => badge(kind, `${number(some.length)} ${kind}`));
   const prefixes = groupBy(hosts, host => host.prefix).slice(0, REASONS_MAX).map(([path, [{wanted}]]) => tag("span",
     link("history", {path}, decode(path) || "all keys"),
     wanted !== null && wanted > 1 && [" at ", link("diff", {revision: String(wanted), path}, `revision ${wanted}`)]));
-  return card(link("hosts", {group: encode(name)}, name), counts, tag("div.body",
+  return card(link("hosts", {group: encode(name)}, name), stateBadges(hosts), tag("div.body",
     tag("p.legend", prefixes),
     element("div.squares", {"aria-hidden": "true"},
       hosts.slice(0, SQUARES_MAX).map(host => element(`i.${host.state}`, {title: `${host.name}: ${host.state}`}))),
@@ -62,12 +65,24 @@ function group(name, hosts) {
     reasons.length > REASONS_MAX && tag("li.muted", `and ${counted(reasons.length - REASONS_MAX, "other message")}`))));
 }
 
-/** @param {Rollout} rollout */
-function rolloutCard({folder: path, state: name, policy, progress, results}) {
+/**
+ * A confirmed folder is green only while its hosts are well.
+ * @param {Status} status
+ * @param {Rollout} rollout
+ * @param {Host[]} all
+ */
+function rolloutCard(status, rollout, all) {
+  const {folder: path, state: name, policy, progress, results} = rollout;
+  const troubled = all.filter(host => (host.state === "failed" || host.state === "disconnected") &&
+    (host.prefix.startsWith(path) || path.startsWith(host.prefix)));
+  const isDoubtful = name === "confirmed" && (troubled.length > 0 || rollout.lost > 0);
   return card(["Rollouts of ", link("history", {path}, decode(path) || "all keys")],
-    badge(ROLLOUT_BADGES.get(name) || "held", name.replace("_", " ")), tag("div.body",
+    [badge(isDoubtful ? "absent" : ROLLOUT_BADGES.get(name) || "held", name.replace("_", " ")), stateBadges(troubled)],
+    tag("div.body",
       tag("p.legend", policy || "no policy"),
       progress.split("\n").filter(Boolean).map(line => tag("p.mono", line)),
+      obstaclesOf(status, rollout).map(problem =>
+        [tag("p", tag("strong", problem.text), " ", problem.advice), problem.command && command(problem.command)]),
       tag("ul.reasons", results.slice(0, RESULTS_MAX).map(({time, target, hasFailed, text}) =>
         tag("li", link("diff", {revision: String(target), path}, badge(hasFailed ? "failed" : "applied", moment(time))),
           tag("span.mono", text))))));
@@ -113,7 +128,9 @@ export const hosts = {
       return state("The hosts are unknown without a quorum", "They keep their copies meanwhile.",
         buttonLink("cluster", {}, "See what is missing"));
     const response = await request("hosts", {}, context);
-    const rollouts = response.rollouts.filter(rollout => rollout.policy || rollout.results.length).map(rolloutCard);
+    response.hosts.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
+    const rollouts = response.rollouts.filter(rollout => rollout.policy || rollout.results.length)
+      .map(rollout => rolloutCard(status, rollout, response.hosts));
     if (!response.hosts.length)
       return [rollouts, state("There are no hosts yet",
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",

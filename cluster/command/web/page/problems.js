@@ -15,15 +15,6 @@ const QUOTA_COMMAND = "put .concordfs/config/quota SIZE";
 export const commandFor = (status, words) => `concordfs ${words} --data${status.dataWord}`;
 
 /**
- * @param {Status} status
- * @param {Member} member
- */
-export function isMissing(status, member) {
-  const id = `${member.name}, `;
-  return String(field(status, "missing")).split("; ").some(part => part.startsWith(id));
-}
-
-/**
  * compact refuses a time before the history.
  * @param {Status} status
  */
@@ -36,30 +27,34 @@ function diskAdvice(status) {
 /**
  * @param {Status} status
  * @param {string} text
+ * @param {ProblemCode} code
  * @returns {Problem}
  */
-function ofAlarm(status, text) {
-  const remedy = text.startsWith("disk") ? diskAdvice(status)
-    : text.includes("quota") ? {advice: "Delete files, or raise the quota:", command: commandFor(status, QUOTA_COMMAND)}
-      : {advice: "When its cause is gone:", command: commandFor(status, "alarm disarm")};
-  return {isUrgent: true, text: `Alarm: ${text.split(/;|: delete/)[0]}.`, ...remedy};
+function ofAlarm(status, text, code) {
+  if (code === "quota_full")
+    return {isUrgent: true, text: "Alarm: quota full.", advice: "Delete files, or raise the quota:",
+      command: commandFor(status, QUOTA_COMMAND)};
+  const remedy = code === "disk_full" ? diskAdvice(status)
+    : code === "client_alarm" ? {advice: "When its cause is gone:", command: commandFor(status, "alarm disarm")} : {};
+  return {isUrgent: true, text: `Alarm: ${text}.`, ...remedy};
 }
 
 /**
  * @param {Status} status
  * @param {string} name
  * @param {string} text
+ * @param {ProblemCode} code
  * @returns {Problem | null}
  */
-function ofField(status, name, text) {
+function ofField(status, name, text, code = null) {
   /** @type {(advice: string, words: string) => Problem} */
   const warning = (advice, words) => ({isUrgent: false, text: "", advice, command: commandFor(status, words)});
   if (name === "alarm")
-    return ofAlarm(status, text);
+    return ofAlarm(status, text, code);
   if (name === "low on disk")
     return {isUrgent: false, text: `Members with a nearly full disk: ${text}. They may be behind.`,
       ...diskAdvice(status)};
-  if (name === "last error" && text.startsWith("the store is damaged"))
+  if (code === "store_damaged")
     return {...warning("Check all members, and repair what can be repaired:", "verify"), isUrgent: true,
       text: sentence(text)};
   if (name === "damaged file")
@@ -73,10 +68,9 @@ function ofField(status, name, text) {
   if (name === "conflicts")
     return {...warning("List, restore or drop them:", "conflicts"),
       text: `${counted(Number(text), "file")} could not be saved on this member's mount.`};
-  if (name === "history" && text.endsWith("quota nearly full") &&
-      Number(field(status, "quota_used")) > Number(field(status, "quota_limit")) / 2)
+  if (code === "history_quota" && Number(field(status, "quota_used")) > Number(field(status, "quota_limit")) / 2)
     return {...warning("Raise it:", QUOTA_COMMAND), text: "History is deleted early, because of the quota."};
-  if (name === "history" && text.endsWith("disk nearly full") && Number(field(status, "disk_free")) < LOW_DISK)
+  if (code === "history_disk" && Number(field(status, "disk_free")) < LOW_DISK)
     return {isUrgent: false, text: "History was deleted early, because a disk was nearly full.",
       advice: "That happens if a majority of the voters has less than 192 MiB free, and it helps."};
   if (name === "clock_behind_s")
@@ -105,13 +99,13 @@ export function problemsOf(status) {
       advice: "Start the missing members. Only if a majority is lost for good, stop this member and run:",
       command: commandFor(status, "recover"),
     },
-    ...status.members.filter(member => isMissing(status, member)).map(member => ({
+    ...status.members.filter(member => member.isMissing).map(member => ({
       isUrgent: false, text: `Member ${member.name} ${member.hasJoined ? "does not respond" : "has not joined"}.`,
       advice: (member.hasJoined ? "Read its log, and start it again." : "Start it with its invitation.") +
         (hasQuorum ? " If it is gone for good:" : ""),
       command: hasQuorum ? commandFor(status, `member remove${member.word}`) : undefined,
     })),
-    ...status.fields.map(([name, value]) => value !== null && ofField(status, name, String(value))),
+    ...status.fields.map(([name, value, code]) => value !== null && ofField(status, name, String(value), code)),
     metric(status, "concordfs_mount_conflicts") > 0 &&
       ofField(status, "conflicts", String(metric(status, "concordfs_mount_conflicts"))),
     metric(status, "etcd_mvcc_db_total_size_in_use_in_bytes") > NEARLY_FULL * limit &&
@@ -130,11 +124,11 @@ export function problemsOf(status) {
  */
 export function problemsOfHosts(status, hosts) {
   const failed = hosts.filter(host => host.state === "failed").length;
-  const needsAdoption = (/** @type {Host} */ host) => host.state === "late" && host.reason.includes("host adopt");
-  const diverged = hosts.filter(needsAdoption).length;
+  const diverged = hosts.filter(host => host.cause === "diverged").length;
   const late = hosts.filter(host => host.state === "late" && (host.lagSeconds === null || host.lagSeconds > 30) &&
-    host.reason !== "the command is running" && !needsAdoption(host)).length;
+    !host.cause).length;
   const absent = hosts.filter(host => host.state === "absent").length;
+  const disconnected = hosts.filter(host => host.state === "disconnected").length;
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
@@ -148,18 +142,48 @@ export function problemsOfHosts(status, hosts) {
     {isUrgent: false, text: `${counted(absent, "absent host")} may lack the last change.`, count: absent,
       link: address("hosts", {state: "absent"}), advice: "If one is gone for good, give its name or id:",
       command: commandFor(status, "host forget NAME")},
+    {isUrgent: false, text: `${counted(disconnected, "host")} ${disconnected === 1 ? "is" : "are"} disconnected.`,
+      count: disconnected, link: address("hosts", {state: "disconnected"}),
+      advice: "Run \"concordfs status\" there for the cause. If one is gone for good, give its name or id:",
+      command: commandFor(status, "host forget NAME")},
   ].filter(problem => problem.count);
 }
 
 /**
+ * What only an operator can end.
+ * @param {Status} status
+ * @param {Rollout} rollout
+ * @returns {Problem[]}
+ */
+export function obstaclesOf(status, {folder, word, state, lost, lostHosts}) {
+  const name = decode(folder) || "all keys";
+  return /** @type {Problem[]} */ ([
+    lost > 0 && {
+      isUrgent: true, text: `A rollout of ${name} has lost ${counted(lost, "host")}: ${lostHosts}.`,
+      advice: "Repair what fails or is unreachable, and run the commands again:",
+      command: commandFor(status, "host retry --all")},
+    state === "blocked" && {
+      isUrgent: false, text: `Changes of ${name} are blocked after failed rollouts.`,
+      advice: "If the files are right, this tries them on further hosts:",
+      command: commandFor(status, `rollout retry${word}`)},
+    state === "failed" && {
+      isUrgent: false, text: `Changes of ${name} are blocked by files that have failed.`,
+      advice: "Correct them, or undo all unconfirmed changes:", command: commandFor(status, `rollout abort${word}`)},
+  ].filter(Boolean));
+}
+
+/**
+ * @param {Status} status
  * @param {Rollout[]} rollouts
  * @returns {Problem[]}
  */
-export const problemsOfRollouts = rollouts => rollouts.flatMap(({folder, state, progress, results: [last]}) => {
+export const problemsOfRollouts = (status, rollouts) => rollouts.flatMap(rollout => {
+  const {folder, state, progress, results: [last]} = rollout;
   const isRecent = last && last.hasFailed && Date.now() - Number(last.time) < RECENT_FAILURE_MS;
   const advice = state === "no_hosts" || state === "undoing" ? progress.split("\n")[0]
     : state === "failed" || isRecent ? last && last.text : "";
   const what = state === "no_hosts" ? "waits for a host" : "has failed";
-  return advice ? [{isUrgent: false, text: `A rollout of ${decode(folder) || "all keys"} ${what}.`, advice,
-    link: address("hosts", {})}] : [];
+  const news = {isUrgent: false, text: `A rollout of ${decode(folder) || "all keys"} ${what}.`, advice,
+    link: address("hosts", {})};
+  return [...obstaclesOf(status, rollout), ...advice ? [news] : []];
 });

@@ -34,13 +34,18 @@ interface Member {
   isSelf: boolean;
   hasJoined: boolean;
   isLowOnDisk: boolean;
+  isMissing: boolean;
   match: number | null;
   heardMs: number | null;
 }
 
+/** enum status_problem */
+type ProblemCode = "disk_full" | "quota_full" | "client_alarm" | "no_space" | "store_damaged" | "history_quota" |
+  "history_disk" | "keeper_lost" | null;
+
 interface Status {
   /** Those of "concordfs status"; a name may be repeated. */
-  fields: [string, string | number | boolean | null][];
+  fields: [string, string | number | boolean | null, ProblemCode][];
   members: Member[];
   /** The data folder for a shell, after a space. */
   dataWord: string;
@@ -60,6 +65,8 @@ interface Host {
   group: string;
   prefix: Key;
   state: string;
+  /** Why it is late. */
+  cause: "diverged" | "running" | null;
   reason: string;
   revision: number | null;
   wanted: number | null;
@@ -71,6 +78,11 @@ interface Host {
 
 interface Rollout {
   folder: Key;
+  /** The folder for a shell, after a space. */
+  word: string;
+  /** The number of lost hosts, and a few of their names. */
+  lost: number;
+  lostHosts: string;
   state: string;
   /** Empty if it has ended. */
   policy: string;
