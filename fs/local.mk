@@ -23,6 +23,7 @@ libfs_a_SOURCES += \
 	fs/kernel/device.c fs/kernel/device.h fs/kernel/invisible.c fs/kernel/invisible.h \
 	fs/kernel/follow.c fs/kernel/follow.h fs/kernel/kernel_fuse.c \
 	fs/kernel/journal.c fs/kernel/journal.h fs/kernel/mount_error.c fs/kernel/mount_error.h \
+	fs/kernel/selinux.c fs/kernel/selinux.h \
 	fs/kernel/pager.c fs/kernel/pager.h fs/kernel/separate.c fs/kernel/separate.h \
 	fs/kernel/notify.c fs/kernel/notify.h fs/kernel/remount.c fs/kernel/remount.h \
 	fs/kernel/replay.c fs/kernel/replay.h fs/kernel/watchers.c fs/kernel/watchers.h
@@ -105,6 +106,7 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/cmd_conflicts.c fs/program/cmd_upgrade.c fs/program/handover.c fs/program/handover.h \
 	fs/program/cmd_snapshot.c fs/program/backup_mount.c fs/program/backup_mount.h \
 	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
+	fs/program/covered.c fs/program/covered.h \
 	fs/program/remembered.c fs/program/remembered.h \
 	fs/program/cmd_remount.c fs/program/mount_remount.c fs/program/mount_remount.h \
 	fs/program/oom.c fs/program/oom.h \

@@ -96,7 +96,7 @@ enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY, SOCKET_MO
 #define SOCKET_UPGRADED "upgraded"
 struct socket_mount {
     enum socket_mount_action action;
-    uint64_t token;       /* UPGRADE: random, not 0. REMOUNT: 0 only checks */
+    uint64_t token;       /* UPGRADE: random, not 0. REMOUNT: 0 only checks. RETRY: 1 is --force */
     struct bytes program; /* UPGRADE: an absolute path. REMOUNT: the mount options */
 };
 

@@ -63,6 +63,9 @@ bool hook_is_testing(const struct hook *hook);
 /* Has a failed run repeated, and does not wait for it. Errors: INVALID (hook is NULL, or its last
  * run has not failed). */
 enum err_code hook_retry(struct hook *hook, struct err *err) MUST_USE;
+/* Has --on-change run once more for all paths, whatever its last result, and does not wait for it.
+ * Errors: INVALID (there is no such command). */
+enum err_code hook_force(struct hook *hook, struct err *err) MUST_USE;
 
 /* Kills a running command, which runs again after the next hook_open. Call it first at a stop,
  * while the kv exists. Only the loop has to run until closed, which may be NULL and takes at most

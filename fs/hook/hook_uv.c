@@ -39,6 +39,7 @@ struct hook {
     uv_timer_t timer;
 
     enum stage stage;
+    bool is_forced;                          /* the next update makes all keys pending */
     bool only_confirms;                      /* the update began without a known change */
     kv_rev revision;                         /* of the run; 0: its history may be gone */
     kv_rev run_revision;                     /* that the command is told */
@@ -97,7 +98,7 @@ static int64_t now_ms(const struct hook *hook)
 
 static bool has_work(const struct hook *hook)
 {
-    return hook->ledger.is_due || tracker_has_changes(hook->tracker);
+    return hook->ledger.is_due || hook->is_forced || tracker_has_changes(hook->tracker);
 }
 
 static void schedule(struct hook *hook, int64_t least_ms)
@@ -281,6 +282,9 @@ static void on_updated(void *context, kv_rev revision)
 {
     struct hook *hook = context;
     hook->revision = hook->run_revision = revision;
+    if (hook->is_forced)
+        ledger_force_all(&hook->ledger);
+    hook->is_forced = false;
     if (!revision) {
         schedule(hook, RETRY_MS);
         announce(hook);
@@ -379,6 +383,16 @@ enum err_code hook_retry(struct hook *hook, struct err *err)
     if (hook->stage == IDLE)
         schedule(hook, 0);
     announce(hook);
+    return ERR_OK;
+}
+
+enum err_code hook_force(struct hook *hook, struct err *err)
+{
+    if (!hook || !hook->options.command)
+        return err_set(err, ERR_INVALID, "this mount has no --on-change command");
+    hook->is_forced = true;
+    if (hook->stage == IDLE)
+        schedule(hook, 0);
     return ERR_OK;
 }
 

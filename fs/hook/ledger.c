@@ -100,6 +100,13 @@ void ledger_force(struct ledger *ledger, struct bytes key)
     make_pending(ledger, entry ? entry : add(ledger, key));
 }
 
+void ledger_force_all(struct ledger *ledger)
+{
+    HASH_TABLE_FOR_EACH(link, &ledger->entries)
+        make_pending(ledger, container_of(link, struct entry, by_key));
+    ledger->is_due = true;
+}
+
 void ledger_translate(struct ledger *ledger, struct bytes key, uint64_t former,
                       uint64_t fingerprint)
 {

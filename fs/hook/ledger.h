@@ -42,8 +42,9 @@ void ledger_release(struct ledger *ledger);
 /* Records the state of a stored key; fingerprint 0: it does not exist. A difference makes the key
  * pending and a run due. */
 void ledger_set(struct ledger *ledger, struct bytes key, uint64_t fingerprint);
-/* Makes key pending and a run due, whatever its state. */
+/* These make key, or all keys, pending and a run due, whatever their state. */
 void ledger_force(struct ledger *ledger, struct bytes key);
+void ledger_force_all(struct ledger *ledger);
 /* Replaces the fingerprint of key if it is former. That is no change. */
 void ledger_translate(struct ledger *ledger, struct bytes key, uint64_t former,
                       uint64_t fingerprint);

@@ -25,6 +25,7 @@
 #include "fs/kernel/journal.h"
 #include "fs/kernel/mount_error.h"
 #include "fs/kernel/remount.h"
+#include "fs/kernel/selinux.h"
 #include "fs/kernel/separate.h"
 #include "fs/tree/fs.h"
 #include "proto/base/check.h"
@@ -644,6 +645,8 @@ static char *mount_options(const struct kernel_options *options)
     else
         buf_append(&out, BYTES_LITERAL(",suid,dev"));
     buf_append(&out, BYTES_LITERAL(",noatime"));
+    if (options->labels && selinux_is_enabled())
+        selinux_format_options(options->labels, &out);
     char *all = bytes_to_text(buf_bytes(&out));
     buf_release(&out);
     return all;

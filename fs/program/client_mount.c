@@ -18,6 +18,7 @@
 #include "fs/program/candidate.h"
 #include "fs/program/checker.h"
 #include "fs/program/client_status.h"
+#include "fs/program/covered.h"
 #include "fs/program/mount.h"
 #include "fs/program/remembered.h"
 #include "fs/program/shown_owner.h"
@@ -352,6 +353,7 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
     event_alarm_stop(&self->fetch_alarm);
     if (warning)
         daemon_announce(&self->daemon, warning);
+    covered_warn_of_files(&self->mount);
     if (choose_prefix(self, state->source.prefix, &err) != ERR_OK ||
         mount_open(&self->mount, mirror_kv(self->mirror), &err) != ERR_OK) {
         fail(self, &err);
@@ -360,6 +362,7 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
     self->is_first = false;
     keep_enrolment(self);
     remembered_store(&self->folder, &self->daemon, self->mount.options);
+    remembered_store_view(&self->folder, &self->daemon, self->mount.options);
     mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
 }
 
@@ -505,8 +508,10 @@ static enum err_code open_source(struct client_mount *self, struct err *err)
     struct mirror_state state;
     mirror_state_get(self->mirror, &state);
     self->is_first = !state.has_copy;
-    if (self->is_first)
+    if (self->is_first) {
         remembered_store_first(&self->folder, &self->daemon, self->mount.options);
+        covered_inherit_label(&self->mount);
+    }
     enum err_code code = open_checker(self, err);
     bool may_feed = !code;
     if (may_feed)
@@ -526,14 +531,27 @@ static enum err_code open_source(struct client_mount *self, struct err *err)
     return ERR_OK;
 }
 
+static enum err_code complete_options(struct client_mount *self, struct err *err)
+{
+    struct mount_options *options = self->mount.options;
+    bool names_source = self->invitation.size || options->endpoints;
+    bool is_complete =
+        self->arguments->start.join || options->endpoints || options->forgets_commands;
+    enum err_code code =
+        remembered_recall(&self->folder, &self->daemon, options, names_source, err);
+    if (!code)
+        code = remembered_recall_view(&self->folder, &self->daemon, options, is_complete, err);
+    shown_owner_set_default(options);
+    return code;
+}
+
 static enum err_code open_mirror(struct client_mount *self, struct err *err)
 {
     const struct fs_options *fs = &self->mount.options->fs;
     enum err_code code = client_folder_open(&self->folder, self->daemon.data->route,
                                             source_of(self->mount.options), err);
     if (!code)
-        code = remembered_recall(&self->folder, &self->daemon, self->mount.options,
-                                 self->invitation.size || self->mount.options->endpoints, err);
+        code = complete_options(self, err);
     if (code)
         return code;
     self->slots = mirror_slots_leveldb_new(self->folder.anchor->route);
@@ -664,7 +682,6 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
         .password_file = handover_absolute(handover, options->password_file)};
     struct err err = {0};
     options->fs.read_only = true;
-    shown_owner_set_default(options);
     options->fs.locks = FS_LOCKS_LOCAL;
     if (!options->has_reads)
         options->fs.reads = FS_READS_LOCAL;

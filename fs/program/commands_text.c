@@ -28,6 +28,18 @@ void commands_text_format(const struct mount_options *options, struct buf *ret)
         buf_append_format(ret, "probe_grace=%" PRId64 "ms\n", options->probe_grace_ms);
 }
 
+void commands_text_format_options(const struct mount_options *options, const char *const *names,
+                                  size_t count, struct buf *ret)
+{
+    for (size_t i = 0; i < count; i++) {
+        const char *value = mount_options_get(options, names[i]);
+        if (value && mount_options_is_flag(names[i]))
+            buf_append_format(ret, "%s\n", names[i]);
+        else
+            format_command(names[i], value, ret);
+    }
+}
+
 static void unescape(char *text)
 {
     char *to = text;
@@ -43,11 +55,17 @@ void commands_text_parse(char *text, struct mount_options *ret)
 {
     static const char *const names[] = {
         "check", "on_change", "probe", "check_uses_candidate", "on_change_timeout", "probe_grace"};
+    commands_text_parse_options(text, names, ARRAY_COUNT(names), ret);
+}
+
+void commands_text_parse_options(char *text, const char *const *names, size_t count,
+                                 struct mount_options *ret)
+{
     char *rest = NULL;
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
         unescape(line);
         const char *name = strsep(&line, "=");
-        for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        for (size_t i = 0; i < count; i++)
             if (strcmp(name, names[i]) == 0)
                 (void)!mount_options_set(ret, name, line, NULL);
     }

@@ -9,4 +9,10 @@ void commands_text_format(const struct mount_options *options, struct buf *ret);
 /* Changes text, from which ret borrows. Lines of later releases are skipped. */
 void commands_text_parse(char *text, struct mount_options *ret);
 
+/* These do the same for the count options in names. */
+void commands_text_format_options(const struct mount_options *options, const char *const *names,
+                                  size_t count, struct buf *ret);
+void commands_text_parse_options(char *text, const char *const *names, size_t count,
+                                 struct mount_options *ret);
+
 #endif

@@ -335,6 +335,8 @@ enum err_code mount_act(void *context, const struct socket_mount *request, struc
     if (request->action == SOCKET_MOUNT_REMOUNT)
         return mount_remount(mount, request, ret, err);
     enum err_code code = retry(mount, err);
+    if (request->token)
+        code = hook_force(mount->hook, err);
     if (!code)
         buf_append_format(ret, "running the command again; the log of the mount has the result\n");
     return code;
@@ -540,6 +542,7 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
                                options->fs.prefix);
     struct kernel_options kernel_options = {.mountpoint = mount->mountpoint,
                                             .fsname = fsname,
+                                            .labels = &options->labels,
                                             .allow_other = options->allow_other,
                                             .read_only = mount_options_is_kernel_read_only(options),
                                             .allow_dev_suid = options->allow_dev_suid,

@@ -9,11 +9,11 @@
 #include "proto/base/suggestion.h"
 #include "proto/base/units.h"
 
-enum kind { FLAG, SWITCH, TEXT, NUMBER, OCTAL, DURATION, SIZE, CHOICE, PASSED_OVER };
+enum kind { FLAG, SWITCH, TEXT, LABEL, NUMBER, OCTAL, DURATION, SIZE, CHOICE, PASSED_OVER };
 
 /* One option: what it is called, and where it goes. A FLAG writes value; a NUMBER is at least
  * value; a SWITCH may say "on" or "off", and is on without either; a CHOICE lists the words of its
- * enum, separated by '|'. */
+ * enum, separated by '|'; a LABEL is a text that may be in double quotes. */
 struct option {
     const char *name;
     enum kind kind;
@@ -38,6 +38,10 @@ static const struct option options_table[] = {
     {"owner", TEXT, AT(owner), 0, NULL},
     {"fmask", OCTAL, AT(fs.fmask), 0, NULL},
     {"dmask", OCTAL, AT(fs.dmask), 0, NULL},
+    {"context", LABEL, AT(labels.context), 0, NULL},
+    {"fscontext", LABEL, AT(labels.fscontext), 0, NULL},
+    {"defcontext", LABEL, AT(labels.defcontext), 0, NULL},
+    {"rootcontext", LABEL, AT(labels.rootcontext), 0, NULL},
     {"max_file_size", SIZE, AT(fs.file_size_max), 0, NULL},
     {"data", TEXT, AT(data_path), 0, NULL},
     {"name", TEXT, AT(member_name), 0, NULL},
@@ -193,6 +197,7 @@ static bool take_value(const struct option *option, const char *value, void *to)
         return false;
     switch (option->kind) {
     case TEXT: *(const char **)to = value; return true;
+    case LABEL: *(const char **)to = value; return !strpbrk(value, "\"\\");
     case NUMBER:
         return take_u32(value, 10, UINT32_MAX - 1, to) &&
                *(uint32_t *)to >= (uint32_t)option->value;
@@ -214,6 +219,19 @@ static const struct option *option_find(const char *name, size_t size)
     return NULL;
 }
 
+static bool sets_same_field(const struct option *left, const struct option *right)
+{
+    return left->kind != PASSED_OVER && right->kind != PASSED_OVER && left->offset == right->offset;
+}
+
+static void note_value(struct mount_options *options, const struct option *option, const char *value)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(options_table); i++)
+        if (sets_same_field(&options_table[i], option))
+            options->values[i] = NULL;
+    options->values[option - options_table] = value ? value : "";
+}
+
 static enum err_code take_option(struct mount_options *options, const struct option *option, const char *value,
                                  struct err *err)
 {
@@ -224,8 +242,10 @@ static enum err_code take_option(struct mount_options *options, const struct opt
     options->has_ids |= strcmp(option->name, "uid") == 0 || strcmp(option->name, "gid") == 0;
     if (!value && strcmp(option->name, "owner") == 0)
         return ERR_OK;                          /* without a value, it is fstab's own word */
-    if (take_value(option, value, (char *)options + option->offset))
+    if (take_value(option, value, (char *)options + option->offset)) {
+        note_value(options, option, value);
         return ERR_OK;
+    }
     return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s%s%s\"%s", option->name, value ? "=" : "",
                    value ? value : "", option->kind == DURATION && value ? units_time_hint(bytes_of_text(value)) : "");
 }
@@ -235,6 +255,39 @@ enum err_code mount_options_set(struct mount_options *options, const char *name,
     const struct option *option = option_find(name, strlen(name));
     CHECK(option);
     return take_option(options, option, value, err);
+}
+
+const char *mount_options_get(const struct mount_options *options, const char *name)
+{
+    const struct option *option = option_find(name, strlen(name));
+    CHECK(option);
+    return options->values[option - options_table];
+}
+
+bool mount_options_decides(const struct mount_options *options, const char *name)
+{
+    const struct option *option = option_find(name, strlen(name));
+    CHECK(option);
+    for (size_t i = 0; i < ARRAY_COUNT(options_table); i++)
+        if (options->values[i] && sets_same_field(&options_table[i], option))
+            return true;
+    return false;
+}
+
+void mount_options_copy(struct mount_options *options, const struct mount_options *from, const char *name)
+{
+    const char *value = mount_options_get(from, name);
+    const struct option *option = option_find(name, strlen(name));
+    CHECK(option && value);
+    enum err_code code = take_option(options, option, option->kind == FLAG ? NULL : value, NULL);
+    CHECK(code == ERR_OK);
+}
+
+bool mount_options_is_flag(const char *name)
+{
+    const struct option *option = option_find(name, strlen(name));
+    CHECK(option);
+    return option->kind == FLAG;
 }
 
 void mount_options_list(struct buf *to)
@@ -257,6 +310,15 @@ static enum err_code refuse_word(const char *word, size_t name_size, struct err 
     return err_set(err, ERR_INVALID, "unknown mount option: \"%s\"%s", word, suggestion_text(&suggestion));
 }
 
+static char *unquote(char *value)
+{
+    size_t size = strlen(value);
+    if (size < 2 || value[0] != '"' || value[size - 1] != '"')
+        return value;
+    value[size - 1] = 0;
+    return value + 1;
+}
+
 static enum err_code take_word(struct mount_options *options, char *word, struct err *err)
 {
     word += strspn(word, " \t");
@@ -269,14 +331,27 @@ static enum err_code take_word(struct mount_options *options, char *word, struct
         return ERR_OK;
     if (!option)
         return refuse_word(word, size, err);
+    if (equals && option->kind == LABEL)
+        return take_option(options, option, unquote(equals + 1), err);
     return take_option(options, option, equals ? equals + 1 : NULL, err);
+}
+
+/* Returns the closing quote of a label, which may contain commas; for other options, word. */
+static char *skip_label(char *word)
+{
+    char *name = word + strspn(word, " \t");
+    size_t size = strcspn(name, "=,");
+    const struct option *option = option_find(name, size);
+    bool is_quoted = option && option->kind == LABEL && strncmp(name + size, "=\"", 2) == 0;
+    char *quote = is_quoted ? strchr(name + size + 2, '"') : NULL;
+    return quote ? quote : word;
 }
 
 /* Returns the comma that ends word. A list of endpoints goes on while addresses follow: no option has a colon in its name. */
 static char *find_end(char *word)
 {
     bool is_list = strncmp(word + strspn(word, " \t"), "endpoints=", strlen("endpoints=")) == 0;
-    char *comma = strchr(word, ',');
+    char *comma = strchr(skip_label(word), ',');
     while (is_list && comma && strncmp(comma + 1, "x-", 2) != 0 && comma[1 + strcspn(comma + 1, ",=:")] == ':')
         comma = strchr(comma + 1, ',');
     return comma;
@@ -325,6 +400,7 @@ static bool is_same(const struct option *option, const struct mount_options *lef
 {
     const void *a = (const char *)left + option->offset, *b = (const char *)right + option->offset;
     switch (option->kind) {
+    case LABEL:
     case TEXT: {
         const char *x = *(const char *const *)a, *y = *(const char *const *)b;
         return x && y ? strcmp(x, y) == 0 : x == y;

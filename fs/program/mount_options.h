@@ -2,6 +2,7 @@
 #ifndef FS_MOUNT_OPTIONS_H
 #define FS_MOUNT_OPTIONS_H
 
+#include "fs/kernel/selinux.h"
 #include "fs/tree/fs.h"
 
 #define MOUNT_RESTART_LIMIT_DEFAULT 3
@@ -12,6 +13,7 @@ enum mount_restart { MOUNT_RESTART_OFF, MOUNT_RESTART_ON, MOUNT_RESTART_UNSAID }
 struct mount_options {
     struct fs_options fs;
     bool allow_other, allow_dev_suid, no_exec, is_sync, debug;
+    struct selinux_labels labels;
     enum mount_restart restart;
     uint32_t restart_limit;  /* crashes within a minute that end the mount */
     bool is_sloppy;          /* unknown options are passed over */
@@ -31,6 +33,7 @@ struct mount_options {
     const char *peer_certificate, *peer_key, *peer_authority;
     bool learner;
     bool is_named[MOUNT_OPTIONS_MAX];      /* for mount_options_names */
+    const char *values[MOUNT_OPTIONS_MAX]; /* for mount_options_get */
     const struct mount_options *as_given; /* before the mount has completed them; borrowed */
     char **texts; /* what the strings above point into; owned */
     size_t text_count;
@@ -48,6 +51,16 @@ enum err_code mount_options_set(struct mount_options *options, const char *name,
 char *mount_options_keep(struct mount_options *options, char *text);
 /* Returns true if the option with that name was given. */
 bool mount_options_names(const struct mount_options *options, const char *name);
+/* Returns the text that the option name was given, which is empty for a flag. Returns NULL if it
+ * was not given, or if its opposite has followed. */
+const char *mount_options_get(const struct mount_options *options, const char *name);
+/* Returns true if the option name or its opposite was given. */
+bool mount_options_decides(const struct mount_options *options, const char *name);
+/* Returns true if the option name takes no value. */
+bool mount_options_is_flag(const char *name);
+/* Sets the option name as in from, which has it. The value is borrowed. */
+void mount_options_copy(struct mount_options *options, const struct mount_options *from,
+                        const char *name);
 /* Returns the name of a given option that only the mount table has, or NULL. */
 const char *mount_options_find_of_table(const struct mount_options *options);
 /* Returns the name of an option of a remount that cannot change, and has another value than in both

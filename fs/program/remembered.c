@@ -7,11 +7,13 @@
 #include "cluster/platform/textfile.h"
 #include "fs/hook/state_file.h"
 #include "fs/program/commands_text.h"
+#include "fs/program/shown_owner.h"
 #include "proto/base/mem.h"
 #include "proto/host_report.h"
 
 #define FILE_NAME "commands"
 #define FIRST_FILE_NAME "first-commands"
+#define VIEW_FILE_NAME "view"
 
 static bool has_commands(const struct mount_options *options)
 {
@@ -105,20 +107,28 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
 
 /* ---- storing ---- */
 
-/* Without commands there is no file. */
+/* Releases text. If that is empty, there is no file. */
+static enum err_code store_text(const struct datadir *folder, const char *name, struct buf *text,
+                                struct err *err)
+{
+    struct buf stored = {0};
+    enum err_code code = read_own(folder, name, &stored, err);
+    if (!text->size)
+        code = code == ERR_NOT_FOUND ? ERR_OK : textfile_remove(folder->disk, name, err);
+    else if (code || !bytes_equal(buf_bytes(&stored), buf_bytes(text)))
+        code = textfile_write(folder->disk, name, buf_bytes(text), err);
+    buf_release(text);
+    buf_release(&stored);
+    return code;
+}
+
 static enum err_code store(const struct datadir *folder, const char *name,
                            const struct mount_options *options, struct err *err)
 {
-    struct buf text = {0}, stored = {0};
-    enum err_code code = read_own(folder, name, &stored, err);
-    commands_text_format(options, &text);
-    if (!has_commands(options))
-        code = code == ERR_NOT_FOUND ? ERR_OK : textfile_remove(folder->disk, name, err);
-    else if (code || !bytes_equal(buf_bytes(&stored), buf_bytes(&text)))
-        code = textfile_write(folder->disk, name, buf_bytes(&text), err);
-    buf_release(&text);
-    buf_release(&stored);
-    return code;
+    struct buf text = {0};
+    if (has_commands(options))
+        commands_text_format(options, &text);
+    return store_text(folder, name, &text, err);
 }
 
 static void announce_failure(const struct daemon *daemon, const struct err *err)
@@ -145,4 +155,62 @@ void remembered_store(const struct datadir *folder, const struct daemon *daemon,
         code = textfile_remove(folder->disk, STATE_FILE_NAME, &err);
     if (code)
         announce_failure(daemon, &err);
+}
+
+/* ---- the view ---- */
+
+static const char *const view_names[] = {"prefix",  "owner",     "uid",         "gid",
+                                         "fmask",   "dmask",     "allow_other", "noallow_other",
+                                         "context", "fscontext", "defcontext",  "rootcontext"};
+
+/* Returns true if it has set the option. A label may have come from the mount point rather than
+ * from the command line, so it always stays. */
+static bool recall_option(const struct daemon *daemon, const struct mount_options *stored,
+                          const char *name, bool is_complete, struct mount_options *options)
+{
+    const char *value = mount_options_get(stored, name);
+    const char *equals = mount_options_is_flag(name) ? "" : "=";
+    bool is_label = strstr(name, "context") != NULL;
+    if (!value || mount_options_decides(options, name))
+        return false;
+    if (is_complete && !is_label) {
+        announce(daemon, mem_xformat("warning: the last mount had -o %s%s%s, and this one does not",
+                                     name, equals, value));
+        return false;
+    }
+    mount_options_copy(options, stored, name);
+    announce(daemon, mem_xformat("using the remembered -o %s%s%s", name, equals, value));
+    return true;
+}
+
+enum err_code remembered_recall_view(const struct datadir *folder, const struct daemon *daemon,
+                                     struct mount_options *options, bool is_complete,
+                                     struct err *err)
+{
+    struct mount_options stored = {0};
+    struct buf text = {0};
+    struct err unread = {0};
+    bool has_recalled = false;
+    enum err_code code = read_own(folder, VIEW_FILE_NAME, &text, &unread);
+    if (!code)
+        commands_text_parse_options(mount_options_keep(options, bytes_to_text(buf_bytes(&text))),
+                                    view_names, ARRAY_COUNT(view_names), &stored);
+    else if (code != ERR_NOT_FOUND)
+        announce(daemon,
+                 mem_xformat("warning: cannot read the remembered options, such as owner=: %s",
+                             unread.text));
+    buf_release(&text);
+    for (size_t i = 0; i < ARRAY_COUNT(view_names); i++)
+        has_recalled |= recall_option(daemon, &stored, view_names[i], is_complete, options);
+    return has_recalled ? shown_owner_resolve(options, err) : ERR_OK;
+}
+
+void remembered_store_view(const struct datadir *folder, const struct daemon *daemon,
+                           const struct mount_options *options)
+{
+    struct buf text = {0};
+    struct err err = {0};
+    commands_text_format_options(options, view_names, ARRAY_COUNT(view_names), &text);
+    if (store_text(folder, VIEW_FILE_NAME, &text, &err) != ERR_OK)
+        announce(daemon, mem_xformat("cannot remember the options: %s", err.text));
 }

@@ -3,6 +3,9 @@
  *
  * The file is a textfile.h of commands_text.h. Until a first mount has succeeded, its commands are
  * in DATA/first-commands. Like its invitation, they count only for a mount that names no source.
+ *
+ * DATA/view has, in the same format, the options that decide which files a service finds and may
+ * read, such as owner=.
  */
 #ifndef FS_PROGRAM_REMEMBERED_H
 #define FS_PROGRAM_REMEMBERED_H
@@ -22,5 +25,15 @@ void remembered_store_first(const struct datadir *folder, const struct daemon *d
                             const struct mount_options *options);
 void remembered_store(const struct datadir *folder, const struct daemon *daemon,
                       const struct mount_options *options);
+
+/* Adds the stored options of the view that options lack. If is_complete, the command line is meant
+ * as it is: only SELinux labels are added, and the loss of any other option is announced. So is a
+ * file that cannot be read. Errors: those of shown_owner_resolve. */
+enum err_code remembered_recall_view(const struct datadir *folder, const struct daemon *daemon,
+                                     struct mount_options *options, bool is_complete,
+                                     struct err *err) MUST_USE;
+/* Stores the view of a mount that has succeeded. A failure is announced. */
+void remembered_store_view(const struct datadir *folder, const struct daemon *daemon,
+                           const struct mount_options *options);
 
 #endif

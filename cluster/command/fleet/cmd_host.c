@@ -12,7 +12,7 @@ static const char help[] =
     "       concordfs host revoke HOST | --group GROUP | --invitation ID [--with-hosts]\n"
     "       concordfs host forget HOST | --absent TIME [--group GROUP]\n"
     "       concordfs host adopt [DIR]\n"
-    "       concordfs host retry [DIR] | HOST | --group GROUP | --all\n"
+    "       concordfs host retry [--force] [DIR] | HOST | --group GROUP | --all\n"
     "       concordfs host rekey [--finish]\n"
     "\n"
     "Manages hosts: read-only client mounts of one prefix. A member with --listen-hosts feeds\n"
@@ -56,6 +56,8 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct host_admin, absent), .actions = "forget", .is_once = true},
     {"all", 0, NULL, "all hosts whose command has failed",
      OPTION_FLAG(struct host_admin, selects_all), .actions = "retry", .is_once = true},
+    {"force", 0, NULL, "run a local mount's --on-change for all files, even if it has not failed",
+     OPTION_FLAG(struct host_admin, forces), .actions = "retry", .since = 5},
     {"long", 'l', NULL, "add address, invitation, time of enrolment and mount point",
      OPTION_FLAG(struct host_admin, is_long), .actions = "list", .is_once = true},
     {"finish", 0, NULL, "use the announced key, and drop the old one",

@@ -149,9 +149,11 @@ int cmd_host_retry(struct host_admin *admin)
     if ((word != NULL) + (admin->group != NULL) + admin->selects_all > 1)
         return cmd_usage("host", "retry takes one of DIR, HOST, --group and --all");
     if (!word && !admin->group && !admin->selects_all)
-        return host_retry_mount(admin->flags.remote.data);
+        return host_retry_mount(admin->flags.remote.data, admin->forces);
     if (word && is_folder(admin, word))
-        return host_retry_mount(word);
+        return host_retry_mount(word, admin->forces);
+    if (admin->forces)
+        return cmd_usage("host", "--force is only for a mount on this machine");
     enum err_code code = host_admin_survey(admin, &survey);
     if (!code)
         code = word ? retry_named(admin, survey) : retry_hosts(admin, survey);

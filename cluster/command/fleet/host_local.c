@@ -4,10 +4,10 @@
 #include "cluster/command/cmd.h"
 #include "cluster/command/cmd_print.h"
 
-static int ask_mount(const char *dir, enum socket_mount_action action)
+static int ask_mount(const char *dir, struct socket_mount mount)
 {
     struct client client = {0};
-    struct socket_request request = {.kind = SOCKET_MOUNT, .mount.action = action};
+    struct socket_request request = {.kind = SOCKET_MOUNT, .mount = mount};
     struct socket_response response;
     struct err err = {0};
     enum err_code code = client_open(&client, dir, &err);
@@ -21,10 +21,10 @@ static int ask_mount(const char *dir, enum socket_mount_action action)
 
 int host_adopt_mount(const char *dir)
 {
-    return ask_mount(dir, SOCKET_MOUNT_ADOPT);
+    return ask_mount(dir, (struct socket_mount){.action = SOCKET_MOUNT_ADOPT});
 }
 
-int host_retry_mount(const char *dir)
+int host_retry_mount(const char *dir, bool forces)
 {
-    return ask_mount(dir, SOCKET_MOUNT_RETRY);
+    return ask_mount(dir, (struct socket_mount){.action = SOCKET_MOUNT_RETRY, .token = forces});
 }

@@ -3,9 +3,11 @@
 #ifndef CLUSTER_COMMAND_FLEET_HOST_LOCAL_H
 #define CLUSTER_COMMAND_FLEET_HOST_LOCAL_H
 
+#include <stdbool.h>
+
 /* Lets a client mount replace its copy with the present state of its source. */
 int host_adopt_mount(const char *dir);
-/* Runs a mount's --on-change command again, if it has failed. */
-int host_retry_mount(const char *dir);
+/* Runs a mount's --on-change command again, if it has failed or if forces is set. */
+int host_retry_mount(const char *dir, bool forces);
 
 #endif

@@ -42,10 +42,26 @@ static void everything_said(void **state)
     mount_options_release(&options);
 }
 
+static void labels(void **state)
+{
+    (void)state;
+    struct mount_options options;
+    struct buf text = {0};
+    mount_options_init(&options, 0, 0, true);
+    assert_ok(mount_options_parse(&options, "context=\"u:r:t:s0:c1,c2\",ro,fscontext=u:r:f,defcontext=", NULL));
+    assert_true(options.fs.read_only);
+    selinux_format_options(&options.labels, &text);
+    buf_append_u8(&text, 0);
+    assert_string_equal((char *)text.data, ",context=\"u:r:t:s0:c1\\,c2\",fscontext=\"u:r:f\"");
+    buf_release(&text);
+    mount_options_release(&options);
+}
+
 static void refused(void **state)
 {
     (void)state;
     static const char *const texts[] = {
+        "context", "context=\"", "context=\"a", "context=a\"b", "context=a\\",
         "prefx=/", "reads=sometimes", "reads=", "reads=str", "uid=-1", "uid=4294967295", "uid=1x",
         "fmask=8", "fmask=1777", "timeo=0", "timeo=5x", "timeo=2d", "timeo=", "ro=1", "inotify=", "inotify=no", "prefix", "uid",
         "max_file_size=0", "max_file_size=1Q", "max_file_size=1k1", "max_file_size=99999999T", "reads=strict|local"};
@@ -117,7 +133,7 @@ static void a_list_of_endpoints_keeps_its_commas(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everything_said), cmocka_unit_test(refused),
+        cmocka_unit_test(everything_said), cmocka_unit_test(labels), cmocka_unit_test(refused),
         cmocka_unit_test(a_list_of_endpoints_keeps_its_commas), cmocka_unit_test(signals_that_mean_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
