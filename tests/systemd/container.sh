@@ -5,13 +5,11 @@
 #   boot, power_off     boot returns when systemd accepts commands, which is before the boot is complete. Its arguments
 #                       replace the options of systemd-nspawn for the network and for /dev/fuse
 #   inside COMMAND..    runs a command in it
-#   write PATH          writes standard input to a file in it
 : "${work:?}"
 root=$work/root nspawn_pid='' init_pid='' control_groups=()
 
 unpack() { mkdir "$root" && tar -C "$root" -xf "$1"; }
 inside() { timeout 120 nsenter --all --target "$init_pid" env -i PATH=/usr/sbin:/usr/bin HOME=/root "$@"; }
-write() { install -D -m 644 /dev/stdin "$root$1"; }
 
 # With --keep-unit, the container's systemd manages the control group of systemd-nspawn. Give it one of its own.
 make_control_groups() {
