@@ -23,7 +23,7 @@ libfs_a_SOURCES += \
 	fs/kernel/device.c fs/kernel/device.h fs/kernel/invisible.c fs/kernel/invisible.h \
 	fs/kernel/follow.c fs/kernel/follow.h fs/kernel/kernel_fuse.c \
 	fs/kernel/journal.c fs/kernel/journal.h fs/kernel/mount_error.c fs/kernel/mount_error.h \
-	fs/kernel/selinux.c fs/kernel/selinux.h \
+	fs/kernel/option_text.c fs/kernel/option_text.h fs/kernel/selinux.c fs/kernel/selinux.h \
 	fs/kernel/pager.c fs/kernel/pager.h fs/kernel/separate.c fs/kernel/separate.h \
 	fs/kernel/notify.c fs/kernel/notify.h fs/kernel/remount.c fs/kernel/remount.h \
 	fs/kernel/replay.c fs/kernel/replay.h fs/kernel/watchers.c fs/kernel/watchers.h

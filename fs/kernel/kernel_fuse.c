@@ -24,8 +24,8 @@
 #include "fs/kernel/invisible.h"
 #include "fs/kernel/journal.h"
 #include "fs/kernel/mount_error.h"
+#include "fs/kernel/option_text.h"
 #include "fs/kernel/remount.h"
-#include "fs/kernel/selinux.h"
 #include "fs/kernel/separate.h"
 #include "fs/tree/fs.h"
 #include "proto/base/check.h"
@@ -622,39 +622,9 @@ static const struct kernel_ops fuse_ops = {
 
 /* ---- the session ---- */
 
-/* Mount options as one -o text: a comma or backslash in the name is escaped, as libfuse reads it. */
-static char *mount_options(const struct kernel_options *options)
-{
-    struct buf out = {0};
-    buf_append_format(&out, "default_permissions,subtype=concordfs,fsname=");
-    for (const char *at = options->fsname; *at; at++) {
-        if (*at == ',' || *at == '\\')
-            buf_append_u8(&out, '\\');
-        buf_append_u8(&out, (uint8_t)*at);
-    }
-    if (options->allow_other)
-        buf_append(&out, BYTES_LITERAL(",allow_other"));
-    if (options->read_only)
-        buf_append(&out, BYTES_LITERAL(",ro"));
-    if (options->no_exec)
-        buf_append(&out, BYTES_LITERAL(",noexec"));
-    if (options->is_sync)
-        buf_append(&out, BYTES_LITERAL(",sync"));
-    if (!options->allow_dev_suid)
-        buf_append(&out, BYTES_LITERAL(",nosuid,nodev"));
-    else
-        buf_append(&out, BYTES_LITERAL(",suid,dev"));
-    buf_append(&out, BYTES_LITERAL(",noatime"));
-    if (options->labels && selinux_is_enabled())
-        selinux_format_options(options->labels, &out);
-    char *all = bytes_to_text(buf_bytes(&out));
-    buf_release(&out);
-    return all;
-}
-
 static struct fuse_session *session_new(struct kernel_fuse *door)
 {
-    char *options = mount_options(&door->options);
+    char *options = option_text_format(&door->options);
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
     bool ok = fuse_opt_add_arg(&args, "concordfs") == 0 && fuse_opt_add_arg(&args, "-o") == 0 &&
               fuse_opt_add_arg(&args, options) == 0 &&
