@@ -128,6 +128,8 @@ void folder_turn(struct rollout_folder *folder, const struct folder_stored *stor
         work_ended(&work);
     if (state != ROLLOUT_RUNNING && folder->task.state == TASK_IDLE)
         folder_review_losses(&work);
+    bool has_submitted_write = folder->task.state != TASK_IDLE && folder->request == FOLDER_WRITE;
+    CHECK(has_submitted_write || folder->task.txn.txn.compare_count == 0);
 }
 
 /* ---- life ---- */

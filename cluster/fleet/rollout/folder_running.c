@@ -211,7 +211,9 @@ static void follow_decision(struct work *work, const struct steps_input *input,
 {
     struct rollout_record *record = &work->record;
     bool has_advanced = decision->step != record->step;
-    bool spreads = decision->verdict == STEPS_CONFIRM || decision->hosts.size;
+    bool admits = decision->verdict == STEPS_CONTINUE && decision->is_admitted_changed &&
+                  decision->hosts.size;
+    bool spreads = admits || decision->verdict == STEPS_CONFIRM;
     record->progress = decision->progress;
     if (decision->verdict == STEPS_CONTINUE && try_later_changes(work, input->roster))
         return;
