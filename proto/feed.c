@@ -45,6 +45,7 @@ enum position_field {
     POSITION_ADOPTED,
     POSITION_WANTS_SEED,
     POSITION_TAKES_JUMPS,
+    POSITION_RETURNED_TO,
 };
 
 #define REVISION_MAX (KV_PIN_BASE / 2)
@@ -289,6 +290,7 @@ void feed_position_encode(const struct feed_position *position, struct buf *ret)
     wire_put_some_u64(ret, POSITION_ADOPTED, (uint64_t)position->adopted);
     wire_put_some_u64(ret, POSITION_WANTS_SEED, position->wants_seed);
     wire_put_some_u64(ret, POSITION_TAKES_JUMPS, position->takes_jumps);
+    wire_put_some_u64(ret, POSITION_RETURNED_TO, (uint64_t)position->returned_to);
 }
 
 bool feed_position_decode(struct bytes from, struct feed_position *ret)
@@ -312,6 +314,9 @@ bool feed_position_decode(struct bytes from, struct feed_position *ret)
             break;
         case POSITION_TAKES_JUMPS:
             ret->takes_jumps = wire_bool(&cursor, &field);
+            break;
+        case POSITION_RETURNED_TO:
+            ret->returned_to = read_count(&cursor, &field);
             break;
         case POSITION_WANTS_SEED:
             ret->wants_seed = wire_bool(&cursor, &field);

@@ -94,6 +94,8 @@ struct feed_position {
     kv_time adopted;
     bool wants_seed;  /* its copy cannot be continued */
     bool takes_jumps; /* and seeds from pins; not in 0.3 */
+    kv_rev
+        returned_to; /* as in feed_source; it needs no seed while these files are the right ones */
 };
 
 enum feed_value {

@@ -542,6 +542,8 @@ static void finish_check(struct feed_cohort *cohort)
         if (is_foreign || !is_own)
             position->point.revision = 0;
         cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
+    } else {
+        cohort->cursor.returned_to.revision = position->returned_to;
     }
     cohort->is_checked = true;
 }
@@ -563,8 +565,7 @@ static void begin_seed(struct feed_cohort *cohort)
     cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
 }
 
-/* A host that has had a failed target is ahead of the confirmed state. It waits for a return or
- * a later seed. */
+/* A host that has had a failed target waits for a return, or for a later seed. */
 static void leave_newer_copies(struct feed_cohort *cohort, kv_rev seed)
 {
     LIST_FOR_EACH_SAFE(link, &cohort->subscribers) {

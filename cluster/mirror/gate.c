@@ -339,6 +339,19 @@ static enum difference measure_step(struct gate *gate)
     return difference;
 }
 
+static bool is_shown_already(const struct gate *gate, enum difference difference)
+{
+    const struct copy_label *received = label_of(gate->received);
+    if (difference == DIFFERENCE_VISIBLE || gate->shown->is_broken)
+        return false;
+    if (received->source.returned_to) /* files that never changed here keep their times */
+        return is_one_history(gate) &&
+               copy_files_revision(gate->shown->current) <= received->source.returned_to;
+    /* Changes that have undone each other leave new times on their folders. */
+    return difference == DIFFERENCE_NONE && !label_of(gate->shown)->source.returned_to &&
+           gate->shown_generation != received->generation;
+}
+
 static void examine(struct gate *gate)
 {
     enum difference difference = measure_step(gate);
@@ -350,12 +363,7 @@ static void examine(struct gate *gate)
         begin_check(gate, CHECKING);
         return;
     }
-    /* Changes that have undone each other leave new times on their folders. */
-    bool is_equal =
-        difference == DIFFERENCE_NONE && !gate->shown->is_broken &&
-        label_of(gate->shown)->source.returned_to == label_of(gate->received)->source.returned_to &&
-        gate->shown_generation != label_of(gate->received)->generation;
-    set_verdict(gate, is_equal ? SHOWN : ACCEPTED);
+    set_verdict(gate, is_shown_already(gate, difference) ? SHOWN : ACCEPTED);
 }
 
 static bool is_testing(const struct gate *gate)

@@ -119,6 +119,10 @@ static struct copy_label updated_label(const struct intake *intake, const struct
     struct copy_label label = *copy_label(copy);
     label.source.is_guarded = intake->source.is_guarded;
     label.source.level = intake->source.level;
+    if (intake->source.returned_to) { /* from a gate, whose copy may have these files already */
+        label.source.returned_to = intake->source.returned_to;
+        label.source.is_pinned = true;
+    }
     if (label.source.adopted < intake->source.adopted)
         label.source.adopted = intake->source.adopted;
     return label;
@@ -138,7 +142,7 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
     if (stored.cluster_id != intake->source.cluster_id)
         return refuse_older(err);
     if (stored.is_guarded == label.source.is_guarded && stored.adopted == label.source.adopted &&
-        stored.level == label.source.level)
+        stored.level == label.source.level && stored.returned_to == label.source.returned_to)
         return ERR_OK;
     note_unsaved_change(mirror);
     enum err_code code = copy_relabel(mirror->current, &label, err);
@@ -446,11 +450,13 @@ struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder 
     mirror->intake.feeder = mirror->is_stopping ? NULL : feeder;
     if (mirror->current && !mirror->adopts_next) {
         const struct copy_label *label = copy_label(mirror->current);
+        bool is_from_pin = label->source.is_pinned && !label->source.returned_to;
         position = (struct feed_position){.cluster_id = label->source.cluster_id,
                                           .point = label->point,
                                           .adopted = label->source.adopted,
                                           .wants_seed = mirror->is_broken || mirror->is_scrubbed ||
-                                                        label->source.is_pinned};
+                                                        is_from_pin,
+                                          .returned_to = label->source.returned_to};
     }
     position.takes_jumps = true;
     mirror->intake.needs_seed = !position.cluster_id || position.wants_seed;

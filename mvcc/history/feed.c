@@ -596,6 +596,8 @@ static bool is_at_limit(const struct reading *reading)
     const struct feed_cursor *cursor = &reading->cursor;
     if (cursor->phase == FEED_CHANGING || cursor->phase == FEED_SEEDING)
         return false;
+    if (cursor->returned_to.revision && cursor->returned_to.revision < window->attempts.confirmed)
+        return false; /* other files were confirmed, perhaps under no higher revision */
     kv_rev readable = window->high >= reading->source->floor ? window->high : window->pin.source;
     return window->low > window->high || readable <= cursor->point.revision;
 }

@@ -150,8 +150,7 @@ static bool is_return_due(const struct search *search, const struct feed_cursor 
     if (cursor->phase != FEED_CURRENT && cursor->phase != FEED_UNSEEDED)
         return false;
     kv_rev copy = cursor->point.revision + (cursor->phase == FEED_UNSEEDED);
-    bool has_confirmed_files =
-        copy <= attempts->base || cursor->returned_to.revision >= attempts->confirmed;
+    bool has_confirmed_files = copy <= attempts->base || cursor->returned_to.revision;
     bool is_readable = window->high >= search->source->floor || window->pin.revision;
     return attempts->base && !has_confirmed_files && cursor->point.revision < attempts->returned &&
            is_readable && !search->expects_undo && !MUTANT(RETURN_NOT_SENT);

@@ -20,7 +20,8 @@ echo 1 | tee "$app/edited" "$app/moved" >"$app/folder/removed"
 head -c 3000000 /dev/urandom >"$app/large"
 mount_client "$plain" --join "$invitation"
 mount_client "$checked" --join "$invitation" --on-change 'echo >>"$work/runs"' \
-    --check 'stat -c %y "$work/checked/edited" >>"$work/checks" 2>&1; test ! -e "$work/broken"'
+    --check '! grep -s rejected "$work/checked/key" || exit 1
+        stat -c %y "$work/checked/edited" >>"$work/checks" 2>&1; test ! -e "$work/broken"'
 applied
 for host in "$plain" "$checked"; do mount -t tmpfs tmpfs "$host/local" && touch "$host/local/own"; done
 first_seeds="$(seeds "$plain") $(seeds "$checked")"
@@ -69,6 +70,34 @@ touch "$app/edited"
 applied
 says "confirmed; applied on 2 of 2"
 is "runs after a new time" "$(runs)" "$count"
+
+# Hosts return from a change that stays in the folder, also if only a pin has the confirmed files.
+rollout set --steps 100% --bake 1h
+old_time=$(stat -c %y "$plain/key")
+echo unwanted >"$app/key"
+for host in "$plain" "$checked"; do until_true "the change on $host" grep -q unwanted "$host/key"; done
+chmod 600 "$app/key"
+concordfs compact "$(revision)" >"$work/out"
+ends 1 "$program" rollout abort "$app"
+for host in "$plain" "$checked"; do
+    until_true "the return of $host" grep -q secret "$host/link"
+    is "a mode after the return" "$(stat -c %a "$host/key")" 640
+    [ "$(stat -c %y "$host/key")" != "$old_time" ] || wrong "a returned file has its old time"
+    silent "a large file after the return" cmp "$app/large" "$host/large"
+done
+
+# A return changes nothing on a host that has rejected the change.
+old_time=$(stat -c %y "$checked/key")
+echo rejected >"$app/key"
+rejected=$(revision)
+has_passed() { [ "$(field "$checked" revision)" -ge "$rejected" ]; }
+until_true "the return after a rejection" has_passed
+is "a time after that return" "$(stat -c %y "$checked/key")" "$old_time"
+echo secret >"$app/key"
+chmod 640 "$app/key"
+rollout promote --force
+rollout set --steps 1 --bake 0
+applied
 
 # A check that fails for a local reason stops neither an undo nor the next change.
 status_has() { "$program" rollout status "$app" | grep -q "$1"; }

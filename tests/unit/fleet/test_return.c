@@ -218,8 +218,9 @@ static void a_member_sends_the_return_and_then_a_correction(void **state)
     end_attempt(false);
     run(5);
     expect_return(record.returned);
+    uint64_t change_count = host.mirror->change_count;
     reconnect();
-    expect_return(record.returned);
+    assert_int_equal(host.mirror->change_count, change_count);
     assert_true(state_of_host().is_connected);
     try_change("corrected");
     end_attempt(true);

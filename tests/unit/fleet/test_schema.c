@@ -24,7 +24,8 @@ static const struct host_report full_report = {
     .version = "0.3.0",
     .problem = "disk full"};
 
-static const struct feed_position full_position = {7, {300, -2}, 1700000000000000000, true, false};
+static const struct feed_position full_position = {7,    {300, -2}, 1700000000000000000,
+                                                   true, false,     0};
 
 static struct buf encoded;
 
