@@ -372,6 +372,7 @@ static struct mirror *open_mirror(struct daemon *daemon, struct disks *disks)
     struct mirror_options options = {.slots = &disks->slots,
                                      .worker = &daemon->worker,
                                      .clock = &daemon->site->time.clock,
+                                     .avoids_gaps = true,
                                      .wake = wake,
                                      .say = say,
                                      .context = daemon};
