@@ -211,7 +211,9 @@ uint64_t host_digest(struct host *host, enum digest_detail detail)
 static void check_content(struct host *host, const struct mirror_state *state, bool is_of_stream)
 {
     const struct source *source = host->source;
-    const struct source_entry *entry = source_entry_of(source, state->revision);
+    kv_rev returned_to = state->source.returned_to;
+    const struct source_entry *entry =
+        source_entry_of(source, returned_to ? returned_to : state->revision);
     bool is_pinned = state->source.is_pinned;
     uint64_t digest = host_digest(host, is_pinned ? DIGEST_CONTENT : DIGEST_VERSIONS);
     require(digest == host->digest || host->was_told || is_pinned != host->was_pinned, host,

@@ -138,7 +138,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
                                .del = {.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("0")}};
     (void)is_verbose;
     rand_init(&run.rand, seed);
-    source_init(&run.source, &run.rand, false);
+    source_init(&run.source, &run.rand, LEVEL_MOUNTS);
     scenario_clock_init(&run.time, run.source.clock);
     for (size_t i = 0; i < HOST_COUNT; i++)
         host_init(&run.hosts[i], &run.source, i < PREFIX_COUNT ? i : 0, &run.time.clock);

@@ -76,12 +76,15 @@ static int run_seeds(struct series *series, uint64_t first, uint64_t count)
 static int run_mutants(const struct series *series, uint64_t first)
 {
     size_t count = 0, caught = 0;
+    bool is_sound[MUTANT_SEEDS_MAX + 1] = {0}; /* the seed passes without a planted bug */
     for (; series->scenario->mutants[count].name; count++) {
         uint64_t seed = first;
         while (seed < first + MUTANT_SEEDS_MAX &&
                passes(series, seed, series->scenario->mutants[count].mutant))
             seed++;
-        bool is_caught = seed < first + MUTANT_SEEDS_MAX && passes(series, seed, MUTANT_NONE);
+        if (seed < first + MUTANT_SEEDS_MAX && !is_sound[seed - first])
+            is_sound[seed - first] = passes(series, seed, MUTANT_NONE);
+        bool is_caught = is_sound[seed - first];
         printf("%s: %s, seed %" PRIu64 "\n", series->scenario->mutants[count].name,
                is_caught ? "caught" : "MISSED", seed);
         caught += is_caught;

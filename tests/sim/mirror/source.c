@@ -222,7 +222,8 @@ void source_run_member(struct source *source, struct source_member *member, size
     member->direct.hold_reads = member->has_quorum && member->applied < source->count;
     member->direct.status.is_guarded = source->is_guarded;
     member->direct.status.scrub_revision = store_scrub_get(member->direct.store).requested.floor;
-    member->direct.status.level = source->has_generations ? LEVEL_GENERATIONS : LEVEL_MOUNTS;
+    if (!source->has_rollouts)
+        member->direct.status.level = source->has_generations ? LEVEL_GENERATIONS : LEVEL_MOUNTS;
     feeds_set_adoptions(member->feeds, source->adoptions);
     kv_direct_turn(&member->direct);
     feeds_turn(member->feeds, now_ms);
@@ -231,7 +232,7 @@ void source_run_member(struct source *source, struct source_member *member, size
 static void open_direct(const struct source *source, struct kv_direct *direct)
 {
     kv_direct_init(direct);
-    kv_direct_set_level(direct, source->has_rollouts ? LEVEL_ROLLOUTS : LEVEL_MOUNTS);
+    kv_direct_set_level(direct, source->level);
     direct->status.cluster_id = source->cluster_id;
 }
 
@@ -279,11 +280,12 @@ void source_adopt(struct source *source)
     source->adoptions = (struct feed_adoptions){source->clock, source->clock};
 }
 
-void source_init(struct source *source, struct rand *rand, bool has_rollouts)
+void source_init(struct source *source, struct rand *rand, unsigned level)
 {
     *source = (struct source){.rand = rand,
                               .log = mem_xalloc(SOURCE_LOG_MAX * sizeof *source->log),
-                              .has_rollouts = has_rollouts,
+                              .level = level,
+                              .has_rollouts = level >= LEVEL_ROLLOUTS,
                               .cluster_id = 1,
                               .next_piece = 1};
     start(source);

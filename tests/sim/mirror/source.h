@@ -7,6 +7,7 @@
 #include "cluster/fleet/feeds.h"
 #include "proto/base/rand.h"
 #include "proto/kv_pb.h"
+#include "proto/level.h"
 #include "tests/sim/door/kv_direct.h"
 
 #define SOURCE_MEMBERS 2
@@ -46,12 +47,13 @@ struct source {
     unsigned history; /* counts the restores, recoveries and rollbacks */
     kv_time clock;
     struct feed_adoptions adoptions;
+    unsigned level;
     bool has_rollouts;
     void (*appended)(struct source *source); /* may be NULL */
     bool is_guarded, has_generations, was_rolled_back;
 };
 
-void source_init(struct source *source, struct rand *rand, bool has_rollouts);
+void source_init(struct source *source, struct rand *rand, unsigned level);
 void source_release(struct source *source);
 
 /* Appends an entry. It may be refused, like any. */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cluster/mirror/mirror_internal.h"
+#include "cluster/mirror/self_test.h"
 #include "tests/sim/rollout/world.h"
 
 static void ignore_result(struct kv_request *request, enum err_code code)
@@ -120,6 +121,7 @@ static void report(struct agent *agent, const struct gate_state *state)
                                          .revision = state->mirror.durable,
                                          .through = state->mirror.durable_through,
                                          .hook = agent->hook,
+                                         .tested = agent->tested,
                                          .rejection = state->rejection,
                                          .rejected_cluster_id = state->rejected_cluster_id};
     (void)snprintf(entry->report.version, sizeof entry->report.version, "%s",
@@ -127,6 +129,11 @@ static void report(struct agent *agent, const struct gate_state *state)
     if (state->mirror.problem)
         (void)snprintf(entry->report.problem, sizeof entry->report.problem, "%s",
                        state->mirror.problem);
+    if (agent->takes_tests)
+        self_test_report(state, false, &entry->report);
+    agent->tested = entry->report.tested;
+    if (agent->takes_tests && mirror_note_report(agent->host.mirror, &entry->report))
+        host_disconnect(&agent->host);
     agent->report_ms = now_ms(world) + (int64_t)below(world, 400);
 }
 
@@ -164,6 +171,7 @@ void agent_crash(struct agent *agent)
         agent->fingerprint = FINGERPRINT_NONE;
     agent->hook.is_running = false;
     agent->examined = 0;
+    agent->tested = 0;
     follow_connection(agent);
 }
 
@@ -195,6 +203,7 @@ void agents_init(struct world *world)
         } else {
             agent->host.is_old = below(world, 4) == 0;
         }
+        agent->takes_tests = !agent->host.is_old && i % 3 != 2;
         trace(world, "host%zu mounts %s in group %s%s", i, prefixes[prefix], agent->group,
               agent->host.checked  ? ", with a check"
               : agent->host.is_old ? ", with 0.3"

@@ -51,6 +51,8 @@ void judge_shown(struct agent *agent, kv_rev revision)
     if (revision == agent->judged || state.source.cluster_id != world->source.cluster_id)
         return;
     agent->judged = revision;
+    if (state.source.returned_to)
+        revision = state.source.returned_to;
     size_t part = part_of(agent), shown = world->facts[entry_of(world, revision)].since[part];
     bool is_allowed = false;
     for (size_t i = shown; !is_allowed && i < world->source.count; i++) {
@@ -218,7 +220,8 @@ bool judge_is_settled(struct world *world)
 {
     struct arena arena = {0};
     struct kv_item item;
-    bool has_changes = stored_item(world, ROLLOUT_CHANGED_PREFIX, &arena, &item);
+    bool has_changes = stored_item(world, ROLLOUT_CHANGED_PREFIX, &arena, &item) &&
+                       item.mod_revision != world->record.ignored;
     arena_release(&arena);
     return !has_changes && !rollout_has_target(&world->record) && !world->record.request;
 }

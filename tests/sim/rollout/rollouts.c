@@ -175,6 +175,8 @@ static void settle(struct world *world, bool (*is_done)(struct world *world), co
     trace(world, "settling, or else: %s", rule);
     while (!is_done(world)) {
         judge_require(world, now_ms(world) < until_ms, rule);
+        if (rollout_phase_of(&world->record, false) == ROLLOUT_PHASE_BLOCKED)
+            operator_request(world, ROLLOUT_REQUEST_RETRY);
         for (int i = 0; i < 20; i++)
             step(world);
     }
@@ -182,7 +184,9 @@ static void settle(struct world *world, bool (*is_done)(struct world *world), co
 
 static bool has_nothing_to_await(struct world *world)
 {
-    return judge_is_settled(world) || world->record.progress.wait == ROLLOUT_WAIT_HOSTS;
+    enum rollout_phase phase = rollout_phase_of(&world->record, false);
+    return judge_is_settled(world) || phase == ROLLOUT_PHASE_NO_HOSTS ||
+           phase == ROLLOUT_PHASE_BLOCKED;
 }
 
 static bool are_all_current(struct world *world)
@@ -217,7 +221,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     world->term = 1;
     rand_init(&world->rand, seed);
     world->folder = below(world, 4) == 0;
-    source_init(&world->source, &world->rand, true);
+    source_init(&world->source, &world->rand, seed % 2 ? LEVEL_ROLLOUTS : LEVEL_SAFEGUARDS);
     world->source.has_generations = true;
     scenario_clock_init(&world->time, world->source.clock);
     report_table_init(&world->reports, 1);
@@ -238,6 +242,8 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     for (int attempt = 0; attempt < 2; attempt++) { /* hosts may still report old failures */
         operator_poison(world, true);
         operator_poison(world, false);
+        if (world->source.level >= LEVEL_SAFEGUARDS) /* where those two are no change */
+            operator_request(world, ROLLOUT_REQUEST_RETRY);
         settle(world, judge_is_settled, "the rollout of a good change does not end");
     }
     judge_require(world, !has_poison(&world->source.newest.kv, run_direct, false),
@@ -255,6 +261,6 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
 const struct scenario rollout_scenario = {
     .run = run_seed,
 #define X(name, rate) #name,
-    .totals = {"confirmed", "promoted", "undone", "failed and not undone", FAULTS(X)},
+    .totals = {"confirmed", "promoted", "undone", "failed and not undone", "withdrawn", FAULTS(X)},
 #undef X
     .mutants = {ROLLOUT_MUTANTS(SCENARIO_MUTANT)}};

@@ -15,7 +15,14 @@
 /* While it exists, every command fails. If it is not empty, so does every check. */
 #define POISON_KEY "/p/d/poison"
 
-enum total { TOTAL_CONFIRMED, TOTAL_PROMOTED, TOTAL_UNDONE, TOTAL_FAILED, TOTAL_FAULTS };
+enum total {
+    TOTAL_CONFIRMED,
+    TOTAL_PROMOTED,
+    TOTAL_UNDONE,
+    TOTAL_FAILED,
+    TOTAL_WITHDRAWN,
+    TOTAL_FAULTS
+};
 
 struct success {
     kv_rev revision;
@@ -30,6 +37,8 @@ struct agent {
     struct member_key id;
     const char *group;
     enum { AGENT_UNENROLLED, AGENT_RUNNING, AGENT_SWITCHED_OFF } state;
+    bool takes_tests; /* otherwise it reports like a host of 0.4 */
+    uint64_t tested;
     bool is_broken; /* its command fails on any state */
     void (*forward_change)(struct kv_observer *observer, const struct kv_changed *changed);
 

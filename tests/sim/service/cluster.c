@@ -3,6 +3,7 @@
 #include "proto/level.h"
 #include "tests/sim/service/site.h"
 
+#define ENGINE_POLL_MS 750 /* less often than in a member, which makes a run cheaper */
 #define RECONNECT_MAX_MS SECONDS(5)
 #define STAMPEDE_MAX_MS SECONDS(60) /* as if thousands of hosts reconnected */
 
@@ -112,10 +113,13 @@ void cluster_tick(struct site *site)
         return;
     site->store.clock = clock_wall_ns(&site->time.clock);
     commit_writes(site);
+    site->wants_turn |= site->now_ms % ENGINE_POLL_MS == 0;
     do {
-        site->wants_turn = false;
-        if (rollouts_turn(site->engine) == 0)
-            site->wants_turn = true;
+        while (site->wants_turn) {
+            site->wants_turn = false;
+            if (rollouts_turn(site->engine) == 0)
+                site->wants_turn = true;
+        }
         do
             (void)feeds_turn(site->feeds, site->now_ms);
         while (kv_direct_turn(&site->store));

@@ -92,7 +92,7 @@ void machine_init(struct machine *machine, struct site *site)
                                 .dies_ms = NEVER,
                                 .connected_ms = NEVER};
     machine->has_check = draw(site, 3) == 0;
-    machine->check_needs_service = draw(site, 2);
+    machine->check_needs_service = draw(site, 4);
     machine->start_delay_ms = draw(site, 3) ? 0 : draw(site, START_DELAY_MAX_MS);
     for (size_t i = 0; i < sizeof machine->id.bytes; i++)
         machine->id.bytes[i] = (uint8_t)draw(site, 256);

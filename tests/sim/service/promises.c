@@ -24,7 +24,7 @@ struct attempt {
     unsigned changed, withdrawn; /* a bit for each file */
     unsigned admitted, reached;  /* a bit for each machine */
     int64_t began_ms, ended_ms;
-    bool has_failed;
+    bool has_failed, has_saved_withdrawal;
     bool is_forgiven;   /* it has reached its last step, or "rollout retry" has followed */
     bool had_no_choice; /* but to try a host that was broken */
 };
@@ -251,7 +251,8 @@ static void note_withdrawal(struct site *site, enum origin origin, unsigned writ
     unsigned pending = differing(site->folder, site->confirmed);
     unsigned reverted = written & attempt->changed & ~pending;
     attempt->withdrawn &= ~pending;
-    if (reverted && (origin != ORIGIN_SAVE || seen->saved_withdrawals++ < SAVED_WITHDRAWALS_MAX))
+    attempt->has_saved_withdrawal |= reverted && origin == ORIGIN_SAVE;
+    if (origin != ORIGIN_SAVE || seen->saved_withdrawals < SAVED_WITHDRAWALS_MAX)
         attempt->withdrawn |= reverted;
 }
 
@@ -261,6 +262,7 @@ static void end_attempt(struct site *site, bool is_confirmed)
 {
     struct attempt *attempt = site->seen->running;
     site->seen->running = NULL;
+    site->seen->saved_withdrawals += attempt->has_saved_withdrawal;
     attempt->ended_ms = site->now_ms;
     attempt->has_failed = site->record.state == ROLLOUT_UNDOING;
     site->totals[SITE_WITHDRAWN] += attempt->withdrawn != 0;

@@ -10,6 +10,7 @@
 #define START_MS SECONDS(1000) /* the members have been up for so long */
 #define EVENTS_MS SECONDS(180)
 #define ROLLOUT_MAX_MS SECONDS(420) /* three steps, after an outage */
+#define DELIVERY_MS SECONDS(15)     /* until broken hosts have failed on the last change too */
 #define RECOVERY_MAX_MS SECONDS(60)
 
 /* With the highest number of times that it happens in an average run. */
@@ -209,8 +210,11 @@ static bool is_confirmed(struct site *site)
 
 static bool is_decided(struct site *site)
 {
-    return is_confirmed(site) ||
-           (site->record.result_count && site->record.results[0].target >= site->corrected);
+    const struct rollout_record *record = &site->record;
+    bool is_blocked =
+        record->target >= site->corrected && record->progress.wait == ROLLOUT_WAIT_LOST;
+    return is_confirmed(site) || is_blocked ||
+           (record->result_count && record->results[0].target >= site->corrected);
 }
 
 static bool are_all_serving(struct site *site)
@@ -249,6 +253,8 @@ static bool correct(struct site *site, int64_t timeout_ms)
 
 static void repair_all(struct site *site)
 {
+    for (int64_t end_ms = site->now_ms + DELIVERY_MS; site->now_ms < end_ms;)
+        tick(site);
     site_trace(site, "all hosts are repaired");
     FOR_EACH_MACHINE(machine, site) {
         machine->reload_starts_service = true;

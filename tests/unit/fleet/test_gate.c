@@ -47,7 +47,7 @@ static void set_up(struct fixture *fixture)
 {
     sim_clock_init(&fixture->clock);
     rand_init(&fixture->rand, 1);
-    source_init(&fixture->source, &fixture->rand, false);
+    source_init(&fixture->source, &fixture->rand, LEVEL_MOUNTS);
     host_init(&fixture->host, &fixture->source, 0, &fixture->clock.door);
     checked_init(&fixture->checked, &fixture->host);
 }
