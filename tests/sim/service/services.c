@@ -230,7 +230,7 @@ static bool are_all_serving(struct site *site)
 }
 
 /* A step needs one host that can succeed. The others stay as they are. */
-static void provide_host(struct site *site)
+static const struct machine *provide_host(struct site *site)
 {
     struct machine *machine = &site->machines[draw(site, MACHINE_COUNT)];
     site_trace(site, "host%zu is repaired", machine->number);
@@ -241,14 +241,15 @@ static void provide_host(struct site *site)
     machine->reload_starts_service = true;
     machine->check_needs_service = false;
     repair(machine);
+    return machine;
 }
 
-static bool correct(struct site *site, int64_t timeout_ms)
+static bool correct(struct site *site)
 {
     write_correction(site);
     struct files files = site->folder;
     site->corrected = store_revision(site->store.store);
-    return reaches(site, is_decided, timeout_ms) && files_equal(site->confirmed, files);
+    return reaches(site, is_decided, ROLLOUT_MAX_MS) && files_equal(site->confirmed, files);
 }
 
 static void repair_all(struct site *site)
@@ -267,12 +268,16 @@ static void finish(struct site *site)
 {
     promises_require(site, reaches(site, are_faults_over, SECONDS(1000)),
                      "P2: a host stays cut off");
-    provide_host(site);
-    if (!correct(site, ROLLOUT_MAX_MS)) {
-        promises_require(site, promises_may_need_retry(site),
+    const struct machine *provided = provide_host(site);
+    if (!correct(site)) {
+        /* If all hosts fail on the confirmed files, only one is tried. */
+        bool may_all_fail = machine_harms(provided, site->confirmed);
+        promises_require(site, may_all_fail || promises_may_need_retry(site),
                          "P4: a correction is not confirmed although no host is lost");
+        if (may_all_fail)
+            repair_all(site);
         write_retry(site);
-        promises_require(site, correct(site, ROLLOUT_MAX_MS),
+        promises_require(site, correct(site),
                          "P4: a correction is not confirmed after \"rollout retry\"");
     }
     repair_all(site);
