@@ -28,6 +28,7 @@ say "a first boot without members"
 ends 0 member stop
 boot_host
 accepts_logins
+until_true "the boot ends" inside systemctl is-active multi-user.target
 is "nginx" "$(property nginx ActiveState)" inactive
 power_off
 
