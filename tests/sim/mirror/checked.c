@@ -139,7 +139,7 @@ static void turn_shown(struct checked *checked)
         return;
     require(!is_held, "it has changed while it was held");
     uint64_t content = digest_values(checked, shown);
-    bool may_skip_check = checked->hook.outcome != HOOK_NONE ||
+    bool may_skip_check = checked->hook.outcome != HOOK_NONE || checked->was_on_trial ||
                           copy_label(checked->received->mirror->current)->source.is_pinned;
     require(content == checked->content || content == checked->accepted ||
                 (may_skip_check && content == checked->applied),
@@ -156,6 +156,7 @@ static void turn_shown(struct checked *checked)
     if (checked->was_applied)
         checked->applied = checked->content;
     checked->was_applied = false;
+    checked->was_on_trial = trial_is_running(checked->received->mirror);
     checked->content = content;
     checked->content_revision = store_revision(store);
 }

@@ -21,7 +21,7 @@ struct checked {
     uint64_t applied;        /* the last one before content on which the commands have succeeded */
     struct hook_status hook; /* of those commands; the owner may set it */
     kv_rev content_revision;
-    bool was_applied; /* content */
+    bool was_applied, was_on_trial; /* content */
     unsigned check_count;
 
     struct kv_request strict;
