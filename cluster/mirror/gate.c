@@ -38,10 +38,11 @@ struct gate {
 
     struct hook_status hook;
     struct {
-        kv_rev revision;  /* from which shown has its files */
-        uint64_t sum;     /* differences_sum from the applied files before them */
-        bool was_applied; /* at any time */
-        bool is_on_trial; /* until received changed */
+        kv_rev revision;       /* from which shown has its files */
+        uint64_t sum;          /* differences_sum from the applied files before them */
+        uint64_t restored_sum; /* that G6 has cancelled with these files, or 0 */
+        bool was_applied;      /* at any time */
+        bool is_on_trial;      /* until received changed */
     } files;
     uint64_t step_sum; /* differences_sum from shown to the present state */
     bool is_restoring; /* that state is accepted by G6 */
@@ -134,6 +135,7 @@ static void note_shown_files(struct gate *gate)
         return;
     if ((gate->files.was_applied || gate->hook.outcome == HOOK_NONE) && !gate->is_restoring)
         gate->files.sum = 0;
+    gate->files.restored_sum = gate->is_restoring ? gate->files.sum : 0;
     gate->files.sum += gate->step_sum;
     gate->files.was_applied = false;
     gate->step_sum = 0;
@@ -584,6 +586,8 @@ void gate_state_get(struct gate *gate, struct gate_state *ret)
                                .rejected_cluster_id = gate->rejected_cluster_id};
     mirror_state_get(gate->received, &received);
     mirror_state_get(gate->shown, state);
+    if (gate->files.restored_sum && state->durable_through < gate->files.revision)
+        ret->unapplied = gate->files.restored_sum; /* a crash would bring those files back */
     state->rollout = received.rollout;
     state->test = received.test;
     state->is_on_trial = received.is_on_trial;
