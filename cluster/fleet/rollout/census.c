@@ -137,8 +137,10 @@ static bool fails_on_confirmed(const struct census *census, struct census_entry 
     const struct host_report *report = &entry->host->presence.entry->report;
     bool was_tested =
         census_takes_tests(census->input, entry->host) && report->tested > (uint64_t)record->target;
-    if (was_tested && report->hook.outcome == HOOK_FAILED) {
-        entry->failure = &report->hook;
+    bool rejects_return = record->returned && report->rejection.outcome == HOOK_FAILED &&
+                          report->rejection.last >= record->returned;
+    if (was_tested && (rejects_return || report->hook.outcome == HOOK_FAILED)) {
+        entry->failure = rejects_return ? &report->rejection : &report->hook;
         return true;
     }
     entry->failure = census_failure(census->input, entry->host, record->confirmed);
