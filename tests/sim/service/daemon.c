@@ -239,7 +239,7 @@ static bool run_command(struct system *system, enum hook_command command, int64_
     *ret_duration_ms = is_slow ? draw(daemon->site, COMMAND_MAX_MS) : 0;
     return machine_run(daemon->machine, command,
                        command == HOOK_PROBE ? daemon->machine->loaded
-                                             : files_read(copy_store(mirror->current), 0));
+                                             : folder_files_at(copy_store(mirror->current), 0));
 }
 
 static struct bytes get_prefix(void *context)

@@ -286,7 +286,7 @@ static void end_attempt(struct site *site, bool is_confirmed)
 static void begin_attempt(struct site *site)
 {
     struct observations *seen = site->seen;
-    struct files files = files_read(site->store.store, site->record.target);
+    struct files files = folder_files_at(site->store.store, site->record.target);
     promises_require(site, seen->attempt_count < ATTEMPTS_MAX, "P4: attempts do not end");
     site->totals[SITE_ATTEMPTS]++;
     seen->running = &seen->attempts[seen->attempt_count++];
@@ -333,7 +333,7 @@ static void note_confirmation(struct site *site)
 {
     struct observations *seen = site->seen;
     CHECK(seen->confirmed_count < ATTEMPTS_MAX);
-    site->confirmed = files_read(site->store.store, site->record.confirmed);
+    site->confirmed = folder_files_at(site->store.store, site->record.confirmed);
     seen->confirmed[seen->confirmed_count++] = site->confirmed;
     FOR_EACH_MACHINE(machine, site)
         if (files_equal(machine->loaded, site->confirmed))
@@ -380,7 +380,7 @@ void promises_note_write(struct site *site, enum origin origin, unsigned job, un
     if (seen->revision == store_revision(site->store.store))
         return;
     seen->revision = store_revision(site->store.store);
-    struct files files = files_read(site->store.store, 0);
+    struct files files = folder_files_at(site->store.store, 0);
     struct last_write write = {origin, job, seen->revision, site->now_ms};
     written |= differing(files, site->folder);
     if (!written) {

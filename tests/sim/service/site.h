@@ -179,7 +179,7 @@ void machine_start_service(struct machine *machine);
 /* ---- writers.c: users and commands ---- */
 
 /* Reads the folder at revision; 0: the newest. */
-struct files files_read(struct store *store, kv_rev revision);
+struct files folder_files_at(struct store *store, kv_rev revision);
 void writers_init(struct site *site);
 void writers_tick(struct site *site);
 void writer_change(struct site *site, struct writer *writer, enum harm harm);

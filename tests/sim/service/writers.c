@@ -11,7 +11,7 @@
 
 static const char *const keys[FILE_COUNT] = {FOLDER "f0", FOLDER "f1", FOLDER "f2", FOLDER "f3"};
 
-struct files files_read(struct store *store, kv_rev revision)
+struct files folder_files_at(struct store *store, kv_rev revision)
 {
     struct kv_range range = {.key = BYTES_LITERAL(FOLDER "f"),
                              .range_end = BYTES_LITERAL(FOLDER "g"),
