@@ -346,8 +346,10 @@ static bool is_shown_already(const struct gate *gate, enum difference difference
     const struct copy_label *received = label_of(gate->received);
     if (difference == DIFFERENCE_VISIBLE || gate->shown->is_broken)
         return false;
-    if (received->source.returned_to) /* files that never changed here keep their times */
-        return is_one_history(gate) &&
+    /* Files that never changed here keep their times. But the leader learns of a return without a
+     * member only from the revision of shown. */
+    if (received->source.returned_to)
+        return gate->received->intake.feeder && is_one_history(gate) &&
                copy_files_revision(gate->shown->current) <= received->source.returned_to;
     /* Changes that have undone each other leave new times on their folders. */
     return difference == DIFFERENCE_NONE && !label_of(gate->shown)->source.returned_to &&
