@@ -456,6 +456,9 @@ void promises_tick(struct site *site)
             host->attempt = host->killer = NULL;
         if (machine->dies_ms == NEVER)
             host->killer = NULL;
+        bool dies_now = machine_is_dead(machine) && site->now_ms - machine->dies_ms < TICK_MS;
+        if (dies_now && machine_harms(machine, site->confirmed))
+            promises_note_accident(machine);
         if (!is_fit(machine))
             host->unfit_ms = site->now_ms;
         host->may_be_lost &= host->unfit_ms >= site->now_ms - RECOVERY_MS;
