@@ -67,6 +67,13 @@ void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, st
     CHECK(false); /* only publishers poll */
 }
 
+const struct report_table *reports_survey(struct reports *reports, struct report_page *ret_members)
+{
+    (void)reports, (void)ret_members;
+    CHECK(false); /* no host changes its name */
+    return NULL;
+}
+
 void reports_disconnect(struct reports *reports, struct reporter *reporter)
 {
     (void)reports;
