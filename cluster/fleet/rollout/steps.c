@@ -80,11 +80,20 @@ static unsigned rank_of(const struct census *census, const struct roster_host *h
     return 2 * rigor_of(host) + !census_takes_tests(census->input, host);
 }
 
+/* A failure may be older than the test. The host may have recovered since, or still show a failed
+ * change, whose return the target would overtake. */
+static bool awaits_test(const struct census *census, const struct census_entry *entry)
+{
+    bool is_overdue = census->input->roster->now_ms - census->clock->test_ms > STEPS_TEST_MS;
+    return census_is_testing(census, entry->host) && !is_overdue &&
+           !presence_problem(&entry->host->presence)[0];
+}
+
 /* A host that is still testing keeps its place, or the host that tests least would be first. */
 static void give_place(struct turn *turn, struct census_entry *entry)
 {
     bool is_failing = entry->role == ROLE_FAILING;
-    if (!is_failing && census_is_testing(&turn->census, entry->host)) {
+    if (awaits_test(&turn->census, entry)) {
         turn->reserved++;
         return;
     }

@@ -602,11 +602,24 @@ static void a_return_is_a_failure_except_after_an_outage(void **state)
 #define WITH_SAFEGUARDS(test) cmocka_unit_test_setup_teardown(test, setup_safeguards, teardown)
 #define WITH_FLEET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
+static void a_failing_host_is_admitted_only_after_its_test(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->has_safeguards = true;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_FAILED);
+    assert_int_equal(decide(fleet), 0);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_TESTS);
+    fleet->entries[0].report.tested = fleet->test;
+    assert_int_equal(decide(fleet), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_FLEET(each_step_waits_for_its_hosts_and_bakes),
         WITH_FLEET(a_tolerated_failure_is_no_success),
+        WITH_FLEET(a_failing_host_is_admitted_only_after_its_test),
         WITH_FLEET(hosts_that_cannot_judge_the_change_are_passed_over),
         WITH_FLEET(a_host_with_a_failed_state_is_first),
         WITH_FLEET(the_hosts_that_test_most_are_first),
