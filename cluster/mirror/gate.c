@@ -41,6 +41,7 @@ struct gate {
         kv_rev revision;       /* from which shown has its files */
         uint64_t sum;          /* differences_sum from the applied files before them */
         uint64_t restored_sum; /* that G6 has cancelled with these files, or 0 */
+        uint64_t trial_sum;    /* differences_sum from the files before the trial; not stored */
         bool was_applied;      /* at any time */
         bool is_on_trial;      /* until received changed */
     } files;
@@ -117,12 +118,15 @@ static bool may_return(const struct gate *gate)
            (received->current && label_of(received)->source.returned_to);
 }
 
-/* Applies G6. */
-static bool restores_applied_files(const struct gate *gate)
+/* Applies G6, also to the files that shown had before its trial, applied or not. */
+static bool restores_accepted_files(const struct gate *gate)
 {
     bool is_return = gate->files.is_on_trial || label_of(gate->received)->source.returned_to;
-    return gate->step_sum && gate->files.sum + gate->step_sum == 0 &&
-           (is_return || !is_applied(gate)) && !MUTANT(GATE_CHECKS_APPLIED_FILES);
+    bool restores_applied =
+        gate->files.sum + gate->step_sum == 0 && (is_return || !is_applied(gate));
+    bool reverts_trial = gate->files.is_on_trial && gate->files.trial_sum + gate->step_sum == 0;
+    return gate->step_sum && (restores_applied || reverts_trial) &&
+           !MUTANT(GATE_CHECKS_APPLIED_FILES);
 }
 
 /* Notes that shown has taken the present state. */
@@ -131,6 +135,7 @@ static void note_shown_files(struct gate *gate)
     kv_rev revision = label_of(gate->shown)->point.revision;
     if (gate->step_sum || revision < gate->files.revision)
         gate->files.revision = revision;
+    gate->files.trial_sum = (gate->files.is_on_trial ? gate->files.trial_sum : 0) + gate->step_sum;
     if (!gate->step_sum)
         return;
     if ((gate->files.was_applied || gate->hook.outcome == HOOK_NONE) && !gate->is_restoring)
@@ -359,7 +364,7 @@ static bool is_shown_already(const struct gate *gate, enum difference difference
 static void examine(struct gate *gate)
 {
     enum difference difference = measure_step(gate);
-    gate->is_restoring = restores_applied_files(gate);
+    gate->is_restoring = restores_accepted_files(gate);
     if (gate->is_restoring) {
         gate->test_failure = (struct hook_status){0};
     } else if (difference == DIFFERENCE_VISIBLE) {

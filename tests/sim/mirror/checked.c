@@ -115,7 +115,7 @@ static void start(struct checked *checked)
     struct mirror *shown = checked->shown.mirror;
     kv_observe(mirror_kv(shown), &checked->observer);
     require(shown->current || !checked->content, "the accepted copy is gone after a restart");
-    checked->content = checked->accepted = digest_values(checked, shown);
+    checked->content = checked->accepted = checked->before_trial = digest_values(checked, shown);
     checked->was_applied = true;
     checked->gate = gate_new(&(struct gate_options){.received = checked->received->mirror,
                                                     .shown = shown,
@@ -142,7 +142,8 @@ static void turn_shown(struct checked *checked)
     bool may_skip_check = checked->hook.outcome != HOOK_NONE || checked->was_on_trial ||
                           copy_label(checked->received->mirror->current)->source.is_pinned;
     require(content == checked->content || content == checked->accepted ||
-                (may_skip_check && content == checked->applied),
+                (may_skip_check && content == checked->applied) ||
+                (checked->was_on_trial && content == checked->before_trial),
             "it shows what no check has accepted");
     require(host_digest(&checked->shown, DIGEST_VERSIONS) ==
                 host_digest(checked->received, DIGEST_VERSIONS),
@@ -178,6 +179,10 @@ void checked_step(struct checked *checked)
         (hook->outcome == HOOK_SUCCEEDED && hook->last >= checked->content_revision);
     gate_note_hook(checked->gate, hook);
     turn_shown(checked);
+    struct mirror *received = checked->received->mirror;
+    if (checked->before_trial != checked->content && !trial_is_running(received) &&
+        digest_values(checked, received) == checked->content)
+        checked->before_trial = checked->content;
     gate_turn(checked->gate, true);
 }
 

@@ -3,8 +3,11 @@
 #include "tests/test.h"
 
 #include "cluster/mirror/self_test.h"
+#include "proto/rollout.h"
 #include "tests/sim/door/sim_worker.h"
 #include "tests/sim/mirror/checked.h"
+
+#define FOLDER "/p/" /* the prefix of the host */
 
 struct fixture {
     struct sim_clock clock;
@@ -43,11 +46,11 @@ static void publish(struct fixture *fixture, const char *value)
     assert_true(host_is_current(&fixture->host));
 }
 
-static void set_up(struct fixture *fixture)
+static void set_up(struct fixture *fixture, uint32_t level)
 {
     sim_clock_init(&fixture->clock);
     rand_init(&fixture->rand, 1);
-    source_init(&fixture->source, &fixture->rand, LEVEL_MOUNTS);
+    source_init(&fixture->source, &fixture->rand, level);
     host_init(&fixture->host, &fixture->source, 0, &fixture->clock.door);
     checked_init(&fixture->checked, &fixture->host);
 }
@@ -64,7 +67,7 @@ static void strict_reads_wait_until_the_first_state_after_a_start_is_stored(void
     (void)state;
     static struct fixture fixture;
     struct host *host = &fixture.host;
-    set_up(&fixture);
+    set_up(&fixture, LEVEL_MOUNTS);
     fixture.checked.accepts_all = true;
     publish(&fixture, "shown");
 
@@ -106,7 +109,7 @@ static void only_the_last_applied_files_need_no_check(void **state)
 {
     (void)state;
     static struct fixture fixture;
-    set_up(&fixture);
+    set_up(&fixture, LEVEL_MOUNTS);
     fixture.checked.accepts = accept_any;
     apply(&fixture, "older", HOOK_SUCCEEDED);
     uint64_t good = apply(&fixture, "good", HOOK_SUCCEEDED);
@@ -123,12 +126,64 @@ static void only_the_last_applied_files_need_no_check(void **state)
     tear_down(&fixture);
 }
 
+/* Admits the host if the rollout is running. */
+static void store_rollout(struct fixture *fixture, const struct rollout_record *record)
+{
+    struct buf value = {0}, hosts = {0}, admitted = {0};
+    rollout_record_encode(record, &value);
+    if (record->state == ROLLOUT_RUNNING)
+        rollout_admitted_append(fixture->host.subscriber.host, ROLLOUT_ADMITTED, &hosts);
+    rollout_admitted_encode(
+        &(struct rollout_admitted){.target = record->target, .hosts = buf_bytes(&hosts)},
+        &admitted);
+    struct kv_op ops[] = {
+        {.kind = KV_OP_PUT,
+         .put = {.key = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX FOLDER), .value = buf_bytes(&value)}},
+        {.kind = KV_OP_PUT,
+         .put = {.key = BYTES_LITERAL(ROLLOUT_ADMITTED_PREFIX FOLDER),
+                 .value = buf_bytes(&admitted)}}};
+    source_append(
+        &fixture->source,
+        (struct entry_request){.kind = ENTRY_TXN, .txn = {.success = ops, .success_count = 2}});
+    run_for_a_minute(fixture);
+    buf_release(&value);
+    buf_release(&hosts);
+    buf_release(&admitted);
+}
+
+static void the_files_before_a_trial_need_no_check_even_without_a_success(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    set_up(&fixture, LEVEL_SAFEGUARDS);
+    fixture.checked.accepts = accept_any;
+    apply(&fixture, "applied", HOOK_SUCCEEDED);
+    uint64_t before = apply(&fixture, "confirmed", HOOK_FAILED);
+    struct rollout_record record = {
+        .policy = {.steps = {{ROLLOUT_STEP_PERCENT, 100, ""}}, .step_count = 1}};
+    record.confirmed = record.base = store_revision(fixture.source.newest.store);
+    store_rollout(&fixture, &record);
+    put(&fixture, "bad");
+    record.first = record.target = store_revision(fixture.source.newest.store);
+    record.state = ROLLOUT_RUNNING;
+    store_rollout(&fixture, &record);
+    assert_int_not_equal(fixture.checked.content, before);
+
+    fixture.checked.accepts = reject_any;
+    record.returned = rollout_reserved_revision(&record);
+    record.state = ROLLOUT_IDLE;
+    record.first = record.target = 0;
+    store_rollout(&fixture, &record);
+    assert_int_equal(fixture.checked.content, before);
+    tear_down(&fixture);
+}
+
 static void a_failed_check_is_repeated_until_it_passes(void **state)
 {
     (void)state;
     static struct fixture fixture;
     struct checked *checked = &fixture.checked;
-    set_up(&fixture);
+    set_up(&fixture, LEVEL_MOUNTS);
     checked->is_unattended = true;
     checked->accepts = accept_any;
     put(&fixture, "first");
@@ -174,6 +229,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strict_reads_wait_until_the_first_state_after_a_start_is_stored),
         cmocka_unit_test(only_the_last_applied_files_need_no_check),
+        cmocka_unit_test(the_files_before_a_trial_need_no_check_even_without_a_success),
         cmocka_unit_test(a_failed_check_is_repeated_until_it_passes),
         cmocka_unit_test(a_test_is_reported_with_all_its_results),
     };
