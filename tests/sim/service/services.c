@@ -276,6 +276,8 @@ static void finish(struct site *site)
                          "P4: a correction is not confirmed although no host is lost");
         if (may_all_fail)
             repair_all(site);
+        while (site->now_ms < provided->ready_ms) /* no host may be healthy yet */
+            tick(site);
         write_retry(site);
         promises_require(site, correct(site),
                          "P4: a correction is not confirmed after \"rollout retry\"");
