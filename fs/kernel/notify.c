@@ -376,6 +376,13 @@ static void push_node_locked(struct notify *notify, struct node *node)
     push_locked(notify, item);
 }
 
+/* The root has mode 0 until its first GETATTR. A note would make the kernel discard that response, and
+ * refuse the caller. */
+static bool is_blank_root(const struct fs *fs, uint64_t node)
+{
+    return node == fs->nodes.root->id && !fs->nodes.root->told.known;
+}
+
 /* Each node of the live tree: its attributes, its name, and who watches it. */
 static void push_everything_locked(struct notify *notify)
 {
@@ -385,7 +392,7 @@ static void push_everything_locked(struct notify *notify)
     clear_locked(notify, &settles);
     for (uint32_t slot = 0; slot < nodes->ids.slot_count; slot++) {
         struct node *node = nodes->ids.slots[slot].item;
-        if (node && node->kind == NODE_LIVE && !node->removed)
+        if (node && node->kind == NODE_LIVE && !node->removed && !is_blank_root(notify->fs, node->id))
             push_node_locked(notify, node);
     }
     while (!list_is_empty(&settles))
@@ -420,7 +427,8 @@ void notify_entry(struct fs *fs, uint64_t parent, struct bytes name)
 
 void notify_attr(struct fs *fs, uint64_t node)
 {
-    push(fs, item_new(ITEM_ATTR, node, 0, BYTES_EMPTY));
+    if (!is_blank_root(fs, node))
+        push(fs, item_new(ITEM_ATTR, node, 0, BYTES_EMPTY));
 }
 
 /* ---- replays ---- */

@@ -68,4 +68,15 @@ while [ "$round" -lt "$rounds" ]; do
     is "root's file in a sticky folder" "$(cat "$there/tmp/f" 2>&1)" "root $round"
     rm -f "$there/tmp/f"
 done
+
+say "a user who comes while the member catches up is not refused"
+kill_hosts a
+umount -l "$here" 2>"$work/err" || :
+touch "$there/late"
+user . "until stat '$here/late'; do sleep 0.01; done" >"$work/user" 2>&1 &
+program_of_user=$!
+start a
+until_serves a "$(now_ms)"
+wait "$program_of_user"
+! grep "denied" "$work/user" || wrong "the user was refused"
 finish

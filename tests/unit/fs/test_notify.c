@@ -71,6 +71,7 @@ static void test_changes_elsewhere_are_told(void **state)
 static void test_unbelieved_names_are_not_forgotten(void **state)
 {
     struct sim_mount *mount = *state;
+    assert_int_equal(sim_getattr(mount, NODE_ROOT, 1), 0);
     uint64_t node;
     kv_direct_other_put(&mount->direct, "/f", "1");
     assert_int_equal(sim_lookup(mount, NODE_ROOT, "f", &node), 0);
@@ -84,6 +85,7 @@ static void test_unbelieved_names_are_not_forgotten(void **state)
 static void test_renames_elsewhere_are_told(void **state)
 {
     struct sim_mount *mount = *state;
+    assert_int_equal(sim_getattr(mount, NODE_ROOT, 1), 0);
     uint64_t node, directory;
     kv_direct_other_put(&mount->direct, "/d/f", "1");
     assert_int_equal(sim_lookup(mount, NODE_ROOT, "d", &directory), 0);
@@ -162,6 +164,7 @@ static void test_nodes_go_with_renames_elsewhere(void **state)
 static void test_a_reset_forgets_everything(void **state)
 {
     struct sim_mount *mount = *state;
+    assert_int_equal(sim_getattr(mount, NODE_ROOT, 1), 0);
     uint64_t node, directory;
     kv_direct_other_put(&mount->direct, "/d/f", "1");
     assert_int_equal(sim_lookup(mount, NODE_ROOT, "d", &directory), 0);
