@@ -19,7 +19,7 @@
  *   G5  After a scrub has replaced received (M5), its first accepted state is passed on as a seed.
  *   G6  The files that were last applied are accepted without a check, which might read what a
  *       failed reload has left behind. This holds after a trial, and whenever the commands
- *       have no success on shown.
+ *       have no success on shown. So are the files from before a trial, until a restart.
  *   G7  A test (host_report.h) checks the present state again, unless the host is admitted. A
  * failed check is repeated every GATE_REPEAT_MS. Neither takes a state away from shown.
  *
