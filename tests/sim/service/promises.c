@@ -365,6 +365,7 @@ static void follow_rollout(struct site *site)
         begin_attempt(site);
     else if (record->step > old.step)
         check_passed_step(site, seen->running);
+    CHECK(seen->running);
     seen->running->is_forgiven |= record->step + 1 == site->policy.step_count;
     FOR_EACH_MACHINE(machine, site)
         if (has_bit(admitted & ~seen->running->admitted, machine->number))
