@@ -1,6 +1,7 @@
 /* IDLE -> CHECKING -> IDLE gives the received state a verdict.
  * An accepted state goes on through SENDING and LANDING, and then it is shown.
- * IDLE -> RECHECKING -> IDLE checks a state that is rejected or shown. */
+ * IDLE -> RECHECKING -> IDLE checks a state that is rejected or shown.
+ * IDLE -> RETURNING -> IDLE takes shown back to its fallback. */
 #include "cluster/mirror/gate.h"
 
 #include <stdlib.h>
@@ -17,7 +18,7 @@
 #define PAUSE_MAX_NS (60 * NS_PER_S)
 #define SUM_UNKNOWN 1 /* no later difference cancels it */
 
-enum stage { IDLE, CHECKING, RECHECKING, SENDING, LANDING };
+enum stage { IDLE, CHECKING, RECHECKING, SENDING, LANDING, RETURNING };
 enum verdict { UNDECIDED, REJECTED, ACCEPTED, SHOWN };
 
 struct gate {
@@ -129,21 +130,20 @@ static bool restores_accepted_files(const struct gate *gate)
            !MUTANT(GATE_CHECKS_APPLIED_FILES);
 }
 
-/* Notes that shown has taken the present state. */
-static void note_shown_files(struct gate *gate)
+/* Notes that shown has taken a state that differs by step_sum. */
+static void note_shown_files(struct gate *gate, uint64_t step_sum)
 {
     kv_rev revision = label_of(gate->shown)->point.revision;
-    if (gate->step_sum || revision < gate->files.revision)
+    if (step_sum || revision < gate->files.revision)
         gate->files.revision = revision;
-    gate->files.trial_sum = (gate->files.is_on_trial ? gate->files.trial_sum : 0) + gate->step_sum;
-    if (!gate->step_sum)
+    gate->files.trial_sum = (gate->files.is_on_trial ? gate->files.trial_sum : 0) + step_sum;
+    if (!step_sum)
         return;
     if ((gate->files.was_applied || gate->hook.outcome == HOOK_NONE) && !gate->is_restoring)
         gate->files.sum = 0;
     gate->files.restored_sum = gate->is_restoring ? gate->files.sum : 0;
-    gate->files.sum += gate->step_sum;
+    gate->files.sum += step_sum;
     gate->files.was_applied = false;
-    gate->step_sum = 0;
 }
 
 static void begin_sending(struct gate *gate);
@@ -161,7 +161,8 @@ static void set_verdict(struct gate *gate, enum verdict verdict)
         gate->shown_generation = label_of(gate->received)->generation;
         gate->shown_state = gate->state;
         gate->adopts = false;
-        note_shown_files(gate);
+        note_shown_files(gate, gate->step_sum);
+        gate->step_sum = 0;
         gate->pause_ns = 0;
     }
     if (verdict == ACCEPTED)
@@ -263,6 +264,22 @@ static void begin_sending(struct gate *gate)
     enter(gate, SENDING);
 }
 
+/* Adds the trial of received, of which its store knows nothing, so that shown applies M6 too. */
+static void send_with_trial(struct gate *gate, struct bytes page)
+{
+    const struct mirror *received = gate->received;
+    struct buf message = {0};
+    struct feed_item item;
+    for (struct cursor items = cursor_of(page); feed_item_next(&items, &item);) {
+        if (item.kind == FEED_SEED || item.kind == FEED_BEGIN)
+            item.trial = (struct feed_trial){.reserved = label_of(received)->reserved,
+                                             .confirmed = received->trial.confirmed};
+        feed_item_encode(&item, &message);
+    }
+    mirror_receive(gate->shown, buf_bytes(&message));
+    buf_release(&message);
+}
+
 static void send_page(struct gate *gate)
 {
     struct feed_query feed = {.prefix = label_of(gate->received)->source.prefix,
@@ -282,7 +299,7 @@ static void send_page(struct gate *gate)
         on_failed(&gate->feeder, &request.err);
     } else {
         const struct feed_page *page = request.history->feed;
-        mirror_receive(gate->shown, page->items);
+        send_with_trial(gate, page->items);
         buf_assign(&gate->cursor_key, page->next.key);
         gate->cursor = page->next;
         gate->cursor.key = buf_bytes(&gate->cursor_key);
@@ -445,6 +462,54 @@ void gate_adopt(struct gate *gate)
     gate->adopts = true;
 }
 
+/* ---- the return of shown ---- */
+
+static bool is_shown_on_trial(const struct gate *gate)
+{
+    if (!trial_is_running(gate->shown))
+        return false;
+    const struct copy_label *shown = label_of(gate->shown);
+    kv_rev confirmed = gate->received->trial.confirmed;
+    return confirmed < shown->point.revision || confirmed >= shown->reserved;
+}
+
+/* Applies G8. Returns when it is due next. */
+static int64_t return_if_stranded(struct gate *gate, int64_t now_ns)
+{
+    bool awaits_source = gate->verdict == UNDECIDED && !is_received_valid(gate);
+    if (gate->stage != IDLE || !(gate->verdict == REJECTED || awaits_source) ||
+        !is_shown_on_trial(gate) || !is_one_history(gate) || !has_taken_all(gate->shown) ||
+        label_of(gate->received)->point.revision < label_of(gate->shown)->reserved)
+        return INT64_MAX;
+    int64_t due_ns = trial_earliest_return(gate->shown);
+    int64_t silent_ns = gate->received->trial.heard_ns + MIRROR_TRIAL_LATER_MS * NS_PER_MS;
+    if (awaits_source && due_ns < silent_ns)
+        due_ns = silent_ns;
+    if (now_ns < due_ns)
+        return due_ns;
+    (void)measure_step(gate);
+    close_stream(gate);
+    trial_begin_return(gate->shown);
+    enter(gate, RETURNING);
+    return INT64_MAX;
+}
+
+/* A rejection stands until G7 repeats the check, which gives the service time to recover. */
+static void end_return(struct gate *gate)
+{
+    uint64_t old_step_sum = gate->step_sum;
+    enter(gate, IDLE);
+    if (trial_is_running(gate->shown)) /* the job has failed */
+        return;
+    gate->shown_generation = 0;
+    if (measure_step(gate) != DIFFERENCE_VISIBLE)
+        gate->verdict = UNDECIDED;
+    gate->is_restoring = true;
+    note_shown_files(gate, old_step_sum - gate->step_sum);
+    gate->is_restoring = gate->files.is_on_trial = false;
+    gate->test_failure = (struct hook_status){0};
+}
+
 /* ---- progress and barriers ---- */
 
 /* Returns true if the wanted barrier may pass. */
@@ -476,8 +541,11 @@ static void send_progress(struct gate *gate, bool passes_barrier)
     bool is_settled = gate->verdict == SHOWN || gate->verdict == REJECTED;
     if (label.source.cluster_id == received->source.cluster_id)
         label.source.is_guarded = received->source.is_guarded;
+    if (gate->verdict != SHOWN && !is_shown_on_trial(gate))
+        label.reserved = 0;
     open_stream(gate, label.source.cluster_id);
     bool has_news = gate->confirmed != gate->received->confirmed ||
+                    label.reserved != label_of(gate->shown)->reserved ||
                     label.point.revision > label_of(gate->shown)->point.revision;
     passes_barrier = passes_barrier && gate->barrier.wanted;
     if (gate->shown->intake.needs_seed || !(passes_barrier || (is_settled && has_news)))
@@ -485,6 +553,7 @@ static void send_progress(struct gate *gate, bool passes_barrier)
     send_item(gate, &(struct feed_item){.kind = FEED_SOURCE, .source = label.source});
     send_item(gate, &(struct feed_item){.kind = FEED_PROGRESS,
                                         .point = label.point,
+                                        .trial.reserved = label.reserved,
                                         .barrier = passes_barrier ? gate->barrier.wanted : 0});
     gate->confirmed = gate->received->confirmed;
     if (passes_barrier)
@@ -497,6 +566,11 @@ static void send_progress(struct gate *gate, bool passes_barrier)
 static void follow_scrub(struct gate *gate)
 {
     kv_rev scrubbed = gate->received->intake.scrubbed;
+    const struct trial *trial = &gate->shown->trial;
+    if (trial->fallback == FALLBACK_STORED && trial->fallback_revision < scrubbed) {
+        trial_discard_fallback(gate->shown);
+        mirror_wake(gate->shown);
+    }
     if (gate->verdict != SHOWN || gate->stage != IDLE || !gate->shown->current ||
         label_of(gate->shown)->seeded >= scrubbed || label_of(gate->received)->seeded < scrubbed)
         return;
@@ -513,6 +587,8 @@ static int64_t advance(struct gate *gate, bool may_check, int64_t now_ns)
         send_page(gate);
     else if (gate->stage == LANDING && has_taken_all(gate->shown))
         set_verdict(gate, SHOWN);
+    else if (gate->stage == RETURNING && gate->shown->job_kind != JOB_RETURN)
+        end_return(gate);
     bool may_examine = gate->verdict == UNDECIDED && may_check && is_received_valid(gate);
     if (gate->stage != IDLE || !(may_examine || gate->verdict == ACCEPTED) ||
         !has_taken_all(gate->shown))
@@ -538,9 +614,12 @@ int64_t gate_turn(struct gate *gate, bool may_check)
     if (gate->verdict == SHOWN)
         gate->files.is_on_trial = trial_is_running(gate->received);
     follow_scrub(gate);
+    int64_t return_ns = return_if_stranded(gate, now_ns);
     if (may_check && may_recheck(gate))
         due_ns = recheck_if_due(gate, now_ns);
-    if (gate->stage == SENDING || gate->stage == LANDING || !gate->shown->current)
+    due_ns = return_ns < due_ns ? return_ns : due_ns;
+    bool is_shown_changing = gate->stage != IDLE && !is_check_running(gate);
+    if (is_shown_changing || !gate->shown->current)
         return due_ns;
     if (!gate->received->intake.is_confirmed)
         close_stream(gate);
@@ -564,6 +643,7 @@ struct gate *gate_new(const struct gate_options *options)
     gate->received->options.avoids_gaps = gate->shown->options.avoids_gaps; /* before any check */
     gate->shown->options.avoids_gaps = false;
     gate->shown->keeps_piece_ids = true;
+    gate->shown->trial.is_gated = true;
     if (gate->shown->current)
         copy_keep_piece_ids(gate->shown->current);
     gate->received->keeps_history = true;

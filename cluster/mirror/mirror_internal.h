@@ -25,7 +25,9 @@ struct trial {
     kv_rev fallback_revision; /* of its files; 0: unknown */
     /* intake.number and change_count when an unconfirmed state last began to arrive. */
     uint64_t arriving_stream, arriving_count;
+    kv_rev confirmed; /* these two as in the last feed_trial */
     uint32_t reconnect_odds;
+    bool is_gated;             /* its feeder is a gate, whose silence means nothing */
     kv_rev reloaded, answered; /* the reserved revisions of the last trials that got so far */
     uint64_t answer_stream;    /* the first one whose messages answer the reload */
     int64_t heard_ns;          /* the last message, or else the opening */
@@ -154,6 +156,10 @@ void trial_open(struct mirror *mirror);
 void trial_note_item(struct mirror *mirror, const struct feed_item *item);
 void trial_note_message(struct mirror *mirror);
 void trial_discard_fallback(struct mirror *mirror);
+/* Returns the time from which trial_begin_return is allowed, or INT64_MAX. */
+int64_t trial_earliest_return(const struct mirror *mirror);
+/* Starts JOB_RETURN. There must be no stream. */
+void trial_begin_return(struct mirror *mirror);
 /* Takes the result of a job for the fallback, or the failure of JOB_RETURN. */
 void trial_finish_job(struct mirror *mirror, enum mirror_job kind);
 /* Call it before intake_turn, while there is no job. Returns when it is due next. */

@@ -46,6 +46,7 @@ static bool has_confirmed_files(const struct mirror *mirror, const struct feed_t
 void trial_note_item(struct mirror *mirror, const struct feed_item *item)
 {
     struct trial *trial = &mirror->trial;
+    trial->confirmed = item->trial.confirmed;
     trial->reconnect_odds = item->trial.reconnect_odds;
     if (trial->fallback != FALLBACK_NONE)
         mirror_wake(mirror);
@@ -140,7 +141,14 @@ static void store_answer(struct mirror *mirror)
 
 /* ---- the return ---- */
 
-static void begin_return(struct mirror *mirror)
+int64_t trial_earliest_return(const struct mirror *mirror)
+{
+    bool is_possible = trial_is_running(mirror) && mirror->trial.fallback == FALLBACK_STORED &&
+                       mirror->job_kind == JOB_NONE && !mirror->is_stopping;
+    return is_possible ? mirror->trial.retry_ns : INT64_MAX;
+}
+
+void trial_begin_return(struct mirror *mirror)
 {
     const struct copy_label *old = copy_label(mirror->current);
     struct copy_label label = {.generation = old->generation + 1,
@@ -150,9 +158,6 @@ static void begin_return(struct mirror *mirror)
                                .confirmed = mirror->confirmed};
     label.source.is_pinned = true;
     label.source.returned_to = mirror->trial.fallback_revision;
-    intake_fail(mirror, &(struct err){
-                            ERR_CANCELED,
-                            "no member answers after an unconfirmed change, so it is taken back"});
     mirror_begin_return(mirror, &label);
 }
 
@@ -166,8 +171,12 @@ static int64_t return_if_silent(struct mirror *mirror)
     int64_t due_ns = trial->heard_ns + limit_ms * NS_PER_MS;
     if (mirror_now(mirror) < due_ns)
         return due_ns;
-    if (!MUTANT(RETURN_NEEDS_MEMBER))
-        begin_return(mirror);
+    if (MUTANT(RETURN_NEEDS_MEMBER))
+        return INT64_MAX;
+    intake_fail(mirror, &(struct err){
+                            ERR_CANCELED,
+                            "no member answers after an unconfirmed change, so it is taken back"});
+    trial_begin_return(mirror);
     return INT64_MAX;
 }
 
@@ -183,7 +192,7 @@ int64_t trial_turn(struct mirror *mirror)
         return trial->retry_ns;
     } else if (!is_fallback_needed(mirror)) {
         mirror_start_job(mirror, JOB_ERASE_FALLBACK);
-    } else if (trial_is_running(mirror)) {
+    } else if (trial_is_running(mirror) && !trial->is_gated) {
         store_answer(mirror);
         return return_if_silent(mirror);
     }

@@ -115,7 +115,9 @@ static void start(struct checked *checked)
     struct mirror *shown = checked->shown.mirror;
     kv_observe(mirror_kv(shown), &checked->observer);
     require(shown->current || !checked->content, "the accepted copy is gone after a restart");
-    checked->content = checked->accepted = checked->before_trial = digest_values(checked, shown);
+    checked->content = checked->accepted = digest_values(checked, shown);
+    if (!trial_is_running(shown))
+        checked->before_trial = checked->content;
     checked->was_applied = true;
     checked->gate = gate_new(&(struct gate_options){.received = checked->received->mirror,
                                                     .shown = shown,
@@ -132,6 +134,7 @@ static void turn_shown(struct checked *checked)
     uint64_t change_count = shown->change_count;
     if (one_in(checked, 2))
         host_advance_job(&checked->shown);
+    bool is_returning = shown->job_kind == JOB_RETURN;
     checked->told = 0;
     mirror_hold(shown, is_held);
     mirror_turn(shown);
@@ -143,10 +146,10 @@ static void turn_shown(struct checked *checked)
                           copy_label(checked->received->mirror->current)->source.is_pinned;
     require(content == checked->content || content == checked->accepted ||
                 (may_skip_check && content == checked->applied) ||
-                (checked->was_on_trial && content == checked->before_trial),
+                ((checked->was_on_trial || is_returning) && content == checked->before_trial),
             "it shows what no check has accepted");
-    require(host_digest(&checked->shown, DIGEST_VERSIONS) ==
-                host_digest(checked->received, DIGEST_VERSIONS),
+    require(is_returning || host_digest(&checked->shown, DIGEST_VERSIONS) ==
+                                host_digest(checked->received, DIGEST_VERSIONS),
             "it differs from the candidate");
     struct store *store = copy_store(shown->current);
     require(store_compact_revision(store) == store_revision(store) ||

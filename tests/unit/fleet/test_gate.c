@@ -151,30 +151,82 @@ static void store_rollout(struct fixture *fixture, const struct rollout_record *
     buf_release(&admitted);
 }
 
+static void begin_attempt(struct fixture *fixture, struct rollout_record *record, const char *value)
+{
+    put(fixture, value);
+    record->first = record->target = store_revision(fixture->source.newest.store);
+    record->state = ROLLOUT_RUNNING;
+    store_rollout(fixture, record);
+}
+
+/* Shows a change on trial, after which the check fails. Returns the content from before. */
+static uint64_t set_up_trial(struct fixture *fixture, struct rollout_record *ret)
+{
+    set_up(fixture, LEVEL_SAFEGUARDS);
+    fixture->checked.accepts = accept_any;
+    apply(fixture, "applied", HOOK_SUCCEEDED);
+    uint64_t before = apply(fixture, "confirmed", HOOK_FAILED);
+    *ret = (struct rollout_record){
+        .policy = {.steps = {{ROLLOUT_STEP_PERCENT, 100, ""}}, .step_count = 1}};
+    ret->confirmed = ret->base = store_revision(fixture->source.newest.store);
+    store_rollout(fixture, ret);
+    begin_attempt(fixture, ret, "on trial");
+    assert_int_not_equal(fixture->checked.content, before);
+    fixture->checked.accepts = reject_any;
+    return before;
+}
+
+static void fail_attempt(struct fixture *fixture, struct rollout_record *record)
+{
+    record->returned = rollout_reserved_revision(record);
+    record->state = ROLLOUT_IDLE;
+    record->first = record->target = 0;
+    store_rollout(fixture, record);
+}
+
 static void the_files_before_a_trial_need_no_check_even_without_a_success(void **state)
 {
     (void)state;
     static struct fixture fixture;
-    set_up(&fixture, LEVEL_SAFEGUARDS);
-    fixture.checked.accepts = accept_any;
-    apply(&fixture, "applied", HOOK_SUCCEEDED);
-    uint64_t before = apply(&fixture, "confirmed", HOOK_FAILED);
-    struct rollout_record record = {
-        .policy = {.steps = {{ROLLOUT_STEP_PERCENT, 100, ""}}, .step_count = 1}};
-    record.confirmed = record.base = store_revision(fixture.source.newest.store);
-    store_rollout(&fixture, &record);
-    put(&fixture, "bad");
-    record.first = record.target = store_revision(fixture.source.newest.store);
-    record.state = ROLLOUT_RUNNING;
-    store_rollout(&fixture, &record);
-    assert_int_not_equal(fixture.checked.content, before);
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct rollout_record record;
+        uint64_t before = set_up_trial(&fixture, &record);
+        if (restarts)
+            host_crash(&fixture.host);
+        fail_attempt(&fixture, &record);
+        assert_int_equal(fixture.checked.content, before);
+        tear_down(&fixture);
+    }
+}
 
-    fixture.checked.accepts = reject_any;
-    record.returned = rollout_reserved_revision(&record);
-    record.state = ROLLOUT_IDLE;
-    record.first = record.target = 0;
-    store_rollout(&fixture, &record);
+static void a_host_that_missed_its_return_and_rejects_newer_files_returns(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct rollout_record record;
+    uint64_t before = set_up_trial(&fixture, &record);
+    put(&fixture, "newer");
+    host_crash(&fixture.host);
+    record.confirmed = record.base = store_revision(fixture.source.newest.store);
+    fail_attempt(&fixture, &record);
     assert_int_equal(fixture.checked.content, before);
+
+    fixture.checked.accepts = accept_any;
+    run_for_a_minute(&fixture);
+    assert_true(checked_settle(&fixture.checked));
+    tear_down(&fixture);
+}
+
+static void confirmed_files_stay_if_the_next_trial_is_rejected(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct rollout_record record;
+    set_up_trial(&fixture, &record);
+    uint64_t confirmed = fixture.checked.content;
+    record.confirmed = record.base = record.target;
+    begin_attempt(&fixture, &record, "rejected");
+    assert_int_equal(fixture.checked.content, confirmed);
     tear_down(&fixture);
 }
 
@@ -230,6 +282,8 @@ int main(void)
         cmocka_unit_test(strict_reads_wait_until_the_first_state_after_a_start_is_stored),
         cmocka_unit_test(only_the_last_applied_files_need_no_check),
         cmocka_unit_test(the_files_before_a_trial_need_no_check_even_without_a_success),
+        cmocka_unit_test(a_host_that_missed_its_return_and_rejects_newer_files_returns),
+        cmocka_unit_test(confirmed_files_stay_if_the_next_trial_is_rejected),
         cmocka_unit_test(a_failed_check_is_repeated_until_it_passes),
         cmocka_unit_test(a_test_is_reported_with_all_its_results),
     };
