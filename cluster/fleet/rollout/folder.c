@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/rollout/folder_internal.h"
+#include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/level.h"
 
@@ -48,11 +49,21 @@ static void end_request(struct work *work)
     task_reset(task);
 }
 
+/* Release 0.4 restores the key from a backup, but nothing updates it below LEVEL_SAFEGUARDS. */
+static bool may_edits_be_outdated(const struct work *work)
+{
+    const struct kv_item *edits = work->stored->edits, *changed = work->stored->changed;
+    bool is_before_restore =
+        changed && changed->mod_revision - edits->mod_revision >= RESTORE_REVISION_GAP;
+    return !work->has_safeguards || is_before_restore;
+}
+
 static void read_edits(struct work *work)
 {
     const struct kv_item *edits = work->stored->edits, *changed = work->stored->changed;
     kv_rev base = work->record.base ? work->record.base : folder_unchanged_through(work);
-    work->are_edits_recorded = edits && edits->create_revision - 1 <= base;
+    work->are_edits_recorded =
+        edits && edits->create_revision - 1 <= base && !may_edits_be_outdated(work);
     if (work->are_edits_recorded)
         work->edits = rollout_edits_decode(edits->value);
     else
