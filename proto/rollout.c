@@ -197,6 +197,7 @@ struct rollout_result rollout_result_so_far(const struct rollout_record *record)
                                     .applied = progress->applied,
                                     .failed = progress->failed,
                                     .excused = progress->excused,
+                                    .departed = record->departed,
                                     .outer_size = progress->outer_size};
     memcpy(result.cause, record->cause, sizeof result.cause);
     return result;

@@ -168,6 +168,7 @@ struct rollout_result {
     kv_time time;
     uint32_t step; /* from 0 */
     uint32_t concerned, admitted, applied, failed, excused, outer_size;
+    uint32_t departed;             /* as in rollout_record; admitted does not include them */
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
 };
 
@@ -242,6 +243,9 @@ struct rollout_record {
     kv_rev reverted;      /* after base: the edits up to it have left no difference; 0: none */
     kv_rev ignored;  /* while changed/FOLDER has this mod revision, its changes need no rollout */
     bool is_aborted; /* UNDOING: whichever jobs have made the changes */
+    /* Hosts that restarted or failed attempts since the last result have admitted, and that have
+     * left without a verdict. */
+    uint32_t departed;
     struct rollout_repeats repeats;
     struct rollout_losses losses;
 };

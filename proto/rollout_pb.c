@@ -44,6 +44,7 @@ static void put_result(const struct rollout_result *result, struct buf *ret)
     message.applied = result->applied;
     message.failed = result->failed;
     message.excused = result->excused;
+    message.departed = result->departed;
     message.outer_size = result->outer_size;
     message.cause = flat_text(result->cause);
     put_message(&message.base, FIELD_RESULTS, ret);
@@ -138,6 +139,7 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.reverted = record->reverted;
     message.ignored = record->ignored;
     message.is_aborted = record->is_aborted;
+    message.departed = record->departed;
     message.lost = record->losses.lost;
     message.canaries = encode_hosts(&record->losses.canaries, canaries);
     message.lost_hosts = flat_text(record->losses.lost_hosts);
@@ -190,6 +192,7 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
                                    .undo = message.undo,
                                    .time = message.time,
                                    .step = narrow(message.step),
+                                   .departed = narrow(message.departed),
                                    .concerned = narrow(message.concerned),
                                    .admitted = narrow(message.admitted),
                                    .applied = narrow(message.applied),
@@ -273,6 +276,7 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
     ret->reverted = message->reverted;
     ret->ignored = message->ignored;
     ret->is_aborted = message->is_aborted;
+    ret->departed = narrow(message->departed);
     ret->losses.lost = narrow(message->lost);
     ret->losses.outer_size = narrow(message->lost_outer_size);
     return ret->returned >= 0 && ret->repeats.until >= 0 &&

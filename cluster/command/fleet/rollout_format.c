@@ -72,6 +72,8 @@ static void format_wait(const struct rollout_record *record, kv_time now, struct
     } else if (progress->wait == ROLLOUT_WAIT_RESULTS) {
         if (late > 0)
             buf_append_format(ret, "; waiting for %" PRId64 " host%s", late, late == 1 ? "" : "s");
+        else if (progress->late_hosts[0])
+            buf_append_format(ret, "; waiting for the test after the bake");
     } else if (left_s <= EXACT_SECONDS_MAX) {
         buf_append_format(ret, "; baking for %" PRId64 " s more", left_s);
     } else {
@@ -110,6 +112,13 @@ void rollout_format_hosts(const struct rollout_progress *progress, struct buf *r
     format_text("  not counted: ", progress->excused_hosts, "\n", ret);
 }
 
+static void format_departed(const struct rollout_result *result, struct buf *ret)
+{
+    if (result->departed)
+        buf_append_format(ret, " (it also reached %" PRIu32 " that left without a verdict)",
+                          result->departed);
+}
+
 void rollout_format_result(const struct rollout_result *result, struct buf *ret)
 {
     rollout_format_revisions(result->first, result->target, ret);
@@ -130,6 +139,7 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
         buf_append_format(ret,
                           ": withdrawn by revision %" PRId64 " after reaching %" PRIu32 " host%s",
                           result->undo, result->admitted, result->admitted == 1 ? "" : "s");
+        format_departed(result, ret);
         return;
     }
     if (result->admitted)
@@ -139,6 +149,7 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
             result->concerned == 1 ? "" : "s");
     else
         buf_append_format(ret, ": failed");
+    format_departed(result, ret);
     if (result->outcome == ROLLOUT_UNDONE && result->undo <= result->target)
         buf_append_format(ret, ", with nothing to undo");
     else if (result->outcome == ROLLOUT_UNDONE)

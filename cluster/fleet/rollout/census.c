@@ -180,7 +180,11 @@ static enum role examine_disconnected(struct census *census, struct census_entry
 {
     const struct steps_clock *clock = census->clock;
     int64_t outage_ms = outage_of(census, entry);
-    entry->reason = "not connected";
+    /* Hosts of the first step reconnect on purpose, to test the change. */
+    bool may_be_testing = census->input->record->step == 0 &&
+                          census_takes_tests(census->input, entry->host) &&
+                          is_recent(census, entry->host->presence.seen_ms, STANDING_RECONNECT_MS);
+    entry->reason = may_be_testing ? "a new connection is expected" : "not connected";
     if (is_recent(census, outage_ms, OUTAGE_PATIENCE_MS)) {
         census->awaits_outage = true;
         return ROLE_PENDING;

@@ -88,6 +88,7 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     memmove(record->results + 1, record->results,
             (record->result_count - 1) * sizeof *record->results);
     *result = rollout_result_so_far(record);
+    record->departed = 0;
     result->outcome = outcome;
     result->undo = undo;
     result->time = clock_wall_ns(work->folder->options->clock);

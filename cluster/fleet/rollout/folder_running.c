@@ -220,6 +220,8 @@ static void follow_decision(struct work *work, const struct steps_input *input,
     if (spreads && !exclude_withdrawal(work))
         return;
     record->step = decision->step;
+    if (decision->verdict == STEPS_FAIL || decision->verdict == STEPS_RESTART)
+        record->departed += decision->departed;
     if (decision->verdict == STEPS_FAIL) {
         if (folder_end_attempt(work))
             repeats_add_failure(&record->repeats, input->extent, input->now);

@@ -14,7 +14,8 @@ struct turn {
     struct steps_clock *clock;
     struct steps_decision *decision;
     size_t added;
-    size_t reserved; /* places of hosts that are still testing the confirmed state */
+    size_t reserved;  /* places of hosts that are still testing the confirmed state */
+    size_t retesting; /* hosts that have applied the change, and are pending for the final test */
 };
 
 /* The hosts of which one must succeed. */
@@ -213,12 +214,14 @@ static bool run_bake(struct turn *turn, uint32_t stage)
     }
     for (size_t i = 0; i < census->count; i++) {
         struct census_entry *entry = &census->entries[i];
-        if (entry->role == ROLE_APPLIED && !has_outlasted_bake(census, entry->host))
-            census_set_role(census, entry, ROLE_PENDING,
-                            rigor_of(entry->host) != RIGOR_PROBE &&
-                                    census_is_testing(census, entry->host)
-                                ? "no response since the bake"
-                                : "its probe has not ended");
+        if (entry->role != ROLE_APPLIED || has_outlasted_bake(census, entry->host))
+            continue;
+        bool is_testing = census_is_testing(census, entry->host);
+        turn->retesting += is_testing;
+        census_set_role(census, entry, ROLE_PENDING,
+                        is_testing && rigor_of(entry->host) != RIGOR_PROBE
+                            ? "no response since the bake"
+                            : "its probe has not ended");
     }
     return !census->roles[ROLE_PENDING];
 }
@@ -338,7 +341,7 @@ static void describe(const struct turn *turn, struct rollout_progress *ret)
     ret->admitted = (uint32_t)admitted;
     ret->concerned =
         (uint32_t)(admitted + count_roles(census, ROLE_BROKEN_BY_CHANGE, ROLE_READY, all_hosts));
-    ret->applied = (uint32_t)census->roles[ROLE_APPLIED];
+    ret->applied = (uint32_t)(census->roles[ROLE_APPLIED] + turn->retesting);
     ret->failed = (uint32_t)census->roles[ROLE_FAILED];
     ret->excused = (uint32_t)census->count - ret->concerned;
     ret->outer_size = census_outer_size(census);
@@ -376,6 +379,7 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock,
     CHECK(ret->verdict == STEPS_CONTINUE || !turn.added);
     if (turn.added)
         clock->admitted_ms = input->roster->now_ms;
+    ret->departed = (uint32_t)census->roles[ROLE_DEPARTED];
     ret->test = clock->test;
     ret->is_admitted_changed = turn.added || ret->test != input->admitted.test;
     if (ret->is_admitted_changed)

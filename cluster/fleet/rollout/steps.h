@@ -80,6 +80,7 @@ struct steps_decision {
     enum { STEPS_CONTINUE, STEPS_CONFIRM, STEPS_FAIL, STEPS_RESTART } verdict;
     uint32_t step;
     struct rollout_progress progress;
+    uint32_t departed;             /* admitted hosts that have left without a verdict (S8) */
     char cause[ROLLOUT_TEXT_SIZE]; /* FAIL */
     bool is_admitted_changed; /* CONTINUE: hosts and test are to be stored as rollout_admitted */
     struct buf hosts;

@@ -441,7 +441,20 @@ static void a_success_needs_a_round_trip_after_the_bake(void **state)
     fleet->now_ms += 1000;
     decide(fleet);
     assert_int_equal(answer(fleet, 1), 1);
+    assert_int_equal(fleet->decision.progress.applied, 1);
     assert_int_equal(answer(fleet, 0), 0x1f);
+}
+
+static void the_first_host_is_expected_to_reconnect(void **state)
+{
+    struct fleet *fleet = *state;
+    answer(fleet, 0);
+    disconnect(fleet, 0);
+    decide(fleet);
+    assert_string_equal(fleet->decision.progress.late_hosts, "h0: a new connection is expected");
+    fleet->now_ms += STANDING_RECONNECT_MS + 1;
+    decide(fleet);
+    assert_string_equal(fleet->decision.progress.late_hosts, "h0: not connected");
 }
 
 static void a_clean_stop_is_no_verdict(void **state)
@@ -635,6 +648,7 @@ int main(void)
         WITH_SAFEGUARDS(a_host_tests_the_confirmed_files_first),
         WITH_SAFEGUARDS(old_releases_are_last_among_equals),
         WITH_SAFEGUARDS(a_success_needs_a_round_trip_after_the_bake),
+        WITH_SAFEGUARDS(the_first_host_is_expected_to_reconnect),
         WITH_SAFEGUARDS(a_clean_stop_is_no_verdict),
         WITH_SAFEGUARDS(a_change_that_stops_hosts_gets_two_attempts),
         WITH_SAFEGUARDS(an_outage_is_awaited_and_blames_no_host),
