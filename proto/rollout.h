@@ -204,6 +204,7 @@ struct rollout_losses {
     struct rollout_loss attempts[ROLLOUT_LOSSES_MAX]; /* oldest first */
     size_t count;
     struct rollout_hosts canaries; /* have failed since the last confirmation, and go first */
+    uint32_t retries;              /* uses of "rollout retry" since then */
     /* For display: the hosts that are failing or unreachable, and a few of their names. */
     uint32_t lost;
     char lost_hosts[ROLLOUT_TEXT_SIZE];

@@ -140,6 +140,7 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.ignored = record->ignored;
     message.is_aborted = record->is_aborted;
     message.departed = record->departed;
+    message.retries = record->losses.retries;
     message.lost = record->losses.lost;
     message.canaries = encode_hosts(&record->losses.canaries, canaries);
     message.lost_hosts = flat_text(record->losses.lost_hosts);
@@ -277,6 +278,7 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
     ret->ignored = message->ignored;
     ret->is_aborted = message->is_aborted;
     ret->departed = narrow(message->departed);
+    ret->losses.retries = narrow(message->retries);
     ret->losses.lost = narrow(message->lost);
     ret->losses.outer_size = narrow(message->lost_outer_size);
     return ret->returned >= 0 && ret->repeats.until >= 0 &&

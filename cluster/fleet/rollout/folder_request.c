@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cluster/fleet/rollout/folder_internal.h"
+#include "cluster/fleet/rollout/losses.h"
 
 /* An undo would remove the changes that have waited. Without their mark, no rollout follows. */
 static void stop_without_undo(struct work *work)
@@ -63,7 +64,7 @@ static void abort_changes(struct work *work)
 static void retry(struct work *work)
 {
     struct rollout_record *record = &work->record;
-    record->losses = (struct rollout_losses){0};
+    losses_retry(&record->losses);
     record->repeats = (struct rollout_repeats){0};
     if (record->state == ROLLOUT_IDLE && resume_failed(record))
         folder_start_attempt(work);

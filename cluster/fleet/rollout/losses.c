@@ -37,7 +37,7 @@ static void remove_empty_losses(struct rollout_losses *losses)
             losses->attempts[kept++] = losses->attempts[i];
     losses->count = kept;
     if (!kept)
-        *losses = (struct rollout_losses){.canaries = losses->canaries};
+        *losses = (struct rollout_losses){.canaries = losses->canaries, .retries = losses->retries};
 }
 
 static int host_compare(const void *number, const void *host)
@@ -169,12 +169,18 @@ void losses_add(struct rollout_losses *losses, const struct steps_input *input)
     append_loss(losses, &loss);
 }
 
+void losses_retry(struct rollout_losses *losses)
+{
+    *losses = (struct rollout_losses){.retries = losses->retries + 1};
+}
+
 void losses_confirm(struct rollout_losses *losses)
 {
     for (size_t i = 0; i < losses->count; i++)
         if (losses->attempts[i].has_only_stops)
             losses->attempts[i].hosts.count = 0;
     losses->canaries.count = 0;
+    losses->retries = 0;
     remove_empty_losses(losses);
 }
 

@@ -28,6 +28,8 @@ enum losses_demand losses_mark(struct census *census);
 void losses_add(struct rollout_losses *losses, const struct steps_input *input);
 /* Applies L2, and updates the fields for display. input needs no extent and no running attempt. */
 void losses_review(struct rollout_losses *losses, const struct steps_input *input);
+/* Forgets all hosts, for "rollout retry". */
+void losses_retry(struct rollout_losses *losses);
 /* Call it when a change is promoted, or hosts have confirmed it. */
 void losses_confirm(struct rollout_losses *losses);
 

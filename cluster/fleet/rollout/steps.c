@@ -103,6 +103,12 @@ static void give_place(struct turn *turn, struct census_entry *entry)
     turn->added++;
 }
 
+static bool is_candidate(const struct census *census, const struct census_entry *entry,
+                         enum role role, unsigned rank, struct pool pool)
+{
+    return entry->role == role && rank_of(census, entry->host) == rank && is_in_pool(entry, pool);
+}
+
 /* Admits up to wanted hosts that have role and rank. Returns how many are still wanted. */
 static size_t admit_alike(struct turn *turn, enum role role, unsigned rank, struct pool pool,
                           size_t wanted)
@@ -110,7 +116,7 @@ static size_t admit_alike(struct turn *turn, enum role role, unsigned rank, stru
     const struct census *census = &turn->census;
     for (size_t i = 0; wanted && census->roles[role] && i < census->count; i++) {
         struct census_entry *entry = &census->entries[i];
-        if (entry->role != role || rank_of(census, entry->host) != rank || !is_in_pool(entry, pool))
+        if (!is_candidate(census, entry, role, rank, pool))
             continue;
         give_place(turn, entry);
         wanted--;
@@ -126,6 +132,27 @@ static bool admit(struct turn *turn, enum role last, struct pool pool, size_t wa
         for (unsigned rank = 0; rank < RANK_COUNT; rank++)
             wanted = admit_alike(turn, role, rank, pool, wanted);
     return !wanted;
+}
+
+/* Admits a host that fails on the confirmed state, and returns false if there is none. A repeated
+ * change gets the same one, which limits its damage. But that host may be beyond repair, so each
+ * retry selects the next. */
+static bool admit_failing(struct turn *turn, struct pool pool)
+{
+    const struct census *census = &turn->census;
+    size_t count = count_roles(census, ROLE_FAILING, ROLE_FAILING, pool), position = 0;
+    for (unsigned rank = 0; count && rank < RANK_COUNT; rank++) {
+        for (size_t i = 0; i < census->count; i++) {
+            struct census_entry *entry = &census->entries[i];
+            if (!is_candidate(census, entry, ROLE_FAILING, rank, pool))
+                continue;
+            if (position++ == census->input->record->losses.retries % count) {
+                give_place(turn, entry);
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 /* Returns the group that must have a success in step, or NULL. If the change touches no host of a
@@ -235,7 +262,8 @@ static void seek_success(struct turn *turn, struct pool pool)
     const struct census *census = &turn->census;
     size_t failures = count_roles(census, ROLE_FAILED, ROLE_FAILED_AGAIN, pool);
     bool may_try_failing = failures <= allowed_failures(census) && !census->awaits_outage;
-    if (admit(turn, may_try_failing ? ROLE_FAILING : ROLE_READY, pool, 1) || census->awaits_outage)
+    if (admit(turn, ROLE_READY, pool, 1) || (may_try_failing && admit_failing(turn, pool)) ||
+        census->awaits_outage)
         return;
     if (failures && (census->roles[ROLE_FAILED] || !census->may_reboot))
         turn->decision->verdict = STEPS_FAIL;

@@ -13,7 +13,7 @@
  *       longer counts.
  *   S4  Hosts that fail on the confirmed state do not count. They are admitted only if no other
  *       host can succeed, because the change may be their repair: one at a time, and no more than
- *       the policy's failures allow.
+ *       the policy's failures allow. Each "rollout retry" begins with the next one.
  *   S5  The rollout fails with more failures than the policy allows, or if hosts have failed and
  *       none is left that could succeed.
  *

@@ -166,9 +166,7 @@ static void check_return(const struct machine *machine)
     promises_require(site, alone_ms + ISOLATION_MS > overdue_ms,
                      "P2: a host without a network keeps unconfirmed files");
     bool is_locked_out = machine->contact_ms <= host->reloaded_ms;
-    promises_require(site,
-                     !is_locked_out || machine->boot_ms > host->reloaded_ms ||
-                         alone_ms + LOCKOUT_MS > overdue_ms,
+    promises_require(site, !is_locked_out || alone_ms + LOCKOUT_MS > overdue_ms,
                      "P2: a host keeps the files that have cut it off");
 }
 
@@ -458,7 +456,8 @@ void promises_tick(struct site *site)
         if (machine->dies_ms == NEVER)
             host->killer = NULL;
         bool dies_now = machine_is_dead(machine) && site->now_ms - machine->dies_ms < TICK_MS;
-        if (dies_now && machine_harms(machine, site->confirmed))
+        /* No test before the admission can foresee a crash. */
+        if (dies_now && has_bit(machine_harms(machine, site->confirmed), HARM_CRASH))
             promises_note_accident(machine);
         if (!is_fit(machine))
             host->unfit_ms = site->now_ms;

@@ -270,17 +270,18 @@ static void finish(struct site *site)
                      "P2: a host stays cut off");
     const struct machine *provided = provide_host(site);
     if (!correct(site)) {
-        /* If all hosts fail on the confirmed files, only one is tried. */
+        /* If all hosts fail on the confirmed files, each retry risks one more. */
         bool may_all_fail = machine_harms(provided, site->confirmed);
+        int retries_left = may_all_fail ? MACHINE_COUNT : 1;
         promises_require(site, may_all_fail || promises_may_need_retry(site),
                          "P4: a correction is not confirmed although no host is lost");
-        if (may_all_fail)
-            repair_all(site);
         while (site->now_ms < provided->ready_ms) /* no host may be healthy yet */
             tick(site);
-        write_retry(site);
-        promises_require(site, correct(site),
-                         "P4: a correction is not confirmed after \"rollout retry\"");
+        do {
+            promises_require(site, retries_left-- > 0,
+                             "P4: a correction is not confirmed after \"rollout retry\"");
+            write_retry(site);
+        } while (!correct(site));
     }
     repair_all(site);
     promises_require(site, reaches(site, are_all_serving, RECOVERY_MAX_MS),

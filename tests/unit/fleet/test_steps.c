@@ -278,6 +278,20 @@ static void a_bad_change_reaches_few_of_the_failing_hosts(void **state)
     assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
 }
 
+static void each_retry_selects_another_failing_host(void **state)
+{
+    struct fleet *fleet = *state;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_FAILED);
+    for (size_t retries = 0; retries <= HOSTS; retries++) {
+        for (int repeats = 0; repeats < 2; repeats++) {
+            assert_int_equal(decide(fleet), 1U << retries % HOSTS);
+            buf_clear(&fleet->admitted);
+        }
+        losses_retry(&fleet->record.losses);
+    }
+}
+
 static void a_bake_ends_only_after_a_recent_probe(void **state)
 {
     struct fleet *fleet = *state;
@@ -641,6 +655,7 @@ int main(void)
         WITH_FLEET(a_group_must_have_a_success),
         WITH_FLEET(an_admitted_host_that_vanishes_has_failed),
         WITH_FLEET(hosts_are_awaited_while_others_return),
+        WITH_FLEET(each_retry_selects_another_failing_host),
         WITH_FLEET(a_bad_change_reaches_few_of_the_failing_hosts),
         WITH_FLEET(a_bake_ends_only_after_a_recent_probe),
         WITH_FLEET(a_host_that_a_failed_change_has_cut_off_is_not_replaced),
