@@ -25,8 +25,9 @@ struct attempt {
     unsigned admitted, reached;  /* a bit for each machine */
     int64_t began_ms, ended_ms;
     bool has_failed, has_saved_withdrawal;
-    bool is_forgiven;   /* it has reached its last step, or "rollout retry" has followed */
-    bool had_no_choice; /* but to try a host that was broken */
+    bool is_forgiven;    /* an exception of P1 applies */
+    bool has_only_stops; /* all its hosts had stopped cleanly at its end */
+    bool had_no_choice;  /* but to try a host that was broken */
 };
 
 struct last_write {
@@ -271,10 +272,15 @@ static void end_attempt(struct site *site, bool is_confirmed)
         site->seen->saved_withdrawals = 0;
         promises_require(site, !attempt->withdrawn, "P5: a withdrawn change was confirmed");
         check_passed_step(site, attempt);
+        for (struct attempt *earlier = site->seen->attempts; earlier < attempt; earlier++)
+            earlier->is_forgiven |= earlier->has_only_stops;
         return;
     }
+    attempt->has_only_stops = true;
     FOR_EACH_MACHINE(machine, site) {
         if (has_bit(attempt->admitted, machine->number)) {
+            attempt->has_only_stops &= machine->state != MACHINE_RUNNING &&
+                                       history_of(machine)->accident_ms < attempt->began_ms;
             history_of(machine)->may_be_lost = true;
             history_of(machine)->unfit_ms = site->now_ms;
         }

@@ -264,11 +264,18 @@ static void repair_all(struct site *site)
     }
 }
 
-static void finish(struct site *site)
+static void await_connections(struct site *site)
 {
     promises_require(site, reaches(site, are_faults_over, SECONDS(1000)),
                      "P2: a host stays cut off");
+}
+
+static void finish(struct site *site)
+{
+    await_connections(site);
     const struct machine *provided = provide_host(site);
+    if (!machine_is_reachable(provided, true)) /* it had left while it was cut off */
+        await_connections(site);
     if (!correct(site)) {
         /* If all hosts fail on the confirmed files, each retry risks one more. */
         bool may_all_fail = machine_harms(provided, site->confirmed);
