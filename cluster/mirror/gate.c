@@ -487,6 +487,8 @@ static int64_t return_if_stranded(struct gate *gate, int64_t now_ns)
         due_ns = silent_ns;
     if (now_ns < due_ns)
         return due_ns;
+    if (MUTANT(GATE_CHECKS_APPLIED_FILES))
+        return INT64_MAX;
     (void)measure_step(gate);
     close_stream(gate);
     trial_begin_return(gate->shown);
