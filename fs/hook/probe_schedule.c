@@ -70,6 +70,10 @@ void probe_schedule_record(struct probe_schedule *schedule, const struct hook_st
     schedule->passes += !has_failed && (!was_passing || schedule->rollout);
     schedule->ended_ms = now_ms;
     schedule->pause_ms = next_pause_ms(schedule, has_failed);
+    /* After a boot, the reload can end before the host has heard of its rollout. */
+    bool awaits_reload = schedule->first_ms && schedule->result.outcome == HOOK_NONE;
+    if (awaits_reload && schedule->rollout)
+        begin_grace(schedule, PROBE_GRACE_MS, schedule->first_ms - PROBE_DELAY_MS);
     if (!schedule->test) {
         schedule->has_used_grace = false;
     } else if (has_failed && was_passing && !schedule->has_used_grace) {

@@ -289,6 +289,17 @@ static void test_a_failure_counts_if_it_lasts_or_recurs(void **state)
     assert_int_equal(probe(&schedule, &failure, 20000), HOOK_FAILED);
 }
 
+static void test_the_grace_of_a_rollout_that_is_learned_after_the_reload(void **state)
+{
+    struct probe_schedule schedule;
+    (void)state;
+    probe_schedule_init(&schedule, 0, 0);
+    probe_schedule_restart(&schedule, 0);
+    schedule.rollout = 6;
+    assert_int_equal(probe(&schedule, &failure, PROBE_GRACE_MS - PROBE_RETRY_MS), HOOK_NONE);
+    assert_int_equal(probe(&schedule, &failure, PROBE_GRACE_MS), HOOK_FAILED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -300,6 +311,7 @@ int main(void)
         cmocka_unit_test(test_when_the_probe_runs),
         cmocka_unit_test(test_the_grace_after_a_change),
         cmocka_unit_test(test_a_failure_counts_if_it_lasts_or_recurs),
+        cmocka_unit_test(test_the_grace_of_a_rollout_that_is_learned_after_the_reload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
