@@ -110,8 +110,11 @@ static void append_values(const struct history_difference *difference, unsigned 
 {
     const struct meta *before = &difference->before.meta, *after = &difference->after.meta;
     if (aspect == HISTORY_MODE) {
-        buf_append_format(ret, " %04o -> %04o", describe_mode(&difference->before),
-                          describe_mode(&difference->after));
+        unsigned from = describe_mode(&difference->before), to = describe_mode(&difference->after);
+        if (from == to)
+            buf_append_format(ret, before->has_mode ? " %04o -> default" : " default -> %04o", to);
+        else
+            buf_append_format(ret, " %04o -> %04o", from, to);
     } else if (aspect == HISTORY_XATTRS) {
         append_xattrs(before, after, "-", NULL, ret);
         append_xattrs(after, before, "+", "", ret);

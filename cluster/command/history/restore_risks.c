@@ -116,6 +116,21 @@ static void warn_of_lone_link(const struct risks *risks)
     }
 }
 
+/* ---- unfinished files ---- */
+
+/* This is no risk, because a log is unfinished in every revision. */
+static void warn_of_fragments(const struct risks *risks)
+{
+    for (size_t i = 0; i < risks->plan->count; i++) {
+        const struct history_difference *difference = &risks->plan->items[i].difference;
+        if (difference->after.meta.is_unfinished &&
+            difference->aspects & (HISTORY_EXISTENCE | HISTORY_CONTENT))
+            invocation_warn(risks->invocation, difference->key,
+                            "was still being written in that state, and may be incomplete; "
+                            "\"concordfs log\" lists its other versions");
+    }
+}
+
 /* ---- the quota ---- */
 
 /* What the restore replaces becomes history, which may have only its share of the free quota. */
@@ -188,6 +203,7 @@ enum err_code restore_risks_print(struct invocation *invocation, const struct ch
     enum err_code code = read_status(&risks, &is_alone);
     if (code == ERR_OK) {
         check_quota(&risks);
+        warn_of_fragments(&risks);
         if (action == HISTORY_RESTORE) {
             check_links(&risks);
             warn_of_lone_link(&risks);
