@@ -81,15 +81,18 @@ const struct rollout_result *rollout_unconfirmed_failure(const struct rollout_re
 
 enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes)
 {
-    static const enum rollout_phase of_wait[] = {[ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
-                                                 [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
-                                                 [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS,
-                                                 [ROLLOUT_WAIT_SPACE] = ROLLOUT_PHASE_UNDOING,
-                                                 [ROLLOUT_WAIT_TESTS] = ROLLOUT_PHASE_RUNNING,
-                                                 [ROLLOUT_WAIT_OUTAGE] = ROLLOUT_PHASE_RUNNING,
-                                                 [ROLLOUT_WAIT_LOST] = ROLLOUT_PHASE_BLOCKED,
-                                                 [ROLLOUT_WAIT_DELAY] = ROLLOUT_PHASE_BLOCKED,
-                                                 [ROLLOUT_WAIT_JOB] = ROLLOUT_PHASE_UNDOING};
+    static const enum rollout_phase of_wait[] = {
+        [ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
+        [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
+        [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS,
+        [ROLLOUT_WAIT_SPACE] = ROLLOUT_PHASE_UNDOING,
+        [ROLLOUT_WAIT_TESTS] = ROLLOUT_PHASE_RUNNING,
+        [ROLLOUT_WAIT_OUTAGE] = ROLLOUT_PHASE_RUNNING,
+        [ROLLOUT_WAIT_LOST] = ROLLOUT_PHASE_BLOCKED,
+        [ROLLOUT_WAIT_DELAY] = ROLLOUT_PHASE_BLOCKED,
+        [ROLLOUT_WAIT_JOB] = ROLLOUT_PHASE_UNDOING,
+        [ROLLOUT_WAIT_NEW_FILE] = ROLLOUT_PHASE_RUNNING,
+        [ROLLOUT_WAIT_REPLACEMENT] = ROLLOUT_PHASE_BLOCKED};
     if (record->state == ROLLOUT_RUNNING)
         return of_wait[record->progress.wait];
     if (record->state != ROLLOUT_IDLE)

@@ -130,6 +130,9 @@ enum rollout_wait {
     ROLLOUT_WAIT_LOST,   /* a lost host must succeed first, and none is connected */
     ROLLOUT_WAIT_DELAY,  /* the same files have failed repeatedly; until progress.baked */
     ROLLOUT_WAIT_JOB,    /* only UNDOING: the job that has failed may still be saving */
+    /* The target has an unfinished file (meta.h), whose key is in cause. */
+    ROLLOUT_WAIT_NEW_FILE,    /* for a limited time */
+    ROLLOUT_WAIT_REPLACEMENT, /* of a confirmed file; without a limit */
 };
 
 /* At most a second old. Only hosts that count are included. */
@@ -234,7 +237,7 @@ struct rollout_record {
     kv_rev first, target;
     uint32_t step; /* from 0 */
     struct rollout_progress progress;
-    char cause[ROLLOUT_TEXT_SIZE];                      /* UNDOING */
+    char cause[ROLLOUT_TEXT_SIZE];                      /* UNDOING; or see rollout_wait */
     struct rollout_result results[ROLLOUT_RESULTS_MAX]; /* newest first */
     size_t result_count;
     uint64_t confirmed_total, failed_total; /* of results */
@@ -277,7 +280,7 @@ enum rollout_phase {
     ROLLOUT_PHASE_NO_HOSTS,
     ROLLOUT_PHASE_UNDOING,
     ROLLOUT_PHASE_FAILED,  /* the folder keeps changes that have failed */
-    ROLLOUT_PHASE_BLOCKED, /* by lost hosts, or by a delay: "rollout retry" ends it */
+    ROLLOUT_PHASE_BLOCKED, /* by lost hosts, a delay, or an unfinished replacement */
     ROLLOUT_PHASE_ENDED,
 };
 

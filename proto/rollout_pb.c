@@ -219,7 +219,7 @@ static bool get_progress(struct bytes from, struct rollout_progress *ret)
                                      .failed = narrow(message.failed),
                                      .excused = narrow(message.excused),
                                      .outer_size = narrow(message.outer_size)};
-    if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_JOB)
+    if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_REPLACEMENT)
         ret->wait = (enum rollout_wait)message.exact_wait;
     return ret->baked >= 0 &&
            flat_copy_text(message.failed_hosts, ret->failed_hosts, sizeof ret->failed_hosts) &&

@@ -185,12 +185,13 @@ static void note_progress(struct host_wait *wait, const struct staged_change *ch
     const struct rollout_record *record = &change->view.record;
     enum rollout_phase phase = rollout_view_phase(&change->view);
     struct buf stage = {0};
-    if (phase == ROLLOUT_PHASE_RUNNING && !record->progress.concerned)
+    bool awaits_file = record->progress.wait == ROLLOUT_WAIT_NEW_FILE;
+    if (phase == ROLLOUT_PHASE_RUNNING && !record->progress.concerned && !awaits_file)
         phase = ROLLOUT_PHASE_PENDING; /* the leader has not counted the hosts yet */
     buf_append_format(&stage, "%" PRId64 " %" PRIu32 " %d", record->target, record->step, phase);
     bool is_new_stage = !bytes_equal(buf_bytes(&stage), buf_bytes(&wait->stage));
-    ret->has_progress =
-        is_new_stage || phase == ROLLOUT_PHASE_BAKING || record->progress.applied > wait->applied;
+    ret->has_progress = is_new_stage || awaits_file || phase == ROLLOUT_PHASE_BAKING ||
+                        record->progress.applied > wait->applied;
     ret->is_logged = is_new_stage && phase != ROLLOUT_PHASE_PENDING &&
                      record->state == ROLLOUT_RUNNING && !wait->is_json;
     wait_format_progress(change, &ret->line);

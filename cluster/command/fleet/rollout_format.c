@@ -69,6 +69,14 @@ static void format_wait(const struct rollout_record *record, kv_time now, struct
                           " s more: correct them, or use \"concordfs rollout retry\"",
                           record->repeats.count,
                           progress->baked > now ? (progress->baked - now) / NS_PER_S + 1 : 0);
+    } else if (progress->wait == ROLLOUT_WAIT_NEW_FILE) {
+        format_text("; waiting up to a minute for the unfinished file \"", record->cause,
+                    "\": remove it, or accept it with \"sync FILE\" on a member", ret);
+    } else if (progress->wait == ROLLOUT_WAIT_REPLACEMENT) {
+        format_text("; waiting for the unfinished file \"", record->cause,
+                    "\": write it again, accept it with \"sync FILE\" on a member, or use "
+                    "\"concordfs rollout abort\"",
+                    ret);
     } else if (progress->wait == ROLLOUT_WAIT_RESULTS) {
         if (late > 0)
             buf_append_format(ret, "; waiting for %" PRId64 " host%s", late, late == 1 ? "" : "s");
@@ -99,9 +107,13 @@ void rollout_format_progress(const struct rollout_record *record, kv_time now, s
         format_text(": ", record->cause, "", ret);
         return;
     }
-    buf_append_format(ret, ": step %zu of %zu, ",
+    buf_append_format(ret, ": step %zu of %zu",
                       record->step < count ? (size_t)record->step + 1 : count, count);
-    format_counts(progress->applied, progress->concerned, progress->failed, progress->excused, ret);
+    if (progress->wait != ROLLOUT_WAIT_NEW_FILE && progress->wait != ROLLOUT_WAIT_REPLACEMENT) {
+        buf_append_format(ret, ", ");
+        format_counts(progress->applied, progress->concerned, progress->failed, progress->excused,
+                      ret);
+    }
     format_wait(record, now, ret);
 }
 
@@ -177,6 +189,8 @@ void rollout_format_state(const struct rollout_view *view, kv_time now, struct b
                           was_undone
                               ? "the last change was undone, and the folder has the confirmed state"
                               : "all changes are confirmed");
+        if (view->ignored_first)
+            buf_append_format(ret, "swap files or unfinished files are not sent to hosts yet\n");
     } else if (!view->waiting_last) {
         buf_append_format(ret,
                           "the changes after revision %" PRId64 " have failed, and are still in "
@@ -248,12 +262,17 @@ void rollout_format_result_json(const struct rollout_result *result, struct buf 
 
 static void json_progress(const struct rollout_record *record, kv_time now, struct buf *ret)
 {
-    static const char *const waits[] = {
-        [ROLLOUT_WAIT_RESULTS] = "results", [ROLLOUT_WAIT_BAKE] = "bake",
-        [ROLLOUT_WAIT_HOSTS] = "hosts",     [ROLLOUT_WAIT_SPACE] = "space",
-        [ROLLOUT_WAIT_TESTS] = "tests",     [ROLLOUT_WAIT_OUTAGE] = "outage",
-        [ROLLOUT_WAIT_LOST] = "lost_hosts", [ROLLOUT_WAIT_DELAY] = "delay",
-        [ROLLOUT_WAIT_JOB] = "job"};
+    static const char *const waits[] = {[ROLLOUT_WAIT_RESULTS] = "results",
+                                        [ROLLOUT_WAIT_BAKE] = "bake",
+                                        [ROLLOUT_WAIT_HOSTS] = "hosts",
+                                        [ROLLOUT_WAIT_SPACE] = "space",
+                                        [ROLLOUT_WAIT_TESTS] = "tests",
+                                        [ROLLOUT_WAIT_OUTAGE] = "outage",
+                                        [ROLLOUT_WAIT_LOST] = "lost_hosts",
+                                        [ROLLOUT_WAIT_DELAY] = "delay",
+                                        [ROLLOUT_WAIT_JOB] = "job",
+                                        [ROLLOUT_WAIT_NEW_FILE] = "new_file",
+                                        [ROLLOUT_WAIT_REPLACEMENT] = "replacement"};
     const struct rollout_progress *progress = &record->progress;
     struct rollout_result so_far = rollout_result_so_far(record);
     struct buf line = {0};

@@ -224,11 +224,12 @@ static json_t *rollout_of(const struct rollout_view *view, kv_time now)
         rollout_format_state(view, now, &progress);
     }
     json_t *rollout =
-        json_pack("{so so sI so ss so so so}", "folder", web_key(view->folder, false), "word",
+        json_pack("{so so sI so ss so so so sb}", "folder", web_key(view->folder, false), "word",
                   web_take_line(&word), "lost", (json_int_t)losses->lost, "lostHosts",
                   web_line(bytes_of_text(losses->lost_hosts)), "state",
                   rollout_phase_name(rollout_view_phase(view)), "policy", web_take_line(&policy),
-                  "progress", web_text(buf_bytes(&progress)), "results", results_of(&view->record));
+                  "progress", web_text(buf_bytes(&progress)), "results", results_of(&view->record),
+                  "awaitsFile", view->record.progress.wait == ROLLOUT_WAIT_REPLACEMENT);
     buf_release(&progress);
     return rollout;
 }

@@ -37,6 +37,14 @@ static uint64_t hash_of_result(const struct history_difference *difference)
     return difference->after.exists ? hash : 0;
 }
 
+static enum extent_fragment fragment_of(const struct history_difference *difference)
+{
+    const struct history_state *before = &difference->before, *after = &difference->after;
+    if (!after->meta.is_unfinished || before->meta.is_unfinished)
+        return EXTENT_FRAGMENT_NONE;
+    return before->size ? EXTENT_FRAGMENT_REPLACEMENT : EXTENT_FRAGMENT_NEW;
+}
+
 static enum extent_kind add_file(struct extent *extent, const struct history_difference *difference)
 {
     const struct history_state *before = &difference->before, *after = &difference->after;
@@ -52,8 +60,11 @@ static enum extent_kind add_file(struct extent *extent, const struct history_dif
         buf_append(has_lease ? &extent->leased : &extent->edited, bytes_of(&file, sizeof file));
     if (before->size && !after->exists && !has_lease)
         extent->removals += file.sample.path;
-    extent->has_unfinished_replacement |=
-        after->meta.is_unfinished && before->size && !before->meta.is_unfinished;
+    enum extent_fragment fragment = fragment_of(difference);
+    if (fragment > extent->fragment) {
+        extent->fragment = fragment;
+        buf_assign(&extent->fragment_key, difference->key);
+    }
     return after->meta.is_unfinished ? EXTENT_SCRATCH : EXTENT_FILES;
 }
 
@@ -117,6 +128,7 @@ void extent_add(struct extent *extent, struct bytes folder, const struct history
 
 void extent_release(struct extent *extent)
 {
+    buf_release(&extent->fragment_key);
     buf_release(&extent->last);
     buf_release(&extent->swap_files);
     buf_release(&extent->prefixes);
@@ -208,4 +220,13 @@ bool extent_is_withdrawn(const struct extent *extent, const struct extent *later
         if (is_taken_back(&files_of(&extent->edited)[i], later))
             return true;
     return extent->kind == EXTENT_UNKNOWN || later->kind == EXTENT_UNKNOWN;
+}
+
+bool extent_shares_edits(const struct extent *extent, const struct extent *other)
+{
+    CHECK(extent->is_complete && other->is_complete);
+    for (size_t i = 0; i < count_of(&extent->edited); i++)
+        if (find_file(&other->edited, files_of(&extent->edited)[i].sample.path))
+            return true;
+    return extent->kind == EXTENT_UNKNOWN || other->kind == EXTENT_UNKNOWN;
 }

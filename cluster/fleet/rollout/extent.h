@@ -15,11 +15,19 @@ enum extent_kind {
     EXTENT_UNKNOWN, /* the states could not be compared: any part may differ */
 };
 
+/* A file that is unfinished only in the later state. */
+enum extent_fragment {
+    EXTENT_FRAGMENT_NONE,
+    EXTENT_FRAGMENT_NEW,
+    EXTENT_FRAGMENT_REPLACEMENT, /* of a nonempty file */
+};
+
 /* Zeroed memory has no differences yet. */
 struct extent {
     enum extent_kind kind;
     bool is_complete;
-    bool has_unfinished_replacement;
+    enum extent_fragment fragment; /* the highest */
+    struct buf fragment_key;
     uint64_t removals;     /* a digest of the names of removed nonempty files; 0: none */
     struct buf last;       /* the key of the last difference */
     struct buf swap_files; /* their paths, as history_change.edits */
@@ -52,5 +60,7 @@ bool extent_contains(const struct extent *extent, const struct rollout_change *c
 /* Both extents begin at the same state. Returns true if an edit of extent is taken back in later:
  * its content, or if it has only changed attributes, those. */
 bool extent_is_withdrawn(const struct extent *extent, const struct extent *later);
+/* Both extents begin at the same state. Returns true if a file is edited in both. */
+bool extent_shares_edits(const struct extent *extent, const struct extent *other);
 
 #endif

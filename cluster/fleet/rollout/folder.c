@@ -92,6 +92,7 @@ static void note_stored(struct work *work)
     folder->undo_error[0] = '\0';
     folder_diff_release(&folder->change);
     folder_diff_release(&folder->later);
+    folder_diff_release(&folder->others);
 }
 
 static bool keep_states(struct work *work)
@@ -176,6 +177,7 @@ void folder_free(struct rollout_folder *folder)
     folder_diff_release(&folder->waiting);
     folder_diff_release(&folder->change);
     folder_diff_release(&folder->later);
+    folder_diff_release(&folder->others);
     buf_release(&folder->announcement);
     buf_release(&folder->name);
     free(folder);

@@ -6,19 +6,21 @@
  *                                  UNDOING ──restored, or not to be undone──▶ IDLE
  *
  * A rollout that cannot tell anything about its target takes the changes that wait, too: if it has
- * no host, is blocked, has only swap files, or has lost its target to a compaction.
+ * no host, is blocked, waits for a file, has only swap files, or has lost its target to a
+ * compaction.
  *
  * Invariants
  *   F1  Each write requires the record to be as it was read. One that deletes the mark of changes
  *       requires that too, so no change is confirmed or taken unseen.
  *   F2  A restore requires the folder to be as it was in the target, except for keys with a lease
- *       and swap files. Without an abort, one job must have made all unconfirmed edits.
+ *       and swap files. Without an abort, one job must have made all edits that remain.
  *   F3  All else is derived again from what is stored, so any leader can continue at any point.
  *   F4  A write that admits hosts or confirms requires that all edits were examined for a
  *       withdrawal, unless they never pause.
  *   F5  A rollback is confirmed without an attempt only if it equals the confirmed state.
+ *   F6  No host is admitted to a target that replaces a confirmed file by an unfinished one.
  *
- * Jobs, withdrawals, delays and F5 need LEVEL_SAFEGUARDS.
+ * Jobs, withdrawals, delays, F5 and F6 need LEVEL_SAFEGUARDS.
  *
  * Loop thread only.
  */

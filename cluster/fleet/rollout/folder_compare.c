@@ -55,6 +55,13 @@ const struct extent *folder_compare_target(struct work *work)
                    folder_unchanged_through(work));
 }
 
+const struct extent *folder_compare_others(struct work *work)
+{
+    kv_rev last = work->edits.last_of_others;
+    CHECK(work->record.base && work->record.base < last);
+    return compare(work, &work->folder->others, work->record.base, last, last);
+}
+
 const struct extent *folder_compare_later(struct work *work, kv_rev least, kv_rev most)
 {
     CHECK(work->record.base);

@@ -12,7 +12,7 @@ static bool is_in_gap(const struct work *work, const struct extent *waiting)
     bool has_recent_removal = waiting->removals &&
                               folder_age_ms(work, &folder->removals) < GAP_MS &&
                               folder_age_ms(work, &folder->last_edit) < GAP_MS;
-    return has_recent_removal || waiting->has_unfinished_replacement;
+    return has_recent_removal || waiting->fragment == EXTENT_FRAGMENT_REPLACEMENT;
 }
 
 enum readiness folder_examine_waiting(struct work *work)
@@ -63,7 +63,7 @@ static bool needs_attempt(const struct work *work, const struct roster_view *ros
                              !extent_has_edits(&waiting->extent) && !folder_has_several_jobs(work);
     if (record->base && record->base < waiting->from)
         return record->first || !rollout_unconfirmed_failure(record) || has_job_continued;
-    if (waiting->extent.has_unfinished_replacement &&
+    if (waiting->extent.fragment == EXTENT_FRAGMENT_REPLACEMENT &&
         folder_age_ms(work, &work->folder->last_edit) < GAP_MAX_MS)
         return false;
     return waiting->extent.kind == EXTENT_NOTHING || record->base || record->policy.is_once ||

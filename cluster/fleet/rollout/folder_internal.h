@@ -51,9 +51,12 @@ struct rollout_folder {
     struct observed postponed; /* first_change, once its attempt is due */
     int64_t ignored_until_ms;  /* then record.ignored is examined again */
 
+    struct observed fragments; /* base, while one target after another has a fragment */
+
     kv_rev target;             /* that the rest is about; 0: none */
     struct folder_diff change; /* from base to the target */
     struct folder_diff later;  /* from base to a revision after the target */
+    struct folder_diff others; /* from base to the last edit before the last job */
     kv_rev examined;           /* edits up to it have not ended the attempt */
     unsigned races;            /* comparisons that edits have forced since the last write */
     struct steps_clock clock;
@@ -109,6 +112,8 @@ static inline int64_t folder_age_ms(const struct work *work, const struct observ
 /* ---- folder_compare.c. Each returns NULL, and ends the turn, until it has the result. ---- */
 
 const struct extent *folder_compare_target(struct work *work);
+/* Compares base with the folder as the last job has found it. */
+const struct extent *folder_compare_others(struct work *work);
 /* Compares base with a revision from least to most. */
 const struct extent *folder_compare_later(struct work *work, kv_rev least, kv_rev most);
 /* Finds the effect of the changes that wait, at least up to the revision least. */

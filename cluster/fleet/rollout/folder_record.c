@@ -92,8 +92,9 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     result->outcome = outcome;
     result->undo = undo;
     result->time = clock_wall_ns(work->folder->options->clock);
-    if (outcome < ROLLOUT_UNDONE) {
+    if (outcome != ROLLOUT_UNDONE && outcome != ROLLOUT_FAILED)
         result->cause[0] = '\0';
+    if (outcome < ROLLOUT_UNDONE) {
         record->repeats = (struct rollout_repeats){0};
         if (outcome == ROLLOUT_PROMOTED || result->applied)
             losses_confirm(&record->losses);
@@ -156,6 +157,7 @@ void folder_take_changes(struct work *work)
         record->first = (unchanged > record->base ? unchanged : record->base) + 1;
     record->target = changed ? changed->mod_revision : work->stored->revision;
     record->state = ROLLOUT_RUNNING;
+    record->cause[0] = '\0';
     record->step = 0;
     record->progress = (struct rollout_progress){0};
 }

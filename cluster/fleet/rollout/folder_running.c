@@ -1,10 +1,13 @@
 /* Runs an attempt: stores what steps.h decides, unless the change is withdrawn or must wait. */
+#include <stdio.h>
+
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "cluster/fleet/rollout/losses.h"
 #include "cluster/fleet/rollout/repeats.h"
 #include "proto/base/mutant.h"
 
 #define PROGRESS_PAUSE_MS 1000
+#define NEW_FILE_WAIT_MS 60000 /* it may be a log, which is never finished */
 #define COMPARE_PAUSE_MS 500
 #define REVIEW_PAUSE_MS 1000 /* and 1 ms for each host, since their records are read again */
 #define RACES_MAX 8          /* then saves that never pause no longer hold the attempt back */
@@ -173,8 +176,9 @@ static bool wants_later_changes(const struct work *work, const struct roster_vie
     if (work->record.step == 0 && !extent_has_edits(change) && later->is_complete &&
         extent_has_edits(later))
         return true;
-    if (phase == ROLLOUT_PHASE_BLOCKED &&
-        (work->edits.last > work->record.target || !extent_has_edits(change)))
+    bool is_held =
+        phase == ROLLOUT_PHASE_BLOCKED || work->record.progress.wait == ROLLOUT_WAIT_NEW_FILE;
+    if (is_held && (work->edits.last > work->record.target || !extent_has_edits(change)))
         return true;
     return phase == ROLLOUT_PHASE_NO_HOSTS || change->kind == EXTENT_SCRATCH ||
            is_target_lost(work, roster);
@@ -195,15 +199,34 @@ static bool try_later_changes(struct work *work, const struct roster_view *roste
     return takes || readiness == READINESS_UNKNOWN;
 }
 
+/* Later changes restart the attempt, but not this wait. */
+static bool must_wait_for_fragment(const struct work *work, const struct extent *change)
+{
+    struct observed *fragments = &work->folder->fragments;
+    folder_observe(work, fragments, change->fragment ? (uint64_t)work->record.base : 0);
+    if (change->fragment == EXTENT_FRAGMENT_NEW)
+        return folder_age_ms(work, fragments) < NEW_FILE_WAIT_MS;
+    return change->fragment == EXTENT_FRAGMENT_REPLACEMENT;
+}
+
 static void decide(struct work *work, const struct steps_input *input, struct steps_decision *ret)
 {
-    const struct rollout_repeats *repeats = &work->record.repeats;
-    if (input->admitted.hosts.size || !repeats_must_wait(repeats, input->extent, input->now)) {
+    struct rollout_record *record = &work->record;
+    const struct extent *change = input->extent;
+    bool may_wait = input->admitted.hosts.size == 0;
+    record->cause[0] = '\0';
+    if (may_wait && work->has_safeguards && must_wait_for_fragment(work, change)) {
+        bool is_new = change->fragment == EXTENT_FRAGMENT_NEW;
+        *ret = (struct steps_decision){.progress.wait = is_new ? ROLLOUT_WAIT_NEW_FILE
+                                                               : ROLLOUT_WAIT_REPLACEMENT};
+        (void)snprintf(record->cause, sizeof record->cause, "%.*s", (int)change->fragment_key.size,
+                       (const char *)change->fragment_key.data);
+    } else if (may_wait && repeats_must_wait(&record->repeats, change, input->now)) {
+        *ret = (struct steps_decision){
+            .progress = {.wait = ROLLOUT_WAIT_DELAY, .baked = record->repeats.until}};
+    } else {
         steps_decide(input, &work->folder->clock, ret);
-        return;
     }
-    *ret =
-        (struct steps_decision){.progress = {.wait = ROLLOUT_WAIT_DELAY, .baked = repeats->until}};
 }
 
 static void follow_decision(struct work *work, const struct steps_input *input,

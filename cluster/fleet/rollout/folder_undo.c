@@ -173,6 +173,27 @@ static bool may_job_continue(const struct work *work)
            !MUTANT(ROLLOUT_UNDOES_RUNNING_JOB);
 }
 
+/* The last job may have taken back all that others have edited. */
+static void undo_unless_shared(struct work *work)
+{
+    if (folder_has_several_jobs(work)) {
+        const struct extent *change = folder_compare_target(work);
+        const struct extent *others = change ? folder_compare_others(work) : NULL;
+        if (!others)
+            return;
+        if (extent_shares_edits(change, others)) {
+            end_failed(work, "; several jobs have made the changes");
+            return;
+        }
+    }
+    if (!may_job_continue(work)) {
+        try_restore(work);
+    } else if (work->record.progress.wait != ROLLOUT_WAIT_JOB) {
+        work->record.progress.wait = ROLLOUT_WAIT_JOB;
+        folder_write_record(work);
+    }
+}
+
 static void undo_job(struct work *work)
 {
     struct rollout_record *record = &work->record;
@@ -184,13 +205,10 @@ static void undo_job(struct work *work)
         end_failed(work, work->folder->undo_error);
     } else if (undo == UNDO_RESTORED) {
         end_unchanged(work);
-    } else if (!record->is_aborted && folder_has_several_jobs(work)) {
-        end_failed(work, "; several jobs have made the changes");
-    } else if (record->is_aborted || !may_job_continue(work)) {
+    } else if (record->is_aborted) {
         try_restore(work);
-    } else if (record->progress.wait != ROLLOUT_WAIT_JOB) {
-        record->progress.wait = ROLLOUT_WAIT_JOB;
-        folder_write_record(work);
+    } else {
+        undo_unless_shared(work);
     }
 }
 

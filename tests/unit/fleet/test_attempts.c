@@ -65,9 +65,9 @@ static void unfinished_files_are_scratch(void **state)
     (void)state;
     struct history_difference file = saved("/a", 1);
     file.after.meta.is_unfinished = true;
-    assert_true(TARGET(file)->has_unfinished_replacement);
+    assert_int_equal(TARGET(file)->fragment, EXTENT_FRAGMENT_REPLACEMENT);
     file.before = (struct history_state){0};
-    assert_false(TARGET(file)->has_unfinished_replacement);
+    assert_int_not_equal(TARGET(file)->fragment, EXTENT_FRAGMENT_REPLACEMENT);
     assert_int_equal(TARGET(saved("/.a.swp", 1), file)->kind, EXTENT_SCRATCH);
     assert_int_equal(TARGET(file, leased(1))->kind, EXTENT_FILES);
 }

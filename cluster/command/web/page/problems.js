@@ -155,14 +155,17 @@ export function problemsOfHosts(status, hosts) {
  * @param {Rollout} rollout
  * @returns {Problem[]}
  */
-export function obstaclesOf(status, {folder, word, state, lost, lostHosts}) {
+export function obstaclesOf(status, {folder, word, state, lost, lostHosts, awaitsFile}) {
   const name = decode(folder) || "all keys";
   return /** @type {Problem[]} */ ([
     lost > 0 && {
       isUrgent: true, text: `A rollout of ${name} has lost ${counted(lost, "host")}: ${lostHosts}.`,
       advice: "Repair what fails or is unreachable, and run the commands again:",
       command: commandFor(status, "host retry --all")},
-    state === "blocked" && {
+    state === "blocked" && awaitsFile && {
+      isUrgent: false, text: `Changes of ${name} are blocked by an unfinished file.`,
+      advice: "Write it again, or undo all unconfirmed changes:", command: commandFor(status, `rollout abort${word}`)},
+    state === "blocked" && !awaitsFile && {
       isUrgent: false, text: `Changes of ${name} are blocked after failed rollouts.`,
       advice: "If the files are right, this tries them on further hosts:",
       command: commandFor(status, `rollout retry${word}`)},

@@ -83,6 +83,8 @@ interface Rollout {
   /** The number of lost hosts, and a few of their names. */
   lost: number;
   lostHosts: string;
+  /** An unfinished file blocks it. */
+  awaitsFile: boolean;
   state: string;
   /** Empty if it has ended. */
   policy: string;
