@@ -38,6 +38,7 @@ include mvcc/local.mk
 include cluster/local.mk
 include fs/local.mk
 include fs/hook/local.mk
+include fs/sync/local.mk
 include tests/local.mk
 include contrib/local.mk
 include contrib/static.mk

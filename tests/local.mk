@@ -92,6 +92,7 @@ include tests/hosts.mk
 include tests/wait.mk
 include tests/client_mount.mk
 include tests/hook.mk
+include tests/sync.mk
 include tests/publish.mk
 include tests/restart.mk
 include tests/web.mk

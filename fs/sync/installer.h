@@ -1,0 +1,82 @@
+/* Makes a set of files exist in a directory that belongs to others.
+ *
+ * Invariants
+ *   I1  It writes only below the directory and within the given paths, and follows no link there.
+ *   I2  It replaces and removes only what its manifest lists. It takes an existing file over only
+ *       at the first installation, or if that is a given path. Existing folders are not changed.
+ *   I3  A content that it has not written is copied aside, durably, before it goes.
+ *   I4  Each file is whole at any time, also after a power loss, unless it is a mount point.
+ *   I5  No target changes before all new files are written, so a full disk changes nothing.
+ *   I6  A path is pending from before its change until installer_clear_pending, also after a crash.
+ *   I7  Apart from installer_inspect, its system calls depend only on what differs.
+ *
+ * Errors name the path and the remedy. Blocking; one thread at a time.
+ */
+#ifndef FS_SYNC_INSTALLER_H
+#define FS_SYNC_INSTALLER_H
+
+#include "fs/sync/objects.h"
+#include "fs/sync/scope.h"
+#include "proto/base/log.h"
+#include "proto/layout.h"
+
+struct installer;
+
+/* Everything is borrowed. */
+struct installer_options {
+    const char *directory;     /* absolute */
+    const char *data_path;     /* the route of a folder for the manifest and the copies */
+    const struct scope *scope; /* the given paths (scope.h) */
+    struct layout_owner owner;
+    struct objects *objects;
+    void (*say)(void *context, enum log_level level, const char *line); /* on the caller's thread */
+    void *context;
+};
+
+/* Reads the manifest, and finds out how far an interrupted installation has come. */
+enum err_code installer_open(struct installer **ret, const struct installer_options *options,
+                             struct err *err) MUST_USE;
+void installer_close(struct installer *installer);
+
+/* Compares the owned files with the manifest. The next installation repairs those that differ. */
+enum err_code installer_inspect(struct installer *installer, size_t *ret_edited,
+                                struct err *err) MUST_USE;
+/* Finds what would prevent the installation of files, and changes nothing. CONFLICT: a foreign
+ * file or a link is in the way. DENIED, IO. */
+enum err_code installer_vet(struct installer *installer, struct file_set *files,
+                            struct err *err) MUST_USE;
+/* Vets and installs files, which scope_select has returned. It may be repeated after any error,
+ * also with other files. NO_SPACE; CORRUPT: an object is damaged. */
+enum err_code installer_install(struct installer *installer, struct file_set *files,
+                                struct err *err) MUST_USE;
+
+/* One step of an installation. */
+struct installer_change {
+    const char *path;
+    const struct file_entry *entry; /* NULL: the path is removed */
+    mode_t mode;                    /* that it gets, like the following */
+    uid_t uid;
+    gid_t gid;
+};
+/* Vets files, and visits what installing them would change, parents first, until visit fails. */
+enum err_code installer_preview(struct installer *installer, struct file_set *files,
+                                enum err_code (*visit)(void *context,
+                                                       const struct installer_change *change,
+                                                       struct err *err),
+                                void *context, struct err *err) MUST_USE;
+
+/* Appends the pending paths, each with a NUL. */
+void installer_list_pending(const struct installer *installer, struct buf *ret);
+/* Call it when their reload is recorded elsewhere. If it fails, they are pending after a restart.
+ */
+void installer_clear_pending(struct installer *installer);
+
+struct installer_status {
+    uint64_t files;       /* that it owns */
+    uint64_t local_edits; /* that it has ever replaced */
+};
+struct installer_status installer_status_get(const struct installer *installer);
+/* Erases the copies of local edits, for a scrub. Those of files that were taken over stay. */
+enum err_code installer_erase_edits(struct installer *installer, struct err *err) MUST_USE;
+
+#endif
