@@ -1,0 +1,56 @@
+/* Keeps a file set equal to a prefix of a mirror, and stores its contents as objects.
+ *
+ * Invariants
+ *   X1  Names and modes are those of a mount (proto/layout.h), within 0777. Hard links are copies.
+ *   X2  Swap files of editors are left out. An unfinished file (proto/meta.h) is left out too, or
+ *       the previous file of its path stays.
+ *   X3  An update reads only the keys that have changed. The first one reads all, and so does one
+ *       after a reset of the kv's observer, which the export is.
+ *   X4  It holds a bounded amount of content in memory, and writes only in export_work.
+ *
+ * Loop thread only, apart from export_work.
+ */
+#ifndef FS_SYNC_EXPORT_H
+#define FS_SYNC_EXPORT_H
+
+#include "fs/sync/objects.h"
+#include "fs/sync/scope.h"
+#include "proto/layout.h"
+
+struct exporter;
+
+/* Everything is borrowed until export_free. */
+struct export_options {
+    struct kv *kv;
+    struct layout layout;      /* prefix, file_mode, directory_mode and owner.opens_guarded count */
+    const struct scope *scope; /* only this and its parents are read; NULL: everything */
+    struct objects *objects;
+    struct file_set *previous; /* the last result before a restart, for X2; it takes a reference */
+    /* Requests export_work on a thread that may use the objects, and then export_resume. */
+    void (*offload)(void *context);
+    /* The update has ended; err is NULL if it has succeeded. INVALID: the state has a special file,
+     * or an impossible name or link. Others are of the disk or the kv. It may be repeated. */
+    void (*updated)(void *context, const struct err *err);
+    void *context;
+};
+
+struct exporter *export_new(const struct export_options *options);
+/* No update may be running; one ends soon after its mirror stops. The kv must still exist. Accepts
+ * NULL. */
+void export_free(struct exporter *self);
+
+/* Begins an update, one at a time. If the kv changes meanwhile, it reads those changes too. No
+ * callback runs within this call. It does not flush the objects. */
+void export_update(struct exporter *self);
+void export_work(struct exporter *self);
+void export_resume(struct exporter *self);
+/* Makes the next update read everything, which also replaces damaged objects. */
+void export_reset(struct exporter *self);
+
+/* Returns the result of the last successful update; borrowed. objects_collect must keep it, and
+ * must not run during an update. */
+struct file_set *export_files(const struct exporter *self);
+/* Returns true if others may not read some file of that result, by its mode or a folder's. */
+bool export_has_private_file(const struct exporter *self);
+
+#endif
