@@ -29,7 +29,20 @@ enum hook_outcome {
     HOOK_FAILED,
 };
 
-enum hook_command { HOOK_ON_CHANGE, HOOK_PROBE, HOOK_CHECK };
+/* The numbers are sent. Releases up to 0.4 take the last two for HOOK_CHECK. */
+enum hook_command {
+    HOOK_ON_CHANGE,
+    HOOK_PROBE,
+    HOOK_CHECK,
+    HOOK_RENDER,
+    HOOK_VET, /* no command: a sync client cannot install the files. Its exit status is 1 */
+};
+
+/* Returns true if a failure of command keeps the files from the host. */
+static inline bool hook_command_rejects(enum hook_command command)
+{
+    return command >= HOOK_CHECK;
+}
 
 /* The state of a host's commands. */
 struct hook_status {
@@ -53,7 +66,7 @@ struct host_report {
     struct hook_status hook;
     char version[HOST_REPORT_VERSION_SIZE];
     char problem[HOST_REPORT_TEXT_SIZE]; /* why the copy is not updated; "": it is */
-    /* HOOK_FAILED: --check has rejected the files from first up to last, which are revisions of
+    /* HOOK_FAILED: command has rejected the files from first up to last, which are revisions of
      * rejected_cluster_id. The fields above describe the older state that the host still shows. */
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
@@ -64,14 +77,24 @@ struct host_report {
     uint64_t tested;      /* the last test that it has completed since its start, or 0 */
     bool has_stopped;     /* cleanly: this is the last report of its daemon */
     kv_rev returned_to;   /* revision is a return (feed.h) to the files of this one; or 0 */
+    /* Of a sync client; otherwise 0. The revision of the last accepted state whose output differed
+     * from that of the state accepted before it. The first state of a cluster_id or an adoption
+     * differs. A return counts like any state, under its own revision. Skipped and rejected states
+     * do not count, nor does a repair or a new rendering of the same state. It is as durable as
+     * the output, and is updated no later than revision. */
+    kv_rev output_changed;
+    bool is_one_shot; /* "sync --once", from its first report on: no rollout admits it */
 };
 
 /* Returns the newest result: the rejection if there is one, otherwise hook. */
 const struct hook_status *host_report_result(const struct host_report *report);
-/* Returns "--on-change", "--probe" or "--check". */
+/* Returns "--on-change", "--probe", "--check", "--render" or "sync". */
 const char *hook_command_name(enum hook_command command);
+/* Returns the name without leading dashes. */
+const char *hook_command_word(enum hook_command command);
 /* Appends the text of a failure: "exit status 1: CAUSE" for --on-change, otherwise "rejected by
- * --check: exit status 1: CAUSE" or "--probe failed: exit status 1: CAUSE". It is untrusted. */
+ * --check: exit status 1: CAUSE", the same for --render, "--probe failed: exit status 1: CAUSE" or
+ * "cannot be installed: exit status 1: CAUSE". It is untrusted. */
 void hook_failure_format(const struct hook_status *failure, struct buf *ret);
 
 void host_report_encode(const struct host_report *report, struct buf *ret);

@@ -16,16 +16,27 @@ const struct hook_status *host_report_result(const struct host_report *report)
 
 const char *hook_command_name(enum hook_command command)
 {
-    static const char *const names[] = {
-        [HOOK_ON_CHANGE] = "--on-change", [HOOK_PROBE] = "--probe", [HOOK_CHECK] = "--check"};
+    static const char *const names[] = {[HOOK_ON_CHANGE] = "--on-change",
+                                        [HOOK_PROBE] = "--probe",
+                                        [HOOK_CHECK] = "--check",
+                                        [HOOK_RENDER] = "--render",
+                                        [HOOK_VET] = "sync"};
     return names[command];
+}
+
+const char *hook_command_word(enum hook_command command)
+{
+    const char *name = hook_command_name(command);
+    return name + strspn(name, "-");
 }
 
 void hook_failure_format(const struct hook_status *failure, struct buf *ret)
 {
     static const char *const beginnings[] = {[HOOK_ON_CHANGE] = "",
                                              [HOOK_PROBE] = "--probe failed: ",
-                                             [HOOK_CHECK] = "rejected by --check: "};
+                                             [HOOK_CHECK] = "rejected by --check: ",
+                                             [HOOK_RENDER] = "rejected by --render: ",
+                                             [HOOK_VET] = "cannot be installed: "};
     buf_append_format(ret, "%s" HOOK_EXIT_STATUS "%d%s%s", beginnings[failure->command],
                       failure->exit_status, failure->message[0] ? ": " : "", failure->message);
 }
@@ -33,8 +44,11 @@ void hook_failure_format(const struct hook_status *failure, struct buf *ret)
 /* The label begins the message on the wire, so that release 0.3 names the command too. */
 static const char *label_of(enum hook_command command)
 {
-    static const char *const labels[] = {
-        [HOOK_ON_CHANGE] = "", [HOOK_PROBE] = "--probe: ", [HOOK_CHECK] = "--check: "};
+    static const char *const labels[] = {[HOOK_ON_CHANGE] = "",
+                                         [HOOK_PROBE] = "--probe: ",
+                                         [HOOK_CHECK] = "--check: ",
+                                         [HOOK_RENDER] = "--render: ",
+                                         [HOOK_VET] = "sync: "};
     return labels[command];
 }
 
@@ -55,7 +69,8 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.hook_exit_status = (uint64_t)report->hook.exit_status;
     message.hook_message = flat_text(text);
     message.hook_is_probe = report->hook.command == HOOK_PROBE;
-    message.hook_is_check = report->hook.command == HOOK_CHECK && !shown.size;
+    message.hook_is_check = hook_command_rejects(report->hook.command) && !shown.size;
+    message.hook_check_kind = report->hook.command > HOOK_CHECK ? report->hook.command : 0;
     message.hook_passes = report->hook.passes;
     message.retried = report->retried;
     message.oldest_stored = (uint64_t)report->oldest_stored;
@@ -64,6 +79,8 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.tested = report->tested;
     message.has_stopped = report->has_stopped;
     message.returned_to = (uint64_t)report->returned_to;
+    message.output_changed = (uint64_t)report->output_changed;
+    message.is_one_shot = report->is_one_shot;
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
 }
@@ -80,7 +97,8 @@ void host_report_encode(const struct host_report *report, struct buf *ret)
         outer.revision = report->rejection.first;
         outer.through = report->rejection.last;
         outer.hook = report->rejection;
-        outer.hook.command = HOOK_CHECK;
+        if (!hook_command_rejects(outer.hook.command))
+            outer.hook.command = HOOK_CHECK;
     }
     encode_state(&outer, buf_bytes(&shown), ret);
     buf_release(&shown);
@@ -97,17 +115,24 @@ static struct bytes bytes_of_field(ProtobufCBinaryData field)
     return bytes_of(field.data, field.len);
 }
 
+static enum hook_command command_of(const Report__Report *message)
+{
+    if (!message->shown.len && !message->hook_is_check)
+        return message->hook_is_probe ? HOOK_PROBE : HOOK_ON_CHANGE;
+    uint64_t kind = message->hook_check_kind;
+    return kind == HOOK_RENDER || kind == HOOK_VET ? (enum hook_command)kind : HOOK_CHECK;
+}
+
 static bool decode_state(struct bytes from, struct host_report *ret, struct bytes *ret_shown)
 {
     Report__Report message = REPORT__REPORT__INIT;
     if (!flat_decode(from, &message.base) || message.revision >= KV_PIN_BASE ||
         message.through >= KV_PIN_BASE || message.hook_first >= KV_PIN_BASE ||
         message.hook_last >= KV_PIN_BASE || message.hook_outcome > HOOK_FAILED ||
-        message.oldest_stored >= KV_PIN_BASE || message.hook_exit_status > EXIT_STATUS_MAX)
+        message.oldest_stored >= KV_PIN_BASE || message.output_changed >= KV_PIN_BASE ||
+        message.hook_exit_status > EXIT_STATUS_MAX)
         return false;
-    enum hook_command command = message.shown.len || message.hook_is_check ? HOOK_CHECK
-                                : message.hook_is_probe                    ? HOOK_PROBE
-                                                                           : HOOK_ON_CHANGE;
+    enum hook_command command = command_of(&message);
     *ret = (struct host_report){.cluster_id = message.cluster_id,
                                 .revision = (kv_rev)message.revision,
                                 .through = (kv_rev)message.through,
@@ -118,6 +143,8 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                                 .tested = message.tested,
                                 .has_stopped = message.has_stopped,
                                 .returned_to = (kv_rev)message.returned_to,
+                                .output_changed = (kv_rev)message.output_changed,
+                                .is_one_shot = message.is_one_shot,
                                 .hook = {.outcome = (enum hook_outcome)message.hook_outcome,
                                          .first = (kv_rev)message.hook_first,
                                          .last = (kv_rev)message.hook_last,

@@ -143,6 +143,7 @@ struct rollout_progress {
     /* Hosts that do not count: absent before they were admitted, failing on the confirmed state,
      * unable to update their copy, or under two policies. */
     uint32_t excused;
+    uint32_t unaffected; /* level 6: they have the target, but their output is unchanged */
     /* Untrusted text that names a few hosts of each kind, with reasons, or is "". */
     char failed_hosts[ROLLOUT_TEXT_SIZE], late_hosts[ROLLOUT_TEXT_SIZE];
     char excused_hosts[ROLLOUT_TEXT_SIZE];
@@ -171,6 +172,7 @@ struct rollout_result {
     kv_time time;
     uint32_t step; /* from 0 */
     uint32_t concerned, admitted, applied, failed, excused, outer_size;
+    uint32_t unaffected;           /* as in rollout_progress */
     uint32_t departed;             /* as in rollout_record; admitted does not include them */
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
 };

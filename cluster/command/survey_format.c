@@ -149,8 +149,7 @@ static void json_report(const struct host_report *report, struct buf *ret)
     json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
     json_text("message", hook->message, ret);
     json_text("failed_command",
-              hook->outcome == HOOK_FAILED ? hook_command_name(hook->command) + strlen("--") : "",
-              ret);
+              hook->outcome == HOOK_FAILED ? hook_command_word(hook->command) : "", ret);
     buf_append_format(ret, ",\"running\":%s", hook->is_running ? "true" : "false");
 }
 

@@ -61,7 +61,9 @@ struct fleet_host {
     uint64_t invitation;
     uint64_t rights; /* beyond reading its prefix; none is defined */
     kv_time enrolled;
-    kv_time seen; /* it was connected then; renewed once a day */
+    kv_time seen;      /* it was connected then; renewed once a day */
+    bool is_ephemeral; /* level 6: as its invitation */
+    bool is_one_shot;  /* level 6: as in the report with which it last connected */
 };
 
 /* prefix is FLEET_HOST_PREFIX or FLEET_REVOKED_PREFIX. The result borrows from space. */
@@ -80,6 +82,7 @@ struct fleet_invitation {
     int64_t used;     /* not encoded; includes the refunds */
     int64_t refunded; /* not encoded; host_admin_walk_invitations moves the refunds here */
     kv_time expires;
+    bool is_ephemeral; /* level 6: its hosts are removed after a short absence */
 };
 
 /* Returns the id of the invitation with this hash. It is printed as 16 hexadecimal digits. */

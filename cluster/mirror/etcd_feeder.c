@@ -22,6 +22,7 @@
 #include "cluster/mirror/etcd_link.h"
 #include "cluster/mirror/etcd_messages.h"
 #include "cluster/mirror/etcd_rollback.h"
+#include "cluster/mirror/host_identity.h"
 #include "proto/base/mem.h"
 
 #define QUIET_MS 20 /* after events, before the rest of the way to a target is bridged */
@@ -599,6 +600,13 @@ static struct etcd_feeder *of_feeder(struct feeder *feeder)
     return container_of(feeder, struct etcd_feeder, feeder);
 }
 
+static void identify(struct feeder *feeder, struct feeder_identity *ret)
+{
+    (void)feeder;
+    host_name_get(ret->name);
+    ret->group[0] = '\0';
+}
+
 static void describe(struct feeder *feeder, struct buf *ret)
 {
     const struct etcd_feeder *etcd = of_feeder(feeder);
@@ -643,7 +651,10 @@ enum err_code etcd_feeder_open(struct feeder **ret, const struct feeder_context 
         return err_set(err, ERR_INVALID, "the prefix \"%s\" cannot be mounted", options->prefix);
     struct etcd_feeder *etcd = mem_xalloc(sizeof *etcd);
     *etcd = (struct etcd_feeder){
-        .feeder = {.describe = describe, .reconnect = reconnect, .close = close_feeder},
+        .feeder = {.identify = identify,
+                   .describe = describe,
+                   .reconnect = reconnect,
+                   .close = close_feeder},
         .intake = {on_mirror_failed, on_barrier_wanted, on_drained},
         .daemon = *context,
         .options = *options,

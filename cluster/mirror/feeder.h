@@ -24,7 +24,16 @@ struct feeder_context {
     void *context;
 };
 
+#define FEEDER_NAME_SIZE 65 /* as FLEET_NAME_SIZE */
+
+struct feeder_identity {
+    char name[FEEDER_NAME_SIZE];
+    char group[FEEDER_NAME_SIZE]; /* "" on a plain etcd */
+};
+
 struct feeder {
+    /* Needs no network. The group is the invitation's until a member has accepted the host. */
+    void (*identify)(struct feeder *feeder, struct feeder_identity *ret);
     /* Passes the host's state to the cluster: when it differs from the last one, and after each
      * reconnect. report is copied. May be NULL. */
     void (*report)(struct feeder *feeder, const struct host_report *report);

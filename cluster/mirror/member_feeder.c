@@ -189,6 +189,19 @@ static void report(struct feeder *feeder, const struct host_report *state)
     member_link_report(own_of(feeder)->link, state);
 }
 
+static const char *group_of(const struct host_identity *identity)
+{
+    return identity->group[0] ? identity->group : identity->invitation.group;
+}
+
+static void identify(struct feeder *feeder, struct feeder_identity *ret)
+{
+    static_assert(FEEDER_NAME_SIZE == FLEET_NAME_SIZE, "names are copied whole");
+    const struct member_feeder *own = own_of(feeder);
+    memcpy(ret->name, own->name, sizeof ret->name);
+    memcpy(ret->group, group_of(&own->identity), sizeof ret->group);
+}
+
 static void describe(struct feeder *feeder, struct buf *ret)
 {
     const struct member_feeder *own = own_of(feeder);
@@ -199,8 +212,7 @@ static void describe(struct feeder *feeder, struct buf *ret)
     key_of_secret(&identity->key, &id);
     member_key_format(&id, text);
     buf_append_format(ret, "name: %s\nhost: %s\ngroup: %s\nsource: %s\n", own->name, text,
-                      identity->group[0] ? identity->group : identity->invitation.group,
-                      address ? address : "none");
+                      group_of(identity), address ? address : "none");
 }
 
 static void reconnect(struct feeder *feeder)
@@ -286,7 +298,8 @@ enum err_code member_feeder_open(struct feeder **ret, const struct feeder_contex
                                  const struct member_feeder_options *options, struct err *err)
 {
     struct member_feeder *own = mem_xzalloc(sizeof *own);
-    own->feeder = (struct feeder){.report = report,
+    own->feeder = (struct feeder){.identify = identify,
+                                  .report = report,
                                   .describe = describe,
                                   .reconnect = reconnect,
                                   .keep_enrolment = keep_enrolment,

@@ -13,7 +13,8 @@ void self_test_report(const struct gate_state *state, bool is_probing, struct ho
     if (state->test_failure.outcome != HOOK_FAILED || hook.outcome == HOOK_FAILED)
         return;
     report->hook = state->test_failure;
-    report->hook.command = HOOK_CHECK;
+    if (!hook_command_rejects(report->hook.command))
+        report->hook.command = HOOK_CHECK;
     report->hook.first = has_hook ? hook.first : report->revision;
     report->hook.last = has_hook ? hook.last : report->through;
     report->hook.passes = hook.passes;

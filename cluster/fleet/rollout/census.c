@@ -49,7 +49,7 @@ bool census_may_have_shown(const struct steps_input *input)
     for (size_t i = 0; input->roster && i < input->roster->count; i++) {
         const struct roster_host *host = &input->roster->hosts[i];
         const struct hook_status *failure = census_failure(input, host, input->record->target);
-        rejections += failure && failure->command == HOOK_CHECK &&
+        rejections += failure && hook_command_rejects(failure->command) &&
                       rollout_admitted_find(&input->admitted, host->number);
     }
     return rejections < input->admitted.hosts.size / ROLLOUT_ADMISSION_SIZE;

@@ -122,7 +122,7 @@ static enum condition condition_of(const struct steps_input *input, uint64_t num
     if (!host)
         return CONDITION_UNCERTAIN;
     const struct hook_status *failure = census_failure(input, host, input->record->target);
-    if (failure && failure->command == HOOK_CHECK)
+    if (failure && hook_command_rejects(failure->command))
         return CONDITION_REJECTED;
     if (failure || census_has_returned(input, host))
         return CONDITION_HARMED;
