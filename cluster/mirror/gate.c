@@ -326,7 +326,7 @@ static void notice_change(struct gate *gate, int64_t now_ns)
     gate->state = gate->received->change_count;
     gate->verdict = UNDECIDED;
     gate->tested = 0;
-    gate->due_ns = gate->first_change_ns + BURST_MAX_NS;
+    gate->due_ns = gate->first_change_ns + (gate->options.is_prompt ? 0 : BURST_MAX_NS);
     if (gate->due_ns > now_ns + QUIET_NS)
         gate->due_ns = now_ns + QUIET_NS;
 }
@@ -679,6 +679,7 @@ void gate_state_get(struct gate *gate, struct gate_state *ret)
         ret->unapplied = gate->files.restored_sum; /* a crash would bring those files back */
     state->rollout = received.rollout;
     state->test = received.test;
+    state->scrubbed = received.scrubbed;
     state->is_on_trial = received.is_on_trial;
     if (received.oldest_stored < state->oldest_stored)
         state->oldest_stored = received.oldest_stored;

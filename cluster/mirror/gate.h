@@ -41,6 +41,7 @@ struct gate;
 struct gate_options {
     struct mirror *received, *shown; /* borrowed; they have the same clock and wake */
     int64_t patience_ms;
+    bool is_prompt;     /* a check is cheap, so it does not wait for the end of a burst */
     uint64_t unapplied; /* the last gate_state.unapplied before a restart, or 0 */
     /* Returns the prefix that is mounted. Changes outside it need no check. */
     struct bytes (*prefix)(void *context);

@@ -249,7 +249,9 @@ static int64_t checkpoint(struct mirror *mirror)
     int64_t now_ns = mirror_now(mirror), due_ns = mirror->checkpoint_ns + pause_ms * NS_PER_MS;
     if (due_ns < mirror->unsaved_ns + MIRROR_CHECKPOINT_DELAY_MS * NS_PER_MS)
         due_ns = mirror->unsaved_ns + MIRROR_CHECKPOINT_DELAY_MS * NS_PER_MS;
-    if (now_ns < due_ns && !mirror->is_stopping)
+    bool is_urgent =
+        mirror->is_stopping || (mirror->options.saves_at_once && mirror->has_unsaved_change);
+    if (now_ns < due_ns && !is_urgent)
         return due_ns;
     mirror->checkpoint_ns = now_ns;
     label.confirmed = mirror->confirmed;
@@ -458,6 +460,10 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
                                  .test = mirror->intake.test,
                                  .is_connected = mirror->intake.is_confirmed,
                                  .is_on_trial = trial_is_running(mirror),
+                                 .change_count = mirror->change_count,
+                                 .has_unsaved_change = mirror->has_unsaved_change,
+                                 .is_broken = mirror->is_broken,
+                                 .scrubbed = mirror->intake.scrubbed,
                                  .is_seeding = mirror->seed || mirror->job_kind == JOB_BEGIN_SEED,
                                  .seed_bytes = mirror->intake.seed_bytes,
                                  .fault = mirror->fault.code ? &mirror->fault : NULL,
@@ -473,6 +479,8 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
     if (mirror->trial.fallback != FALLBACK_NONE &&
         mirror->trial.fallback_revision < ret->oldest_stored)
         ret->oldest_stored = mirror->trial.fallback_revision;
+    if (mirror->trial.fallback == FALLBACK_STORED)
+        ret->fallback = mirror->trial.fallback_revision;
     if (MUTANT(MIRROR_REPORTS_EARLY))
         ret->durable = ret->durable_through = ret->revision;
 }

@@ -54,6 +54,7 @@ struct mirror_options {
     /* Revisions that lie in a gap (proto/gaps.h) wait in the stream. They are applied together with
      * the end of the gap, with no read between them. */
     bool avoids_gaps;
+    bool saves_at_once;          /* a checkpoint follows each change without a delay */
     int64_t timeo_ms;            /* of a request that has no timeout; 0: TIMEO_DEFAULT_MS */
     void (*wake)(void *context); /* requests a call of mirror_turn */
     void (*say)(void *context, enum log_level level, const char *line);
@@ -90,6 +91,11 @@ struct mirror_state {
     uint64_t test;             /* as in the last PROGRESS */
     bool is_connected;         /* the current stream has confirmed it */
     bool is_on_trial;          /* the copy has unconfirmed files of a rollout */
+    uint64_t change_count;     /* grows whenever the files may have changed */
+    bool has_unsaved_change;   /* readers see other files than those of durable */
+    bool is_broken;            /* nothing is saved until a seed has replaced the copy */
+    kv_rev fallback;           /* the revision of the files that M6 has stored, or 0 */
+    kv_rev scrubbed;           /* as in the last feed_source */
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */
     const char *problem; /* why the copy is not updated, or NULL; valid until the next call */

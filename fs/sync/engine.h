@@ -1,0 +1,95 @@
+/* The state machine of "concordfs sync". It works on both sides of a gate, with or without --check:
+ *
+ *     received ─▶ export ─▶ [--render] ─▶ scope ─▶ vet ─▶ [--check] ─▶ verdict
+ *     shown    ─▶ export ─▶ its accepted tree ─▶ installer ─▶ hook
+ *
+ * Invariants
+ *   E1  The directory follows the durable files of shown, so no crash takes it backwards.
+ *   E2  A rendered tree is durable before its verdict, and is kept while the gate may return to its
+ *       source. Files of shown without an accepted tree are rendered and checked first. So are
+ *       those that repair a local edit. A failure of that changes nothing, and is a problem.
+ *   E3  Installations and --on-change exclude each other, and no command of the hook begins on an
+ *       incomplete tree.
+ *   E4  A tree that equals the installed one causes no reload, and no check except in a test.
+ *   E5  Whatever has caused a problem is repeated.
+ *
+ * Its files are in DATA/sync, apart from those of fs/hook. Loop thread only; it does not block.
+ */
+#ifndef FS_SYNC_ENGINE_H
+#define FS_SYNC_ENGINE_H
+
+#include "fs/hook/hook.h"
+#include "fs/sync/installer.h"
+
+#define ENGINE_INSPECT_MS 60000
+
+struct engine;
+
+/* Everything is borrowed. */
+struct engine_options {
+    struct kv *received, *shown; /* each is first used when it has a copy */
+    const char *prefix;
+    const char *directory;              /* absolute */
+    const char *data_path, *data_route; /* the locked data folder: its absolute name; its route */
+    const struct scope *scope;
+    struct layout_owner owner;
+    const char *render, *check, *on_change, *probe; /* each may be NULL */
+    bool check_uses_candidate;
+    int64_t timeout_ms, grace_ms; /* as in hook_options */
+    struct uv_loop_s *loop;
+    /* Requests engine_turn. The state of the engine or of its hook may have changed. */
+    void (*wake)(void *context);
+    /* Ends engine_check, and does not run within that call. */
+    void (*decided)(void *context, const struct hook_status *result);
+    void (*say)(void *context, enum log_level level, const char *line);
+    void *context;
+};
+
+/* It cannot fail: what goes wrong is a rejection or a problem. */
+struct engine *engine_open(const struct engine_options *options);
+/* Kills running commands, and lets an installation end. Only the loop and the kvs have to run until
+ * closed; the kvs may be stopping. No other callback but say runs any more. */
+void engine_close(struct engine *engine, void (*closed)(void *context), void *context);
+
+/* As in host_report. */
+struct engine_position {
+    uint64_t cluster_id;
+    kv_rev revision, through, returned_to;
+};
+
+/* The fields are those of gate_state.mirror. */
+struct engine_input {
+    bool has_copy, has_unsaved_change, is_broken;
+    uint64_t change_count;
+    struct engine_position durable;
+    kv_rev fallback, scrubbed, oldest_stored;
+    const char *name, *group; /* of the host, for --render; they are copied, and may be NULL */
+};
+
+/* Call it between each turn of shown and that of the gate. */
+void engine_turn(struct engine *engine, const struct engine_input *input);
+/* Returns true while shown has to be held. */
+bool engine_needs_standstill(const struct engine *engine);
+/* Returns true if the gate may examine the next state. */
+bool engine_may_check(const struct engine *engine);
+/* Begins to check received, which stands still. is_repeat: that state has a verdict already. */
+void engine_check(struct engine *engine, kv_rev revision, bool is_repeat);
+
+/* Has the cause of a problem repeated at once. Returns false if there is none. */
+bool engine_retry(struct engine *engine);
+/* Has the present files compared, rendered and checked again, for example with a new template. */
+void engine_refresh(struct engine *engine);
+/* Returns NULL without --on-change and --probe. The engine opens and closes it. */
+struct hook *engine_hook(struct engine *engine);
+
+struct engine_state {
+    struct engine_position installed; /* revision 0: nothing since the start */
+    kv_rev output_revision;           /* from which the installed tree has been the same */
+    kv_rev oldest_stored;             /* that of the input, or less */
+    bool is_settled;                  /* shown is installed or has a problem, and nothing runs */
+    const struct err *problem;        /* why the directory is not as it should be, or NULL */
+    struct installer_status files;
+};
+void engine_state_get(const struct engine *engine, struct engine_state *ret);
+
+#endif
