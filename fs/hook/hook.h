@@ -21,6 +21,7 @@
 #define HOOK_TIMEOUT_DEFAULT_MS 60000
 
 struct hook;
+struct ledger;
 struct uv_loop_s;
 
 /* Texts are borrowed until the hook is closed. */
@@ -37,6 +38,10 @@ struct hook_options {
     /* Calls settled(argument) on the loop after notify_settle with watchers. It may do so at once,
      * after hook_close, or never if the daemon stops. */
     void (*settle)(void *context, void (*settled)(void *argument), void *argument);
+    /* Without kv, settle and a prefix, the owner writes the files and calls hook_set_files. record
+     * then enters their paths into the ledger, and recorded says that those are durable. */
+    void (*record)(void *context, struct ledger *ledger);
+    void (*recorded)(void *context);
     /* hook_status_get has a new result. May be NULL. */
     void (*changed)(void *context);
     void (*say)(void *context, enum log_level level, const char *line);
@@ -46,6 +51,15 @@ struct hook_options {
 /* Call it when the mount serves. It cannot fail: a state that cannot be read or written is logged,
  * and causes at most an additional run. */
 struct hook *hook_open(const struct hook_options *options);
+
+enum hook_news {
+    HOOK_FILES_SAME,
+    HOOK_FILES_CHANGED,
+    HOOK_FILES_REPLACED, /* earlier revisions have lost their meaning */
+};
+/* Says that the files are those of revision. 0, as at first: they are incomplete, so no command
+ * begins. Only without a kv. hook may be NULL. */
+void hook_set_files(struct hook *hook, kv_rev revision, enum hook_news news);
 
 /* hook may be NULL: HOOK_NONE. If the kv is ahead of ret->last and no file has changed, changed
  * follows at once; without this call, within a second. */

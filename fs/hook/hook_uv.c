@@ -31,7 +31,11 @@ struct settling {
 struct hook {
     struct hook_options options;
     struct ledger ledger;
-    struct tracker *tracker;
+    struct tracker *tracker; /* NULL without a kv */
+    struct {
+        kv_rev revision;
+        bool has_changes;
+    } files; /* from hook_set_files */
     struct runner *runner;
     struct hook_status status;
     struct probe_schedule probes;
@@ -58,6 +62,7 @@ struct hook {
 };
 
 static void on_timer(uv_timer_t *timer);
+static void on_updated(void *context, kv_rev revision);
 
 __attribute__((format(printf, 3, 4))) static void say(const struct hook *hook, enum log_level level,
                                                       const char *format, ...)
@@ -98,7 +103,13 @@ static int64_t now_ms(const struct hook *hook)
 
 static bool has_work(const struct hook *hook)
 {
-    return hook->ledger.is_due || hook->is_forced || tracker_has_changes(hook->tracker);
+    return hook->ledger.is_due || hook->is_forced ||
+           (hook->tracker ? tracker_has_changes(hook->tracker) : hook->files.has_changes);
+}
+
+static bool is_paused(const struct hook *hook)
+{
+    return !hook->tracker && !hook->files.revision;
 }
 
 static void schedule(struct hook *hook, int64_t least_ms)
@@ -115,6 +126,8 @@ static void schedule(struct hook *hook, int64_t least_ms)
 static bool is_behind(const struct hook *hook)
 {
     struct kv_status status;
+    if (!hook->tracker)
+        return hook->files.revision > hook->revision;
     kv_status_get(hook->options.kv, &status);
     return status.revision > hook->revision;
 }
@@ -143,7 +156,8 @@ static bool has_probe(const struct hook *hook)
 /* Starts the probe if it is due. */
 static bool try_probe(struct hook *hook)
 {
-    if (!has_probe(hook) || !hook->revision || !probe_schedule_is_due(&hook->probes, now_ms(hook)))
+    if (!has_probe(hook) || !hook->revision || is_paused(hook) ||
+        !probe_schedule_is_due(&hook->probes, now_ms(hook)))
         return false;
     probe_schedule_begin(&hook->probes);
     start_run(hook, HOOK_PROBE, NULL);
@@ -153,6 +167,8 @@ static bool try_probe(struct hook *hook)
 static void on_timer(uv_timer_t *timer)
 {
     struct hook *hook = timer->data;
+    if (is_paused(hook))
+        return;
     if (!has_work(hook) && !is_behind(hook)) {
         if (!try_probe(hook))
             schedule(hook, 0);
@@ -161,7 +177,14 @@ static void on_timer(uv_timer_t *timer)
     hook->stage = UPDATING;
     hook->only_confirms = !has_work(hook);
     hook->first_change_ms = 0;
-    tracker_update(hook->tracker);
+    if (hook->tracker) {
+        tracker_update(hook->tracker);
+        return;
+    }
+    if (hook->files.has_changes)
+        hook->options.record(hook->options.context, &hook->ledger);
+    hook->files.has_changes = false;
+    on_updated(hook, hook->files.revision);
 }
 
 static void on_changed(void *context, bool is_lost)
@@ -235,7 +258,10 @@ static void settle(struct hook *hook)
     hook->stage = SETTLING;
     hook->settling = mem_xalloc(sizeof *hook->settling);
     hook->settling->hook = hook;
-    hook->options.settle(hook->options.context, on_settled, hook->settling);
+    if (hook->options.settle)
+        hook->options.settle(hook->options.context, on_settled, hook->settling);
+    else
+        on_settled(hook->settling);
 }
 
 static void run_save(uv_work_t *work)
@@ -261,6 +287,8 @@ static void on_saved(uv_work_t *work, int status)
             "on-change: cannot write \"" STATE_FILE_NAME "\" in the data folder: %s; "
             "the command may run again at the next mount",
             strerror(hook->save_error));
+    } else if (hook->options.recorded) {
+        hook->options.recorded(hook->options.context);
     }
     if (hook->stage == SAVING_START)
         settle(hook);
@@ -337,11 +365,25 @@ static void on_run_ended(void *context, const struct hook_status *result)
             "on-change failed at revision %" PRId64 " with exit status %d; it runs again after the "
             "next change, or \"concordfs host retry\"",
             result->first, result->exit_status);
-    tracker_note_reader(hook->tracker);
+    if (hook->tracker)
+        tracker_note_reader(hook->tracker);
     end_run(hook, result);
 }
 
 /* ---- the daemon's calls ---- */
+
+void hook_set_files(struct hook *hook, kv_rev revision, enum hook_news news)
+{
+    if (!hook || (revision == hook->files.revision && news == HOOK_FILES_SAME))
+        return;
+    CHECK(!hook->tracker);
+    hook->files.revision = revision;
+    hook->files.has_changes |= news != HOOK_FILES_SAME;
+    if (news != HOOK_FILES_SAME)
+        on_changed(hook, news == HOOK_FILES_REPLACED);
+    else if (hook->stage == IDLE)
+        uv_timer_start(&hook->timer, on_timer, 0, 0);
+}
 
 void hook_status_get(struct hook *hook, struct hook_status *ret)
 {
@@ -424,13 +466,16 @@ struct hook *hook_open(const struct hook_options *options)
     if (!options->timeout_ms)
         hook->options.timeout_ms = HOOK_TIMEOUT_DEFAULT_MS;
     load(hook);
-    hook->tracker = tracker_new(&(struct tracker_options){.kv = options->kv,
-                                                          .prefix = bytes_of_text(options->prefix),
-                                                          .ledger = &hook->ledger,
-                                                          .is_strict = options->is_strict,
-                                                          .changed = on_changed,
-                                                          .updated = on_updated,
-                                                          .context = hook});
+    hook->ledger.keys_are_paths = !options->kv;
+    if (options->kv)
+        hook->tracker =
+            tracker_new(&(struct tracker_options){.kv = options->kv,
+                                                  .prefix = bytes_of_text(options->prefix),
+                                                  .ledger = &hook->ledger,
+                                                  .is_strict = options->is_strict,
+                                                  .changed = on_changed,
+                                                  .updated = on_updated,
+                                                  .context = hook});
     hook->runner =
         runner_new(&(struct runner_options){.name = "on-change",
                                             .data_path = options->data_path,
@@ -464,7 +509,8 @@ void hook_close(struct hook *hook, void (*closed)(void *context), void *context)
     hook->closed_context = context;
     if (hook->settling)
         hook->settling->hook = NULL;
-    tracker_free(hook->tracker);
+    if (hook->tracker)
+        tracker_free(hook->tracker);
     runner_close(hook->runner, release);
     uv_close((uv_handle_t *)&hook->timer, on_timer_closed);
 }

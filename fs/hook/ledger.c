@@ -166,10 +166,13 @@ static void append_escaped(struct buf *ret, struct bytes path)
     }
 }
 
-static char *line_of(struct bytes prefix, struct bytes key)
+static char *line_of(const struct ledger *ledger, struct bytes key)
 {
     struct buf path = {0}, line = {0};
-    if (!user_key_of(prefix, key, &key) || !layout_path_of_key(prefix, key, &path))
+    if (ledger->keys_are_paths)
+        buf_assign(&path, key);
+    else if (!user_key_of(ledger->prefix, key, &key) ||
+             !layout_path_of_key(ledger->prefix, key, &path))
         buf_assign(&path, BYTES_LITERAL("."));
     append_escaped(&line, buf_bytes(&path));
     char *text = bytes_to_text(buf_bytes(&line));
@@ -191,7 +194,7 @@ void ledger_list_pending(const struct ledger *ledger, struct buf *ret)
     char **lines = (char **)mem_xalloc((count + 1) * sizeof *lines);
     count = 0;
     LIST_FOR_EACH(link, &ledger->pending)
-        lines[count++] = line_of(ledger->prefix, key_of(container_of(link, struct entry, pending)));
+        lines[count++] = line_of(ledger, key_of(container_of(link, struct entry, pending)));
     qsort((void *)lines, count, sizeof *lines, compare_lines);
     for (size_t i = 0; i < count; i++) {
         if (i + 1 == count || strcmp(lines[i], lines[i + 1]) != 0)

@@ -22,6 +22,7 @@
 struct ledger {
     bool is_due;               /* a run is needed, or has begun and not ended */
     struct hook_status result; /* of the last run, without last and is_running */
+    bool keys_are_paths;       /* and not those of a kv; the owner sets it */
 
     /* private */
     struct bytes prefix;

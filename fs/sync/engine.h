@@ -28,11 +28,10 @@ struct engine;
 /* Everything is borrowed. */
 struct engine_options {
     struct kv *received, *shown; /* each is first used when it has a copy */
-    const char *prefix;
-    const char *directory;              /* absolute */
+    struct layout layout;        /* as in export_options; its owner also as in installer_options */
+    const char *directory;       /* absolute */
     const char *data_path, *data_route; /* the locked data folder: its absolute name; its route */
     const struct scope *scope;
-    struct layout_owner owner;
     const char *render, *check, *on_change, *probe; /* each may be NULL */
     bool check_uses_candidate;
     int64_t timeout_ms, grace_ms; /* as in hook_options */
@@ -61,6 +60,7 @@ struct engine_position {
 struct engine_input {
     bool has_copy, has_unsaved_change, is_broken;
     uint64_t change_count;
+    kv_time adopted; /* of its source */
     struct engine_position durable;
     kv_rev fallback, scrubbed, oldest_stored;
     const char *name, *group; /* of the host, for --render; they are copied, and may be NULL */
@@ -84,7 +84,7 @@ struct hook *engine_hook(struct engine *engine);
 
 struct engine_state {
     struct engine_position installed; /* revision 0: nothing since the start */
-    kv_rev output_revision;           /* from which the installed tree has been the same */
+    kv_rev output_changed;            /* as in host_report */
     kv_rev oldest_stored;             /* that of the input, or less */
     bool is_settled;                  /* shown is installed or has a problem, and nothing runs */
     const struct err *problem;        /* why the directory is not as it should be, or NULL */
