@@ -12,7 +12,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/hook/overlay.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/proc.h"
@@ -20,9 +19,10 @@
 #define GATE_FD 3
 #define SHELL "/bin/sh"
 /* Waits for a line on GATE_FD, which does not come if the daemon has died. */
-#define GATE_SCRIPT "read -r _ <&3 || exit; umask 022; exec " SHELL " -c \"$1\" \"$0\" 3<&-"
+#define GATE_SCRIPT(mask)                                                                          \
+    "read -r _ <&3 || exit; umask " mask "; exec " SHELL " -c \"$1\" \"$0\" 3<&-"
 #define TEXT_SIZE 1024
-#define OWN_VARIABLES_MAX 3
+#define OWN_VARIABLES_MAX 6
 
 /* ---- recognising a process ---- */
 
@@ -104,6 +104,19 @@ static bool is_withheld(const char *variable)
     return false;
 }
 
+static bool is_overridden(const char *variable, char *const own[OWN_VARIABLES_MAX])
+{
+    for (size_t i = 0; i < OWN_VARIABLES_MAX; i++)
+        if (own[i] && strncmp(variable, own[i], strcspn(own[i], "=") + 1) == 0)
+            return true;
+    return false;
+}
+
+static char *variable_of(const char *name, const char *value)
+{
+    return value ? mem_xformat("%s=%s", name, value) : NULL;
+}
+
 /* The caller frees the result, and the texts in ret_own. */
 static char **environment_of(const struct launch *launch, char *ret_own[OWN_VARIABLES_MAX])
 {
@@ -112,13 +125,16 @@ static char **environment_of(const struct launch *launch, char *ret_own[OWN_VARI
         count++;
     char **variables = (char **)mem_xzalloc((OWN_VARIABLES_MAX + count + 1) * sizeof *variables);
     ret_own[0] = mem_xformat("CONCORDFS_REVISION=%" PRId64, launch->revision);
-    ret_own[1] = mem_xformat("CONCORDFS_MOUNT=%s", launch->mountpoint);
-    ret_own[2] =
-        launch->candidate ? mem_xformat("CONCORDFS_CANDIDATE=%s", launch->candidate) : NULL;
-    for (; used < OWN_VARIABLES_MAX && ret_own[used]; used++)
-        variables[used] = ret_own[used];
+    ret_own[1] = variable_of("CONCORDFS_MOUNT", launch->mountpoint);
+    ret_own[2] = variable_of("CONCORDFS_CANDIDATE", launch->candidate);
+    ret_own[3] = variable_of("CONCORDFS_SOURCE", launch->source);
+    ret_own[4] = variable_of("CONCORDFS_NAME", launch->host_name);
+    ret_own[5] = variable_of("CONCORDFS_GROUP", launch->group);
+    for (size_t i = 0; i < OWN_VARIABLES_MAX; i++)
+        if (ret_own[i])
+            variables[used++] = ret_own[i];
     for (size_t i = 0; i < count; i++)
-        if (!is_withheld(environ[i]))
+        if (!is_withheld(environ[i]) && !is_overridden(environ[i], ret_own))
             variables[used++] = environ[i];
     return variables;
 }
@@ -172,9 +188,16 @@ static void describe_files(int input, int output, int gate, int overlay,
 
 static int spawn(const struct launch *launch, int input, int output, int gate, pid_t *ret)
 {
-    const char *script = GATE_SCRIPT;
-    const char *arguments[] = {OVERLAY_PROGRAM, launch->mountpoint, SHELL,           "-c",
-                               script,          launch->name,       launch->command, NULL};
+    const char *script = launch->is_private ? GATE_SCRIPT("077") : GATE_SCRIPT("022");
+    const char *arguments[] = {OVERLAY_PROGRAM,
+                               overlay_kind_name(launch->overlay_kind),
+                               launch->mountpoint,
+                               SHELL,
+                               "-c",
+                               script,
+                               launch->name,
+                               launch->command,
+                               NULL};
     char *own[OWN_VARIABLES_MAX], **variables = environment_of(launch, own);
     posix_spawnattr_t attributes;
     posix_spawn_file_actions_t actions;
@@ -182,7 +205,7 @@ static int spawn(const struct launch *launch, int input, int output, int gate, p
     describe_files(input, output, gate, launch->overlay_fd, &actions);
     int error =
         posix_spawn(ret, launch->overlay_fd ? "/proc/self/exe" : SHELL, &actions, &attributes,
-                    (char *const *)arguments + (launch->overlay_fd ? 0 : 2), variables);
+                    (char *const *)arguments + (launch->overlay_fd ? 0 : 3), variables);
     posix_spawn_file_actions_destroy(&actions);
     posix_spawnattr_destroy(&attributes);
     for (size_t i = 0; i < OWN_VARIABLES_MAX; i++)

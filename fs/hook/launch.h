@@ -11,6 +11,7 @@
 
 #include <sys/types.h>
 
+#include "fs/hook/overlay.h"
 #include "proto/kv.h"
 
 #define EXIT_NOT_STARTED 126 /* the status of a run whose shell could not be started */
@@ -26,9 +27,12 @@ struct launch {
     const char *record_path;
     kv_rev revision;
     struct bytes input;
-    const char *candidate; /* CONCORDFS_CANDIDATE; NULL: it is not set */
+    /* CONCORDFS_CANDIDATE, _SOURCE, _NAME and _GROUP; NULL: the run does not set it. */
+    const char *candidate, *source, *host_name, *group;
+    bool is_private; /* the umask is 077 */
     /* Not 0: a detached mount, which covers the mount point for this command (overlay.h). */
     int overlay_fd;
+    enum overlay_kind overlay_kind;
 };
 
 /* *ret_output is the non-blocking end of a pipe with its standard output and error. Returns 0 or an

@@ -1,15 +1,26 @@
 #include "fs/hook/overlay.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fs/hook/launch.h"
 #include "fs/kernel/remount.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
+
+/* rest is a result of path_below. */
+static char *join(const char *folder, const char *rest)
+{
+    if (!rest[0] || strcmp(rest, "/") == 0)
+        return mem_xstrdup(folder);
+    return mem_xformat("%s%s", strcmp(folder, "/") == 0 ? "" : folder, rest);
+}
 
 static bool is_visible(const struct mount_table *table, const struct mount_entry *entry)
 {
@@ -33,7 +44,8 @@ static bool cover(const struct mount_table *table, const struct mount_entry *liv
 {
     int *inner = mem_xalloc((table->count + 1) * sizeof *inner);
     for (size_t i = 0; i < table->count; i++)
-        inner[i] = live && is_inner(table, &table->entries[i], live)
+        inner[i] = live && path_below(table->entries[i].mountpoint, mountpoint) &&
+                           is_inner(table, &table->entries[i], live)
                        ? remount_clone(table->entries[i].mountpoint)
                        : -1;
     bool is_done = remount_attach(tree, mountpoint);
@@ -46,40 +58,158 @@ static bool cover(const struct mount_table *table, const struct mount_entry *liv
     return is_done;
 }
 
-/* A service may read its files through a bind mount of the live ones. */
-static void cover_binds(const struct mount_table *table, const struct mount_entry *live)
+static void cover_with_clone(const struct mount_table *table, const struct mount_entry *live,
+                             const char *mountpoint, const char *source)
 {
+    int tree = remount_clone(source);
+    if (tree >= 0)
+        (void)cover(table, live, mountpoint, tree);
+}
+
+/* A service may read its files through a bind mount of folder, of a part, or of a parent. */
+static void cover_binds(const struct mount_table *table, const char *folder)
+{
+    const struct mount_entry *live = mount_table_find(table, folder);
+    if (!live)
+        return;
+    char *root = join(live->root, path_below(folder, live->mountpoint));
     for (size_t i = 0; i < table->count; i++) {
         const struct mount_entry *entry = &table->entries[i];
         if (entry == live || entry->device != live->device || !is_visible(table, entry))
             continue;
-        char *source = mem_xformat("%s%s", live->mountpoint, entry->root);
-        int tree = remount_clone(source);
-        if (tree >= 0)
-            (void)cover(table, entry, entry->mountpoint, tree);
+        const char *part = path_below(entry->root, root), *rest = path_below(root, entry->root);
+        if (!part && !rest)
+            continue;
+        char *source = join(folder, part ? part : "");
+        char *target = join(entry->mountpoint, part ? "" : rest);
+        if (mount_table_find(table, source) == live && mount_table_find(table, target) == entry)
+            cover_with_clone(table, entry, target, source);
+        free(target);
         free(source);
     }
+    free(root);
 }
 
-static bool enter(const char *mountpoint)
+static bool show_tree(const struct mount_table *table, const char *mountpoint)
 {
-    struct mount_table table;
-    if (!remount_enter_namespace() || !mount_table_read(&table))
-        return false;
-    const struct mount_entry *live = mount_table_find(&table, mountpoint);
+    const struct mount_entry *live = mount_table_find(table, mountpoint);
     if (live && (!live->prefix || strcmp(live->mountpoint, mountpoint) != 0))
         live = NULL; /* this is the first check, before the mount */
-    bool is_done = cover(&table, live, mountpoint, OVERLAY_FD);
+    bool is_done = cover(table, live, mountpoint, OVERLAY_FD);
     if (is_done && live)
-        cover_binds(&table, live);
-    mount_table_release(&table);
+        cover_binds(table, mountpoint);
     return is_done;
 }
 
-int overlay_run(const char *mountpoint, char **command)
+/* ---- a layer ----
+ *
+ * overlayfs does not cross mounts, so the folder and each mount below it are merged on their own.
+ * Sources are named by their descriptors, relative to /proc/self/fd: their paths get covered, and
+ * may have the commas and colons that separate options. The process ends or executes next, which
+ * closes the descriptors. */
+
+struct part {
+    const char *path;
+    int real;
+};
+
+static int compare_parts(const void *left, const void *right)
 {
-    if (enter(mountpoint))
+    return strcmp(((const struct part *)left)->path, ((const struct part *)right)->path);
+}
+
+/* Lists folder and the mounts below it, parents first. Returns their count, or 0 on failure. */
+static size_t open_parts(const struct mount_table *table, const char *folder, struct part *ret)
+{
+    size_t count = 0;
+    ret[count++].path = folder;
+    for (size_t i = 0; i < table->count; i++) {
+        const char *path = table->entries[i].mountpoint;
+        bool is_below = path_below(path, folder) && strcmp(path, folder) != 0;
+        if (is_below && is_visible(table, &table->entries[i]))
+            ret[count++].path = path;
+    }
+    qsort(ret, count, sizeof *ret, compare_parts);
+    for (size_t i = 0; i < count; i++) {
+        ret[i].real = open(ret[i].path, O_PATH | O_CLOEXEC);
+        if (ret[i].real < 0)
+            return 0;
+    }
+    return count;
+}
+
+static bool bind_descriptor(int fd, const char *target)
+{
+    char source[16];
+    snprintf(source, sizeof source, "%d", fd);
+    return mount(source, target, NULL, MS_BIND, NULL) == 0;
+}
+
+static bool merge_part(int layer, const char *folder, const struct part *part)
+{
+    struct stat status;
+    char options[48];
+    const char *below = path_below(part->path, folder);
+    below += below[0] == '/';
+    int changes = openat(layer, below[0] ? below : ".", O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (changes < 0)
+        return errno == ENOENT && bind_descriptor(part->real, part->path);
+    if (fstat(changes, &status) != 0)
+        return false;
+    if (!S_ISDIR(status.st_mode))
+        return !S_ISREG(status.st_mode) || bind_descriptor(changes, part->path);
+    snprintf(options, sizeof options, "lowerdir=%d:%d", changes, part->real);
+    return mount("overlay", part->path, "overlay", MS_RDONLY, options) == 0;
+}
+
+static bool merge_parts(const struct part *parts, size_t count)
+{
+    const char *folder = parts[0].path;
+    int layer = fcntl(OVERLAY_FD, F_DUPFD_CLOEXEC, 0);
+    /* Before Linux 6.15, a layer has to be attached somewhere. */
+    if (layer < 0 || chdir("/proc/self/fd") != 0 || !remount_attach(OVERLAY_FD, folder) ||
+        !merge_part(layer, folder, &parts[0]))
+        return false;
+    /* Only ".." leads into a mount over the root. */
+    if (strcmp(folder, "/") == 0 && chroot("/..") != 0)
+        return false;
+    for (size_t i = 1; i < count; i++)
+        if (!merge_part(layer, folder, &parts[i]))
+            return false;
+    return chdir("/") == 0;
+}
+
+static bool show_layer(const struct mount_table *table, const char *directory)
+{
+    char *folder = realpath(directory, NULL);
+    if (!folder)
+        return false;
+    struct part *parts = mem_xalloc((table->count + 1) * sizeof *parts);
+    size_t count = open_parts(table, folder, parts);
+    bool is_done = count && merge_parts(parts, count);
+    if (is_done)
+        cover_binds(table, folder);
+    free(parts);
+    free(folder);
+    return is_done;
+}
+
+/* ---- the program ---- */
+
+const char *overlay_kind_name(enum overlay_kind kind)
+{
+    return kind == OVERLAY_LAYER ? "layer" : "tree";
+}
+
+int overlay_run(const char *kind, const char *mountpoint, char **command)
+{
+    bool is_layer = strcmp(kind, overlay_kind_name(OVERLAY_LAYER)) == 0;
+    struct mount_table table = {0};
+    if (remount_enter_namespace() && mount_table_read(&table) &&
+        (is_layer ? show_layer : show_tree)(&table, mountpoint))
         execv(command[0], command);
-    fprintf(stderr, "cannot show the candidate at \"%s\": %s\n", mountpoint, strerror(errno));
+    fprintf(stderr, "cannot show the candidate at \"%s\"%s: %s\n", mountpoint,
+            is_layer ? " with overlayfs (--check-uses-candidate needs none)" : "", strerror(errno));
+    mount_table_release(&table);
     return EXIT_NOT_STARTED;
 }

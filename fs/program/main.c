@@ -28,8 +28,8 @@ static int print_help(void)
 
 int main(int argc, char **argv)
 {
-    if (argc > 2 && strcmp(argv[0], OVERLAY_PROGRAM) == 0)
-        return overlay_run(argv[1], argv + 2);
+    if (argc > 3 && strcmp(argv[0], OVERLAY_PROGRAM) == 0)
+        return overlay_run(argv[1], argv[2], argv + 3);
     handover_note_arguments(argv);
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     const char *name = slash ? slash + 1 : argc > 0 ? argv[0] : "";

@@ -8,5 +8,6 @@ libfs_a_SOURCES += fs/sync/file_set.h fs/sync/objects.h fs/sync/scope.h
 libfs_a_SOURCES += fs/sync/installer.h
 
 # what --render and --check see
+libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/sync/work_folder.h
 
 # the engine

@@ -1,0 +1,29 @@
+/* The private folders that --render and --check-uses-candidate read and fill.
+ *
+ * They hold copies, and each run gets new ones, so a command may do anything to them. No link in
+ * them is followed. Nothing is flushed.
+ *
+ * Errors: IO, NO_SPACE. Blocking; any thread.
+ */
+#ifndef FS_SYNC_WORK_FOLDER_H
+#define FS_SYNC_WORK_FOLDER_H
+
+#include "fs/sync/objects.h"
+
+/* Replaces whatever is at path by a folder with files, which only this user can enter. A renderer
+ * begins with the empty set. CORRUPT: an object is damaged. */
+enum err_code work_folder_write(const char *path, const struct file_set *files,
+                                struct objects *objects, struct err *err) MUST_USE;
+/* Adds a renderer's output to objects. INVALID: it has no file, a special one, or a bad name. */
+enum err_code work_folder_read(const char *path, struct objects *objects, struct file_set **ret,
+                               struct err *err) MUST_USE;
+/* Removes whatever is at path, which may be nothing. */
+enum err_code work_folder_remove(const char *path, struct err *err) MUST_USE;
+
+/* Returns true if some user may not read all of source. Its renderer needs launch.is_private. */
+bool work_folder_is_private(const struct file_set *source);
+/* Creates entry below the folder root, whose parent exists, for this user alone. */
+enum err_code work_folder_add(int root, const struct file_entry *entry, struct objects *objects,
+                              struct err *err) MUST_USE;
+
+#endif
