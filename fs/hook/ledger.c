@@ -2,13 +2,12 @@
 
 #include <stdio.h>
 
+#include "fs/hook/state_frame.h"
 #include "proto/layout.h"
-#include "proto/base/crc32c.h"
 #include "proto/base/hash.h"
 #include "proto/feed.h"
 
 #define FORMAT 1
-#define FRAME_HEAD_SIZE 12
 #define ENTRY_HEAD_SIZE 12 /* at most */
 #define OBSOLETE_BYTES_MIN ((size_t)64 * KIB)
 
@@ -248,12 +247,9 @@ bool ledger_encode(struct ledger *ledger, struct buf *ret)
 {
     bool is_whole =
         !ledger->file_bytes || ledger->file_bytes > 2 * ledger->live_bytes + OBSOLETE_BYTES_MIN;
-    size_t start = ret->size;
-    buf_extend(ret, FRAME_HEAD_SIZE);
+    size_t start = state_frame_begin(ret);
     encode_payload(ledger, is_whole, ret);
-    struct bytes payload = bytes_skip(buf_bytes(ret), start + FRAME_HEAD_SIZE);
-    put_le64(ret->data + start, payload.size);
-    put_le32(ret->data + start + sizeof(uint64_t), crc32c(0, payload));
+    state_frame_end(ret, start);
     ledger->has_unsaved_success = false;
     ledger->file_bytes = (is_whole ? 0 : ledger->file_bytes) + ret->size - start;
     return is_whole;
@@ -280,10 +276,8 @@ static void decode_entry(struct ledger *ledger, struct cursor *payload)
 
 static bool decode_frame(struct ledger *ledger, struct cursor *file, uint64_t *ret_setup)
 {
-    uint64_t size = cursor_le64(file);
-    uint32_t sum = cursor_le32(file);
-    struct cursor payload = cursor_of(cursor_take(file, size));
-    if (file->failed || crc32c(0, payload.rest) != sum || cursor_u8(&payload) != FORMAT)
+    struct cursor payload = {0};
+    if (!state_frame_next(file, &payload.rest) || cursor_u8(&payload) != FORMAT)
         return false;
     uint8_t flags = cursor_u8(&payload);
     ledger->is_due = flags & FLAG_DUE;

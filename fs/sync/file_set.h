@@ -12,16 +12,11 @@
 #ifndef FS_SYNC_FILE_SET_H
 #define FS_SYNC_FILE_SET_H
 
+#include "fs/sync/digest.h"
 #include "proto/kv.h"
 
-#define FILE_DIGEST_SIZE 32
 #define FILE_PATH_SIZE_MAX 4095
 #define FILE_RESERVED_PREFIX ".concordfs-sync" /* of the installer's hidden folders */
-
-/* SHA-256. */
-struct file_digest {
-    uint8_t bytes[FILE_DIGEST_SIZE];
-};
 
 /* The numbers are stored. */
 enum file_kind { FILE_REGULAR = 1, FILE_LINK, FILE_FOLDER };
@@ -39,6 +34,8 @@ struct file_entry {
 bool file_path_is_valid(struct bytes path);
 /* Compares like strcmp, but a folder is followed directly by all that is below it. */
 int file_path_compare(const char *left, const char *right);
+/* Returns true if path is top, or lies below it. */
+bool file_path_is_within(const char *path, const char *top);
 bool file_entry_equal(const struct file_entry *left, const struct file_entry *right);
 
 struct file_set;
@@ -49,6 +46,8 @@ size_t file_set_count(const struct file_set *set);
 /* Entries live as long as their set. */
 const struct file_entry *file_set_at(const struct file_set *set, size_t index);
 const struct file_entry *file_set_find(const struct file_set *set, const char *path);
+/* Returns the index of the first entry that is not before path, or the count. */
+size_t file_set_seek(const struct file_set *set, const char *path);
 /* Identifies the entries, however the set was built, also after a restart. Constant time. */
 struct file_digest file_set_digest(const struct file_set *set);
 bool file_set_equal(const struct file_set *left, const struct file_set *right);

@@ -1,5 +1,5 @@
-/* A journal: a private file of checksummed frames (fs/hook/frame.h), which grows by appending and
- * is replaced atomically. Its first frame is a whole state, and each further one a change.
+/* A journal: a private file of checksummed frames (fs/hook/state_frame.h), which grows by appending
+ * and is replaced atomically. Its first frame is a whole state, and each further one a change.
  *
  * Invariants
  *   L1  A frame is durable when its write has succeeded. After a crash or a failed write, it is

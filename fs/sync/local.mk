@@ -2,7 +2,12 @@
 EXTRA_DIST += fs/sync/README.md
 
 # sets and their storage
-libfs_a_SOURCES += fs/sync/file_set.h fs/sync/objects.h fs/sync/scope.h
+libfs_a_CFLAGS += $(OPENSSL_CFLAGS)
+libfs_a_SOURCES += \
+	fs/sync/digest.c fs/sync/digest.h fs/sync/export.h \
+	fs/sync/file_set.c fs/sync/file_set.h fs/sync/frame_log.c fs/sync/frame_log.h \
+	fs/sync/objects.c fs/sync/objects.h fs/sync/scope.c fs/sync/scope.h \
+	fs/sync/stored_sets.c fs/sync/stored_sets.h
 
 # installation
 libfs_a_SOURCES += fs/sync/installer.h

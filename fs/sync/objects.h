@@ -39,7 +39,6 @@ enum err_code objects_read(struct objects *objects, const struct file_entry *ent
 enum err_code objects_collect(struct objects *objects, struct file_set *const *sets, size_t count,
                               struct err *err) MUST_USE;
 
-struct file_digest file_digest_of(struct bytes content);
 /* Reads fd to its end. Returns 0 or an errno. */
 int file_digest_read(int fd, struct file_digest *ret) MUST_USE;
 

@@ -20,9 +20,12 @@ void scope_release(struct scope *scope);
 
 /* Returns true if path is a given one, or below one. */
 bool scope_contains(const struct scope *scope, const char *path);
+/* Returns true if the scope contains path, or something below it. */
+bool scope_overlaps(const struct scope *scope, const char *path);
 /* Returns true if path itself was given, and not as a folder. */
 bool scope_names(const struct scope *scope, const char *path);
-/* Returns the entries within the scope, and their parents. CONFLICT: a named file is absent. */
+/* Returns the entries within the scope, and their parents. CONFLICT: a named file is absent, or
+ * is a folder. */
 enum err_code scope_select(const struct scope *scope, struct file_set *files, struct file_set **ret,
                            struct err *err) MUST_USE;
 

@@ -1,0 +1,23 @@
+/* Complete reads and durable writes of private files. All return 0 or an errno. Blocking; any
+ * thread. */
+#ifndef FS_HOOK_FILE_IO_H
+#define FS_HOOK_FILE_IO_H
+
+#include "proto/base/bytes.h"
+
+/* These append as much as can be read. */
+int file_io_read_all(int fd, struct buf *ret);
+int file_io_load(const char *folder, const char *name, struct buf *ret);
+
+int file_io_write_all(int fd, struct bytes content);
+
+/* Opens a file, but no link; a new one has mode 0600. Returns a descriptor, or -1 with errno. */
+int file_io_open(const char *folder, const char *name, int flags);
+/* Makes a file or a folder durable. */
+int file_io_flush(const char *folder, const char *name);
+/* Appends durably to an existing file. */
+int file_io_append(const char *folder, const char *name, struct bytes content);
+/* Creates or replaces a file atomically and durably, by way of NAME.new. */
+int file_io_replace(const char *folder, const char *name, struct bytes content);
+
+#endif

@@ -1,0 +1,368 @@
+/* An object gets its name before it is durable, so a crash can leave a damaged one. Therefore every
+ * read verifies the digest. An intact object is never written again, because it may be durable. */
+#include "fs/sync/objects.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "fs/hook/file_io.h"
+#include "proto/base/check.h"
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+
+#define READ_SIZE ((size_t)32 * KIB)
+/* For more objects the whole filesystem is flushed, which also waits for the data of others. */
+#define SINGLE_FLUSHES_MAX 128
+
+struct object_name {
+    char text[2 * FILE_DIGEST_SIZE + 1];
+};
+
+struct objects {
+    char *path;
+    struct buf unflushed; /* of struct file_digest */
+    bool is_folder_durable;
+    uint64_t writers; /* that have begun */
+};
+
+struct object_writer {
+    struct objects *objects;
+    struct object_name temporary;
+    struct file_hasher hasher;
+    int fd, error;
+};
+
+static struct object_name name_of(const struct file_digest *digest)
+{
+    static const char digits[] = "0123456789abcdef";
+    struct object_name name = {0};
+    for (size_t i = 0; i < FILE_DIGEST_SIZE; i++) {
+        name.text[2 * i] = digits[digest->bytes[i] >> 4];
+        name.text[2 * i + 1] = digits[digest->bytes[i] & 0xf];
+    }
+    return name;
+}
+
+struct objects *objects_open(const char *path)
+{
+    struct objects *objects = mem_xzalloc(sizeof *objects);
+    objects->path = mem_xstrdup(path);
+    return objects;
+}
+
+void objects_close(struct objects *objects)
+{
+    if (!objects)
+        return;
+    buf_release(&objects->unflushed);
+    free(objects->path);
+    free(objects);
+}
+
+/* ---- reading ---- */
+
+/* Where a content goes. Each destination is optional. */
+struct sink {
+    const int *fd;
+    struct buf *memory;
+    int error; /* of writing to fd */
+};
+
+/* Hashes the rest of fd and passes it to sink, until that fails. Returns the errno of reading. */
+static int transfer(int fd, struct file_hasher *hasher, struct sink *sink)
+{
+    uint8_t block[READ_SIZE];
+    for (ssize_t size = 1; size && !sink->error;) {
+        size = read(fd, block, sizeof block);
+        if (size < 0 && errno != EINTR)
+            return errno;
+        struct bytes piece = bytes_of(block, size > 0 ? (size_t)size : 0);
+        file_hasher_append(hasher, piece);
+        if (sink->memory)
+            buf_append(sink->memory, piece);
+        if (sink->fd)
+            sink->error = file_io_write_all(*sink->fd, piece);
+    }
+    return 0;
+}
+
+int file_digest_read(int fd, struct file_digest *ret)
+{
+    struct file_hasher hasher = file_hasher_begin();
+    int error = transfer(fd, &hasher, &(struct sink){0});
+    *ret = file_hasher_end(&hasher);
+    return error;
+}
+
+/* Returns an errno; ENOENT also if the object is damaged. */
+static int read_object(const struct objects *objects, const struct file_digest *digest,
+                       struct sink *sink)
+{
+    int fd = file_io_open(objects->path, name_of(digest).text, O_RDONLY);
+    if (fd < 0)
+        return errno;
+    struct file_hasher hasher = file_hasher_begin();
+    int error = transfer(fd, &hasher, sink);
+    struct file_digest found = file_hasher_end(&hasher);
+    close(fd);
+    return error == EIO || (!error && !file_digest_equal(&found, digest)) ? ENOENT : error;
+}
+
+static enum err_code read_entry(const struct objects *objects, const struct file_entry *entry,
+                                struct sink *sink, struct err *err)
+{
+    int error = read_object(objects, &entry->digest, sink);
+    if (sink->error)
+        return err_set_errno(err, sink->error, "cannot write '%s'", entry->path);
+    if (error == ENOENT)
+        return err_set_path(err, ERR_CORRUPT, "the copy of '%s' in '%s' is missing or damaged",
+                            entry->path, objects->path);
+    if (error)
+        return err_set_errno(err, error, "cannot read the copy of '%s' in '%s'", entry->path,
+                             objects->path);
+    return ERR_OK;
+}
+
+enum err_code objects_copy(struct objects *objects, const struct file_entry *entry, int fd,
+                           struct err *err)
+{
+    return read_entry(objects, entry, &(struct sink){.fd = &fd}, err);
+}
+
+enum err_code objects_read(struct objects *objects, const struct file_entry *entry, struct buf *ret,
+                           struct err *err)
+{
+    size_t size = ret->size;
+    enum err_code code = read_entry(objects, entry, &(struct sink){.memory = ret}, err);
+    if (code)
+        ret->size = size;
+    return code;
+}
+
+/* ---- adding ---- */
+
+/* Returns a descriptor, or -1 with errno. */
+static int create_file(struct objects *objects, const char *name)
+{
+    const int flags = O_WRONLY | O_CREAT | O_TRUNC;
+    int fd = file_io_open(objects->path, name, flags);
+    if (fd >= 0 || errno != ENOENT || mkdir(objects->path, 0700) != 0)
+        return fd;
+    objects->is_folder_durable = false;
+    return file_io_open(objects->path, name, flags);
+}
+
+static int remove_file(const struct objects *objects, const char *name)
+{
+    char *path = mem_xformat("%s/%s", objects->path, name);
+    int error = unlink(path) != 0 ? errno : 0;
+    free(path);
+    return error;
+}
+
+static int rename_file(const struct objects *objects, const char *name, const char *new_name)
+{
+    char *from = mem_xformat("%s/%s", objects->path, name);
+    char *to = mem_xformat("%s/%s", objects->path, new_name);
+    int error = rename(from, to) != 0 ? errno : 0;
+    free(from);
+    free(to);
+    return error;
+}
+
+static int write_file(struct objects *objects, const char *name, struct bytes content)
+{
+    int fd = create_file(objects, name);
+    if (fd < 0)
+        return errno;
+    int error = file_io_write_all(fd, content);
+    if (close(fd) != 0 && !error)
+        error = errno;
+    if (error)
+        remove_file(objects, name);
+    return error;
+}
+
+static enum err_code write_result(const struct objects *objects, int error, struct err *err)
+{
+    return error ? err_set_errno(err, error, "cannot write to '%s'", objects->path) : ERR_OK;
+}
+
+/* An object that existed is flushed too: its writer may have been killed before its flush. */
+static void note_added(struct objects *objects, const struct file_digest *digest, uint64_t size,
+                       struct file_entry *entry)
+{
+    buf_append(&objects->unflushed, bytes_of(digest, sizeof *digest));
+    entry->digest = *digest;
+    entry->size = size;
+}
+
+enum err_code objects_add(struct objects *objects, struct bytes content, struct file_entry *entry,
+                          struct err *err)
+{
+    struct file_digest digest = file_digest_of(content);
+    int error = read_object(objects, &digest, &(struct sink){0});
+    if (error == ENOENT)
+        error = write_file(objects, name_of(&digest).text, content);
+    if (!error)
+        note_added(objects, &digest, content.size, entry);
+    return write_result(objects, error, err);
+}
+
+struct object_writer *object_writer_begin(struct objects *objects)
+{
+    struct object_writer *writer = mem_xalloc(sizeof *writer);
+    *writer = (struct object_writer){.objects = objects, .hasher = file_hasher_begin()};
+    snprintf(writer->temporary.text, sizeof writer->temporary.text, "new.%" PRIu64,
+             objects->writers++);
+    /* After a power loss, a leftover may be a second name of an object. */
+    remove_file(objects, writer->temporary.text);
+    writer->fd = create_file(objects, writer->temporary.text);
+    writer->error = writer->fd < 0 ? errno : 0;
+    return writer;
+}
+
+void object_writer_append(struct object_writer *writer, struct bytes piece)
+{
+    if (writer->error)
+        return;
+    file_hasher_append(&writer->hasher, piece);
+    writer->error = file_io_write_all(writer->fd, piece);
+}
+
+enum err_code object_writer_end(struct object_writer *writer, struct file_entry *entry,
+                                struct err *err)
+{
+    struct objects *objects = writer->objects;
+    struct file_digest digest = file_hasher_end(&writer->hasher);
+    int error = writer->fd >= 0 && close(writer->fd) != 0 ? errno : writer->error;
+    if (entry && !error) {
+        error = read_object(objects, &digest, &(struct sink){0});
+        if (error == ENOENT)
+            error = rename_file(objects, writer->temporary.text, name_of(&digest).text);
+        if (!error)
+            note_added(objects, &digest, writer->hasher.size, entry);
+    }
+    remove_file(objects, writer->temporary.text);
+    free(writer);
+    return write_result(objects, error, err);
+}
+
+enum err_code objects_add_file(struct objects *objects, int fd, struct file_entry *entry,
+                               struct err *err)
+{
+    struct object_writer *writer = object_writer_begin(objects);
+    struct sink sink = {.fd = &writer->fd, .error = writer->error};
+    int error = transfer(fd, &writer->hasher, &sink);
+    writer->error = sink.error;
+    enum err_code code = object_writer_end(writer, error ? NULL : entry, err);
+    return error ? err_set_errno(err, error, "cannot read the file") : code;
+}
+
+/* ---- flushing ---- */
+
+/* Returns ENOSYS where syncfs is forbidden or has no effect. */
+static int flush_filesystem(const char *path)
+{
+    struct statfs filesystem;
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = ENOSYS;
+    if (fd < 0)
+        return errno;
+    if (fstatfs(fd, &filesystem) == 0 && filesystem.f_type != FUSE_SUPER_MAGIC)
+        error = syncfs(fd) != 0 ? errno : 0;
+    close(fd);
+    return error == EPERM ? ENOSYS : error;
+}
+
+static int flush_each(const char *path, const struct file_digest *digests, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        int error = file_io_flush(path, name_of(&digests[i]).text);
+        if (error && error != ENOENT) /* it may have been collected */
+            return error;
+    }
+    return 0;
+}
+
+enum err_code objects_flush(struct objects *objects, struct err *err)
+{
+    const struct file_digest *digests = (const struct file_digest *)objects->unflushed.data;
+    size_t count = objects->unflushed.size / sizeof *digests;
+    if (!count)
+        return ERR_OK;
+    int error = count > SINGLE_FLUSHES_MAX ? flush_filesystem(objects->path) : ENOSYS;
+    if (error == ENOSYS)
+        error = flush_each(objects->path, digests, count);
+    if (!error)
+        error = file_io_flush(objects->path, ".");
+    if (!error && !objects->is_folder_durable)
+        error = file_io_flush(objects->path, "..");
+    if (!error) {
+        objects->is_folder_durable = true;
+        buf_release(&objects->unflushed);
+    }
+    return write_result(objects, error, err);
+}
+
+/* ---- collecting ---- */
+
+static int compare_digests(const void *left, const void *right)
+{
+    return memcmp(left, right, FILE_DIGEST_SIZE);
+}
+
+static int compare_name_with_digest(const void *name, const void *digest)
+{
+    return strcmp(name, name_of(digest).text);
+}
+
+/* Returns the sorted digests that the sets use. */
+static struct buf list_used(struct file_set *const *sets, size_t count)
+{
+    struct buf used = {0};
+    buf_reserve(&used, FILE_DIGEST_SIZE);
+    for (size_t i = 0; i < count; i++) {
+        struct file_set_diff diff = {.from = i ? sets[i - 1] : NULL, .to = sets[i]};
+        while (file_set_diff_next(&diff))
+            if (diff.after)
+                buf_append(&used, bytes_of(&diff.after->digest, FILE_DIGEST_SIZE));
+    }
+    qsort(used.data, used.size / FILE_DIGEST_SIZE, FILE_DIGEST_SIZE, compare_digests);
+    return used;
+}
+
+static int remove_unused(const struct objects *objects, DIR *folder, struct bytes used)
+{
+    for (int error = 0;;) {
+        errno = 0;
+        const struct dirent *item = readdir(folder);
+        if (!item)
+            return errno ? errno : error;
+        if (item->d_name[0] == '.' || bsearch(item->d_name, used.data, used.size / FILE_DIGEST_SIZE,
+                                              FILE_DIGEST_SIZE, compare_name_with_digest))
+            continue;
+        int result = remove_file(objects, item->d_name);
+        error = error ? error : result;
+    }
+}
+
+enum err_code objects_collect(struct objects *objects, struct file_set *const *sets, size_t count,
+                              struct err *err)
+{
+    DIR *folder = opendir(objects->path);
+    if (!folder)
+        return errno == ENOENT ? ERR_OK : write_result(objects, errno, err);
+    struct buf used = list_used(sets, count);
+    int error = remove_unused(objects, folder, buf_bytes(&used));
+    buf_release(&used);
+    closedir(folder);
+    return write_result(objects, error ? error : file_io_flush(objects->path, "."), err);
+}
