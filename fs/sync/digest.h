@@ -1,4 +1,4 @@
-/* SHA-256. Pure; any thread. */
+/* SHA-256, which the program checks at its start (algorithm_require_basics). Pure; any thread. */
 #ifndef FS_SYNC_DIGEST_H
 #define FS_SYNC_DIGEST_H
 

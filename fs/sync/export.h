@@ -5,7 +5,8 @@
  *   X2  Swap files of editors are left out. An unfinished file (proto/meta.h) is left out too, or
  *       the previous file of its path stays.
  *   X3  An update reads only the keys that have changed. The first one reads all, and so does one
- *       after a reset of the kv's observer, which the export is.
+ *       after a reset of the kv's observer, which the export is, or a change in a name above
+ *       NAME_SIZE_MAX.
  *   X4  It holds a bounded amount of content in memory, and writes only in export_work.
  *
  * Loop thread only, apart from export_work.
@@ -39,7 +40,7 @@ struct exporter *export_new(const struct export_options *options);
  * NULL. */
 void export_free(struct exporter *self);
 
-/* Begins an update, one at a time. If the kv changes meanwhile, it reads those changes too. No
+/* Begins an update, one at a time. If the kv changes meanwhile, it begins again. No
  * callback runs within this call. It does not flush the objects. */
 void export_update(struct exporter *self);
 void export_work(struct exporter *self);
@@ -50,7 +51,5 @@ void export_reset(struct exporter *self);
 /* Returns the result of the last successful update; borrowed. objects_collect must keep it, and
  * must not run during an update. */
 struct file_set *export_files(const struct exporter *self);
-/* Returns true if others may not read some file of that result, by its mode or a folder's. */
-bool export_has_private_file(const struct exporter *self);
 
 #endif
