@@ -1,0 +1,244 @@
+#include "fs/sync/engine_disk.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/sync/preview.h"
+#include "fs/sync/work_folder.h"
+#include "proto/base/mem.h"
+
+#define FOLDER "%s/sync"
+#define SOURCE FOLDER "/source"
+#define CANDIDATE FOLDER "/candidate"
+
+static void add_line(void *context, enum log_level level, const char *line)
+{
+    struct engine_disk *disk = context;
+    buf_append_u8(&disk->lines, (uint8_t)level);
+    buf_append(&disk->lines, bytes_of(line, strlen(line) + 1));
+}
+
+void engine_disk_log(struct engine_disk *disk)
+{
+    for (size_t offset = 0; offset < disk->lines.size;) {
+        const char *line = (const char *)disk->lines.data + offset + 1;
+        disk->options->say(disk->options->context, disk->lines.data[offset], line);
+        offset += strlen(line) + 2;
+    }
+    buf_release(&disk->lines);
+}
+
+/* ---- life ---- */
+
+void engine_disk_init(struct engine_disk *disk, const struct engine_options *options)
+{
+    char *objects = mem_xformat(FOLDER "/objects", options->data_route);
+    *disk = (struct engine_disk){.options = options,
+                                 .folder = mem_xformat(FOLDER, options->data_route),
+                                 .source_route = mem_xformat(SOURCE, options->data_route),
+                                 .candidate_route = mem_xformat(CANDIDATE, options->data_route),
+                                 .source_path = mem_xformat(SOURCE, options->data_path),
+                                 .candidate_path = mem_xformat(CANDIDATE, options->data_path),
+                                 .objects = objects_open(objects)};
+    free(objects);
+}
+
+void engine_disk_release(struct engine_disk *disk)
+{
+    CHECK(!disk->pass.overlay_fd);
+    engine_disk_set_tree(disk, NULL);
+    for (enum engine_side side = 0; side < SIDE_COUNT; side++)
+        export_free(disk->exporters[side]);
+    if (disk->installer)
+        installer_close(disk->installer);
+    accepted_release(&disk->accepted);
+    objects_close(disk->objects);
+    buf_release(&disk->pending);
+    free(disk->folder);
+    free(disk->source_route);
+    free(disk->candidate_route);
+    free(disk->source_path);
+    free(disk->candidate_path);
+}
+
+static enum err_code make_folder(const struct engine_disk *disk, struct err *err)
+{
+    int parent = open(disk->options->data_route, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool exists = parent >= 0 && (mkdir(disk->folder, S_IRWXU) == 0 || errno == EEXIST);
+    int error = exists && fsync(parent) == 0 ? 0 : errno;
+    if (parent >= 0)
+        close(parent);
+    return error ? err_set_errno(err, error, "cannot create \"%s\"", disk->folder) : ERR_OK;
+}
+
+static enum err_code remove_work_folders(const struct engine_disk *disk, struct err *err)
+{
+    enum err_code code = work_folder_remove(disk->source_route, err);
+    return code ? code : work_folder_remove(disk->candidate_route, err);
+}
+
+enum err_code engine_disk_open(struct engine_disk *disk, struct err *err)
+{
+    const struct installer_options options = {.directory = disk->options->directory,
+                                              .data_path = disk->folder,
+                                              .scope = disk->options->scope,
+                                              .owner = disk->options->layout.owner,
+                                              .objects = disk->objects,
+                                              .say = add_line,
+                                              .context = disk};
+    enum err_code code = make_folder(disk, err);
+    accepted_release(&disk->accepted);
+    if (!code)
+        code = accepted_open(&disk->accepted, disk->folder, err);
+    if (code == ERR_CORRUPT) /* E2 replaces the trees */
+        add_line(disk, LOG_LEVEL_WARNING, err->text);
+    else if (code)
+        return code;
+    return installer_open(&disk->installer, &options, err);
+}
+
+/* ---- making a tree ---- */
+
+void engine_disk_set_tree(struct engine_disk *disk, struct file_set *files)
+{
+    file_set_unref(disk->pass.tree.files);
+    disk->pass.tree.files = files;
+}
+
+enum err_code engine_disk_export(struct engine_disk *disk, struct err *err)
+{
+    (void)err;
+    export_work(disk->exporters[disk->pass.side]);
+    return ERR_OK;
+}
+
+enum err_code engine_disk_prepare_render(struct engine_disk *disk, struct err *err)
+{
+    enum err_code code =
+        work_folder_write(disk->source_route, disk->pass.source, disk->objects, err);
+    return code ? code : work_folder_write(disk->candidate_route, NULL, disk->objects, err);
+}
+
+enum err_code engine_disk_read_output(struct engine_disk *disk, struct err *err)
+{
+    engine_disk_set_tree(disk, NULL);
+    return work_folder_read(disk->candidate_route, disk->objects, &disk->pass.tree.files, err);
+}
+
+enum err_code engine_disk_vet(struct engine_disk *disk, struct err *err)
+{
+    struct engine_pass *pass = &disk->pass;
+    if (pass->needs_check && !disk->options->check_uses_candidate)
+        return preview_build(disk->installer, disk->options->directory, disk->objects,
+                             pass->tree.files, &pass->overlay_fd, err);
+    enum err_code code = installer_vet(disk->installer, pass->tree.files, err);
+    if (code || !pass->needs_check)
+        return code;
+    return work_folder_write(disk->candidate_route, pass->tree.files, disk->objects, err);
+}
+
+enum err_code engine_disk_clean(struct engine_disk *disk, struct err *err)
+{
+    if (disk->pass.overlay_fd)
+        close(disk->pass.overlay_fd);
+    disk->pass.overlay_fd = 0;
+    if (remove_work_folders(disk, err) != ERR_OK)
+        add_line(disk, LOG_LEVEL_WARNING, err->text);
+    return ERR_OK;
+}
+
+/* Without commands, E2 makes the same tree after a crash, so nothing has to be flushed. */
+enum err_code engine_disk_accept(struct engine_disk *disk, struct err *err)
+{
+    const struct engine_options *options = disk->options;
+    enum err_code code = engine_disk_clean(disk, err);
+    if (!code && options->render)
+        code = objects_flush(disk->objects, err);
+    if (code)
+        return code;
+    accepted_propose(&disk->accepted, &disk->pass.tree);
+    return options->render || options->check ? accepted_save(&disk->accepted, err) : ERR_OK;
+}
+
+/* ---- the directory ---- */
+
+static bool is_bare(const struct engine_disk *disk)
+{
+    const struct file_set *files = disk->accepted.trees[TREE_INSTALLED].files;
+    bool has_none = true;
+    for (size_t i = 0; has_none && i < file_set_count(files); i++) {
+        const struct file_entry *entry = file_set_at(files, i);
+        char *path = mem_xformat("%s/%s", disk->options->directory, entry->path);
+        struct stat status;
+        has_none = entry->kind == FILE_FOLDER || (lstat(path, &status) != 0 && errno == ENOENT);
+        free(path);
+    }
+    return has_none;
+}
+
+enum err_code engine_disk_inspect(struct engine_disk *disk, struct err *err)
+{
+    enum err_code code = installer_inspect(disk->installer, &disk->edited, err);
+    disk->pass.is_bare = !code && disk->edited && is_bare(disk);
+    return code;
+}
+
+/* A full data folder must not prevent a reload. The next collection saves again. */
+enum err_code engine_disk_note_installed(struct engine_disk *disk, struct err *err)
+{
+    const struct engine_pass *pass = &disk->pass;
+    accepted_note_installed(&disk->accepted, &pass->tree, pass->source, &pass->installation);
+    if (accepted_save(&disk->accepted, err) != ERR_OK)
+        add_line(disk, LOG_LEVEL_WARNING, err->text);
+    return ERR_OK;
+}
+
+enum err_code engine_disk_install(struct engine_disk *disk, struct err *err)
+{
+    enum err_code code = installer_install(disk->installer, disk->pass.tree.files, err);
+    disk->is_complete = !code;
+    if (code)
+        return code;
+    disk->edited = 0;
+    buf_release(&disk->pending);
+    installer_list_pending(disk->installer, &disk->pending);
+    return engine_disk_note_installed(disk, err);
+}
+
+/* ---- old data ---- */
+
+/* It saves last, since that may need the space. */
+enum err_code engine_disk_collect(struct engine_disk *disk, struct err *err)
+{
+    struct file_set *sets[1 + TREE_ROLE_COUNT + SIDE_COUNT] = {disk->accepted.source};
+    size_t count = 1;
+    for (enum tree_role role = 0; role < TREE_ROLE_COUNT; role++)
+        sets[count++] = disk->accepted.trees[role].files;
+    for (enum engine_side side = 0; side < SIDE_COUNT; side++)
+        if (disk->exporters[side])
+            sets[count++] = export_files(disk->exporters[side]);
+    enum err_code code = objects_collect(disk->objects, sets, count, err);
+    if (!code)
+        code = objects_flush(disk->objects, err);
+    return code ? code : accepted_save(&disk->accepted, err);
+}
+
+enum err_code engine_disk_scrub(struct engine_disk *disk, struct err *err)
+{
+    CHECK(!disk->exporters[SIDE_RECEIVED]);
+    accepted_forget_old(&disk->accepted, disk->pass.installation.fallback);
+    enum err_code code = remove_work_folders(disk, err);
+    if (!code)
+        code = installer_erase_edits(disk->installer, err);
+    if (!code)
+        code = engine_disk_collect(disk, err);
+    if (!code)
+        code = stored_sets_compact(&disk->accepted.stored, err);
+    if (code)
+        return code;
+    disk->accepted.oldest_stored = disk->pass.oldest_stored;
+    return accepted_save(&disk->accepted, err);
+}

@@ -1,0 +1,68 @@
+/* The blocking steps of the engine, and what they work on. It belongs to the worker during a step,
+ * and to the loop between steps.
+ *
+ *     DATA/sync/trees       accepted.h
+ *     DATA/sync/objects     objects.h. Those that an export can restore are flushed late
+ *     DATA/sync/source      CONCORDFS_SOURCE, during a run
+ *     DATA/sync/candidate   CONCORDFS_CANDIDATE, during a run
+ *
+ * The installer has its files there too.
+ */
+#ifndef FS_SYNC_ENGINE_DISK_H
+#define FS_SYNC_ENGINE_DISK_H
+
+#include "fs/sync/accepted.h"
+#include "fs/sync/engine.h"
+#include "fs/sync/export.h"
+
+enum engine_side { SIDE_RECEIVED, SIDE_SHOWN, SIDE_COUNT };
+
+struct engine_disk {
+    const struct engine_options *options;
+    char *folder, *source_route, *candidate_route;
+    char *source_path, *candidate_path; /* for commands */
+    struct objects *objects;
+    struct installer *installer; /* NULL until engine_disk_open has succeeded */
+    struct accepted accepted;
+    struct exporter *exporters[SIDE_COUNT]; /* each is NULL until it is needed */
+    struct buf lines;                       /* for the log: a level, a text and a NUL each */
+
+    size_t edited;      /* files that await their repair */
+    bool is_complete;   /* the last installation since the start has succeeded */
+    struct buf pending; /* installer_list_pending after it */
+
+    struct engine_pass {
+        enum engine_side side;
+        struct file_set *source; /* borrowed from the exporter */
+        struct accepted_tree tree;
+        struct tree_installation installation;
+        kv_rev oldest_stored; /* of the mirrors */
+        bool needs_check;
+        bool is_bare;   /* the directory has none of the installed files */
+        int overlay_fd; /* 0: none */
+    } pass;
+};
+
+void engine_disk_init(struct engine_disk *disk, const struct engine_options *options);
+void engine_disk_release(struct engine_disk *disk);
+/* Sets the tree of the pass, and takes files. */
+void engine_disk_set_tree(struct engine_disk *disk, struct file_set *files);
+/* Passes the lines of the last step to options.say. */
+void engine_disk_log(struct engine_disk *disk);
+
+typedef enum err_code engine_step(struct engine_disk *disk, struct err *err);
+
+engine_step engine_disk_open;
+engine_step engine_disk_export;         /* export_work */
+engine_step engine_disk_inspect;        /* sets edited and is_bare */
+engine_step engine_disk_prepare_render; /* makes the two folders */
+engine_step engine_disk_read_output;    /* sets the tree */
+engine_step engine_disk_vet;            /* the tree; prepares the check if it needs one */
+engine_step engine_disk_clean;          /* removes what the commands have seen */
+engine_step engine_disk_accept;         /* cleans, and makes the tree the candidate */
+engine_step engine_disk_install;        /* the tree, and notes that */
+engine_step engine_disk_note_installed; /* the tree */
+engine_step engine_disk_collect;        /* unused objects */
+engine_step engine_disk_scrub;          /* erases all that the mirrors no longer have */
+
+#endif

@@ -1,0 +1,693 @@
+/* The engine does one task at a time. Each is a chain of steps (engine_disk.h) and commands:
+ *
+ *     JUDGING     export received ─▶ make a tree ─▶ verdict
+ *     FOLLOWING   export shown ─▶ [inspect] ─▶ find or make its tree ─▶ await the hook ─▶ install
+ *     TIDYING     scrub, collect, or only clear the pending paths
+ *
+ * The gate begins the first. engine_turn begins the others by comparing states, so there is no
+ * event to lose. Any error ends the chain in fail. */
+#include "fs/sync/engine.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <uv.h>
+
+#include "fs/hook/cause.h"
+#include "fs/hook/runner.h"
+#include "fs/sync/engine_disk.h"
+#include "fs/sync/reload.h"
+#include "fs/sync/work_folder.h"
+#include "proto/base/hash.h"
+#include "proto/base/mem.h"
+
+#define PAUSE_MIN_MS 1000 /* before a problem is repeated; it doubles */
+#define PAUSE_MAX_MS 30000
+#define COLLECT_DELAY_MS 10000
+#define NEVER INT64_MAX
+
+enum task { IDLE, JUDGING, FOLLOWING, TIDYING };
+enum awaited { AWAITS_NOTHING, AWAITS_STEP, AWAITS_EXPORT, AWAITS_COMMAND, AWAITS_HOOK };
+
+typedef void continuation(struct engine *engine);
+
+struct engine {
+    struct engine_options options;
+    struct engine_disk disk;
+    struct reload reload;
+    struct runner *runner;
+    uv_timer_t timer;
+    uint64_t setup;
+
+    struct engine_input input;
+    char *name, *group; /* they change only between tasks */
+    struct engine_state state;
+    struct err problem;
+    uint64_t followed_count; /* the change_count at the last FOLLOWING */
+    bool is_current;         /* that has succeeded */
+    bool wants_refresh;
+    int64_t inspect_ms, collect_ms, scrub_ms; /* when each is due */
+    int64_t pause_ms;
+
+    struct {
+        enum task kind;
+        struct engine_position position;
+        bool is_repeat; /* so its commands are not logged */
+        bool is_test, inspects, refreshes;
+        bool has_met_damage;
+        struct hook_status result;
+        enum err_code code; /* of a failed result */
+    } task;
+    enum awaited awaited;
+    continuation *next;
+
+    struct {
+        uv_work_t work;
+        engine_step *step; /* may be NULL */
+        bool clears_pending;
+        struct err err;
+        enum err_code code;
+    } job;
+
+    void (*closed)(void *context); /* not NULL: it is closing */
+    void *closed_context;
+    int open_count; /* of the timer, the runner, the hook, and a step or export */
+};
+
+static continuation begin_export, end_task, await_hook;
+static void release(void *context);
+
+static int64_t now_ms(const struct engine *engine)
+{
+    return (int64_t)uv_now(engine->options.loop);
+}
+
+static void wake(const struct engine *engine)
+{
+    engine->options.wake(engine->options.context);
+}
+
+static void say(const struct engine *engine, enum log_level level, const char *line)
+{
+    engine->options.say(engine->options.context, level, line);
+}
+
+/* ---- steps and commands ---- */
+
+static void fail(struct engine *engine, enum hook_command command, const struct err *why);
+
+static void run_job(uv_work_t *work)
+{
+    struct engine *engine = work->data;
+    if (engine->job.clears_pending)
+        installer_clear_pending(engine->disk.installer);
+    engine->job.code =
+        engine->job.step ? engine->job.step(&engine->disk, &engine->job.err) : ERR_OK;
+}
+
+static void on_job_done(uv_work_t *work, int status)
+{
+    struct engine *engine = work->data;
+    (void)status;
+    engine->awaited = AWAITS_NOTHING;
+    engine_disk_log(&engine->disk);
+    if (engine->closed && engine->open_count && engine->job.step != engine_disk_export)
+        release(engine);
+    else if (engine->job.code)
+        fail(engine, engine->job.step == engine_disk_read_output ? HOOK_RENDER : HOOK_VET,
+             &engine->job.err);
+    else
+        engine->next(engine);
+}
+
+static void start_step(struct engine *engine, engine_step *step, continuation *next)
+{
+    CHECK(engine->awaited != AWAITS_STEP);
+    engine->awaited = AWAITS_STEP;
+    engine->next = next;
+    engine->job.step = step;
+    engine->job.clears_pending = engine->reload.stage == PENDING_RECORDED;
+    if (engine->job.clears_pending)
+        engine->reload.stage = PENDING_NONE;
+    CHECK(uv_queue_work(engine->options.loop, &engine->job.work, run_job, on_job_done) == 0);
+}
+
+/* Exporting and rendering again replace a damaged object. */
+static void repeat_after_damage(struct engine *engine)
+{
+    engine->task.has_met_damage = true;
+    engine->task.refreshes |= engine->options.render != NULL;
+    export_reset(engine->disk.exporters[engine->disk.pass.side]);
+    begin_export(engine);
+}
+
+static void fail(struct engine *engine, enum hook_command command, const struct err *why)
+{
+    struct hook_status *result = &engine->task.result;
+    if (why->code == ERR_CORRUPT && engine->disk.pass.source && !engine->task.has_met_damage) {
+        say(engine, LOG_LEVEL_WARNING, why->text);
+        start_step(engine, engine_disk_clean, repeat_after_damage);
+        return;
+    }
+    *result = (struct hook_status){.outcome = HOOK_FAILED, .exit_status = 1, .command = command};
+    cause_append(result->message, sizeof result->message, why->text);
+    engine->task.code = why->code;
+    start_step(engine, engine_disk_clean, end_task);
+}
+
+/* Makes the accepted tree of the source that of the pass. Returns false if there is none. */
+static bool find_tree(struct engine *engine)
+{
+    struct engine_disk *disk = &engine->disk;
+    const struct accepted_tree *tree = accepted_find(&disk->accepted, &disk->pass.tree.origin);
+    if (tree)
+        engine_disk_set_tree(disk, file_set_ref(tree->files));
+    return tree != NULL;
+}
+
+/* A bare directory, as on a tmpfs at boot, has no edit that a failure should preserve. */
+static void on_run_ended(void *context, const struct hook_status *result)
+{
+    struct engine *engine = context;
+    engine->awaited = AWAITS_NOTHING;
+    if (result->outcome != HOOK_FAILED) {
+        engine->next(engine);
+    } else if (engine->disk.pass.is_bare && find_tree(engine)) {
+        start_step(engine, engine_disk_clean, await_hook);
+    } else {
+        engine->task.result = *result;
+        engine->task.code = ERR_CONFLICT;
+        start_step(engine, engine_disk_clean, end_task);
+    }
+}
+
+static void start_command(struct engine *engine, struct run *run, continuation *next)
+{
+    const struct engine_options *options = &engine->options;
+    run->launch.mountpoint = options->directory;
+    run->launch.revision = engine->task.position.revision;
+    run->timeout_ms = options->timeout_ms ? options->timeout_ms : HOOK_TIMEOUT_DEFAULT_MS;
+    run->is_quiet = engine->task.is_repeat;
+    engine->awaited = AWAITS_COMMAND;
+    engine->next = next;
+    runner_start(engine->runner, run, NULL);
+}
+
+/* ---- making a tree ---- */
+
+static void accept_tree(struct engine *engine)
+{
+    start_step(engine, engine->task.is_test ? engine_disk_clean : engine_disk_accept,
+               engine->task.kind == JUDGING ? end_task : await_hook);
+}
+
+static void run_check(struct engine *engine)
+{
+    const struct engine_options *options = &engine->options;
+    struct run run = {.kind = HOOK_CHECK,
+                      .launch = {.command = options->check,
+                                 .candidate = options->check_uses_candidate
+                                                  ? engine->disk.candidate_path
+                                                  : options->directory,
+                                 .overlay_fd = engine->disk.pass.overlay_fd,
+                                 .overlay_kind = OVERLAY_LAYER}};
+    start_command(engine, &run, accept_tree);
+}
+
+/* The gate sees no undo if other keys have changed meanwhile, but the output shows it. */
+static bool needs_check(const struct engine *engine, const struct file_set *files)
+{
+    const struct engine_disk *disk = &engine->disk;
+    bool is_repair = engine->task.kind == FOLLOWING && disk->edited;
+    bool is_unchanged = accepted_has_files(&disk->accepted, TREE_INSTALLED, files);
+    bool is_undo =
+        !engine->reload.has_succeeded && accepted_has_files(&disk->accepted, TREE_APPLIED, files);
+    return engine->options.check &&
+           (engine->task.is_test || is_repair || !(is_unchanged || is_undo));
+}
+
+static void vet_tree(struct engine *engine)
+{
+    struct engine_pass *pass = &engine->disk.pass;
+    struct file_set *selected;
+    struct err err;
+    if (scope_select(engine->options.scope, pass->tree.files, &selected, &err) != ERR_OK) {
+        fail(engine, HOOK_VET, &err);
+        return;
+    }
+    engine_disk_set_tree(&engine->disk, selected);
+    pass->needs_check = needs_check(engine, selected);
+    start_step(engine, engine_disk_vet, pass->needs_check ? run_check : accept_tree);
+}
+
+static void read_output(struct engine *engine)
+{
+    start_step(engine, engine_disk_read_output, vet_tree);
+}
+
+static void run_renderer(struct engine *engine)
+{
+    const struct engine_disk *disk = &engine->disk;
+    struct run run = {.kind = HOOK_RENDER,
+                      .launch = {.command = engine->options.render,
+                                 .source = disk->source_path,
+                                 .candidate = disk->candidate_path,
+                                 .host_name = engine->name,
+                                 .group = engine->group,
+                                 .is_private = work_folder_is_private(disk->pass.source)}};
+    start_command(engine, &run, read_output);
+}
+
+static void make_tree(struct engine *engine)
+{
+    if (engine->options.render) {
+        start_step(engine, engine_disk_prepare_render, run_renderer);
+        return;
+    }
+    engine_disk_set_tree(&engine->disk, file_set_ref(engine->disk.pass.source));
+    vet_tree(engine);
+}
+
+/* ---- installing ---- */
+
+static void on_installed(struct engine *engine)
+{
+    struct engine_disk *disk = &engine->disk;
+    char line[64];
+    snprintf(line, sizeof line, "installed revision %" PRId64, engine->task.position.revision);
+    if (disk->pending.size)
+        say(engine, LOG_LEVEL_INFO, line);
+    reload_set_files(&engine->reload, disk->pass.tree.files, &disk->pending);
+    end_task(engine);
+}
+
+static void await_hook(struct engine *engine)
+{
+    struct engine_disk *disk = &engine->disk;
+    disk->pass.installation.follows_success = engine->reload.has_succeeded;
+    if (disk->is_complete && !disk->edited &&
+        accepted_has_files(&disk->accepted, TREE_INSTALLED, disk->pass.tree.files)) {
+        start_step(engine, engine_disk_note_installed, end_task);
+    } else if (hook_needs_standstill(engine->reload.hook)) {
+        engine->awaited = AWAITS_HOOK;
+    } else {
+        reload_pause(&engine->reload);
+        start_step(engine, engine_disk_install, on_installed);
+    }
+}
+
+/* Applies E2. An edit does not delay another tree, which may be a return. */
+static void choose_tree(struct engine *engine)
+{
+    const struct engine_disk *disk = &engine->disk;
+    bool is_known = find_tree(engine);
+    bool is_repair = is_known && disk->edited &&
+                     accepted_has_files(&disk->accepted, TREE_INSTALLED, disk->pass.tree.files);
+    if (!is_known || is_repair || engine->task.refreshes)
+        make_tree(engine);
+    else
+        await_hook(engine);
+}
+
+/* ---- exporting ---- */
+
+static uint64_t hash_text(uint64_t seed, const char *text)
+{
+    return hash_bytes(seed, text ? bytes_of(text, strlen(text) + 1) : BYTES_EMPTY);
+}
+
+static void use_source(struct engine *engine)
+{
+    struct engine_disk *disk = &engine->disk;
+    struct tree_origin *origin = &disk->pass.tree.origin;
+    disk->pass.source = export_files(disk->exporters[disk->pass.side]);
+    *origin =
+        (struct tree_origin){.source = file_set_digest(disk->pass.source), .setup = engine->setup};
+    if (engine->options.render && engine->name[0])
+        origin->host = hash_text(hash_text(0, engine->name), engine->group);
+    if (engine->task.kind == JUDGING) {
+        engine->task.is_test =
+            engine->task.is_repeat && accepted_has_origin(&disk->accepted, TREE_INSTALLED, origin);
+        make_tree(engine);
+    } else if (engine->task.inspects || disk->edited) {
+        start_step(engine, engine_disk_inspect, choose_tree);
+    } else {
+        choose_tree(engine);
+    }
+}
+
+static void on_exported(void *context, const struct err *err)
+{
+    struct engine *engine = context;
+    engine->awaited = AWAITS_NOTHING;
+    if (engine->closed)
+        release(engine);
+    else if (err)
+        fail(engine, HOOK_VET, err);
+    else
+        use_source(engine);
+}
+
+static void resume_export(struct engine *engine)
+{
+    engine->awaited = AWAITS_EXPORT;
+    export_resume(engine->disk.exporters[engine->disk.pass.side]);
+}
+
+static void offload_export(void *context)
+{
+    start_step(context, engine_disk_export, resume_export);
+}
+
+static void begin_export(struct engine *engine)
+{
+    const struct engine_options *options = &engine->options;
+    struct engine_disk *disk = &engine->disk;
+    enum engine_side side = disk->pass.side;
+    if (!disk->installer) {
+        start_step(engine, engine_disk_open, begin_export);
+        return;
+    }
+    if (!disk->exporters[side])
+        disk->exporters[side] = export_new(
+            &(struct export_options){.kv = side == SIDE_SHOWN ? options->shown : options->received,
+                                     .layout = options->layout,
+                                     .scope = options->render ? NULL : options->scope,
+                                     .objects = disk->objects,
+                                     .previous = disk->accepted.source,
+                                     .offload = offload_export,
+                                     .updated = on_exported,
+                                     .context = engine});
+    engine->awaited = AWAITS_EXPORT;
+    export_update(disk->exporters[side]);
+}
+
+/* ---- the end of a task ---- */
+
+static void describe_failure(const struct engine *engine, struct err *ret)
+{
+    const struct hook_status *result = &engine->task.result;
+    struct buf text = {0};
+    if (result->command == HOOK_VET)
+        buf_append_format(&text, "cannot be installed: %s", result->message);
+    else
+        hook_failure_format(result, &text);
+    err_set(ret, engine->task.code, "revision %" PRId64 " %s%.*s", result->first,
+            result->command == HOOK_VET ? "" : "was ", (int)text.size, (const char *)text.data);
+    buf_release(&text);
+}
+
+static void end_judging(struct engine *engine)
+{
+    struct err why;
+    if (engine->task.code && !engine->task.is_repeat) {
+        describe_failure(engine, &why);
+        say(engine, LOG_LEVEL_WARNING, why.text);
+    }
+    engine->options.decided(engine->options.context, &engine->task.result);
+}
+
+static void set_position(struct engine *engine, const struct engine_position *position)
+{
+    engine->state.installed = *position;
+    reload_set_position(&engine->reload, position);
+}
+
+static void end_following(struct engine *engine)
+{
+    struct err why;
+    engine->is_current = !engine->task.code;
+    if (engine->is_current) {
+        engine->problem = (struct err){0};
+        engine->pause_ms = PAUSE_MIN_MS;
+        engine->state.output_changed = engine->disk.accepted.output_changed;
+        set_position(engine, &engine->task.position);
+        return;
+    }
+    describe_failure(engine, &why);
+    if (engine->disk.edited && engine->task.result.command != HOOK_VET)
+        err_wrap(&why, why.code, "a local edit is not repaired");
+    if (strcmp(why.text, engine->problem.text) != 0)
+        say(engine, LOG_LEVEL_ERROR, why.text);
+    engine->problem = why;
+    engine->wants_refresh |= engine->task.refreshes;
+    engine->inspect_ms = now_ms(engine) + engine->pause_ms;
+    engine->pause_ms = engine->pause_ms < PAUSE_MAX_MS / 2 ? 2 * engine->pause_ms : PAUSE_MAX_MS;
+}
+
+static void end_tidying(struct engine *engine)
+{
+    if (!engine->task.code)
+        return;
+    say(engine, LOG_LEVEL_WARNING, engine->task.result.message);
+    engine->scrub_ms = engine->collect_ms = now_ms(engine) + PAUSE_MAX_MS;
+}
+
+static void end_task(struct engine *engine)
+{
+    enum task kind = engine->task.kind;
+    engine->task.kind = IDLE;
+    engine->task.result.first = engine->task.position.revision;
+    engine_disk_set_tree(&engine->disk, NULL);
+    if (engine->disk.installer) {
+        engine->state.files = installer_status_get(engine->disk.installer);
+        engine->state.oldest_stored = engine->disk.accepted.oldest_stored;
+        if (kind != TIDYING && engine->collect_ms == NEVER)
+            engine->collect_ms = now_ms(engine) + COLLECT_DELAY_MS;
+    }
+    if (kind == JUDGING)
+        end_judging(engine);
+    else if (kind == FOLLOWING)
+        end_following(engine);
+    else
+        end_tidying(engine);
+    wake(engine);
+}
+
+/* ---- the beginning of a task ---- */
+
+static void begin_task(struct engine *engine, enum task kind)
+{
+    const struct engine_input *input = &engine->input;
+    CHECK(engine->task.kind == IDLE && !engine->closed);
+    memset(&engine->task, 0, sizeof engine->task);
+    engine->task.kind = kind;
+    engine->task.position = input->durable;
+    engine->task.result = (struct hook_status){.outcome = HOOK_SUCCEEDED, .command = HOOK_CHECK};
+    engine->disk.pass = (struct engine_pass){
+        .side = kind == JUDGING ? SIDE_RECEIVED : SIDE_SHOWN,
+        .installation = {.history = {input->durable.cluster_id, input->adopted},
+                         .revision = input->durable.revision,
+                         .fallback = input->fallback},
+        .oldest_stored = input->oldest_stored};
+}
+
+void engine_check(struct engine *engine, kv_rev revision, bool is_repeat)
+{
+    begin_task(engine, JUDGING);
+    engine->task.position.revision = revision;
+    engine->task.is_repeat = is_repeat;
+    begin_export(engine);
+}
+
+static bool has_shown_changed(const struct engine *engine)
+{
+    return engine->input.change_count != engine->followed_count;
+}
+
+/* A change goes first: it is newly rendered or a return, and an inspection would delay it. */
+static void begin_following(struct engine *engine)
+{
+    bool is_change = has_shown_changed(engine);
+    begin_task(engine, FOLLOWING);
+    engine->task.is_repeat = engine->problem.code && !is_change;
+    engine->task.refreshes = engine->wants_refresh && !is_change;
+    engine->task.inspects = !is_change || !engine->disk.is_complete;
+    if (engine->task.inspects)
+        engine->inspect_ms = now_ms(engine) + ENGINE_INSPECT_MS;
+    engine->wants_refresh = false;
+    engine->followed_count = engine->input.change_count;
+    begin_export(engine);
+}
+
+static void begin_tidying(struct engine *engine, engine_step *step)
+{
+    begin_task(engine, TIDYING);
+    start_step(engine, step, end_task);
+}
+
+/* The last export of received may be of a rejected state. */
+static void begin_scrub(struct engine *engine)
+{
+    export_free(engine->disk.exporters[SIDE_RECEIVED]);
+    engine->disk.exporters[SIDE_RECEIVED] = NULL;
+    begin_tidying(engine, engine_disk_scrub);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    wake(timer->data);
+}
+
+static void begin_due_task(struct engine *engine)
+{
+    const struct engine_input *input = &engine->input;
+    int64_t now = now_ms(engine);
+    bool may_follow = input->has_copy && !input->has_unsaved_change;
+    int64_t follow_ms = !may_follow ? NEVER : has_shown_changed(engine) ? now : engine->inspect_ms;
+    bool needs_scrub =
+        engine->state.oldest_stored < input->scrubbed && input->scrubbed <= input->oldest_stored;
+    if (now >= follow_ms) {
+        begin_following(engine);
+    } else if (needs_scrub && may_follow && engine->is_current && now >= engine->scrub_ms) {
+        begin_scrub(engine);
+    } else if (now >= engine->collect_ms) {
+        engine->collect_ms = NEVER;
+        begin_tidying(engine, engine_disk_collect);
+    } else if (engine->reload.stage == PENDING_RECORDED) {
+        begin_tidying(engine, NULL);
+    } else {
+        int64_t due_ms = follow_ms < engine->collect_ms ? follow_ms : engine->collect_ms;
+        uv_timer_start(&engine->timer, on_timer, (uint64_t)(due_ms - now), 0);
+    }
+}
+
+/* ---- the daemon's calls ---- */
+
+static void update_text(char **text, const char *value)
+{
+    if (!value || strcmp(*text, value) == 0)
+        return;
+    free(*text);
+    *text = mem_xstrdup(value);
+}
+
+void engine_turn(struct engine *engine, const struct engine_input *input)
+{
+    if (engine->closed)
+        return;
+    engine->input = *input;
+    if (engine->awaited == AWAITS_HOOK)
+        await_hook(engine);
+    if (engine->is_current && engine->task.kind != FOLLOWING && !has_shown_changed(engine))
+        set_position(engine, &input->durable);
+    if (engine->task.kind != IDLE)
+        return;
+    update_text(&engine->name, input->name);
+    update_text(&engine->group, input->group);
+    begin_due_task(engine);
+}
+
+bool engine_needs_standstill(const struct engine *engine)
+{
+    return engine->task.kind == FOLLOWING;
+}
+
+bool engine_may_check(const struct engine *engine)
+{
+    bool is_saving = engine->input.has_unsaved_change && !engine->input.is_broken;
+    return engine->task.kind == IDLE && !engine->closed && !is_saving &&
+           !hook_needs_standstill(engine->reload.hook);
+}
+
+bool engine_retry(struct engine *engine)
+{
+    if (!engine->problem.code)
+        return false;
+    engine->inspect_ms = 0;
+    wake(engine);
+    return true;
+}
+
+void engine_refresh(struct engine *engine)
+{
+    engine->wants_refresh = true;
+    engine->inspect_ms = 0;
+    wake(engine);
+}
+
+struct hook *engine_hook(struct engine *engine)
+{
+    return engine->reload.hook;
+}
+
+void engine_state_get(const struct engine *engine, struct engine_state *ret)
+{
+    *ret = engine->state;
+    if (engine->input.oldest_stored < ret->oldest_stored)
+        ret->oldest_stored = engine->input.oldest_stored;
+    ret->problem = engine->problem.code ? &engine->problem : NULL;
+    ret->is_settled = engine->task.kind == IDLE && !has_shown_changed(engine) &&
+                      (ret->problem || engine->reload.stage != PENDING_NEW);
+}
+
+/* ---- life ---- */
+
+/* The order of the paths does not count. */
+static uint64_t hash_setup(const struct engine_options *options)
+{
+    uint64_t hash = hash_text(hash_text(0, options->directory), options->render);
+    for (size_t i = 0; options->scope && i < options->scope->count; i++)
+        hash += hash_text(options->scope->paths[i].is_folder, options->scope->paths[i].path);
+    return hash | 1;
+}
+
+struct engine *engine_open(const struct engine_options *options)
+{
+    struct engine *engine = mem_xzalloc(sizeof *engine);
+    engine->options = *options;
+    engine->setup = hash_setup(options);
+    engine->name = mem_xstrdup("");
+    engine->group = mem_xstrdup("");
+    engine->followed_count = UINT64_MAX;
+    engine->collect_ms = NEVER;
+    engine->pause_ms = PAUSE_MIN_MS;
+    engine_disk_init(&engine->disk, &engine->options);
+    reload_init(&engine->reload, &engine->options);
+    engine->runner = runner_new(&(struct runner_options){.name = "check",
+                                                         .data_path = options->data_route,
+                                                         .loop = options->loop,
+                                                         .say = options->say,
+                                                         .say_context = options->context,
+                                                         .ended = on_run_ended,
+                                                         .context = engine});
+    engine->timer.data = engine->job.work.data = engine;
+    CHECK(uv_timer_init(options->loop, &engine->timer) == 0);
+    return engine;
+}
+
+static void destroy(struct engine *engine)
+{
+    void (*closed)(void *context) = engine->closed;
+    void *context = engine->closed_context;
+    engine_disk_release(&engine->disk);
+    reload_release(&engine->reload);
+    free(engine->name);
+    free(engine->group);
+    free(engine);
+    closed(context);
+}
+
+static void release(void *context)
+{
+    struct engine *engine = context;
+    if (--engine->open_count == 0)
+        start_step(engine, engine_disk_clean, destroy);
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    release(handle->data);
+}
+
+void engine_close(struct engine *engine, void (*closed)(void *context), void *context)
+{
+    CHECK(closed && !engine->closed);
+    engine->closed = closed;
+    engine->closed_context = context;
+    engine->open_count = 3 + (engine->awaited == AWAITS_STEP || engine->awaited == AWAITS_EXPORT);
+    hook_close(engine->reload.hook, release, engine);
+    engine->reload.hook = NULL;
+    runner_close(engine->runner, release);
+    uv_close((uv_handle_t *)&engine->timer, on_timer_closed);
+}
