@@ -8,7 +8,10 @@
  *   I4  Each file is whole at any time, also after a power loss, unless it is a mount point.
  *   I5  No target changes before all new files are written, so a full disk changes nothing.
  *   I6  A path is pending from before its change until installer_clear_pending, also after a crash.
- *   I7  Apart from installer_inspect, its system calls depend only on what differs.
+ *   I7  Apart from inspection and recovery, its system calls depend only on what differs.
+ *
+ * A missing directory is created. A path that enters the scope has its own first installation; one
+ * that leaves it keeps its files. Without privileges, files always get u+r, and folders u+rwx.
  *
  * Errors name the path and the remedy. Blocking; one thread at a time.
  */
@@ -33,7 +36,8 @@ struct installer_options {
     void *context;
 };
 
-/* Reads the manifest, and finds out how far an interrupted installation has come. */
+/* Reads the manifest. One that is lost, damaged or of another directory means a first installation,
+ * which deletes nothing. The next call finds out how far an interrupted installation has come. */
 enum err_code installer_open(struct installer **ret, const struct installer_options *options,
                              struct err *err) MUST_USE;
 void installer_close(struct installer *installer);

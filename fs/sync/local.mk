@@ -11,7 +11,16 @@ libfs_a_SOURCES += \
 	fs/sync/stored_sets.c fs/sync/stored_sets.h
 
 # installation
-libfs_a_SOURCES += fs/sync/installer.h
+libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install/state.h \
+	fs/sync/install/attributes.c fs/sync/install/attributes.h \
+	fs/sync/install/commit.c fs/sync/install/commit.h \
+	fs/sync/install/copies.c fs/sync/install/copies.h \
+	fs/sync/install/flusher.c fs/sync/install/flusher.h \
+	fs/sync/install/manifest.c fs/sync/install/manifest.h \
+	fs/sync/install/plan.c fs/sync/install/plan.h \
+	fs/sync/install/recovery.c fs/sync/install/recovery.h \
+	fs/sync/install/stage.c fs/sync/install/stage.h \
+	fs/sync/install/target.c fs/sync/install/target.h
 
 # what --render and --check see
 libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/sync/work_folder.h

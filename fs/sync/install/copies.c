@@ -1,0 +1,213 @@
+#include "fs/sync/install/copies.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/hook/file_io.h"
+#include "fs/sync/install/flusher.h"
+#include "proto/base/anchor.h"
+#include "proto/base/hash.h"
+
+#define EDITS_NAME "edits"
+#define ORIGINALS_NAME "originals"
+#define NAMED_PATH_SIZE_MAX 200
+
+/* ---- removing ---- */
+
+struct listed_copy {
+    char name[NAME_MAX + 1];
+    int64_t time_ns;
+    uint64_t size;
+};
+
+static int list_copy(void *context, int folder, const char *name)
+{
+    struct stat about;
+    if (fstatat(folder, name, &about, AT_SYMLINK_NOFOLLOW) != 0)
+        return errno;
+    struct listed_copy copy = {.time_ns = (int64_t)about.st_mtim.tv_sec * 1000000000 +
+                                          about.st_mtim.tv_nsec,
+                               .size = (uint64_t)about.st_size};
+    snprintf(copy.name, sizeof copy.name, "%s", name);
+    if (!S_ISDIR(about.st_mode))
+        buf_append(context, bytes_of(&copy, sizeof copy));
+    return 0;
+}
+
+static int compare_ages(const void *left, const void *right)
+{
+    const struct listed_copy *first = left, *second = right;
+    return (first->time_ns < second->time_ns) - (first->time_ns > second->time_ns);
+}
+
+static int prune(int folder, size_t kept_max)
+{
+    struct buf listed = {0};
+    int error = target_list(folder, ".", list_copy, &listed);
+    struct listed_copy *copies = (void *)listed.data;
+    size_t count = listed.size / sizeof *copies;
+    uint64_t size = 0;
+    if (count)
+        qsort(copies, count, sizeof *copies, compare_ages);
+    for (size_t i = 0; i < count && !error; i++) {
+        size += copies[i].size;
+        bool is_kept = i < kept_max && size <= COPIES_EDITS_SIZE_MAX;
+        if (!is_kept && unlinkat(folder, copies[i].name, 0) != 0)
+            error = errno;
+    }
+    buf_release(&listed);
+    return error;
+}
+
+enum err_code copies_erase_edits(const char *data_path, struct err *err)
+{
+    char *path = mem_xformat("%s/" EDITS_NAME, data_path);
+    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = folder < 0 && errno != ENOENT ? errno : 0;
+    if (folder >= 0) {
+        error = prune(folder, 0);
+        if (!error)
+            error = flusher_add(NULL, folder);
+        close(folder);
+    }
+    enum err_code code = error ? err_set_errno(err, error, "cannot empty \"%s\"", path) : ERR_OK;
+    free(path);
+    return code;
+}
+
+/* ---- saving ---- */
+
+static bool needs_copy(const struct installer *installer, const struct install_step *step,
+                       enum install_origin origin)
+{
+    const struct file_version *found = &step->found.version;
+    if (step->origin != origin || !install_step_is_change(step) || !file_version_has_content(found))
+        return false;
+    const struct manifest_record *record = sync_manifest_find(&installer->manifest, step->path);
+    return !file_version_same_content(found, &step->wanted) &&
+           !(record && file_version_same_content(found, &record->installed));
+}
+
+static char *name_copy(const struct install_step *step)
+{
+    const struct file_version *found = &step->found.version;
+    struct bytes path = bytes_of_text(step->path);
+    size_t cut = path.size > NAMED_PATH_SIZE_MAX ? path.size - NAMED_PATH_SIZE_MAX : 0;
+    char *name = mem_xformat("%s.%016" PRIx64 "%s", step->path + cut,
+                             hash_bytes(get_le64(found->digest.bytes), path),
+                             found->kind == TARGET_LINK ? ".link" : "");
+    for (char *slash = strchr(name, '/'); slash; slash = strchr(slash, '/'))
+        *slash = '%';
+    return name;
+}
+
+static int copy_link(struct target *target, const char *path, int to)
+{
+    struct buf text = {0};
+    int error = target_read_link(target, path, &text);
+    if (!error)
+        error = file_io_write_all(to, buf_bytes(&text));
+    buf_release(&text);
+    return error;
+}
+
+static int copy_file(struct target *target, const char *path, int to)
+{
+    uint8_t block[16384];
+    int from, error = target_open_file(target, path, O_RDONLY, &from);
+    if (error)
+        return error;
+    for (ssize_t size = 1; size && !error;) {
+        size = read(from, block, sizeof block);
+        error = size < 0 ? errno : file_io_write_all(to, bytes_of(block, (size_t)size));
+    }
+    close(from);
+    return error;
+}
+
+/* An earlier copy is overwritten with the same bytes, so it stays whole if this attempt fails. */
+static int write_copy(struct target *target, const struct install_step *step, const char *path,
+                      struct flusher *flusher)
+{
+    bool is_new = access(path, F_OK) != 0;
+    int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return errno;
+    int error = step->found.version.kind == TARGET_LINK ? copy_link(target, step->path, fd)
+                                                        : copy_file(target, step->path, fd);
+    if (!error)
+        error = flusher_add(flusher, fd);
+    close(fd);
+    if (error && is_new)
+        unlink(path);
+    return error;
+}
+
+static int save_step(struct installer *installer, const struct install_step *step,
+                     const char *folder, struct flusher *flusher)
+{
+    char *name = name_copy(step), *path = mem_xformat("%s/%s", folder, name);
+    int error = write_copy(&installer->target, step, path, flusher);
+    if (!error) {
+        bool is_edit = step->origin == ORIGIN_EDITED;
+        char *text =
+            mem_xformat("%s; a copy is in \"%s\"", is_edit ? "was edited locally" : "is taken over",
+                        anchor_show(path).text);
+        installer_log(installer, is_edit ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, step->path, text);
+        free(text);
+    }
+    free(path);
+    free(name);
+    return error;
+}
+
+static int fill_folder(struct installer *installer, const struct install_plan *plan,
+                       enum install_origin origin, const char *path)
+{
+    struct flusher flusher = {0};
+    if (mkdir(path, 0700) != 0 && errno != EEXIST)
+        return errno;
+    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0)
+        return errno;
+    int error = origin == ORIGIN_EDITED ? prune(folder, COPIES_EDITS_MAX - 1) : 0;
+    for (size_t i = 0; i < plan->count && !error; i++)
+        if (needs_copy(installer, &plan->steps[i], origin))
+            error = save_step(installer, &plan->steps[i], path, &flusher);
+    if (!error)
+        error = flusher_add(&flusher, folder);
+    if (!error)
+        error = flusher_add_folder(&flusher, folder, "..");
+    int flush_error = flusher_finish(&flusher);
+    close(folder);
+    return error ? error : flush_error;
+}
+
+static enum err_code save_origin(struct installer *installer, const struct install_plan *plan,
+                                 enum install_origin origin, const char *name, struct err *err)
+{
+    size_t first = 0;
+    while (first < plan->count && !needs_copy(installer, &plan->steps[first], origin))
+        first++;
+    if (first == plan->count)
+        return ERR_OK;
+    char *path = mem_xformat("%s/%s", installer->options.data_path, name);
+    int error = fill_folder(installer, plan, origin, path);
+    enum err_code code = ERR_OK;
+    if (error)
+        code = err_set_errno(err, error, "cannot copy the local files of \"%s\" to \"%s\"",
+                             installer->options.directory, path);
+    free(path);
+    return code;
+}
+
+enum err_code copies_save(struct installer *installer, const struct install_plan *plan,
+                          struct err *err)
+{
+    enum err_code code = save_origin(installer, plan, ORIGIN_FOREIGN, ORIGINALS_NAME, err);
+    return code ? code : save_origin(installer, plan, ORIGIN_EDITED, EDITS_NAME, err);
+}

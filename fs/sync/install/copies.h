@@ -1,0 +1,22 @@
+/* Private copies of contents that the installer has not written, in the data folder.
+ *
+ *     originals/   files that were taken over; kept for ever
+ *     edits/       local edits; the newest ones are kept, and all of the last repair
+ *
+ * A name consists of the path, with '%' for '/', and a hash of path and content. So a repeated
+ * attempt or edit adds no file. The copy of a link is a file that contains its target.
+ */
+#ifndef FS_SYNC_INSTALL_COPIES_H
+#define FS_SYNC_INSTALL_COPIES_H
+
+#include "fs/sync/install/plan.h"
+
+#define COPIES_EDITS_MAX 100
+#define COPIES_EDITS_SIZE_MAX ((uint64_t)64 << 20)
+
+/* Copies the contents that plan would destroy, durably. */
+enum err_code copies_save(struct installer *installer, const struct install_plan *plan,
+                          struct err *err) MUST_USE;
+enum err_code copies_erase_edits(const char *data_path, struct err *err) MUST_USE;
+
+#endif

@@ -1,0 +1,27 @@
+/* Makes many files durable with few flushes. The first ones are flushed one by one, because syncfs
+ * also waits for the writes of other programs. Functions return 0 or an errno. */
+#ifndef FS_SYNC_INSTALL_FLUSHER_H
+#define FS_SYNC_INSTALL_FLUSHER_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "proto/base/err.h"
+
+#define FLUSHER_SINGLES_MAX 32
+
+/* Zero it first. */
+struct flusher {
+    unsigned count;
+    bool has_filesystem; /* that is still to be flushed: */
+    int fd;
+    dev_t device;
+};
+
+/* These add a file that is completely written. A NULL flusher flushes it at once. */
+int flusher_add(struct flusher *flusher, int fd) MUST_USE;
+int flusher_add_folder(struct flusher *flusher, int at, const char *name) MUST_USE;
+/* Makes all added files durable, and releases the flusher. */
+int flusher_finish(struct flusher *flusher) MUST_USE;
+
+#endif

@@ -1,0 +1,317 @@
+#include "fs/sync/install/manifest.h"
+
+#include "proto/base/hash.h"
+#include "proto/base/rand.h"
+
+enum { FLAG_UNSETTLED = 1, FLAG_PENDING = 2, FLAG_IGNORES_MODE = 4, FLAGS_ALL = 7 };
+
+void sync_manifest_init(struct sync_manifest *manifest, const char *folder, const char *directory)
+{
+    *manifest = (struct sync_manifest){
+        .directory = mem_xstrdup(directory),
+        .token = rand_system_seed(),
+        .log = {.folder = folder, .name = "manifest", .format = 1},
+    };
+    list_init(&manifest->unsaved);
+    list_init(&manifest->pending);
+}
+
+void sync_manifest_release(struct sync_manifest *manifest)
+{
+    HASH_TABLE_FOR_EACH(link, &manifest->records)
+        free(container_of(link, struct manifest_record, by_path));
+    hash_table_release(&manifest->records);
+    buf_release(&manifest->installed_scope);
+    free(manifest->directory);
+}
+
+/* ---- records ---- */
+
+struct manifest_record *sync_manifest_find(const struct sync_manifest *manifest, const char *path)
+{
+    HASH_TABLE_FOR_HASH(link, &manifest->records, hash_bytes(0, bytes_of_text(path))) {
+        struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (strcmp(record->path, path) == 0)
+            return record;
+    }
+    return NULL;
+}
+
+static void mark_unsaved(struct sync_manifest *manifest, struct manifest_record *record)
+{
+    if (list_is_empty(&record->in_unsaved))
+        list_push_back(&manifest->unsaved, &record->in_unsaved);
+}
+
+struct manifest_record *sync_manifest_edit(struct sync_manifest *manifest, const char *path)
+{
+    struct manifest_record *record = sync_manifest_find(manifest, path);
+    if (!record) {
+        size_t size = strlen(path) + 1;
+        record = mem_xzalloc(sizeof *record + size);
+        memcpy(record->path, path, size);
+        record->mode_limit = 0777;
+        list_init(&record->in_unsaved);
+        list_init(&record->in_pending);
+        hash_table_insert(&manifest->records, &record->by_path, hash_bytes(0, bytes_of_text(path)));
+    }
+    mark_unsaved(manifest, record);
+    return record;
+}
+
+static bool is_consistent(enum ownership ownership, const struct file_version *installed)
+{
+    switch (ownership) {
+    case OWNERSHIP_NONE:
+    case OWNERSHIP_CLAIMED:
+        return installed->kind == TARGET_ABSENT;
+    case OWNERSHIP_SHARED:
+        return installed->kind == TARGET_FOLDER;
+    case OWNERSHIP_OWNED:
+        return installed->kind == TARGET_FOLDER || file_version_has_content(installed);
+    }
+    return false;
+}
+
+void sync_manifest_set(struct sync_manifest *manifest, struct manifest_record *record,
+                       enum ownership ownership, struct file_version installed)
+{
+    CHECK(is_consistent(ownership, &installed));
+    manifest->owned_files -= file_version_has_content(&record->installed);
+    manifest->owned_files += file_version_has_content(&installed);
+    record->ownership = ownership;
+    record->installed = installed;
+    record->stamp = 0;
+    mark_unsaved(manifest, record);
+}
+
+void sync_manifest_set_pending(struct sync_manifest *manifest, struct manifest_record *record,
+                               bool is_pending)
+{
+    list_remove(&record->in_pending);
+    if (is_pending)
+        list_push_back(&manifest->pending, &record->in_pending);
+    mark_unsaved(manifest, record);
+}
+
+static int compare_records(const void *left, const void *right)
+{
+    return file_path_compare((*(struct manifest_record *const *)left)->path,
+                             (*(struct manifest_record *const *)right)->path);
+}
+
+struct manifest_record **sync_manifest_list(const struct sync_manifest *manifest)
+{
+    size_t count = 0, item_size = sizeof(struct manifest_record *);
+    struct manifest_record **records = mem_xzalloc((manifest->records.count + 1) * item_size);
+    HASH_TABLE_FOR_EACH(link, &manifest->records)
+        records[count++] = container_of(link, struct manifest_record, by_path);
+    qsort(records, count, item_size, compare_records);
+    return records;
+}
+
+bool manifest_record_matches(const struct manifest_record *record, const struct file_version *found)
+{
+    bool mode_matters = record->ownership == OWNERSHIP_OWNED && !record->ignores_mode;
+    return file_version_same_content(&record->installed, found) &&
+           (!mode_matters || record->installed.mode == found->mode);
+}
+
+/* ---- the scope ---- */
+
+static void append_text(struct buf *to, const char *text)
+{
+    buf_append(to, bytes_of(text, strlen(text) + 1));
+}
+
+/* Returns "" at the end of the input, and fails the cursor. */
+static const char *take_text(struct cursor *from)
+{
+    const char *text = (const char *)from->rest.data;
+    cursor_take(from, (text ? strnlen(text, from->rest.size) : 0) + 1);
+    return from->failed || !text ? "" : text;
+}
+
+void sync_manifest_set_scope(struct sync_manifest *manifest, const struct scope *scope)
+{
+    struct buf paths = {0};
+    for (size_t i = 0; i < scope->count; i++)
+        append_text(&paths, scope->paths[i].path);
+    if (!manifest->has_installed ||
+        !bytes_equal(buf_bytes(&paths), buf_bytes(&manifest->installed_scope)))
+        manifest->has_unsaved_header = true;
+    buf_release(&manifest->installed_scope);
+    manifest->installed_scope = paths;
+    manifest->has_installed = true;
+}
+
+bool sync_manifest_is_first(const struct sync_manifest *manifest, const char *path)
+{
+    struct cursor paths = cursor_of(buf_bytes(&manifest->installed_scope));
+    if (!paths.rest.size)
+        return !manifest->has_installed;
+    for (const char *given = take_text(&paths); *given; given = take_text(&paths))
+        if (target_path_is_within(path, given))
+            return false;
+    return true;
+}
+
+/* ---- the stored form ---- */
+
+static void encode_version(const struct file_version *version, struct buf *to)
+{
+    buf_append_u8(to, (uint8_t)version->kind);
+    buf_append_varint(to, version->mode);
+    if (file_version_has_content(version))
+        buf_append(to, bytes_of(version->digest.bytes, FILE_DIGEST_SIZE));
+}
+
+static struct file_version decode_version(struct cursor *from)
+{
+    uint8_t kind = cursor_u8(from);
+    uint64_t mode = cursor_varint(from);
+    if (kind > TARGET_FOLDER || mode > 07777) {
+        from->failed = true;
+        return FILE_VERSION_ABSENT;
+    }
+    struct file_version version = {.kind = kind, .mode = (uint32_t)mode};
+    if (file_version_has_content(&version)) {
+        struct bytes digest = cursor_take(from, FILE_DIGEST_SIZE);
+        if (!from->failed)
+            memcpy(version.digest.bytes, digest.data, FILE_DIGEST_SIZE);
+    }
+    return version;
+}
+
+static void encode_record(const struct manifest_record *record, struct buf *to)
+{
+    bool is_settled = record->progress == PROGRESS_SETTLED;
+    append_text(to, record->path);
+    buf_append_u8(to, (uint8_t)record->ownership);
+    buf_append_u8(to, (is_settled ? 0 : FLAG_UNSETTLED) |
+                          (list_is_empty(&record->in_pending) ? 0 : FLAG_PENDING) |
+                          (record->ignores_mode ? FLAG_IGNORES_MODE : 0));
+    buf_append_varint(to, record->mode_limit);
+    encode_version(&record->installed, to);
+    if (!is_settled)
+        encode_version(&record->intended, to);
+}
+
+static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
+{
+    const char *path = take_text(from);
+    uint8_t ownership = cursor_u8(from);
+    uint8_t flags = cursor_u8(from);
+    uint64_t mode_limit = cursor_varint(from);
+    struct file_version installed = decode_version(from);
+    struct file_version intended =
+        flags & FLAG_UNSETTLED ? decode_version(from) : FILE_VERSION_ABSENT;
+    if (from->failed || flags > FLAGS_ALL || mode_limit > 0777 ||
+        !is_consistent(ownership, &installed) || !file_path_is_valid(bytes_of_text(path)))
+        return false;
+
+    struct manifest_record *record = sync_manifest_edit(manifest, path);
+    sync_manifest_set(manifest, record, ownership, installed);
+    sync_manifest_set_pending(manifest, record, flags & FLAG_PENDING);
+    record->progress = flags & FLAG_UNSETTLED ? PROGRESS_UNKNOWN : PROGRESS_SETTLED;
+    record->intended = intended;
+    record->mode_limit = (uint32_t)mode_limit;
+    record->ignores_mode = flags & FLAG_IGNORES_MODE;
+    return true;
+}
+
+static void encode_header(const struct sync_manifest *manifest, struct buf *to)
+{
+    append_text(to, manifest->directory);
+    buf_append_le64(to, manifest->directory_id);
+    buf_append_le64(to, manifest->token);
+    buf_append_varint(to, manifest->local_edits);
+    buf_append_u8(to, manifest->has_installed);
+    buf_append(to, buf_bytes(&manifest->installed_scope));
+    append_text(to, "");
+}
+
+static bool decode_header(struct sync_manifest *manifest, struct cursor *from)
+{
+    free(manifest->directory);
+    manifest->directory = mem_xstrdup(take_text(from));
+    manifest->directory_id = cursor_le64(from);
+    manifest->token = cursor_le64(from);
+    manifest->local_edits = cursor_varint(from);
+    manifest->has_installed = cursor_u8(from);
+    buf_clear(&manifest->installed_scope);
+    for (const char *given = take_text(from); *given; given = take_text(from))
+        append_text(&manifest->installed_scope, given);
+    return !from->failed;
+}
+
+static bool is_empty(const struct manifest_record *record)
+{
+    return record->ownership == OWNERSHIP_NONE && record->progress == PROGRESS_SETTLED &&
+           list_is_empty(&record->in_pending);
+}
+
+static void mark_all_saved(struct sync_manifest *manifest)
+{
+    LIST_FOR_EACH_SAFE(link, &manifest->unsaved) {
+        struct manifest_record *record = container_of(link, struct manifest_record, in_unsaved);
+        list_init(link);
+        if (is_empty(record)) {
+            hash_table_remove(&manifest->records, &record->by_path);
+            free(record);
+        }
+    }
+    list_init(&manifest->unsaved);
+    manifest->has_unsaved_header = false;
+}
+
+void sync_manifest_encode(const struct sync_manifest *manifest, struct buf *ret)
+{
+    encode_header(manifest, ret);
+    HASH_TABLE_FOR_EACH(link, &manifest->records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (!is_empty(record))
+            encode_record(record, ret);
+    }
+}
+
+bool sync_manifest_decode(struct sync_manifest *manifest, struct bytes payload)
+{
+    struct cursor from = cursor_of(payload);
+    bool is_valid = decode_header(manifest, &from);
+    while (is_valid && from.rest.size)
+        is_valid = decode_record(manifest, &from);
+    mark_all_saved(manifest);
+    return is_valid;
+}
+
+static bool visit_frame(void *context, struct bytes payload)
+{
+    return sync_manifest_decode(context, payload);
+}
+
+enum err_code sync_manifest_load(struct sync_manifest *manifest, struct err *err)
+{
+    return frame_log_read(&manifest->log, visit_frame, manifest, err);
+}
+
+enum err_code sync_manifest_save(struct sync_manifest *manifest, struct err *err)
+{
+    if (list_is_empty(&manifest->unsaved) && !manifest->has_unsaved_header)
+        return ERR_OK;
+    struct buf payload = {0};
+    enum err_code code;
+    if (frame_log_needs_replace(&manifest->log)) {
+        sync_manifest_encode(manifest, &payload);
+        code = frame_log_replace(&manifest->log, buf_bytes(&payload), err);
+    } else {
+        encode_header(manifest, &payload);
+        LIST_FOR_EACH(link, &manifest->unsaved)
+            encode_record(container_of(link, struct manifest_record, in_unsaved), &payload);
+        code = frame_log_append(&manifest->log, buf_bytes(&payload), err);
+    }
+    buf_release(&payload);
+    if (!code)
+        mark_all_saved(manifest);
+    return code;
+}

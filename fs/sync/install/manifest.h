@@ -1,0 +1,90 @@
+/* What the installer owns, what it is changing, and which paths await a reload.
+ *
+ * Invariant: before a path changes, a record with its old and new version is durable. So after a
+ * crash, the content of a file shows whether the installer wrote it.
+ *
+ * Each frame of the file has the header, and the records that differ from the frames before it.
+ */
+#ifndef FS_SYNC_INSTALL_MANIFEST_H
+#define FS_SYNC_INSTALL_MANIFEST_H
+
+#include "fs/sync/frame_log.h"
+#include "fs/sync/install/target.h"
+#include "fs/sync/scope.h"
+#include "proto/base/hash_table.h"
+#include "proto/base/list.h"
+
+/* The numbers are stored. */
+enum ownership {
+    OWNERSHIP_NONE,
+    OWNERSHIP_SHARED,  /* a folder of the set that existed already */
+    OWNERSHIP_CLAIMED, /* the owned file is gone; one in its place may be taken over */
+    OWNERSHIP_OWNED,
+};
+
+/* All but the first are stored as unknown. */
+enum progress { PROGRESS_SETTLED, PROGRESS_UNKNOWN, PROGRESS_UNTOUCHED, PROGRESS_DONE };
+
+struct manifest_record {
+    struct hash_link by_path;
+    struct list in_unsaved, in_pending;
+    enum ownership ownership;
+    enum progress progress;
+    struct file_version installed; /* absent unless shared or owned */
+    struct file_version intended;  /* unless settled */
+    uint32_t mode_limit;           /* the mode of the file that was taken over */
+    bool ignores_mode;             /* its filesystem stores none */
+    /* Not stored: */
+    bool needs_repair;
+    uint64_t stamp; /* of the file when it was seen to have the installed content, or 0 */
+    char path[];
+};
+
+struct sync_manifest {
+    char *directory;
+    uint64_t directory_id; /* target_open */
+    uint64_t token;        /* names the hidden folders */
+    uint64_t local_edits;
+    bool has_installed;
+    struct buf installed_scope; /* of the last installation: paths, each with a NUL */
+    bool has_unsaved_header;
+
+    struct hash_table records;
+    struct list unsaved, pending;
+    uint64_t owned_files;
+    struct frame_log log;
+};
+
+/* Begins an empty manifest. Borrows folder. */
+void sync_manifest_init(struct sync_manifest *manifest, const char *folder, const char *directory);
+void sync_manifest_release(struct sync_manifest *manifest);
+/* Errors: those of frame_log_read. */
+enum err_code sync_manifest_load(struct sync_manifest *manifest, struct err *err) MUST_USE;
+/* Makes all changes durable, and frees the records that have become empty. */
+enum err_code sync_manifest_save(struct sync_manifest *manifest, struct err *err) MUST_USE;
+
+/* Appends a frame's payload with all records. */
+void sync_manifest_encode(const struct sync_manifest *manifest, struct buf *ret);
+/* Applies a frame's payload. Returns false if it is malformed. */
+bool sync_manifest_decode(struct sync_manifest *manifest, struct bytes payload) MUST_USE;
+
+struct manifest_record *sync_manifest_find(const struct sync_manifest *manifest, const char *path);
+/* Finds or adds a record, and marks it as unsaved. The next two mark theirs too. */
+struct manifest_record *sync_manifest_edit(struct sync_manifest *manifest, const char *path);
+void sync_manifest_set(struct sync_manifest *manifest, struct manifest_record *record,
+                       enum ownership ownership, struct file_version installed);
+void sync_manifest_set_pending(struct sync_manifest *manifest, struct manifest_record *record,
+                               bool is_pending);
+/* Returns all records in the order of their paths, and then NULL. The caller frees the array. */
+struct manifest_record **sync_manifest_list(const struct sync_manifest *manifest);
+
+/* Records that an installation within scope is complete. */
+void sync_manifest_set_scope(struct sync_manifest *manifest, const struct scope *scope);
+/* Returns true if the last complete installation did not cover path, or there was none. */
+bool sync_manifest_is_first(const struct sync_manifest *manifest, const char *path);
+
+/* Returns true if found is what the record describes. */
+bool manifest_record_matches(const struct manifest_record *record,
+                             const struct file_version *found);
+
+#endif

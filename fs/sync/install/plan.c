@@ -1,0 +1,350 @@
+#include "fs/sync/install/plan.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Without privileges, the installer could neither compare a file nor fill a folder whose mode
+ * excludes its owner. */
+static struct file_version wanted_version(const struct installer *installer,
+                                          const struct file_entry *entry, uint32_t mode_limit)
+{
+    if (!entry)
+        return FILE_VERSION_ABSENT;
+    struct file_version version = {(enum target_kind)entry->kind, entry->mode, entry->digest};
+    if (entry->kind == FILE_REGULAR)
+        version.mode &= mode_limit;
+    if (!installer->privileges.overrides_modes)
+        version.mode |= entry->kind == FILE_FOLDER ? S_IRWXU : S_IRUSR;
+    return version;
+}
+
+/* ---- the paths that may change ---- */
+
+/* Appends copies of path and of its parents, which may have been removed or replaced. */
+static void add_path(struct buf *paths, const char *path)
+{
+    for (struct bytes rest = bytes_of_text(path); rest.size; rest = target_path_parent(rest)) {
+        char *copy = bytes_to_text(rest);
+        buf_append(paths, bytes_of(&copy, sizeof copy));
+    }
+}
+
+static bool is_installed(const struct installer *installer, const struct file_entry *entry)
+{
+    const struct manifest_record *record = sync_manifest_find(&installer->manifest, entry->path);
+    if (!record || record->needs_repair)
+        return false;
+    struct file_version wanted = wanted_version(installer, entry, record->mode_limit);
+    return manifest_record_matches(record, &wanted);
+}
+
+static void collect_paths(const struct installer *installer, struct file_set *files,
+                          struct buf *ret)
+{
+    struct file_set_diff diff = {.from = installer->installed, .to = files};
+    while (file_set_diff_next(&diff)) {
+        if (!diff.after)
+            add_path(ret, diff.before->path);
+        else if (!is_installed(installer, diff.after))
+            add_path(ret, diff.after->path);
+    }
+    if (installer->installed)
+        return;
+    HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (record->ownership != OWNERSHIP_NONE && !file_set_find(files, record->path))
+            add_path(ret, record->path);
+    }
+}
+
+static int compare_paths(const void *left, const void *right)
+{
+    return file_path_compare(*(char *const *)left, *(char *const *)right);
+}
+
+static void create_steps(struct install_plan *plan, const struct installer *installer,
+                         struct file_set *files)
+{
+    struct buf collected = {0};
+    collect_paths(installer, files, &collected);
+    char **paths = (void *)collected.data;
+    size_t count = collected.size / sizeof *paths, unique = 0;
+    if (count)
+        qsort(paths, count, sizeof *paths, compare_paths);
+    for (size_t i = 0; i < count; i++) {
+        if (unique && strcmp(paths[unique - 1], paths[i]) == 0)
+            free(paths[i]);
+        else
+            paths[unique++] = paths[i];
+    }
+    *plan = (struct install_plan){mem_xzalloc((unique + 1) * sizeof *plan->steps), unique};
+    for (size_t i = 0; i < unique; i++) {
+        plan->steps[i].path = paths[i];
+        plan->steps[i].entry = file_set_find(files, paths[i]);
+    }
+    buf_release(&collected);
+}
+
+/* ---- the action at one path ---- */
+
+static enum err_code refuse(const struct installer *installer, const struct install_step *step,
+                            enum err_code code, const char *reason, struct err *err)
+{
+    return err_set(err, code, "\"%s/%s\" %s", installer->options.directory, step->path, reason);
+}
+
+/* A folder in the place of an owned file is not an edit of it, nor is the reverse. */
+static enum install_origin origin_of(const struct manifest_record *record,
+                                     const struct target_file *found)
+{
+    const struct file_version *version = &found->version;
+    if (!record || record->ownership != OWNERSHIP_OWNED)
+        return ORIGIN_FOREIGN;
+    bool is_same_class = record->installed.kind == TARGET_FOLDER
+                             ? version->kind == TARGET_FOLDER && !found->is_mount_point
+                             : file_version_has_content(version);
+    if (!is_same_class && version->kind != TARGET_ABSENT)
+        return ORIGIN_FOREIGN;
+    return manifest_record_matches(record, version) ? ORIGIN_INSTALLED : ORIGIN_EDITED;
+}
+
+static bool may_take_over(const struct installer *installer, const struct install_step *step,
+                          const struct manifest_record *record)
+{
+    if (!step->entry || step->entry->kind == FILE_FOLDER)
+        return false;
+    return (record && record->ownership == OWNERSHIP_CLAIMED) ||
+           sync_manifest_is_first(&installer->manifest, step->path) ||
+           scope_names(installer->options.scope, step->path);
+}
+
+static bool is_as_wanted(const struct install_step *step, const struct manifest_record *record)
+{
+    return file_version_same_content(&step->found.version, &step->wanted) &&
+           (step->found.version.mode == step->wanted.mode || (record && record->ignores_mode)) &&
+           file_owner_matches(step->owner, step->found.uid, step->found.gid);
+}
+
+/* These two set the action for what was found, or return the reason of a conflict. */
+static const char *decide_folder(struct install_step *step, const struct manifest_record *record)
+{
+    bool is_foreign = step->origin == ORIGIN_FOREIGN;
+    if (step->wanted.kind != TARGET_FOLDER) {
+        step->action = INSTALL_CONVERT;
+        return is_foreign ? "is a folder that sync did not create, and a file is published there; "
+                            "move it away"
+                          : NULL;
+    }
+    if (is_foreign)
+        step->action = INSTALL_SHARE;
+    else
+        step->action = is_as_wanted(step, record) ? INSTALL_ADOPT : INSTALL_ADJUST;
+    return NULL;
+}
+
+static const char *decide_file(const struct installer *installer, struct install_step *step,
+                               const struct manifest_record *record)
+{
+    bool wants_folder = step->wanted.kind == TARGET_FOLDER;
+    if (step->origin == ORIGIN_FOREIGN && !may_take_over(installer, step, record)) {
+        if (!wants_folder)
+            return "exists and does not belong to sync; move it away, or name it as a PATH";
+        return step->found.version.kind == TARGET_LINK
+                   ? "is a link in the place of a folder, and is not followed; move it away"
+                   : "is a file in the place of a folder, and does not belong to sync; move it "
+                     "away";
+    }
+    if (step->found.is_mount_point && step->wanted.kind != TARGET_REGULAR)
+        return "is a mount point, and must remain a file; unmount it";
+    if (is_as_wanted(step, record))
+        step->action = INSTALL_ADOPT;
+    else if (step->found.is_mount_point)
+        step->action = INSTALL_OVERWRITE;
+    else
+        step->action = wants_folder ? INSTALL_CONVERT : INSTALL_REPLACE;
+    return NULL;
+}
+
+static const char *decide(const struct installer *installer, struct install_step *step,
+                          const struct manifest_record *record)
+{
+    enum target_kind kind = step->found.version.kind;
+    if (!step->entry) {
+        bool is_removable =
+            step->origin != ORIGIN_FOREIGN && kind != TARGET_ABSENT && !step->found.is_mount_point;
+        step->action = is_removable ? INSTALL_REMOVE : INSTALL_FORGET;
+        return NULL;
+    }
+    switch (kind) {
+    case TARGET_ABSENT:
+        step->action = INSTALL_ADD;
+        return NULL;
+    case TARGET_SPECIAL:
+        return "is a device, socket or pipe; move it away";
+    case TARGET_FOLDER:
+        return decide_folder(step, record);
+    default:
+        return decide_file(installer, step, record);
+    }
+}
+
+/* new_parent is the topmost folder above the step that does not exist yet, or NULL. */
+static enum err_code plan_step(struct installer *installer, struct install_step *step,
+                               const struct install_step *new_parent, struct err *err)
+{
+    struct target *target = &installer->target;
+    const struct manifest_record *record = sync_manifest_find(&installer->manifest, step->path);
+    int error = new_parent ? 0 : target_stat(target, step->path, &step->found);
+    bool owns_content = record && file_version_has_content(&record->installed);
+    if (!error && (owns_content || may_take_over(installer, step, record)))
+        error = target_digest(target, step->path, &step->found);
+    if (error)
+        return target_error(target, error, "read", step->path, err);
+
+    step->origin = origin_of(record, &step->found);
+    step->mode_limit = record && record->ownership != OWNERSHIP_NONE ? record->mode_limit : 0777;
+    if (step->origin == ORIGIN_FOREIGN && step->found.version.kind == TARGET_REGULAR)
+        step->mode_limit &= step->found.version.mode;
+    step->wanted = wanted_version(installer, step->entry, step->mode_limit);
+    step->owner = installer->owner;
+    step->base = new_parent ? new_parent->base : target_path_parent(bytes_of_text(step->path));
+
+    const char *conflict = decide(installer, step, record);
+    if (conflict)
+        return refuse(installer, step, ERR_CONFLICT, conflict, err);
+    if (step->action == INSTALL_ADD && new_parent && new_parent->action == INSTALL_CONVERT)
+        step->action = INSTALL_ADD_LATER;
+    return ERR_OK;
+}
+
+/* ---- folders that have to become empty ---- */
+
+struct emptying {
+    const struct install_plan *plan;
+    const char *folder;
+    char *last_path;
+};
+
+static int compare_with_step(const void *path, const void *step)
+{
+    return file_path_compare(path, ((const struct install_step *)step)->path);
+}
+
+static int require_removal(void *context, int folder, const char *name)
+{
+    struct emptying *emptying = context;
+    (void)folder;
+    free(emptying->last_path);
+    emptying->last_path = mem_xformat("%s/%s", emptying->folder, name);
+    const struct install_step *step =
+        bsearch(emptying->last_path, emptying->plan->steps, emptying->plan->count, sizeof *step,
+                compare_with_step);
+    return step && step->action == INSTALL_REMOVE ? 0 : ENOTEMPTY;
+}
+
+/* A folder with foreign files stays, and remains owned. Requires the final actions below it. */
+static enum err_code vet_emptying(struct installer *installer, const struct install_plan *plan,
+                                  struct install_step *step, struct err *err)
+{
+    struct target *target = &installer->target;
+    struct emptying emptying = {.plan = plan, .folder = step->path};
+    enum err_code code = ERR_OK;
+    int folder, error = target_folder(target, bytes_of_text(step->path), &folder);
+    if (!error)
+        error = target_list(folder, ".", require_removal, &emptying);
+    if (error != ENOTEMPTY)
+        code = target_error(target, error, "list", step->path, err);
+    else if (step->action == INSTALL_REMOVE)
+        step->action = INSTALL_ADOPT;
+    else
+        code = err_set(err, ERR_CONFLICT,
+                       "\"%s/%s\" cannot become a file, because it has files that do not belong to "
+                       "sync; move \"%s\" away",
+                       target->directory, step->path, emptying.last_path);
+    free(emptying.last_path);
+    return code;
+}
+
+/* ---- permissions ---- */
+
+/* Returns true if a new file in folder can get owner. */
+static bool can_set_owner(const struct installer *installer, int folder, struct file_owner owner)
+{
+    struct stat about;
+    if (privileges_allow_owner(installer->privileges, owner))
+        return true;
+    return fstat(folder, &about) == 0 && (about.st_mode & S_ISGID) &&
+           file_owner_matches(owner, geteuid(), about.st_gid);
+}
+
+static enum err_code choose_owner(const struct installer *installer, struct install_step *step,
+                                  int folder, struct err *err)
+{
+    if (!can_set_owner(installer, folder, step->owner))
+        return refuse(installer, step, ERR_DENIED, "cannot get the owner of -o owner=; run as root",
+                      err);
+    if (step->found.version.kind != step->wanted.kind)
+        return ERR_OK;
+    struct file_owner kept = {step->owner.uid == UID_DEFAULT ? step->found.uid : step->owner.uid,
+                              step->owner.gid == GID_DEFAULT ? step->found.gid : step->owner.gid};
+    /* An owned file that root has saved must not block its own repair. */
+    if (step->action != INSTALL_REPLACE || can_set_owner(installer, folder, kept))
+        step->owner = kept;
+    else if (step->origin == ORIGIN_FOREIGN)
+        return refuse(
+            installer, step, ERR_DENIED,
+            "cannot keep its owner and group; run as root, or set them with -o owner=", err);
+    return ERR_OK;
+}
+
+static enum err_code vet_permissions(struct installer *installer, struct install_step *step,
+                                     struct err *err)
+{
+    if (step->found.is_immutable)
+        return refuse(installer, step, ERR_DENIED, "is immutable or append-only; see chattr(1)",
+                      err);
+    bool is_in_place = step->action == INSTALL_OVERWRITE || step->action == INSTALL_ADJUST;
+    const char *written = is_in_place ? target_path_name(step->path) : ".";
+    int folder, error = target_folder(&installer->target, step->base, &folder);
+    /* Other errors come from filters of system calls. */
+    if (!error && faccessat(folder, written, W_OK, AT_EACCESS) != 0 &&
+        (errno == EROFS || (errno == EACCES && step->action != INSTALL_ADJUST)))
+        error = errno;
+    if (error)
+        return target_error(&installer->target, error, "change", step->path, err);
+    return step->entry ? choose_owner(installer, step, folder, err) : ERR_OK;
+}
+
+enum err_code install_plan_init(struct install_plan *plan, struct installer *installer,
+                                struct file_set *files, struct err *err)
+{
+    const struct install_step *new_parent = NULL;
+    enum err_code code = ERR_OK;
+    create_steps(plan, installer, files);
+    for (size_t i = 0; i < plan->count && !code; i++) {
+        struct install_step *step = &plan->steps[i];
+        if (new_parent && !target_path_is_within(step->path, new_parent->path))
+            new_parent = NULL;
+        code = plan_step(installer, step, new_parent, err);
+        if (!new_parent && step->found.version.kind != TARGET_FOLDER)
+            new_parent = step;
+    }
+    for (size_t i = plan->count; i > 0 && !code; i--) {
+        struct install_step *step = &plan->steps[i - 1];
+        bool is_removed = step->action == INSTALL_REMOVE || step->action == INSTALL_CONVERT;
+        if (is_removed && step->found.version.kind == TARGET_FOLDER)
+            code = vet_emptying(installer, plan, step, err);
+        if (!code && install_step_is_change(step))
+            code = vet_permissions(installer, step, err);
+    }
+    return code;
+}
+
+void install_plan_release(struct install_plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        free(plan->steps[i].path);
+    free(plan->steps);
+}

@@ -1,0 +1,54 @@
+/* Decides what an installation does at each path, or refuses it. It only reads. */
+#ifndef FS_SYNC_INSTALL_PLAN_H
+#define FS_SYNC_INSTALL_PLAN_H
+
+#include "fs/sync/install/state.h"
+
+enum install_action {
+    /* These change only the manifest. */
+    INSTALL_ADOPT, /* what is there */
+    INSTALL_SHARE, /* an existing folder */
+    INSTALL_FORGET,
+    /* These change the directory. */
+    INSTALL_ADD,
+    INSTALL_REPLACE,
+    INSTALL_OVERWRITE, /* a mount point */
+    INSTALL_ADJUST,    /* the attributes of a folder */
+    INSTALL_REMOVE,
+    INSTALL_CONVERT,   /* a file into a folder, or the reverse */
+    INSTALL_ADD_LATER, /* below a converted path */
+};
+
+/* Of what was found at a path. */
+enum install_origin { ORIGIN_FOREIGN, ORIGIN_INSTALLED, ORIGIN_EDITED };
+
+struct install_step {
+    char *path;
+    const struct file_entry *entry; /* NULL: not in the set */
+    enum install_action action;
+    enum install_origin origin;
+    struct target_file found;
+    struct file_version wanted;
+    struct file_owner owner;
+    uint32_t mode_limit;
+    struct bytes base;              /* the nearest folder above it that exists */
+    struct manifest_record *record; /* of a change, once that is recorded */
+};
+
+/* Steps are ordered by their paths. */
+struct install_plan {
+    struct install_step *steps;
+    size_t count;
+};
+
+/* Borrows files. Release the plan also after an error. Errors: those of installer_vet. */
+enum err_code install_plan_init(struct install_plan *plan, struct installer *installer,
+                                struct file_set *files, struct err *err) MUST_USE;
+void install_plan_release(struct install_plan *plan);
+
+static inline bool install_step_is_change(const struct install_step *step)
+{
+    return step->action >= INSTALL_ADD;
+}
+
+#endif

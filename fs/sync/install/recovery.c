@@ -1,0 +1,169 @@
+#include "fs/sync/install/recovery.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "fs/sync/install/flusher.h"
+
+/* Reads the content only if the file may have changed. Programs can restore an mtime, but not the
+ * ctime. Returns 0 or an errno. */
+static int look(struct target *target, const struct manifest_record *record,
+                struct target_file *ret)
+{
+    int error = target_stat(target, record->path, ret);
+    if (!error && ret->stamp != record->stamp)
+        return target_digest(target, record->path, ret);
+    ret->version.digest = record->installed.digest;
+    return error;
+}
+
+/* ---- the end of an installation ---- */
+
+static int compare_folders(const void *left, const void *right)
+{
+    return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
+}
+
+static int clean_folder(struct target *target, struct bytes path, struct flusher *flusher)
+{
+    int fd, error = target_remove_hidden(target, path);
+    if (!error)
+        error = target_folder(target, path, &fd);
+    if (!error)
+        error = flusher_add_folder(flusher, fd, ".");
+    return error == ENOENT ? 0 : error;
+}
+
+/* The base of each step is the parent of some step, so this finds all hidden folders. */
+static int clean_parents(struct target *target, struct manifest_record **records)
+{
+    struct buf collected = {0};
+    struct flusher flusher = {0};
+    for (; *records; records++) {
+        struct bytes parent = target_path_parent(bytes_of_text((*records)->path));
+        if ((*records)->progress != PROGRESS_SETTLED)
+            buf_append(&collected, bytes_of(&parent, sizeof parent));
+    }
+    struct bytes *parents = (void *)collected.data;
+    size_t count = collected.size / sizeof *parents;
+    int error = 0;
+    if (count)
+        qsort(parents, count, sizeof *parents, compare_folders);
+    for (size_t i = 0; i < count; i++) {
+        bool is_repeated = i > 0 && bytes_equal(parents[i - 1], parents[i]);
+        int folder_error = is_repeated ? 0 : clean_folder(target, parents[i], &flusher);
+        error = error ? error : folder_error;
+    }
+    buf_release(&collected);
+    int flush_error = flusher_finish(&flusher);
+    return error ? error : flush_error;
+}
+
+/* A change in place may have been interrupted before its flush. */
+static int flush_in_place(struct target *target, const char *path, const struct target_file *found)
+{
+    bool is_folder = found->version.kind == TARGET_FOLDER;
+    if (!is_folder && !found->is_mount_point)
+        return 0;
+    int fd, error = target_open_file(target, path, is_folder ? O_DIRECTORY : O_RDONLY, &fd);
+    if (error)
+        return error;
+    error = flusher_add(NULL, fd);
+    close(fd);
+    return error;
+}
+
+static void record_outcome(struct sync_manifest *manifest, struct manifest_record *record,
+                           struct file_version version)
+{
+    sync_manifest_set(manifest, record,
+                      version.kind == TARGET_ABSENT ? OWNERSHIP_NONE : OWNERSHIP_OWNED, version);
+}
+
+/* A file that is neither version stays what it was: foreign, or owned and therefore edited. */
+static int find_outcome(struct installer *installer, struct manifest_record *record)
+{
+    struct target_file found;
+    int error = look(&installer->target, record, &found);
+    if (error)
+        return error == EACCES ? 0 : error; /* the installer can read what it has written */
+    bool was_owned = record->ownership == OWNERSHIP_OWNED;
+    bool is_foreign_folder = found.version.kind == TARGET_FOLDER && !was_owned &&
+                             found.version.mode != record->intended.mode;
+    if (file_version_same_content(&found.version, &record->intended) && !is_foreign_folder) {
+        record_outcome(&installer->manifest, record, found.version);
+        return flush_in_place(&installer->target, record->path, &found);
+    }
+    if (was_owned && found.version.kind == TARGET_ABSENT)
+        sync_manifest_set(&installer->manifest, record, OWNERSHIP_CLAIMED, FILE_VERSION_ABSENT);
+    return 0;
+}
+
+static int settle_record(struct installer *installer, struct manifest_record *record)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    int error = record->progress == PROGRESS_UNKNOWN ? find_outcome(installer, record) : 0;
+    if (error || record->progress == PROGRESS_SETTLED)
+        return error;
+    if (record->progress == PROGRESS_DONE)
+        record_outcome(manifest, record, record->intended);
+    if (record->progress != PROGRESS_UNTOUCHED)
+        sync_manifest_set_pending(manifest, record, true);
+    sync_manifest_edit(manifest, record->path)->progress = PROGRESS_SETTLED;
+    return 0;
+}
+
+enum err_code install_settle(struct installer *installer, struct manifest_record **records,
+                             struct err *err)
+{
+    struct target *target = &installer->target;
+    enum err_code code = target_error(target, clean_parents(target, records), "flush", "", err);
+    for (; *records && !code; records++)
+        code =
+            target_error(target, settle_record(installer, *records), "read", (*records)->path, err);
+    return code;
+}
+
+/* ---- local edits ---- */
+
+static bool is_in_scope(const struct scope *scope, const struct manifest_record *record)
+{
+    for (size_t i = 0; i < scope->count && record->installed.kind == TARGET_FOLDER; i++)
+        if (target_path_is_within(scope->paths[i].path, record->path))
+            return true;
+    return scope_contains(scope, record->path);
+}
+
+/* An unreadable file counts as different. The repair then reports the error. */
+static bool needs_repair(struct installer *installer, struct manifest_record *record,
+                         bool is_other_directory)
+{
+    struct target_file found;
+    if (record->ownership == OWNERSHIP_NONE || record->ownership == OWNERSHIP_CLAIMED)
+        return record->ownership == OWNERSHIP_CLAIMED;
+    bool is_owned = record->ownership == OWNERSHIP_OWNED;
+    if (look(&installer->target, record, &found) == 0 &&
+        manifest_record_matches(record, &found.version)) {
+        record->stamp = found.is_recent ? 0 : found.stamp;
+        return is_owned && !file_owner_matches(installer->owner, found.uid, found.gid);
+    }
+    if (is_owned && is_other_directory)
+        sync_manifest_set(&installer->manifest, record, OWNERSHIP_CLAIMED, FILE_VERSION_ABSENT);
+    return true;
+}
+
+size_t install_inspect(struct installer *installer, struct manifest_record **records,
+                       bool is_other_directory)
+{
+    size_t count = 0;
+    for (; *records; records++) {
+        struct manifest_record *record = *records;
+        CHECK(record->progress == PROGRESS_SETTLED);
+        if (!is_in_scope(installer->options.scope, record))
+            record_outcome(&installer->manifest, record, FILE_VERSION_ABSENT);
+        record->needs_repair = needs_repair(installer, record, is_other_directory);
+        count += record->needs_repair;
+    }
+    return count;
+}

@@ -1,0 +1,22 @@
+/* Writes the new files, links and folders of a plan, without changing any target.
+ *
+ * Each is a numbered entry of the hidden folder in its step's base. So it is on the right
+ * filesystem, inherits the group, default ACL and label, and matches no pattern such as "*.conf".
+ */
+#ifndef FS_SYNC_INSTALL_STAGE_H
+#define FS_SYNC_INSTALL_STAGE_H
+
+#include "fs/sync/install/plan.h"
+
+struct staged_names {
+    char new[sizeof FILE_RESERVED_PREFIX + 26];
+    char old[sizeof FILE_RESERVED_PREFIX + 26]; /* for a hard link to the replaced file */
+};
+
+struct staged_names install_staged_names(const struct install_plan *plan,
+                                         const struct install_step *step);
+/* Afterwards all contents are durable, and mount points have space for theirs. */
+enum err_code install_stage(struct installer *installer, const struct install_plan *plan,
+                            struct err *err) MUST_USE;
+
+#endif

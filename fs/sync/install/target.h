@@ -1,0 +1,91 @@
+/* Access to the directory that receives the files, while other users may change it.
+ *
+ * Each name below it is resolved from a descriptor, and no link is followed. A target holds at most
+ * three descriptors. Functions of type int return 0 or an errno.
+ */
+#ifndef FS_SYNC_INSTALL_TARGET_H
+#define FS_SYNC_INSTALL_TARGET_H
+
+#include <sys/types.h>
+
+#include "fs/sync/file_set.h"
+
+/* The numbers are stored. */
+enum target_kind {
+    TARGET_ABSENT,
+    TARGET_REGULAR = FILE_REGULAR,
+    TARGET_LINK = FILE_LINK,
+    TARGET_FOLDER = FILE_FOLDER,
+    TARGET_SPECIAL,
+};
+
+/* What is at a path, or should be. */
+struct file_version {
+    enum target_kind kind;
+    uint32_t mode;
+    struct file_digest digest; /* if it has content */
+};
+
+#define FILE_VERSION_ABSENT ((struct file_version){.kind = TARGET_ABSENT})
+
+bool file_version_has_content(const struct file_version *version);
+/* Compares all but the modes. */
+bool file_version_same_content(const struct file_version *left, const struct file_version *right);
+
+struct target_file {
+    struct file_version version;
+    uid_t uid;
+    gid_t gid;
+    uint64_t stamp; /* a hash of the inode number, size, mtime and ctime */
+    bool is_recent; /* a further edit might get the same ctime */
+    bool is_mount_point, is_immutable;
+};
+
+struct target {
+    const char *directory;
+    int root;
+    char hidden_name[sizeof FILE_RESERVED_PREFIX + 17];
+    struct open_folder {
+        struct buf path;
+        int fd;
+    } folder, hidden; /* the last ones used */
+};
+
+/* Opens directory, and creates it if it is missing. ret_id changes if it is replaced, or another
+ * filesystem is mounted on it. Call target_close also after an error. */
+int target_open(struct target *target, const char *directory, uint64_t token,
+                uint64_t *ret_id) MUST_USE;
+void target_close(struct target *target);
+
+/* The root's path is empty. */
+struct bytes target_path_parent(struct bytes path);
+const char *target_path_name(const char *path);
+/* Returns true if path is top, or below it. */
+bool target_path_is_within(const char *path, const char *top);
+
+/* These lend an O_PATH descriptor until the next call on the target. ENOENT: also if a file or a
+ * link is in the place of a folder. */
+int target_folder(struct target *target, struct bytes path, int *ret_fd) MUST_USE;
+int target_parent(struct target *target, const char *path, int *ret_fd) MUST_USE;
+/* Lends the hidden subfolder of folder until its own next call, and creates it if necessary. */
+int target_hidden(struct target *target, struct bytes folder, int *ret_fd) MUST_USE;
+/* Removes that subfolder, if it exists, with the entries that begin with the reserved prefix. */
+int target_remove_hidden(struct target *target, struct bytes folder) MUST_USE;
+
+/* Describes path, which may be absent, without its digest. */
+int target_stat(struct target *target, const char *path, struct target_file *ret) MUST_USE;
+/* Adds the digest to a result of target_stat. */
+int target_digest(struct target *target, const char *path, struct target_file *file) MUST_USE;
+/* Opens a regular file, or with O_DIRECTORY a folder. ESTALE: it is something else. */
+int target_open_file(struct target *target, const char *path, int flags, int *ret_fd) MUST_USE;
+int target_read_link(struct target *target, const char *path, struct buf *ret) MUST_USE;
+
+/* Calls visit for each entry of the subfolder name of at, until it returns an errno. */
+int target_list(int at, const char *name, int (*visit)(void *context, int folder, const char *name),
+                void *context) MUST_USE;
+
+/* Turns an errno into "cannot VERB PATH", and 0 into OK. ESTALE stands for a concurrent change. */
+enum err_code target_error(const struct target *target, int error, const char *verb,
+                           const char *path, struct err *err) MUST_USE;
+
+#endif

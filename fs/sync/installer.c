@@ -1,0 +1,333 @@
+/* An installation runs the parts in install/ in this order:
+ *
+ *     plan -> copies -> manifest (flush) -> stage (flush) -> commit -> recovery (flush)
+ */
+#include "fs/sync/installer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/sync/install/commit.h"
+#include "fs/sync/install/copies.h"
+#include "fs/sync/install/flusher.h"
+#include "fs/sync/install/recovery.h"
+#include "fs/sync/install/stage.h"
+
+static enum err_code create_data_folder(const char *path, struct err *err)
+{
+    char *parent = mem_xformat("%s/..", path);
+    bool exists = mkdir(path, 0700) == 0 || errno == EEXIST;
+    int error = exists ? flusher_add_folder(NULL, AT_FDCWD, parent) : errno;
+    free(parent);
+    return error ? err_set_errno(err, error, "cannot create \"%s\"", path) : ERR_OK;
+}
+
+/* The intact part of a damaged manifest may list files that are foreign by now. */
+static enum err_code load_manifest(struct installer *installer, struct err *err)
+{
+    const struct installer_options *options = &installer->options;
+    struct sync_manifest *manifest = &installer->manifest;
+    sync_manifest_init(manifest, options->data_path, options->directory);
+    enum err_code code = sync_manifest_load(manifest, err);
+    bool is_damaged = code == ERR_CORRUPT;
+    if (!is_damaged && (code || strcmp(manifest->directory, options->directory) == 0))
+        return code;
+    installer_log(installer, LOG_LEVEL_WARNING, "",
+                  is_damaged
+                      ? "has a damaged manifest; this is a first sync, and deletes nothing"
+                      : "is new to this data folder; this is a first sync, and deletes nothing");
+    sync_manifest_release(manifest);
+    sync_manifest_init(manifest, options->data_path, options->directory);
+    return ERR_OK;
+}
+
+enum err_code installer_open(struct installer **ret, const struct installer_options *options,
+                             struct err *err)
+{
+    struct installer *installer = mem_xalloc(sizeof *installer);
+    *installer = (struct installer){
+        .options = *options,
+        .owner = {options->owner.has_uid ? options->owner.uid : UID_DEFAULT,
+                  options->owner.has_gid ? options->owner.gid : GID_DEFAULT},
+        .privileges = privileges_get(),
+        .needs_recovery = true,
+    };
+    enum err_code code = create_data_folder(options->data_path, err);
+    if (!code)
+        code = load_manifest(installer, err);
+    if (code)
+        installer_close(installer);
+    else
+        *ret = installer;
+    return code;
+}
+
+void installer_close(struct installer *installer)
+{
+    if (!installer)
+        return;
+    sync_manifest_release(&installer->manifest);
+    file_set_unref(installer->installed);
+    free(installer);
+}
+
+static void set_installed(struct installer *installer, struct file_set *files)
+{
+    struct file_set *previous = installer->installed;
+    installer->installed = file_set_ref(files);
+    file_set_unref(previous);
+}
+
+static enum err_code recover(struct installer *installer, uint64_t directory_id, size_t *ret_edited,
+                             struct err *err)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    struct manifest_record **records = sync_manifest_list(manifest);
+    enum err_code code = install_settle(installer, records, err);
+    if (!code) {
+        bool is_other_directory = directory_id != manifest->directory_id;
+        *ret_edited = install_inspect(installer, records, is_other_directory);
+        if (*ret_edited)
+            set_installed(installer, NULL);
+        manifest->directory_id = directory_id;
+        manifest->has_unsaved_header |= is_other_directory;
+        installer->needs_recovery = false;
+    }
+    free(records);
+    return code;
+}
+
+/* Each call opens the directory again, since it may have been replaced. */
+static enum err_code open_target(struct installer *installer, size_t *ret_edited, struct err *err)
+{
+    const char *directory = installer->options.directory;
+    uint64_t id = 0;
+    int error = target_open(&installer->target, directory, installer->manifest.token, &id);
+    if (error)
+        return err_set_errno(err, error, "cannot open or create the folder \"%s\"", directory);
+    bool is_current = !installer->needs_recovery && id == installer->manifest.directory_id;
+    return is_current ? ERR_OK : recover(installer, id, ret_edited, err);
+}
+
+enum err_code installer_inspect(struct installer *installer, size_t *ret_edited, struct err *err)
+{
+    installer->needs_recovery = true;
+    enum err_code code = open_target(installer, ret_edited, err);
+    target_close(&installer->target);
+    return code;
+}
+
+static enum err_code begin_plan(struct installer *installer, struct file_set *files,
+                                struct install_plan *ret, struct err *err)
+{
+    size_t edited;
+    *ret = (struct install_plan){0};
+    enum err_code code = open_target(installer, &edited, err);
+    return code ? code : install_plan_init(ret, installer, files, err);
+}
+
+static void end_plan(struct installer *installer, struct install_plan *plan)
+{
+    install_plan_release(plan);
+    target_close(&installer->target);
+}
+
+enum err_code installer_vet(struct installer *installer, struct file_set *files, struct err *err)
+{
+    struct install_plan plan;
+    enum err_code code = begin_plan(installer, files, &plan, err);
+    end_plan(installer, &plan);
+    return code;
+}
+
+enum err_code installer_preview(struct installer *installer, struct file_set *files,
+                                enum err_code (*visit)(void *context,
+                                                       const struct installer_change *change,
+                                                       struct err *err),
+                                void *context, struct err *err)
+{
+    struct install_plan plan;
+    enum err_code code = begin_plan(installer, files, &plan, err);
+    for (size_t i = 0; i < plan.count && !code; i++) {
+        const struct install_step *step = &plan.steps[i];
+        struct installer_change change = {
+            .path = step->path,
+            .entry = step->entry,
+            .mode = step->wanted.mode,
+            .uid = step->owner.uid == UID_DEFAULT ? geteuid() : step->owner.uid,
+            .gid = step->owner.gid == GID_DEFAULT ? getegid() : step->owner.gid,
+        };
+        if (install_step_is_change(step))
+            code = visit(context, &change, err);
+    }
+    end_plan(installer, &plan);
+    return code;
+}
+
+/* ---- installing ---- */
+
+/* The edit has its copy, so it now counts as installed, and is not counted again. */
+static void record_edit(struct installer *installer, const struct install_step *step)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    struct manifest_record *record = sync_manifest_edit(manifest, step->path);
+    const struct file_version *found = &step->found.version;
+    bool is_absent = found->kind == TARGET_ABSENT;
+    if (install_step_is_change(step)) {
+        manifest->local_edits++;
+        if (is_absent || file_version_same_content(found, &record->installed))
+            installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                          is_absent ? "was removed locally" : "got another mode locally");
+    }
+    sync_manifest_set(manifest, record, is_absent ? OWNERSHIP_CLAIMED : OWNERSHIP_OWNED, *found);
+    sync_manifest_set_pending(manifest, record, true);
+}
+
+static void record_intent(struct sync_manifest *manifest, struct install_step *step)
+{
+    step->record = sync_manifest_edit(manifest, step->path);
+    step->record->progress = PROGRESS_UNTOUCHED;
+    step->record->intended = step->wanted;
+    step->record->mode_limit = step->mode_limit;
+    step->record->needs_repair = false;
+}
+
+/* Records a step that changes no file. Returns true if its ownership changes. */
+static bool record_ownership(struct installer *installer, const struct install_step *step)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    struct manifest_record *record = sync_manifest_find(manifest, step->path);
+    enum ownership ownership = step->action == INSTALL_ADOPT   ? OWNERSHIP_OWNED
+                               : step->action == INSTALL_SHARE ? OWNERSHIP_SHARED
+                                                               : OWNERSHIP_NONE;
+    if (record && record->ownership == ownership &&
+        manifest_record_matches(record, &step->found.version))
+        return false;
+    if (ownership == OWNERSHIP_NONE && step->origin != ORIGIN_FOREIGN && step->found.is_mount_point)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "is a mount point, and is not removed");
+    record = sync_manifest_edit(manifest, step->path);
+    record->mode_limit = step->mode_limit;
+    sync_manifest_set(manifest, record, ownership,
+                      ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : step->found.version);
+    return true;
+}
+
+static enum err_code change_files(struct installer *installer, const struct install_plan *plan,
+                                  struct err *err)
+{
+    struct manifest_record **records =
+        mem_xzalloc((plan->count + 1) * sizeof(struct manifest_record *));
+    size_t count = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        struct install_step *step = &plan->steps[i];
+        if (step->origin == ORIGIN_EDITED)
+            record_edit(installer, step);
+        if (install_step_is_change(step)) {
+            record_intent(&installer->manifest, step);
+            records[count++] = step->record;
+        }
+    }
+    enum err_code code = sync_manifest_save(&installer->manifest, err);
+    if (!code)
+        code = install_stage(installer, plan, err);
+    if (!code)
+        code = install_commit(installer, plan, err);
+    enum err_code settled = install_settle(installer, records, code ? NULL : err);
+    free(records);
+    return code ? code : settled;
+}
+
+/* Recovery finds the outcome of a replacement by itself, so that is saved with the next frame. A
+ * change of ownership cannot wait: a later edit would make it ambiguous. */
+static enum err_code record_success(struct installer *installer, const struct install_plan *plan,
+                                    struct err *err)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    sync_manifest_set_scope(manifest, installer->options.scope);
+    bool must_save = manifest->has_unsaved_header;
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct install_step *step = &plan->steps[i];
+        if (install_step_is_change(step))
+            must_save |=
+                step->origin == ORIGIN_FOREIGN || step->found.version.kind != step->wanted.kind;
+        else
+            must_save |= record_ownership(installer, step);
+    }
+    return must_save ? sync_manifest_save(manifest, err) : ERR_OK;
+}
+
+static void try_save(struct installer *installer)
+{
+    struct err err;
+    if (sync_manifest_save(&installer->manifest, &err) && installer->options.say)
+        installer->options.say(installer->options.context, LOG_LEVEL_WARNING, err.text);
+}
+
+static enum err_code execute(struct installer *installer, const struct install_plan *plan,
+                             struct file_set *files, struct err *err)
+{
+    enum err_code code = change_files(installer, plan, err);
+    if (code)
+        try_save(installer);
+    else
+        code = record_success(installer, plan, err);
+    installer->needs_recovery = code != ERR_OK;
+    set_installed(installer, code ? NULL : files);
+    return code;
+}
+
+enum err_code installer_install(struct installer *installer, struct file_set *files,
+                                struct err *err)
+{
+    struct install_plan plan;
+    enum err_code code = begin_plan(installer, files, &plan, err);
+    if (!code)
+        code = copies_save(installer, &plan, err);
+    if (!code)
+        code = execute(installer, &plan, files, err);
+    end_plan(installer, &plan);
+    return code;
+}
+
+/* ---- reloads and status ---- */
+
+static void append_path(const struct manifest_record *record, struct buf *to)
+{
+    buf_append(to, bytes_of(record->path, strlen(record->path) + 1));
+}
+
+void installer_list_pending(const struct installer *installer, struct buf *ret)
+{
+    LIST_FOR_EACH(link, &installer->manifest.pending)
+        append_path(container_of(link, struct manifest_record, in_pending), ret);
+    if (!installer->needs_recovery)
+        return;
+    HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (record->progress != PROGRESS_SETTLED && list_is_empty(&record->in_pending))
+            append_path(record, ret);
+    }
+}
+
+void installer_clear_pending(struct installer *installer)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    LIST_FOR_EACH_SAFE(link, &manifest->pending)
+        sync_manifest_set_pending(manifest, container_of(link, struct manifest_record, in_pending),
+                                  false);
+    try_save(installer);
+}
+
+struct installer_status installer_status_get(const struct installer *installer)
+{
+    return (struct installer_status){.files = installer->manifest.owned_files,
+                                     .local_edits = installer->manifest.local_edits};
+}
+
+enum err_code installer_erase_edits(struct installer *installer, struct err *err)
+{
+    return copies_erase_edits(installer->options.data_path, err);
+}
