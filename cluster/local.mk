@@ -5,6 +5,7 @@ libcluster_a_SOURCES =
 
 # platform: clock, threads, data folder
 libcluster_a_SOURCES += \
+	cluster/platform/running_syncs.c cluster/platform/running_syncs.h \
 	cluster/platform/client_folder.c cluster/platform/client_folder.h \
 	cluster/platform/clock.c cluster/platform/clock.h \
 	cluster/platform/configured.c cluster/platform/configured.h \

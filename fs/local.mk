@@ -106,7 +106,12 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/cmd_conflicts.c fs/program/cmd_upgrade.c fs/program/handover.c fs/program/handover.h \
 	fs/program/cmd_snapshot.c fs/program/backup_mount.c fs/program/backup_mount.h \
 	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
-	fs/program/covered.c fs/program/covered.h \
+	fs/program/client_core.c fs/program/client_core.h \
+	fs/program/receiver.c fs/program/receiver.h \
+	fs/program/sync_client.c fs/program/sync_client.h \
+	fs/program/sync_target.c fs/program/sync_target.h \
+	fs/program/one_shot.c fs/program/one_shot.h \
+	fs/program/cmd_sync.c fs/program/covered.c fs/program/covered.h \
 	fs/program/remembered.c fs/program/remembered.h \
 	fs/program/cmd_remount.c fs/program/mount_remount.c fs/program/mount_remount.h \
 	fs/program/oom.c fs/program/oom.h \

@@ -13,6 +13,7 @@
 #include "cluster/platform/client_folder.h"
 #include "cluster/platform/configured.h"
 #include "cluster/platform/path.h"
+#include "cluster/platform/running_syncs.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 #include "proto/status.h"
@@ -79,6 +80,28 @@ static enum err_code find_configured(const char *mountpoint, char **ret_folder, 
         err_set(err, code, "several members; name one with --data: %.*s", (int)folders.size, (const char *)folders.data);
     buf_release(&folders);
     configured_release(&configured);
+    return code;
+}
+
+/* Finds the only running sync client of directory. Errors as find_configured. */
+static enum err_code find_sync(const char *directory, char **ret_folder, struct err *err)
+{
+    struct running_syncs running;
+    const char *first = NULL;
+    enum err_code code = ERR_NOT_FOUND;
+    running_syncs_read(&running);
+    for (size_t i = 0; i < running.count && code != ERR_INVALID; i++) {
+        const struct running_sync *client = &running.clients[i];
+        if (!path_is_same(client->directory, directory))
+            continue;
+        code = first ? err_set(err, ERR_INVALID, "several sync clients; name one with --data: \"%s\", \"%s\"", first,
+                               client->data_path)
+                     : ERR_OK;
+        first = client->data_path;
+    }
+    if (code == ERR_OK)
+        *ret_folder = mem_xstrdup(first);
+    running_syncs_release(&running);
     return code;
 }
 
@@ -200,7 +223,10 @@ static enum err_code find_named(const struct mount_table *mounts, const char *pl
         return folder_of_mount(mount->mountpoint, ret_folder, err);
     if (!S_ISDIR(stat_result.st_mode))
         return err_set(err, ERR_INVALID, "not a folder: \"%s\"", place);
-    enum err_code code = has_daemon_data(place) ? ERR_NOT_FOUND : find_unserved(place, ret_folder, err);
+    bool is_data = has_daemon_data(place);
+    enum err_code code = is_data ? ERR_NOT_FOUND : find_sync(place, ret_folder, err);
+    if (!is_data && code == ERR_NOT_FOUND)
+        code = find_unserved(place, ret_folder, err);
     if (code != ERR_NOT_FOUND)
         return code;
     *ret_folder = mem_xstrdup(place);

@@ -12,10 +12,9 @@
 #include "proto/base/mem.h"
 
 #define NAME_SIZE_KEPT 200 /* a longer name is cut, and gets a hash */
-#define MARK_HEAD "concordfs client mount\nformat 1\n"
-
-static const char *const marks[] = {[CLIENT_OF_CLUSTER] = MARK_HEAD "source cluster\n",
-                                    [CLIENT_OF_ETCD] = MARK_HEAD "source etcd\n"};
+#define MOUNT_HEAD "concordfs client mount\nformat 1\n"
+#define SYNC_HEAD "concordfs sync client\nformat 1\n"
+#define DIRECTORY_FIELD "\ndirectory " /* the last one, since a path can have line breaks */
 
 /* ---- the default ---- */
 
@@ -68,7 +67,7 @@ static bool is_harmless(const char *name)
     return false;
 }
 
-static enum err_code check_empty(const char *path, struct err *err)
+static enum err_code check_empty(const char *path, const char *kind, struct err *err)
 {
     DIR *folder = opendir(path);
     enum err_code code = ERR_OK;
@@ -77,50 +76,105 @@ static enum err_code check_empty(const char *path, struct err *err)
     for (const struct dirent *entry; !code && (entry = readdir(folder));)
         if (!is_harmless(entry->d_name))
             code = err_set(
-                err, ERR_INVALID, "\"%s\" %s: a client mount needs an empty data folder of its own",
-                path, datadir_may_have_identity(path) ? "belongs to a member" : "has other files");
+                err, ERR_INVALID, "\"%s\" %s: a %s needs an empty data folder of its own", path,
+                datadir_may_have_identity(path) ? "belongs to a member" : "has other files", kind);
     closedir(folder);
     return code;
 }
 
-static enum err_code write_mark(const struct datadir *dir, enum client_source source,
-                                struct err *err)
+static char *format_mark(enum client_source source, const char *synced)
+{
+    const char *name = source == CLIENT_OF_ETCD ? "etcd" : "cluster";
+    return synced ? mem_xformat(SYNC_HEAD "source %s" DIRECTORY_FIELD "%s\n", name, synced)
+                  : mem_xformat(MOUNT_HEAD "source %s\n", name);
+}
+
+/* Returns the directory in the mark of a sync client, or NULL. The caller frees it. */
+static char *parse_synced(struct bytes mark)
+{
+    char *text = bytes_to_text(mark), *synced = NULL;
+    const char *field = strstr(text, DIRECTORY_FIELD "/");
+    if (field && bytes_starts_with(mark, BYTES_LITERAL(SYNC_HEAD))) {
+        field += strlen(DIRECTORY_FIELD);
+        synced = bytes_to_text(bytes_of(field, strlen(field) - 1));
+    }
+    free(text);
+    return synced;
+}
+
+char *client_folder_synced(const char *path)
+{
+    struct disk *disk = NULL;
+    struct buf mark = {0};
+    bool is_read = disk_posix_new(path, &disk, NULL) == ERR_OK &&
+                   textfile_read(disk, DATADIR_CLIENT_MARK, &mark, NULL) == ERR_OK;
+    char *synced = is_read ? parse_synced(buf_bytes(&mark)) : NULL;
+    buf_release(&mark);
+    disk_posix_free(disk);
+    return synced;
+}
+
+static enum err_code write_mark(const struct datadir *dir, const char *mark, struct err *err)
 {
     if (chmod(dir->anchor->route, S_IRWXU) != 0)
         return err_set_errno(err, errno, "make \"%s\" private", dir->path);
-    return textfile_write(dir->disk, DATADIR_CLIENT_MARK, bytes_of_text(marks[source]), err);
+    return textfile_write(dir->disk, DATADIR_CLIENT_MARK, bytes_of_text(mark), err);
 }
 
-/* A damaged mark is no reason to withhold the copy. */
+static enum err_code refuse_mark(const char *path, struct bytes mark, enum client_source source,
+                                 const char *synced, struct err *err)
+{
+    char *owner = parse_synced(mark);
+    enum err_code code = ERR_INVALID;
+    if (!owner && !bytes_starts_with(mark, BYTES_LITERAL(MOUNT_HEAD)))
+        code = err_set(err, ERR_OUTDATED, "\"%s\" was written by a newer version", path);
+    else if (owner && (!synced || strcmp(owner, synced) != 0))
+        err_set(err, code,
+                "\"%s\" belongs to the sync client of \"%s\": name another data folder with --data",
+                path, owner);
+    else if (!owner && synced)
+        err_set(err, code, "\"%s\" belongs to a client mount: name another data folder with --data",
+                path);
+    else
+        err_set(err, code, "\"%s\" has the copy of %s, or remove that folder", path,
+                source == CLIENT_OF_ETCD ? "a concordfs cluster: leave out --endpoints"
+                                         : "an etcd: repeat --endpoints and its options");
+    free(owner);
+    return code;
+}
+
+/* A damaged mark is no reason to withhold a mount. But a sync client could not tell whether the
+ * files that it owns are those of this directory. */
 static enum err_code check_mark(const struct datadir *dir, enum client_source source,
-                                struct err *err)
+                                const char *synced, struct err *err)
 {
     struct buf text = {0};
+    char *mark = format_mark(source, synced);
     enum err_code code = textfile_read(dir->disk, DATADIR_CLIENT_MARK, &text, err);
     if (code == ERR_NOT_FOUND)
-        code = write_mark(dir, source, err);
-    else if (code || bytes_equal(buf_bytes(&text), bytes_of_text(marks[source])))
+        code = write_mark(dir, mark, err);
+    else if (code && synced)
+        err_wrap(err, code, "cannot use \"%s\"; name a new data folder with --data", dir->path);
+    else if (code || bytes_equal(buf_bytes(&text), bytes_of_text(mark)))
         code = ERR_OK;
-    else if (!bytes_starts_with(buf_bytes(&text), BYTES_LITERAL(MARK_HEAD)))
-        code = err_set(err, ERR_OUTDATED, "\"%s\" was written by a newer version", dir->path);
     else
-        code =
-            err_set(err, ERR_INVALID, "\"%s\" has the copy of %s, or remove that folder", dir->path,
-                    source == CLIENT_OF_ETCD ? "a concordfs cluster: leave out --endpoints"
-                                             : "an etcd: repeat --endpoints and its options");
+        code = refuse_mark(dir->path, buf_bytes(&text), source, synced, err);
     buf_release(&text);
+    free(mark);
     return code;
 }
 
 enum err_code client_folder_open(struct datadir *dir, const char *path, enum client_source source,
-                                 struct err *err)
+                                 const char *synced, struct err *err)
 {
     *dir = (struct datadir){.lock_fd = -1};
-    enum err_code code = datadir_is_of_client(path) ? ERR_OK : check_empty(path, err);
+    enum err_code code = datadir_is_of_client(path)
+                             ? ERR_OK
+                             : check_empty(path, synced ? "sync client" : "client mount", err);
     if (!code)
         code = datadir_lock(dir, path, err);
     if (!code)
-        code = check_mark(dir, source, err);
+        code = check_mark(dir, source, synced, err);
     if (code)
         datadir_close(dir);
     return code;

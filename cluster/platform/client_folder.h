@@ -1,6 +1,6 @@
-/* The data folder of a client mount:
+/* The data folder of a client mount or sync client:
  *
- *   DATA/client-mount   text: the format, and the kind of source. It marks the folder
+ *   DATA/client-mount   text: the format, the kind of source, and a sync client's directory
  *   DATA/lock, mount, sock, log   as in a member's folder (datadir.h)
  *   DATA/copy-*, reserve          the copy (mvcc/mirror/slots.h)
  *   DATA/enrolment, etcd-rollback, on-change*   the files of the feeders and of --on-change
@@ -14,6 +14,8 @@
 
 #include "cluster/platform/datadir.h"
 
+#define CLIENT_FOLDER_SYNC_REFUSAL "this is a sync client: run the command on a member"
+
 enum client_source { CLIENT_OF_CLUSTER, CLIENT_OF_ETCD };
 
 /* Returns the default data folder for an absolute mount point: a folder with its escaped path as
@@ -22,10 +24,12 @@ char *client_folder_default(const char *mountpoint);
 /* Does the same beside member_default. */
 char *client_folder_beside(const char *member_default, const char *mountpoint);
 
-/* Locks the folder of a client mount, and creates it if path is missing or empty. Close it with
- * datadir_close. Errors: those of datadir_lock; INVALID (it has other files, or another kind of
- * source); OUTDATED. */
+/* Locks the folder of a client, and creates it if path is missing or empty. synced is the directory
+ * of a sync client, or NULL. Close it with datadir_close. Errors: those of datadir_lock; INVALID
+ * (it has other files, or another kind of client or source); OUTDATED. */
 enum err_code client_folder_open(struct datadir *dir, const char *path, enum client_source source,
-                                 struct err *err) MUST_USE;
+                                 const char *synced, struct err *err) MUST_USE;
+/* Returns the directory of the sync client that has this folder, or NULL. The caller frees it. */
+char *client_folder_synced(const char *path);
 
 #endif

@@ -1,4 +1,4 @@
-/* The daemon of a client mount: a mirror, its feeder, a socket and a read-only filesystem.
+/* The daemon of a client mount: a client (client_core.h) with a read-only filesystem.
  *
  * With a copy it mounts at once, whatever the state of the source. Without one it mounts when the
  * first copy is complete and --check has accepted it, and fails if the source cannot be reached.

@@ -72,11 +72,13 @@ static void write_command(const struct status_writer *to, enum hook_command comm
 {
     const char *name = hook_command_name(command);
     bool has_failed = status->outcome == HOOK_FAILED && status->command == command;
-    status_write_text(to, name + strlen("--"),
-                      status->is_running                                        ? "running"
-                      : has_failed                                              ? "failed"
-                      : status->outcome == HOOK_FAILED && command == HOOK_PROBE ? "skipped"
-                                                                                : "succeeded");
+    bool is_skipped =
+        status->outcome == HOOK_FAILED && (command == HOOK_PROBE || command == HOOK_CHECK);
+    status_write_text(to, hook_command_word(command),
+                      status->is_running ? "running"
+                      : has_failed       ? "failed"
+                      : is_skipped       ? "skipped"
+                                         : "succeeded");
     if (has_failed)
         write_taken(to, "alarm",
                     mem_xformat("the %s command failed with status %d at revision %" PRId64 "%s%s",
@@ -93,6 +95,12 @@ static void write_commands(const struct status_writer *to, const struct client_s
     hook_status_get(status->hook, &hook);
     if (!status->shows_output)
         check.message[0] = hook.message[0] = '\0';
+    if (status->options->render)
+        write_command(to, HOOK_RENDER, &check);
+    if (check.outcome == HOOK_FAILED && check.command == HOOK_VET)
+        write_taken(to, "alarm",
+                    mem_xformat("revision %" PRId64 " cannot be installed: %s", check.first,
+                                check.message));
     if (status->options->check)
         write_command(to, HOOK_CHECK, &check);
     if (status->hook && status->options->on_change)
@@ -116,11 +124,27 @@ void client_status_write(const struct status_writer *to, const struct client_sta
         write_taken(to, "fetching", mem_xformat("%" PRIu64 " bytes so far", state.seed_bytes));
     if (state.fault || status->refusal)
         status_write_text(to, "alarm", state.fault ? state.fault->text : status->refusal);
-    if (status->mount_problem)
-        status_write_text(to, "alarm", status->mount_problem);
+    if (status->problem)
+        status_write_text(to, "alarm", status->problem);
     write_commands(to, status);
     if (state.problem)
         status_write_text(to, "last error", state.problem);
     else
         status_write_none(to, "last error", "none");
+}
+
+void client_status_write_sync(const struct status_writer *to, const struct sync_target *target,
+                              const struct engine_state *state)
+{
+    struct buf paths = {0};
+    sync_target_format_paths(target, " ", &paths);
+    status_write_text(to, "directory", target->directory);
+    if (paths.size)
+        write_taken(to, "paths", bytes_to_text(buf_bytes(&paths)));
+    buf_release(&paths);
+    status_write_number(to, "installed", (uint64_t)state->installed.through);
+    status_write_number(to, "files", state->files.files);
+    status_write_number(to, "local edits", state->files.local_edits);
+    if (state->files.local_edits)
+        write_taken(to, "edits saved in", mem_xformat("%s/sync/edits", target->data_path));
 }

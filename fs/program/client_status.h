@@ -1,4 +1,4 @@
-/* The status of a client mount, for "concordfs status", "concordfs health" and .fs/status.
+/* The status of a client, for "concordfs status", "concordfs health" and .fs/status.
  *
  * Its line "role: client" tells it from a member's. A line "alarm" means that an operator is
  * needed.
@@ -10,6 +10,8 @@
 #include "cluster/mirror/gate.h"
 #include "fs/hook/hook.h"
 #include "fs/program/mount_options.h"
+#include "fs/program/sync_target.h"
+#include "fs/sync/engine.h"
 #include "proto/status_report.h"
 
 struct client_status {
@@ -17,13 +19,16 @@ struct client_status {
     struct kv *kv;
     const struct gate_state *state; /* without --check, only its mirror is set */
     const struct mount_options *options;
-    const char *mount_problem; /* may be NULL */
-    struct feeder *feeder;     /* these may be NULL */
+    const char *problem;   /* of the mount or the directory; may be NULL */
+    struct feeder *feeder; /* these may be NULL */
     struct hook *hook;
     const char *refusal; /* why the source does not accept this host */
     bool shows_output;   /* of a failed command, which may quote any file */
 };
 
 void client_status_write(const struct status_writer *to, const struct client_status *status);
+/* Adds the lines of a sync client. */
+void client_status_write_sync(const struct status_writer *to, const struct sync_target *target,
+                              const struct engine_state *state);
 
 #endif

@@ -17,6 +17,7 @@ static void format_command(const char *name, const char *command, struct buf *re
 
 void commands_text_format(const struct mount_options *options, struct buf *ret)
 {
+    format_command("render", options->render, ret);
     format_command("check", options->check, ret);
     format_command("on_change", options->on_change, ret);
     format_command("probe", options->probe, ret);
@@ -54,7 +55,8 @@ static void unescape(char *text)
 void commands_text_parse(char *text, struct mount_options *ret)
 {
     static const char *const names[] = {
-        "check", "on_change", "probe", "check_uses_candidate", "on_change_timeout", "probe_grace"};
+        "check",       "on_change", "probe", "check_uses_candidate", "on_change_timeout",
+        "probe_grace", "render"};
     commands_text_parse_options(text, names, ARRAY_COUNT(names), ret);
 }
 

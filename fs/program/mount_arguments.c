@@ -32,14 +32,14 @@ static int take_list(const struct option_use *use)
 {
     struct err err;
     enum err_code code = mount_options_parse(use->field, use->value, &err);
-    return code ? cmd_usage("mount", "%s", err.text) : CMD_OK;
+    return code ? cmd_usage(use->command, "%s", err.text) : CMD_OK;
 }
 
 static int take_duration(const struct option_use *use, const char *name)
 {
     struct err err;
     enum err_code code = mount_options_set(use->field, name, use->value, &err);
-    return code ? cmd_usage("mount", "%s", err.text) : CMD_OK;
+    return code ? cmd_usage(use->command, "%s", err.text) : CMD_OK;
 }
 
 static int take_change_timeout(const struct option_use *use)
@@ -52,9 +52,44 @@ static int take_probe_grace(const struct option_use *use)
     return take_duration(use, "probe_grace");
 }
 
-static const struct option_row mount_rows[] = {
+static const struct option_row foreground_rows[] = {
     {"foreground", 'f', NULL, "stay in the foreground, write messages to standard error",
      OPTION_FLAG(struct mount_arguments, foreground)},
+    {0},
+};
+
+static const struct option_row change_rows[] = {
+    {"on-change", 0, "COMMAND", "run it with sh after files have changed",
+     OPTION_TEXT(struct mount_arguments, options.on_change)},
+    {"on-change-timeout", 0, "TIME",
+     "kill each command after this time; default: 60s, and 10s for --probe",
+     OPTION_CALL(struct mount_arguments, options, take_change_timeout)},
+    {0},
+};
+
+static const struct option_row client_rows[] = {
+    {"check", 0, "COMMAND", "accept a change only if this succeeds; it sees the change at DIR",
+     OPTION_TEXT(struct mount_arguments, options.check), .since = 4},
+    {"check-uses-candidate", 0, NULL, "the check reads $CONCORDFS_CANDIDATE instead; needs no root",
+     OPTION_FLAG(struct mount_arguments, options.check_uses_candidate), .since = 4},
+    {"probe", 0, "COMMAND", "test the service after --on-change, and then regularly",
+     OPTION_TEXT(struct mount_arguments, options.probe), .since = 4},
+    {"probe-grace", 0, "TIME", "how long the probe may fail; default: 10s in a rollout, else 3s",
+     OPTION_CALL(struct mount_arguments, options, take_probe_grace), .since = 5},
+    {"forget-commands", 0, NULL, "drop the remembered commands that are not given again",
+     OPTION_FLAG(struct mount_arguments, options.forgets_commands), .since = 4},
+    {"endpoints", 0, "LIST", "copy -o prefix= of a plain etcd at HOST:PORT,...",
+     OPTION_TEXT(struct mount_arguments, options.endpoints)},
+    {"cacert", 0, "FILE", "verify etcd with this authority",
+     OPTION_TEXT(struct mount_arguments, options.authority)},
+    {"user", 0, "NAME", "log in to etcd", OPTION_TEXT(struct mount_arguments, options.login)},
+    {"password-file", 0, "FILE", "has the password; without the file, set CONCORDFS_PASSWORD",
+     OPTION_TEXT(struct mount_arguments, options.password_file)},
+    {0},
+};
+
+static const struct option_row mount_rows[] = {
+    {.group = foreground_rows},
     {NULL, 'o', "OPTION,...",
      "prefix=KEY/ timeo=5s reads=strict|lease|local locks=cluster|local ro uid=N gid=N "
      "owner=USER:GROUP fmask=022 "
@@ -68,34 +103,52 @@ static const struct option_row mount_rows[] = {
      OPTION_CALL(struct mount_arguments, options, take_list), .list_choices = mount_options_list},
     {"data", 'd', "DATA", "data folder; each client mount has a default of its own",
      OPTION_TEXT(struct mount_arguments, options.data_path)},
-    {"on-change", 0, "COMMAND", "run it with sh after files have changed",
-     OPTION_TEXT(struct mount_arguments, options.on_change)},
-    {"on-change-timeout", 0, "TIME",
-     "kill each command after this time; default: 60s, and 10s for --probe",
-     OPTION_CALL(struct mount_arguments, options, take_change_timeout)},
+    {.group = change_rows},
     {.help = "Client mounts, which also take --name, and for etcd --cert and --key:\n"
              "  --join FILE                mount with an invitation (concordfs host invite); -: "
              "standard input.\n"
              "                             Later starts do not need it"},
-    {"check", 0, "COMMAND", "show a change only if this succeeds; it sees the change at DIR",
-     OPTION_TEXT(struct mount_arguments, options.check), .since = 4},
-    {"check-uses-candidate", 0, NULL, "the check reads $CONCORDFS_CANDIDATE instead; needs no root",
-     OPTION_FLAG(struct mount_arguments, options.check_uses_candidate), .since = 4},
-    {"probe", 0, "COMMAND", "test the service after --on-change, and then regularly",
-     OPTION_TEXT(struct mount_arguments, options.probe), .since = 4},
-    {"probe-grace", 0, "TIME", "how long the probe may fail; default: 10s in a rollout, else 3s",
-     OPTION_CALL(struct mount_arguments, options, take_probe_grace), .since = 5},
-    {"forget-commands", 0, NULL, "drop the remembered commands that are not given again",
-     OPTION_FLAG(struct mount_arguments, options.forgets_commands), .since = 4},
-    {"endpoints", 0, "LIST", "mount -o prefix= of a plain etcd at HOST:PORT,...",
-     OPTION_TEXT(struct mount_arguments, options.endpoints)},
-    {"cacert", 0, "FILE", "verify etcd with this authority",
-     OPTION_TEXT(struct mount_arguments, options.authority)},
-    {"user", 0, "NAME", "log in to etcd", OPTION_TEXT(struct mount_arguments, options.login)},
-    {"password-file", 0, "FILE", "has the password; without the file, set CONCORDFS_PASSWORD",
-     OPTION_TEXT(struct mount_arguments, options.password_file)},
+    {.group = client_rows},
     {.help = "Members:"},
     DAEMON_OPTIONS(struct mount_arguments, start),
+    {0},
+};
+
+static const char sync_help[] =
+    "usage: concordfs sync [OPTION..] DIR [PATH..]\n\n"
+    "Keeps ordinary files in DIR up to date with a folder of the cluster, or a prefix of etcd. It\n"
+    "needs neither FUSE nor root, and leaves other files alone. PATHs limit what it writes: a "
+    "file,\n"
+    "which must always exist, or a folder with a final \"/\". Commands and PATHs are remembered.\n"
+    "It returns when the files are installed, and runs until \"concordfs stop "
+    "DIR\".\n\n" OPTIONS_HELP "\n"
+    "  concordfs sync --join ssh.inv --check 'sshd -t' --on-change 'systemctl reload ssh' \\\n"
+    "      /etc/ssh sshd_config\n"
+    "  concordfs sync --join pods.inv --data /state --once /dags\n"
+    "  concordfs sync --endpoints 10.0.0.1:2379 -o prefix=/app/ /etc/app\n\n"
+    "Exit status: 0 installed; 1 failed, or with --once not the newest files; 2 usage.\n";
+
+static const struct option_row sync_rows[] = {
+    {.group = foreground_rows},
+    {"once", 0, NULL, "install the newest files, run the commands, and exit",
+     OPTION_FLAG(struct mount_arguments, is_once)},
+    {NULL, 'o', "OPTION,...", "prefix=KEY/ owner=USER:GROUP fmask=022 dmask=022 timeo=5s",
+     OPTION_CALL(struct mount_arguments, options, take_list),
+     .list_choices = mount_options_list_of_sync},
+    {"data", 'd', "DATA", "data folder; each DIR has a default of its own",
+     OPTION_TEXT(struct mount_arguments, options.data_path)},
+    {"join", 0, "FILE",
+     "the invitation (concordfs host invite), for the first start; -: standard input",
+     OPTION_TEXT(struct mount_arguments, start.join)},
+    {"name", 0, "NAME", "name in the cluster; default: the host name",
+     OPTION_TEXT(struct mount_arguments, start.name)},
+    {"render", 0, "COMMAND", "make the files: read $CONCORDFS_SOURCE, fill $CONCORDFS_CANDIDATE",
+     OPTION_TEXT(struct mount_arguments, options.render)},
+    {.group = change_rows},
+    {.group = client_rows},
+    {"cert", 0, "FILE", "show etcd this certificate",
+     OPTION_TEXT(struct mount_arguments, start.certificate)},
+    {"key", 0, "FILE", "the key of --cert", OPTION_TEXT(struct mount_arguments, start.key)},
     {0},
 };
 
@@ -180,31 +233,33 @@ static int complete(struct mount_arguments *arguments, const char *directory)
 {
     const struct mount_options *options = &arguments->options;
     const struct start_options *start = &arguments->start;
+    const char *command = options->is_of_sync_client ? "sync" : "mount";
     if (mount_options_names(options, "remount"))
-        return cmd_usage("mount", "-o remount is for mount(8): run \"mount -o remount DIR\"");
+        return cmd_usage(command, "-o remount is for mount(8): run \"mount -o remount DIR\"");
     const char *of_table = mount_options_find_of_table(options);
     if (of_table && !options->is_sloppy)
-        return cmd_usage("mount", "unknown mount option: \"%s\"%s", of_table,
+        return cmd_usage(command, "unknown mount option: \"%s\"%s", of_table,
                          arguments->is_helper ? BUSYBOX_REMOUNT : "");
     take_member_options(options, &arguments->start);
     const char *commands[] = {[HOOK_ON_CHANGE] = options->on_change,
                               [HOOK_PROBE] = options->probe,
-                              [HOOK_CHECK] = options->check};
+                              [HOOK_CHECK] = options->check,
+                              [HOOK_RENDER] = options->render};
     for (enum hook_command i = 0; i < ARRAY_COUNT(commands); i++)
         if (commands[i] && !commands[i][strspn(commands[i], " \t\n")])
-            return cmd_usage("mount", "the command of %s is empty", hook_command_name(i));
-    if (options->on_change_timeout_ms && !options->on_change && !options->check && !options->probe)
-        return cmd_usage("mount", "--on-change-timeout needs --on-change, --check or --probe");
+            return cmd_usage(command, "the command of %s is empty", hook_command_name(i));
+    if (options->on_change_timeout_ms && !mount_options_has_commands(options))
+        return cmd_usage(command, "--on-change-timeout needs --on-change, --check or --probe");
     if (options->probe_grace_ms && !options->probe)
-        return cmd_usage("mount", "--probe-grace needs --probe");
+        return cmd_usage(command, "--probe-grace needs --probe");
     if (options->check_uses_candidate && !options->check)
-        return cmd_usage("mount", "--check-uses-candidate needs --check");
+        return cmd_usage(command, "--check-uses-candidate needs --check");
     if (options->endpoints && start->join)
-        return cmd_usage("mount", "only one of --endpoints and --join");
+        return cmd_usage(command, "only one of --endpoints and --join");
     if (options->endpoints && !start->certificate != !start->key)
-        return cmd_usage("mount", "--cert and --key go together");
+        return cmd_usage(command, "--cert and --key go together");
     if (!options->endpoints && (options->authority || options->login || options->password_file))
-        return cmd_usage("mount", "--cacert, --user and --password-file need --endpoints");
+        return cmd_usage(command, "--cacert, --user and --password-file need --endpoints");
     arguments->directory = directory;
     return CMD_OK;
 }
@@ -213,6 +268,15 @@ static int take_directory(void *state, const struct command_line *line)
 {
     return line->count == 1 ? complete(state, line->words[0])
                             : cmd_usage("mount", "one DIR is needed");
+}
+
+static int take_sync_operands(struct mount_arguments *arguments, const struct command_line *line)
+{
+    if (!line->count || !line->words[0][0])
+        return cmd_usage("sync", "DIR is needed");
+    int status = complete(arguments, line->words[0]);
+    const char *option = status == CMD_OK ? mount_arguments_member_option(arguments) : NULL;
+    return option ? cmd_usage("sync", "%s needs --endpoints", option) : status;
 }
 
 /* util-linux's mount always passes ro or rw. busybox's passes none of the general flags. */
@@ -260,8 +324,11 @@ static int parse(void *state, struct command_line *line, int argc, char **argv)
 {
     struct mount_arguments *arguments = state;
     mount_options_init(&arguments->options, getuid(), getgid(), geteuid() == 0);
+    arguments->options.is_of_sync_client = line->command == &cmd_sync;
     int status = options_parse(state, line, argc, argv);
-    if (status == CMD_OK)
+    if (status == CMD_OK && arguments->options.is_of_sync_client)
+        status = take_sync_operands(arguments, line);
+    else if (status == CMD_OK)
         status = (arguments->is_helper ? take_helper_operands : take_directory)(state, line);
     if (status != CMD_OK)
         mount_options_release(&arguments->options);
@@ -271,6 +338,10 @@ static int parse(void *state, struct command_line *line, int argc, char **argv)
 COMMAND(mount, CMD_GROUP_FILESYSTEM, "[-f] [-o OPTION,...] DIR",
         "start a member and mount the cluster's files on DIR", help, mount_rows, cmd_mount_run,
         CMD_STATE(struct mount_arguments), CMD_OPERANDS("DIR", INT_MAX), .parse = parse);
+
+COMMAND(sync, CMD_GROUP_FILESYSTEM, "[OPTION..] DIR [PATH..]",
+        "keep ordinary files in DIR up to date, without FUSE", sync_help, sync_rows, cmd_sync_run,
+        CMD_STATE(struct mount_arguments), CMD_OPERANDS("DIR FILE", INT_MAX), .parse = parse);
 
 const struct command cmd_mount_helper = {
     "mount",

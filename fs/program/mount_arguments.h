@@ -1,4 +1,4 @@
-/* The command lines of "concordfs mount" and of mount.concordfs, the helper of mount(8). */
+/* The command lines of "concordfs mount", of its helper for mount(8), and of "concordfs sync". */
 #ifndef FS_PROGRAM_MOUNT_ARGUMENTS_H
 #define FS_PROGRAM_MOUNT_ARGUMENTS_H
 
@@ -14,7 +14,8 @@ struct mount_arguments {
     struct mount_options as_given; /* for options.as_given; it owns nothing */
     bool foreground;
     bool is_helper;
-    struct handover *handover; /* set by the caller */
+    bool is_once;
+    struct handover *handover; /* of a mount; set by the caller */
 };
 
 /* Returns the name of a given option that only a member has, or NULL. */

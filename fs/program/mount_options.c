@@ -65,6 +65,7 @@ static const struct option options_table[] = {
     {"on_change_timeout", DURATION, AT(on_change_timeout_ms), 0, NULL},
     {"check", TEXT, AT(check), 0, NULL},
     {"check_uses_candidate", FLAG, AT(check_uses_candidate), 1, NULL},
+    {"render", TEXT, AT(render), 0, NULL},
     {"probe", TEXT, AT(probe), 0, NULL},
     {"probe_grace", DURATION, AT(probe_grace_ms), 0, NULL},
     {"forget_commands", FLAG, AT(forgets_commands), 1, NULL},
@@ -111,6 +112,18 @@ static const struct option options_table[] = {
     {"seclabel", PASSED_OVER, 0, OF_TABLE, NULL},
 };
 static_assert(ARRAY_COUNT(options_table) <= MOUNT_OPTIONS_MAX, "each option can be noted as given");
+
+static bool is_offered(const struct option *option, bool to_sync_client)
+{
+    static const char *const shared[] = {
+        "prefix", "timeo", "owner", "fmask", "dmask", "data", "name", "join", "on_change", "on_change_timeout",
+        "check", "check_uses_candidate", "probe", "probe_grace", "forget_commands", "endpoints", "cacert", "cert",
+        "key", "login", "password_file"};
+    for (size_t i = 0; i < ARRAY_COUNT(shared); i++)
+        if (strcmp(option->name, shared[i]) == 0)
+            return true;
+    return (option->offset == AT(render)) == to_sync_client;
+}
 
 void mount_options_init(struct mount_options *options, uid_t uid, gid_t gid, bool is_root)
 {
@@ -240,13 +253,14 @@ static enum err_code take_option(struct mount_options *options, const struct opt
     options->has_reads |= strcmp(option->name, "reads") == 0;
     options->has_fmask |= strcmp(option->name, "fmask") == 0;
     options->has_ids |= strcmp(option->name, "uid") == 0 || strcmp(option->name, "gid") == 0;
-    if (!value && strcmp(option->name, "owner") == 0)
+    if (!value && strcmp(option->name, "owner") == 0 && !options->is_of_sync_client)
         return ERR_OK;                          /* without a value, it is fstab's own word */
     if (take_value(option, value, (char *)options + option->offset)) {
         note_value(options, option, value);
         return ERR_OK;
     }
-    return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s%s%s\"%s", option->name, value ? "=" : "",
+    return err_set(err, ERR_INVALID, "bad value of %s option: \"%s%s%s\"%s",
+                   options->is_of_sync_client ? "an" : "a mount", option->name, value ? "=" : "",
                    value ? value : "", option->kind == DURATION && value ? units_time_hint(bytes_of_text(value)) : "");
 }
 
@@ -290,11 +304,11 @@ bool mount_options_is_flag(const char *name)
     return option->kind == FLAG;
 }
 
-void mount_options_list(struct buf *to)
+static void list_options(bool of_sync_client, struct buf *to)
 {
     for (const struct option *option = options_table; option < options_table + ARRAY_COUNT(options_table); option++) {
         const char *word = option->kind == SWITCH ? "on|off" : option->words ? option->words : "";
-        while (option->kind != PASSED_OVER && word) {
+        while (option->kind != PASSED_OVER && is_offered(option, of_sync_client) && word) {
             size_t size = strcspn(word, "|");
             buf_append_format(to, "%s%s%.*s ", option->name, option->kind == FLAG ? "" : "=", (int)size, word);
             word = word[size] ? word + size + 1 : NULL;
@@ -302,12 +316,17 @@ void mount_options_list(struct buf *to)
     }
 }
 
-static enum err_code refuse_word(const char *word, size_t name_size, struct err *err)
+void mount_options_list(struct buf *to) { list_options(false, to); }
+void mount_options_list_of_sync(struct buf *to) { list_options(true, to); }
+
+static enum err_code refuse_word(bool of_sync_client, const char *word, size_t name_size, struct err *err)
 {
     struct suggestion suggestion = {.typed = bytes_of(word, name_size)};
     for (size_t i = 0; i < ARRAY_COUNT(options_table); i++)
-        suggestion_consider(&suggestion, options_table[i].name);
-    return err_set(err, ERR_INVALID, "unknown mount option: \"%s\"%s", word, suggestion_text(&suggestion));
+        if (is_offered(&options_table[i], of_sync_client))
+            suggestion_consider(&suggestion, options_table[i].name);
+    return err_set(err, ERR_INVALID, "unknown %soption: \"%s\"%s", of_sync_client ? "" : "mount ", word,
+                   suggestion_text(&suggestion));
 }
 
 static char *unquote(char *value)
@@ -330,7 +349,10 @@ static enum err_code take_word(struct mount_options *options, char *word, struct
     if (!option && options->is_sloppy)
         return ERR_OK;
     if (!option)
-        return refuse_word(word, size, err);
+        return refuse_word(options->is_of_sync_client, word, size, err);
+    if (!is_offered(option, options->is_of_sync_client))
+        return err_set(err, ERR_INVALID, "-o %s is only for \"concordfs %s\"", option->name,
+                       options->is_of_sync_client ? "mount" : "sync");
     if (equals && option->kind == LABEL)
         return take_option(options, option, unquote(equals + 1), err);
     return take_option(options, option, equals ? equals + 1 : NULL, err);

@@ -23,6 +23,8 @@ struct mount_options {
     bool has_fmask, has_ids; /* fmask= was given; uid= or gid= was */
     bool has_prefix, has_reads;   /* they were given */
     const char *on_change, *check, *probe; /* NULL: none */
+    bool is_of_sync_client;                /* -o takes the options of "concordfs sync" */
+    const char *render;                    /* of a sync client; NULL: none */
     bool check_uses_candidate, forgets_commands;
     int64_t on_change_timeout_ms, probe_grace_ms; /* 0: the default */
     /* of a plain etcd; NULL: not said. certificate and key are its client's, too */
@@ -67,6 +69,10 @@ const char *mount_options_find_of_table(const struct mount_options *options);
  * running and running->as_given; or NULL. data= is not compared. */
 const char *mount_options_find_change(const struct mount_options *remount,
                                       const struct mount_options *running);
+static inline bool mount_options_has_commands(const struct mount_options *options)
+{
+    return options->render || options->check || options->on_change || options->probe;
+}
 /* Replays for watchers must pass the kernel; the filesystem refuses all other changes. */
 static inline bool mount_options_is_kernel_read_only(const struct mount_options *options)
 {
@@ -74,6 +80,7 @@ static inline bool mount_options_is_kernel_read_only(const struct mount_options 
 }
 /* Appends each option and a space, for completion: "ro", "timeo=", "reads=local". */
 void mount_options_list(struct buf *to);
+void mount_options_list_of_sync(struct buf *to);
 void mount_options_release(struct mount_options *options);
 
 #endif

@@ -13,12 +13,8 @@
 
 #define FILE_NAME "commands"
 #define FIRST_FILE_NAME "first-commands"
+#define PATHS_FILE_NAME "paths"
 #define VIEW_FILE_NAME "view"
-
-static bool has_commands(const struct mount_options *options)
-{
-    return options->on_change || options->check || options->probe;
-}
 
 /* Takes line. */
 static void announce(const struct daemon *daemon, char *line)
@@ -62,6 +58,7 @@ static void merge(const struct daemon *daemon, const struct mount_options *store
     bool has_recalled = recall(daemon, HOOK_CHECK, stored->check, &options->check);
     if (has_recalled)
         options->check_uses_candidate = stored->check_uses_candidate;
+    has_recalled |= recall(daemon, HOOK_RENDER, stored->render, &options->render);
     has_recalled |= recall(daemon, HOOK_ON_CHANGE, stored->on_change, &options->on_change);
     if (!options->probe)
         options->probe_grace_ms = stored->probe_grace_ms;
@@ -94,12 +91,12 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
         commands_text_parse(mount_options_keep(options, bytes_to_text(buf_bytes(&text))), &stored);
     buf_release(&text);
     merge(daemon, &stored, options);
-    if (code == ERR_NOT_FOUND && !options->on_change)
+    if (code == ERR_NOT_FOUND && !options->on_change && !options->is_of_sync_client)
         warn_of_unknown(folder, daemon);
     if (!code || code == ERR_NOT_FOUND)
         return ERR_OK;
     err_wrap(err, code, "cannot read the remembered commands; give them all, or --forget-commands");
-    if (!has_commands(options))
+    if (!mount_options_has_commands(options))
         return code;
     daemon_announce(daemon, err->text);
     return ERR_OK;
@@ -126,7 +123,7 @@ static enum err_code store(const struct datadir *folder, const char *name,
                            const struct mount_options *options, struct err *err)
 {
     struct buf text = {0};
-    if (has_commands(options))
+    if (mount_options_has_commands(options))
         commands_text_format(options, &text);
     return store_text(folder, name, &text, err);
 }
@@ -151,7 +148,7 @@ void remembered_store(const struct datadir *folder, const struct daemon *daemon,
     enum err_code code = store(folder, FILE_NAME, options, &err);
     if (!code)
         code = store(folder, FIRST_FILE_NAME, &(struct mount_options){0}, &err);
-    if (!code && options->forgets_commands && !has_commands(options))
+    if (!code && options->forgets_commands && !mount_options_has_commands(options))
         code = textfile_remove(folder->disk, STATE_FILE_NAME, &err);
     if (code)
         announce_failure(daemon, &err);
@@ -174,8 +171,8 @@ static bool recall_option(const struct daemon *daemon, const struct mount_option
     if (!value || mount_options_decides(options, name))
         return false;
     if (is_complete && !is_label) {
-        announce(daemon, mem_xformat("warning: the last mount had -o %s%s%s, and this one does not",
-                                     name, equals, value));
+        announce(daemon, mem_xformat("warning: the last %s had -o %s%s%s, and this one does not",
+                                     daemon->command, name, equals, value));
         return false;
     }
     mount_options_copy(options, stored, name);
@@ -213,4 +210,34 @@ void remembered_store_view(const struct datadir *folder, const struct daemon *da
     commands_text_format_options(options, view_names, ARRAY_COUNT(view_names), &text);
     if (store_text(folder, VIEW_FILE_NAME, &text, &err) != ERR_OK)
         announce(daemon, mem_xformat("cannot remember the options: %s", err.text));
+}
+
+/* ---- the paths of a sync client ---- */
+
+enum err_code remembered_recall_paths(const struct datadir *folder, struct buf *ret,
+                                      struct err *err)
+{
+    enum err_code code = read_own(folder, PATHS_FILE_NAME, ret, err);
+    if (!code || code == ERR_NOT_FOUND)
+        return ERR_OK;
+    return err_wrap(err, code, "cannot read the remembered PATHs; give them again");
+}
+
+enum err_code remembered_store_paths(const struct datadir *folder, struct bytes paths,
+                                     struct err *err)
+{
+    struct buf text = {0};
+    buf_append(&text, paths);
+    enum err_code code = store_text(folder, PATHS_FILE_NAME, &text, err);
+    return code ? err_wrap(err, code, "cannot remember the PATHs") : ERR_OK;
+}
+
+bool remembered_peek_paths(const char *data_path, struct buf *ret)
+{
+    struct disk *disk = NULL;
+    if (disk_posix_new(data_path, &disk, NULL) != ERR_OK)
+        return false;
+    enum err_code code = textfile_read(disk, PATHS_FILE_NAME, ret, NULL);
+    disk_posix_free(disk);
+    return !code || code == ERR_NOT_FOUND;
 }

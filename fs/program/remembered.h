@@ -36,4 +36,13 @@ enum err_code remembered_recall_view(const struct datadir *folder, const struct 
 void remembered_store_view(const struct datadir *folder, const struct daemon *daemon,
                            const struct mount_options *options);
 
+/* These read and write DATA/paths: the PATHs of a sync client, one per line. Without the file there
+ * are none. */
+enum err_code remembered_recall_paths(const struct datadir *folder, struct buf *ret,
+                                      struct err *err) MUST_USE;
+enum err_code remembered_store_paths(const struct datadir *folder, struct bytes paths,
+                                     struct err *err) MUST_USE;
+/* Reads those of another client. Returns false if they are unknown. */
+bool remembered_peek_paths(const char *data_path, struct buf *ret);
+
 #endif

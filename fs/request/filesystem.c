@@ -23,7 +23,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
-static enum err_code check_options(const struct fs_options *options, struct err *err)
+enum err_code fs_options_check(const struct fs_options *options, struct err *err)
 {
     struct bytes prefix = bytes_of_text(options->prefix);
     struct bytes snapshot = bytes_of_text(options->snapshot_name);
@@ -40,10 +40,20 @@ static enum err_code check_options(const struct fs_options *options, struct err 
     return ERR_OK;
 }
 
+struct layout fs_options_layout(const struct fs_options *options)
+{
+    return (struct layout){.prefix = bytes_of_text(options->prefix),
+                           .uid = options->uid,
+                           .gid = options->gid,
+                           .file_mode = 0666 & ~options->fmask,
+                           .directory_mode = 0777 & ~options->dmask,
+                           .owner = options->owner};
+}
+
 enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct kv *kv,
                       struct fs_loop *loop, struct trace *trace, struct err *err)
 {
-    enum err_code code = check_options(options, err);
+    enum err_code code = fs_options_check(options, err);
     if (code != ERR_OK)
         return code;
     CHECK(options->read_only || !(options->owner.has_uid || options->owner.has_gid));
@@ -63,17 +73,10 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     list_init(&fs->past.believed);
     fs->epoch = 1;
     nodes_init(&fs->nodes);
-    fs->layout = (struct layout){
-        .prefix = bytes_of_text(options->prefix),
-        .cluster_id = fs_status(fs)->origin_id,
-        .uid = options->uid,
-        .gid = options->gid,
-        .file_mode = 0666 & ~options->fmask,
-        .directory_mode = 0777 & ~options->dmask,
-        .owner = options->owner,
-        .start = fs->status.clock,
-        .has_names = fs->capabilities & KV_CAN_NAMES,
-    };
+    fs->layout = fs_options_layout(options);
+    fs->layout.cluster_id = fs_status(fs)->origin_id;
+    fs->layout.start = fs->status.clock;
+    fs->layout.has_names = fs->capabilities & KV_CAN_NAMES;
     unfinished_open(fs);
     if ((code = handles_open(fs, err)) != ERR_OK || (code = locks_open(fs, err)) != ERR_OK) {
         fs_close(fs);

@@ -5,6 +5,11 @@
 
 #include "fs/tree/fs.h"
 
+/* INVALID: names the option. */
+enum err_code fs_options_check(const struct fs_options *options, struct err *err) MUST_USE;
+/* Returns the part of a layout that does not depend on the kv. */
+struct layout fs_options_layout(const struct fs_options *options);
+
 /* Opens a filesystem. kv and loop outlive it. Nothing is mounted yet: give the kernel to fs_attach.
  * INVALID: an option. */
 enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct kv *kv,

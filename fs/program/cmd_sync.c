@@ -1,0 +1,113 @@
+/* concordfs sync: refuses what cannot work, before anything changes, and starts the daemon. */
+#include <errno.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cluster/command/supervisor.h"
+#include "cluster/fleet/host_invitation.h"
+#include "cluster/net/algorithm.h"
+#include "cluster/serve/join_source.h"
+#include "fs/program/client_core.h"
+#include "fs/program/cmd_mount.h"
+#include "fs/program/shown_owner.h"
+#include "fs/program/sync_client.h"
+#include "fs/request/filesystem.h"
+
+#define EXIT_SIGNALED 128
+
+/* Only a first start needs the invitation, so its file may be gone later. */
+static enum err_code read_invitation(const struct mount_arguments *arguments, const char *data_path,
+                                     struct buf *ret, struct err *err)
+{
+    const char *join = arguments->start.join;
+    bool is_first = !datadir_is_of_client(data_path);
+    if (!join && is_first && !arguments->options.endpoints)
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" has no data of a sync client: give the invitation of a host with "
+                       "--join, or --endpoints",
+                       data_path);
+    if (!join)
+        return ERR_OK;
+    if (host_invitation_is_meant(bytes_of_text(join)))
+        return join_source_refuse_secret(err);
+    bool is_address = join_source_is_address(join);
+    if (!is_address && join_source_load(join, ret, err) != ERR_OK) {
+        buf_clear(ret);
+        return is_first ? ERR_INVALID : ERR_OK;
+    }
+    if (is_address || join_source_invites_member(buf_bytes(ret)))
+        return err_set(err, ERR_INVALID,
+                       "this --join is for members: use \"concordfs host invite\"");
+    return ERR_OK;
+}
+
+static int start(struct mount_arguments *arguments, const struct command_line *line)
+{
+    struct mount_options *options = &arguments->options;
+    struct sync_target target = {0};
+    struct buf invitation = {0};
+    struct err err = {0};
+    enum err_code code = fs_options_check(&options->fs, &err);
+    if (!code)
+        code = shown_owner_resolve(options, &err);
+    if (!code)
+        code = client_core_check_rights(options, &err);
+    if (code == ERR_INVALID)
+        return cmd_usage("sync", "%s", err.text);
+    if (!code)
+        code = algorithm_require_basics(&err);
+    if (!code)
+        code = sync_target_init(&target, line, options->data_path, &err);
+    if (!code)
+        code = read_invitation(arguments, target.data_path, &invitation, &err);
+    int status = code ? supervisor_status(code, cmd_fail("sync", code, &err))
+                      : sync_client_start(arguments, &target, buf_bytes(&invitation));
+    buf_release(&invitation);
+    sync_target_release(&target);
+    return status;
+}
+
+/* Passes signals on to daemon and reaps all children. Returns the daemon's exit status. */
+static int reap(pid_t daemon, const sigset_t *signals)
+{
+    for (;;) {
+        int status, number = sigwaitinfo(signals, NULL);
+        if (number > 0 && number != SIGCHLD)
+            (void)kill(daemon, number);
+        for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
+            if (ended == daemon)
+                return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNALED + WTERMSIG(status);
+    }
+}
+
+/* The first process of a container inherits what commands leave in the background. The daemon
+ * waits only for its own children, so it runs as a child. */
+static int start_below_init(struct mount_arguments *arguments, const struct command_line *line)
+{
+    sigset_t signals, before;
+    struct err err;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGCHLD);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGINT);
+    (void)signal(SIGCHLD, SIG_DFL);
+    sigprocmask(SIG_BLOCK, &signals, &before);
+    pid_t daemon = fork();
+    if (daemon < 0)
+        return cmd_fail("sync", err_set_errno(&err, errno, "start the daemon"), &err);
+    if (daemon > 0)
+        return reap(daemon, &signals);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return start(arguments, line);
+}
+
+int cmd_sync_run(void *state, struct command_line *line)
+{
+    struct mount_arguments *arguments = state;
+    bool is_init = getpid() == 1; /* whose end would end the daemon */
+    arguments->foreground |= arguments->is_once || is_init;
+    int status = is_init ? start_below_init(arguments, line) : start(arguments, line);
+    mount_options_release(&arguments->options);
+    return status;
+}

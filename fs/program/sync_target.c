@@ -1,0 +1,230 @@
+#include "fs/program/sync_target.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "cluster/client/bounded.h"
+#include "cluster/platform/client_folder.h"
+#include "cluster/platform/path.h"
+#include "cluster/platform/running_syncs.h"
+#include "fs/program/remembered.h"
+#include "proto/base/mem.h"
+#include "proto/base/mount_table.h"
+
+/* ---- what is written ---- */
+
+static size_t count_roots(const struct sync_target *target)
+{
+    return target->scope.count ? target->scope.count : 1;
+}
+
+/* Returns the absolute form of a PATH, or DIR if there are none. The caller frees it. */
+static char *root_at(const struct sync_target *target, size_t index)
+{
+    if (!target->scope.count)
+        return mem_xstrdup(target->directory);
+    return mem_xformat("%s/%s", target->directory[1] ? target->directory : "",
+                       target->scope.paths[index].path);
+}
+
+static bool overlaps(const char *left, const char *right)
+{
+    return path_below(left, right) || path_below(right, left);
+}
+
+static enum err_code parse_paths(struct sync_target *target, struct bytes lines, struct err *err)
+{
+    char *text = bytes_to_text(lines), *rest = NULL;
+    enum err_code code = ERR_OK;
+    for (char *line = strtok_r(text, "\n", &rest); line && !code;
+         line = strtok_r(NULL, "\n", &rest))
+        code = scope_add(&target->scope, target->directory, line, err);
+    free(text);
+    return code;
+}
+
+void sync_target_format_paths(const struct sync_target *target, const char *separator,
+                              struct buf *ret)
+{
+    for (size_t i = 0; i < target->scope.count; i++) {
+        const struct scope_path *path = &target->scope.paths[i];
+        buf_append_format(ret, "%s%s%s", i ? separator : "", path->path,
+                          path->is_folder ? "/" : "");
+    }
+}
+
+/* ---- refusals ---- */
+
+static enum err_code check_outside_mounts(const char *root, struct err *err)
+{
+    struct mount_table mounts;
+    enum err_code code = ERR_OK;
+    mount_table_read(&mounts);
+    const struct mount_entry *mount = mount_table_find(&mounts, root);
+    if (mount && mount->prefix)
+        code =
+            err_set(err, ERR_INVALID,
+                    "\"%s\" is on the concordfs mount \"%s\": unmount that, or name another folder",
+                    root, mount->mountpoint);
+    mount_table_release(&mounts);
+    return code;
+}
+
+static enum err_code check_outside_data(const char *root, const char *data_path, struct err *err)
+{
+    char *real = path_resolve(data_path);
+    bool is_mixed = real && overlaps(root, real[0] ? real : "/");
+    free(real);
+    if (!is_mixed)
+        return ERR_OK;
+    return err_set(err, ERR_INVALID,
+                   "the data folder \"%s\" overlaps \"%s\", where the files go: name another with "
+                   "--data, or give PATHs",
+                   data_path, root);
+}
+
+/* Two clients would each repair what the other one has written. */
+static enum err_code check_unshared(const char *root, const struct running_sync *running,
+                                    struct err *err)
+{
+    struct sync_target other = {.directory = running->directory};
+    struct buf lines = {0};
+    enum err_code code = ERR_OK;
+    bool is_known = remembered_peek_paths(running->data_path, &lines) &&
+                    parse_paths(&other, buf_bytes(&lines), NULL) == ERR_OK;
+    for (size_t i = 0; is_known && !code && i < count_roots(&other); i++) {
+        char *taken = root_at(&other, i);
+        if (overlaps(root, taken))
+            code = err_set(err, ERR_BUSY,
+                           "a sync client already writes \"%s\": stop it with \"concordfs stop "
+                           "%s\", or give each its own PATHs and --data",
+                           taken, running->data_path);
+        free(taken);
+    }
+    scope_release(&other.scope);
+    buf_release(&lines);
+    return code;
+}
+
+static enum err_code check_roots(const struct sync_target *target, struct err *err)
+{
+    struct running_syncs running;
+    enum err_code code = ERR_OK;
+    running_syncs_read(&running);
+    for (size_t i = 0; !code && i < count_roots(target); i++) {
+        char *root = root_at(target, i);
+        code = check_outside_mounts(root, err);
+        if (!code)
+            code = check_outside_data(root, target->data_path, err);
+        for (size_t j = 0; !code && j < running.count; j++)
+            if (!path_is_same(running.clients[j].data_path,
+                              target->data_path)) /* that has a lock */
+                code = check_unshared(root, &running.clients[j], err);
+        free(root);
+    }
+    running_syncs_release(&running);
+    return code;
+}
+
+/* ---- life ---- */
+
+/* Runs in bounded_call. A missing directory is created later, but not its parent. */
+static enum err_code resolve(const char *directory, char **ret, struct err *err)
+{
+    struct stat found;
+    char *real = path_resolve(directory);
+    if (!real)
+        return err_set(err, ERR_INVALID, "cannot resolve \"%s\"", directory);
+    *ret = mem_xstrdup(real[0] ? real : "/");
+    int error = lstat(*ret, &found) == 0 ? 0 : errno;
+    char *slash = strrchr(real, '/');
+    if (error == ENOENT && slash) {
+        slash[1] = '\0';
+        error = stat(real, &found) == 0 ? 0 : errno;
+    }
+    free(real);
+    if (error)
+        return err_set(err, ERR_INVALID, "cannot use \"%s\": %s", directory, strerror(error));
+    if (!S_ISDIR(found.st_mode))
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" is not a folder: give its folder as DIR, and its name as PATH",
+                       directory);
+    return ERR_OK;
+}
+
+static enum err_code take_paths(struct sync_target *target, const struct command_line *line,
+                                struct err *err)
+{
+    enum err_code code = ERR_OK;
+    target->has_given_paths = line->count > 1;
+    if (line->count == 2 && strcmp(line->words[1], ".") == 0)
+        return ERR_OK;
+    for (int i = 1; !code && i < line->count; i++)
+        code = strchr(line->words[i], '\n')
+                   ? err_set(err, ERR_INVALID, "a PATH has a line break")
+                   : scope_add(&target->scope, target->directory, line->words[i], err);
+    return code;
+}
+
+enum err_code sync_target_init(struct sync_target *target, const struct command_line *line,
+                               const char *data, struct err *err)
+{
+    *target = (struct sync_target){0};
+    enum err_code code = bounded_call(resolve, line->words[0], 0, &target->directory, err);
+    if (code)
+        return code;
+    char *own = data ? NULL : client_folder_default(target->directory);
+    code = daemon_choose_folder(data ? data : own, &target->data_path, err);
+    free(own);
+    if (!code)
+        code = take_paths(target, line, err);
+    if (code)
+        return code;
+    bool may_recall = !target->has_given_paths && datadir_is_of_client(target->data_path);
+    return may_recall ? check_outside_mounts(target->directory, err) : check_roots(target, err);
+}
+
+static void announce_paths(const struct sync_target *target, const struct daemon *daemon)
+{
+    struct buf text = {0};
+    buf_append_format(&text, "using the remembered PATHs \"");
+    sync_target_format_paths(target, "\" \"", &text);
+    buf_append_format(&text, "\"; the PATH \".\" drops them%c", '\0');
+    daemon_announce(daemon, (const char *)text.data);
+    buf_release(&text);
+}
+
+static enum err_code recall_paths(struct sync_target *target, const struct datadir *folder,
+                                  const struct daemon *daemon, struct err *err)
+{
+    struct buf lines = {0};
+    enum err_code code = remembered_recall_paths(folder, &lines, err);
+    if (!code)
+        code = parse_paths(target, buf_bytes(&lines), err);
+    buf_release(&lines);
+    if (!code && target->scope.count)
+        announce_paths(target, daemon);
+    return code ? code : check_roots(target, err);
+}
+
+enum err_code sync_target_prepare(struct sync_target *target, const struct datadir *folder,
+                                  const struct daemon *daemon, struct err *err)
+{
+    struct buf lines = {0};
+    if (!target->has_given_paths)
+        return recall_paths(target, folder, daemon, err);
+    sync_target_format_paths(target, "\n", &lines);
+    if (lines.size)
+        buf_append_u8(&lines, '\n');
+    enum err_code code = remembered_store_paths(folder, buf_bytes(&lines), err);
+    buf_release(&lines);
+    return code;
+}
+
+void sync_target_release(struct sync_target *target)
+{
+    free(target->directory);
+    free(target->data_path);
+    scope_release(&target->scope);
+}

@@ -1,0 +1,28 @@
+/* Where a sync client writes: DIR, its PATHs and the data folder. */
+#ifndef FS_PROGRAM_SYNC_TARGET_H
+#define FS_PROGRAM_SYNC_TARGET_H
+
+#include "cluster/command/daemon.h"
+#include "fs/sync/scope.h"
+
+/* Zeroed memory may be released. */
+struct sync_target {
+    char *directory, *data_path; /* absolute; the first has no symbolic links */
+    struct scope scope;
+    bool has_given_paths; /* otherwise the remembered ones apply */
+};
+
+/* Takes the operands DIR [PATH...], and --data, which may be NULL. The PATH "." alone means
+ * all of DIR. Changes nothing. INVALID; IO: a mount is frozen. */
+enum err_code sync_target_init(struct sync_target *target, const struct command_line *line,
+                               const char *data, struct err *err) MUST_USE;
+/* Recalls or remembers the PATHs in the locked folder. INVALID; BUSY: another client writes them.
+ */
+enum err_code sync_target_prepare(struct sync_target *target, const struct datadir *folder,
+                                  const struct daemon *daemon, struct err *err) MUST_USE;
+/* Appends the PATHs as they are typed, with separator between them. */
+void sync_target_format_paths(const struct sync_target *target, const char *separator,
+                              struct buf *ret);
+void sync_target_release(struct sync_target *target);
+
+#endif
