@@ -55,6 +55,13 @@ static inline bool status_is_of_client(struct bytes text)
     return bytes_equal(status_find(text, "role"), BYTES_LITERAL(STATUS_ROLE_CLIENT));
 }
 
+/* A sync client has that role too, and this line. */
+#define STATUS_SYNCED "directory"
+static inline bool status_is_of_sync_client(struct bytes text)
+{
+    return status_is_of_client(text) && status_find(text, STATUS_SYNCED).size;
+}
+
 /* A mounted backup has "role: backup". */
 #define STATUS_ROLE_BACKUP "backup"
 static inline bool status_is_of_backup(struct bytes text)

@@ -7,6 +7,8 @@
 # the engine
 
 # the command
+dist_check_SCRIPTS += tests/script/sync-command
+TESTS += tests/script/sync-command
 
 # real programs
 

@@ -13,6 +13,7 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/patience.h"
+#include "cluster/platform/client_folder.h"
 #include "cluster/platform/datadir.h"
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
@@ -98,7 +99,8 @@ static enum err_code refuse(const char *folder, int errnum, struct err *err)
     switch (errnum) {
     case ENOENT:
     case ECONNREFUSED:
-        return err_set(err, ERR_NO_LEADER, "no member runs on \"%s\"", folder);
+        return err_set(err, ERR_NO_LEADER, "no %s runs on \"%s\"",
+                       client_folder_is_of_sync(folder) ? "sync client" : "member", folder);
     case EAGAIN:
         return err_set(err, ERR_NO_LEADER,
                        "the member on \"%s\" accepts no connection; " FROZEN_ADVICE, folder);
@@ -354,7 +356,8 @@ enum err_code client_read_level(struct client *client, unsigned *ret, struct err
         client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
     *ret = 0;
     if (!code && status_is_of_client(response.status))
-        return err_set(err, ERR_INVALID, "this is a client mount; run the command on a member");
+        return err_set(err, ERR_INVALID, "this is a %s; run the command on a member",
+                       status_is_of_sync_client(response.status) ? "sync client" : "client mount");
     if (!code && status_is_of_backup(response.status))
         return err_set(err, ERR_READ_ONLY, "this is a mounted backup; run the command on a member");
     for (const struct status_field *field = !code && response.report ? response.report->fields

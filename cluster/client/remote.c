@@ -6,7 +6,7 @@
 #include "cluster/client/client.h"
 #include "cluster/client/login.h"
 #include "cluster/client/patience.h"
-#include "cluster/platform/datadir.h"
+#include "cluster/platform/client_folder.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -521,7 +521,9 @@ static enum err_code find_endpoints(struct remote *remote, struct err *err)
     }
     enum err_code code = client_find_within(options->data, remote->patience_ms, &folder, err);
     if (code == ERR_OK && datadir_is_of_client(folder))
-        code = err_set(err, ERR_NOT_CAPABLE, DATADIR_CLIENT_REFUSAL);
+        code = err_set(err, ERR_NOT_CAPABLE, "%s",
+                       client_folder_is_of_sync(folder) ? CLIENT_FOLDER_SYNC_REFUSAL
+                                                        : DATADIR_CLIENT_REFUSAL);
     if (code == ERR_OK && datadir_is_of_backup(folder))
         code = err_set(err, ERR_NOT_CAPABLE, DATADIR_BACKUP_REFUSAL);
     if (code == ERR_OK) {

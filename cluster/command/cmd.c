@@ -23,7 +23,8 @@ const char *cmd_failure_hint(void)
 void cmd_print_failure(const char *command, const char *text, const char *note)
 {
     fflush(stdout);
-    terminal_print_line(stderr, "concordfs %s: %s%s%s", command, text, note, cmd_failure_hint());
+    bool may_need_proc = strcmp(command, "sync") != 0;
+    terminal_print_line(stderr, "concordfs %s: %s%s%s", command, text, note, may_need_proc ? cmd_failure_hint() : "");
 }
 
 static int fail(const char *command, enum err_code code, const struct err *err, const char *note)

@@ -28,7 +28,7 @@ static const char help[] =
     "answers a read\n"
     "that a quorum has confirmed, and has no alarm and no error. Missing members are named either "
     "way.\n"
-    "A client mount is healthy if its copy is recent, and it has no alarm.\n"
+    "A client mount or sync client is healthy if its copy is recent, and it has no alarm.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs health ~/cfg || concordfs status ~/cfg\n"

@@ -22,7 +22,7 @@ static const char status_help[] =
     "\n"
     "Prints the state of a member, one value per line: data folder, leader, quorum, revision, keys,\n"
     "quota, lag, flushes, members, last error. In a mount, DIR/.fs/status has the same text.\n"
-    "For a client mount it prints the source, and the revision and age of the copy.\n"
+    "For a client mount or sync client it prints the source, and the revision and age of the copy.\n"
     "\n"
     OPTIONS_HELP
     "\n"
@@ -35,7 +35,7 @@ static const char status_help[] =
 static const char stop_help[] =
     "usage: concordfs stop [DIR]\n"
     "\n"
-    "Stops a member, and with it its mount, and returns when it has ended. What is saved stays\n"
+    "Stops a member with its mount, or a client, and returns when it has ended. What is saved stays\n"
     "saved. Only root and the member's own user may do this.\n"
     "\n"
     OPTIONS_HELP

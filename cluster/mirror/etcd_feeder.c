@@ -648,7 +648,7 @@ enum err_code etcd_feeder_open(struct feeder **ret, const struct feeder_context 
     if (prefix.size && prefix.data[prefix.size - 1] != '/')
         return err_set(err, ERR_INVALID, "the prefix \"%s\" must end with \"/\"", options->prefix);
     if (!feed_prefix_is_valid(prefix))
-        return err_set(err, ERR_INVALID, "the prefix \"%s\" cannot be mounted", options->prefix);
+        return err_set(err, ERR_INVALID, "the prefix \"%s\" cannot be copied", options->prefix);
     struct etcd_feeder *etcd = mem_xalloc(sizeof *etcd);
     *etcd = (struct etcd_feeder){
         .feeder = {.identify = identify,

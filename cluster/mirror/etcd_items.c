@@ -64,7 +64,7 @@ void etcd_items_add_change(struct etcd_items *items, enum kv_event_kind kind,
     if (!is_mirrored(items->prefix, item->key)) {
         if (!items->has_warned)
             items->daemon->say(items->daemon->context, LOG_LEVEL_WARNING,
-                               "the mount omits keys of etcd that are longer than 16 KiB, or begin "
+                               "the copy omits keys of etcd that are longer than 16 KiB, or begin "
                                "with \"" KV_SYSTEM_PREFIX "\"");
         items->has_warned = true;
     } else if (kind == KV_EVENT_PUT) {

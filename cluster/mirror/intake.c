@@ -108,7 +108,7 @@ static enum err_code refuse_prefix(struct bytes stored, struct bytes offered, st
 {
     return err_set(err, ERR_CONFLICT,
                    "the copy is of \"%.*s\", but the source offers \"%.*s\": to change the prefix, "
-                   "unmount, and mount with a new data folder",
+                   "stop the client, and start it with a new data folder",
                    (int)stored.size, (const char *)stored.data, (int)offered.size,
                    (const char *)offered.data);
 }

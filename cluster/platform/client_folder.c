@@ -114,6 +114,14 @@ char *client_folder_synced(const char *path)
     return synced;
 }
 
+bool client_folder_is_of_sync(const char *path)
+{
+    char *synced = client_folder_synced(path);
+    bool is_of_sync = synced != NULL;
+    free(synced);
+    return is_of_sync;
+}
+
 static enum err_code write_mark(const struct datadir *dir, const char *mark, struct err *err)
 {
     if (chmod(dir->anchor->route, S_IRWXU) != 0)

@@ -31,5 +31,6 @@ enum err_code client_folder_open(struct datadir *dir, const char *path, enum cli
                                  const char *synced, struct err *err) MUST_USE;
 /* Returns the directory of the sync client that has this folder, or NULL. The caller frees it. */
 char *client_folder_synced(const char *path);
+bool client_folder_is_of_sync(const char *path);
 
 #endif

@@ -181,7 +181,7 @@ enum err_code datadir_refuse_client(const char *path, struct err *err)
 {
     if (!datadir_is_of_client(path))
         return ERR_OK;
-    return err_set(err, ERR_INVALID, "\"%s\" is the data folder of a client mount, not of a member", path);
+    return err_set(err, ERR_INVALID, "\"%s\" is the data folder of a client mount or sync client, not of a member", path);
 }
 
 static enum err_code lock_folder(struct datadir *dir, const char *path, bool is_member, struct err *err)

@@ -138,7 +138,7 @@ void client_status_write_sync(const struct status_writer *to, const struct sync_
 {
     struct buf paths = {0};
     sync_target_format_paths(target, " ", &paths);
-    status_write_text(to, "directory", target->directory);
+    status_write_text(to, STATUS_SYNCED, target->directory);
     if (paths.size)
         write_taken(to, "paths", bytes_to_text(buf_bytes(&paths)));
     buf_release(&paths);

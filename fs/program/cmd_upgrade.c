@@ -17,6 +17,7 @@
 #include "fs/program/cmd_mount.h"
 #include "fs/program/mount_note.h"
 #include "proto/base/rand.h"
+#include "proto/status.h"
 
 #define POLL_MS 5
 
@@ -44,6 +45,9 @@ static enum err_code check(struct client *client, const char *mountpoint, const 
         client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
     if (code)
         return code;
+    if (status_is_of_sync_client(response.status))
+        return err_set(err, ERR_INVALID,
+                       "this is a sync client; restart it instead, its files stay");
     if (!mountpoint)
         return err_set(err, ERR_INVALID, "this member has no mount; restart it instead");
     if (!response.report)

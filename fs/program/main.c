@@ -12,7 +12,7 @@
 #include "cluster/command/web/cmd_web.h"
 #include "proto/base/check.h"
 
-static const struct command *const commands[] = {&cmd_mount,       &cmd_sync,   &cmd_umount, &cmd_upgrade,
+static const struct command *const commands[] = {&cmd_mount,       &cmd_umount, &cmd_upgrade, &cmd_sync,
                                                  &cmd_conflicts,   &cmd_web,    HISTORY_COMMANDS,
                                                  &cmd_snapshot,    CLUSTER_COMMANDS, NULL};
 
