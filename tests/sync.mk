@@ -24,3 +24,7 @@ TESTS += tests/script/sync-command
 # real programs
 
 # the benchmark
+EXTRA_DIST += tests/bench/bench_sync.sh tests/bench/bench_sync.py
+.PHONY: bench-sync
+bench-sync: concordfs
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_sync.sh
