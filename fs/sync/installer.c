@@ -157,7 +157,7 @@ enum err_code installer_preview(struct installer *installer, struct file_set *fi
             .entry = step->entry,
             .mode = step->wanted.mode,
             .uid = step->owner.uid == UID_DEFAULT ? geteuid() : step->owner.uid,
-            .gid = step->owner.gid == GID_DEFAULT ? getegid() : step->owner.gid,
+            .gid = step->owner.gid,
         };
         if (install_step_is_change(step))
             code = visit(context, &change, err);

@@ -60,7 +60,7 @@ struct installer_change {
     const struct file_entry *entry; /* NULL: the path is removed */
     mode_t mode;                    /* that it gets, like the following */
     uid_t uid;
-    gid_t gid;
+    gid_t gid; /* -1: that of any new file in its folder */
 };
 /* Vets files, and visits what installing them would change, parents first, until visit fails. */
 enum err_code installer_preview(struct installer *installer, struct file_set *files,

@@ -52,12 +52,16 @@ static void copy_acls(const struct layer *layer, const char *path)
 static bool set_attributes(const struct layer *layer, const struct installer_change *change,
                            enum file_kind kind)
 {
-    if (fchownat(layer->root, change->path, change->uid, change->gid, AT_SYMLINK_NOFOLLOW) != 0)
+    struct stat created;
+    if (fstatat(layer->root, change->path, &created, AT_SYMLINK_NOFOLLOW) != 0 ||
+        fchownat(layer->root, change->path, change->uid, change->gid, AT_SYMLINK_NOFOLLOW) != 0)
         return false;
     if (kind == FILE_LINK)
         return true;
     copy_acls(layer, change->path);
-    return fchmodat(layer->root, change->path, change->mode & ~(mode_t)S_IFMT, 0) == 0;
+    mode_t inherited = change->entry ? created.st_mode & S_ISGID : 0;
+    return fchmodat(layer->root, change->path, (change->mode & ~(mode_t)S_IFMT) | inherited, 0) ==
+           0;
 }
 
 static bool copy_attributes(const struct layer *layer, const char *folder)
@@ -111,7 +115,7 @@ static enum err_code add_change(void *context, const struct installer_change *ch
 static int mount_tmpfs(void *context)
 {
     (void)context;
-    return mount("tmpfs", ANY_FOLDER, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755");
+    return mount("tmpfs", ANY_FOLDER, "tmpfs", MS_NOSUID | MS_NODEV, NULL);
 }
 
 enum err_code preview_build(struct installer *installer, const char *directory,
@@ -123,9 +127,11 @@ enum err_code preview_build(struct installer *installer, const char *directory,
         return err_set(err, ERR_DENIED,
                        "cannot mount a tmpfs for --check: have the command read "
                        "$CONCORDFS_CANDIDATE, and add --check-uses-candidate");
-    enum err_code code = copy_attributes(&layer, ".") || errno == ENOENT
-                             ? installer_preview(installer, files, add_change, &layer, err)
-                             : fail(&layer, "", err);
+    enum err_code code = installer_vet(installer, files, err); /* it creates the directory */
+    if (!code && !copy_attributes(&layer, "."))
+        code = fail(&layer, "", err);
+    if (!code)
+        code = installer_preview(installer, files, add_change, &layer, err);
     if (code)
         close(layer.root);
     else

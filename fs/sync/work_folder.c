@@ -46,7 +46,7 @@ static int remove_tree(int parent, const char *name)
         return 0;
     if (errno != ENOTEMPTY && errno != EEXIST)
         return errno;
-    (void)fchmodat(parent, name, S_IRWXU, 0);
+    (void)!fchmodat(parent, name, S_IRWXU, 0);
     DIR *listing = open_listing(parent, name);
     if (!listing)
         return errno;
