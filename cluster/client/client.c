@@ -58,7 +58,7 @@ static void limit_connect(int fd, int timeout_ms)
 }
 
 /* A socket's address holds 107 bytes; by the way of an open folder any path fits. */
-static int connect_in(int folder_fd, const char *name, int timeout_ms)
+static int connect_in(int folder_fd, const char *name, const char *path, int timeout_ms)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -67,6 +67,8 @@ static int connect_in(int folder_fd, const char *name, int timeout_ms)
     limit_connect(fd, timeout_ms);
     int size = snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s",
                         folder_fd, name);
+    if (!proc_self_exists())
+        size = snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
     if (size >= (int)sizeof(address.sun_path))
         errno = ENAMETOOLONG;
     else if (connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
@@ -85,7 +87,7 @@ int client_connect(const char *path, int timeout_ms)
     free(folder);
     if (folder_fd < 0)
         return -1;
-    fd = connect_in(folder_fd, slash ? slash + 1 : path, timeout_ms);
+    fd = connect_in(folder_fd, slash ? slash + 1 : path, path, timeout_ms);
     int saved = errno;
     close(folder_fd);
     errno = saved;

@@ -229,7 +229,9 @@ static enum err_code find_named(const struct mount_table *mounts, const char *pl
         code = find_unserved(place, ret_folder, err);
     if (code != ERR_NOT_FOUND)
         return code;
-    *ret_folder = mem_xstrdup(place);
+    char *inner = mem_xformat("%s/" CLIENT_FOLDER_INNER, place);
+    *ret_folder = mem_xstrdup(!is_data && datadir_is_of_client(inner) ? inner : place);
+    free(inner);
     return ERR_OK;
 }
 

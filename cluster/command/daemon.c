@@ -116,6 +116,8 @@ static void say_into_log(const struct daemon *daemon)
     if (null >= 0) {
         dup2(null, STDIN_FILENO);
         dup2(null, STDOUT_FILENO);
+    } else if (fd >= 0) {
+        dup2(fd, STDOUT_FILENO);    /* the caller's pipe must end */
     }
     if (fd >= 0 || null >= 0)
         dup2(fd >= 0 ? fd : null, STDERR_FILENO);

@@ -16,6 +16,9 @@
 
 #define CLIENT_FOLDER_SYNC_REFUSAL "this is a sync client: run the command on a member"
 
+/* A sync client that is given the folder of another user, such as a volume, uses this one in it. */
+#define CLIENT_FOLDER_INNER "sync-client"
+
 enum client_source { CLIENT_OF_CLUSTER, CLIENT_OF_ETCD };
 
 /* Returns the default data folder for an absolute mount point: a folder with its escaped path as

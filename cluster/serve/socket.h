@@ -53,6 +53,7 @@ struct socket_options {
     struct budgets budgets;     /* borrowed until closed */
     struct kv *kv;              /* borrowed until closed */
     void *context;              /* of the calls below, each on the loop thread */
+    bool may_lack_proc;         /* without /proc, path itself is the address, and has to be short */
     /* Not NULL: the error for all requests but reads, status, stop and those for the mount. */
     const char *refusal;
     /* Writes the screen for "concordfs status". NULL: status_write of kv_status_get. */

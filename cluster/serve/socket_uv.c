@@ -32,6 +32,7 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc_self.h"
 #include "proto/level.h"
 #include "proto/kv_pb.h"
 #include "proto/status.h"
@@ -732,12 +733,14 @@ static void on_connection(uv_stream_t *stream, int status)
 
 /* A socket's address holds 107 bytes; by the way of its open folder any path fits. The mode is set
  * before the file exists, so that no one else can connect in between. */
-static int bind_in(int folder_fd, const char *name)
+static int bind_in(int folder_fd, const char *name, const struct socket_options *options)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     int size = snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s",
                         folder_fd, name);
+    if (options->may_lack_proc && !proc_self_exists())
+        size = snprintf(address.sun_path, sizeof(address.sun_path), "%s", options->path);
     if (fd < 0)
         return -1;
     if (size >= (int)sizeof(address.sun_path))
@@ -751,8 +754,9 @@ static int bind_in(int folder_fd, const char *name)
     return -1;
 }
 
-static int bind_path(const char *path)
+static int bind_path(const struct socket_options *options)
 {
+    const char *path = options->path;
     const char *slash = strrchr(path, '/');
     char *folder = slash == path ? mem_xstrdup("/")
                    : slash       ? mem_xformat("%.*s", (int)(slash - path), path)
@@ -761,7 +765,7 @@ static int bind_path(const char *path)
     free(folder);
     if (folder_fd < 0)
         return -1;
-    fd = bind_in(folder_fd, slash ? slash + 1 : path);
+    fd = bind_in(folder_fd, slash ? slash + 1 : path, options);
     int saved = errno;
     close(folder_fd);
     errno = saved;
@@ -780,7 +784,7 @@ static void ignore_closed(void *context) { (void)context; }
 enum err_code socket_open(struct socket **ret, struct uv_loop_s *loop,
                           const struct socket_options *options, struct err *err)
 {
-    int fd = bind_path(options->path);
+    int fd = bind_path(options);
     if (fd < 0)
         return err_set_path(err, ERR_IO, "cannot make the socket \"%s\": %s", options->path,
                             strerror(errno));

@@ -414,8 +414,10 @@ static enum err_code complete_options(struct client_core *self, struct err *err)
 {
     struct mount_options *options = self->options;
     bool names_source = self->invitation.size || options->endpoints;
-    bool is_complete =
-        self->arguments->start.join || options->endpoints || options->forgets_commands;
+    /* A sync client that lost its prefix or owner would rewrite its files. */
+    bool is_whole_mount =
+        !options->is_of_sync_client && (self->arguments->start.join || options->endpoints);
+    bool is_complete = is_whole_mount || options->forgets_commands;
     enum err_code code =
         remembered_recall(&self->folder, &self->daemon, options, names_source, err);
     if (!code)

@@ -201,13 +201,14 @@ static void turn_engine(struct sync_client *self)
 {
     struct client_core *core = &self->core;
     const struct mirror_state shown = client_core_state(core).mirror;
-    struct feeder_identity identity;
+    struct feeder_identity identity = {0};
     if (self->stage == FETCHING && shown.has_copy) {
         self->stage = core->is_first ? INSTALLING_FIRST : INSTALLING;
         client_core_commit(core);
     }
     if (core->feeder)
         core->feeder->identify(core->feeder, &identity);
+    const char *name = core->arguments->start.name; /* which the feeder of etcd does not know */
     engine_turn(self->engine,
                 &(struct engine_input){.has_copy = shown.has_copy,
                                        .has_unsaved_change = shown.has_unsaved_change,
@@ -219,8 +220,8 @@ static void turn_engine(struct sync_client *self)
                                        .fallback = shown.fallback,
                                        .scrubbed = shown.scrubbed,
                                        .oldest_stored = shown.oldest_stored,
-                                       .name = core->feeder ? identity.name : NULL,
-                                       .group = core->feeder ? identity.group : NULL});
+                                       .name = name ? name : identity.name,
+                                       .group = identity.group});
     hook_set_rollout(hook_of(self), shown.rollout, shown.test);
 }
 
@@ -350,6 +351,7 @@ int sync_client_start(struct mount_arguments *arguments, struct sync_target *tar
                                               .fail = stop,
                                               .check = begin_check,
                                               .socket = {.refusal = CLIENT_FOLDER_SYNC_REFUSAL,
+                                                         .may_lack_proc = true,
                                                          .status = write_status,
                                                          .mount = act,
                                                          .stop = request_stop}};

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cluster/client/bounded.h"
 #include "cluster/platform/client_folder.h"
@@ -167,6 +168,34 @@ static enum err_code take_paths(struct sync_target *target, const struct command
     return code;
 }
 
+static bool is_of_other_user(const char *path)
+{
+    struct stat found;
+    return stat(path, &found) == 0 && S_ISDIR(found.st_mode) && found.st_uid != geteuid();
+}
+
+/* Its owner decides what is installed, so the folder has to be this user's. */
+static enum err_code choose_data_path(struct sync_target *target, const char *named,
+                                      struct err *err)
+{
+    char *own = named ? NULL : client_folder_default(target->directory), *outer = NULL;
+    enum err_code code = daemon_choose_folder(named ? named : own, &outer, err);
+    free(own);
+    if (code)
+        return code;
+    char *inner = mem_xformat("%s/" CLIENT_FOLDER_INNER, outer);
+    bool is_taken = datadir_is_of_client(outer) || datadir_may_have_identity(outer);
+    bool uses_inner = !is_taken && (is_of_other_user(outer) || datadir_is_of_client(inner));
+    target->data_path = uses_inner ? inner : outer;
+    free(uses_inner ? outer : inner);
+    if (!is_of_other_user(target->data_path))
+        return ERR_OK;
+    return err_set(err, ERR_INVALID,
+                   "the data folder \"%s\" belongs to another user: run as that user, or name "
+                   "another with --data",
+                   target->data_path);
+}
+
 enum err_code sync_target_init(struct sync_target *target, const struct command_line *line,
                                const char *data, struct err *err)
 {
@@ -174,9 +203,7 @@ enum err_code sync_target_init(struct sync_target *target, const struct command_
     enum err_code code = bounded_call(resolve, line->words[0], 0, &target->directory, err);
     if (code)
         return code;
-    char *own = data ? NULL : client_folder_default(target->directory);
-    code = daemon_choose_folder(data ? data : own, &target->data_path, err);
-    free(own);
+    code = choose_data_path(target, data, err);
     if (!code)
         code = take_paths(target, line, err);
     if (code)
