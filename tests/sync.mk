@@ -14,6 +14,33 @@ tests_fuzz_fuzz_trees_LDADD = libfs.a libbase.a $(OPENSSL_LIBS) -lpthread
 tests_fuzz_fuzz_trees_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 # installation
+INSTALLER_LDADD = libfs.a libbase.a $(OPENSSL_LIBS) -lpthread
+noinst_HEADERS += tests/unit/fs/sync/installer_fixture.h
+UNIT += tests/unit/fs/sync/test_installer tests/unit/fs/sync/test_installer_model
+tests_unit_fs_sync_test_installer_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_sync_test_installer_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
+tests_unit_fs_sync_test_installer_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=linkat,--wrap=renameat2,--wrap=fgetxattr,--wrap=statx
+tests_unit_fs_sync_test_installer_model_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_sync_test_installer_model_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
+tests_unit_fs_sync_test_installer_model_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs
+
+FUZZ += tests/fuzz/fuzz_sync_manifest
+tests_fuzz_fuzz_sync_manifest_SOURCES = tests/fuzz/fuzz_sync_manifest.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_sync_manifest_LDADD = $(INSTALLER_LDADD)
+tests_fuzz_fuzz_sync_manifest_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+check_PROGRAMS += tests/lossy/install-subject
+tests_lossy_install_subject_SOURCES = tests/lossy/install_subject.c
+tests_lossy_install_subject_LDADD = $(INSTALLER_LDADD)
+dist_check_SCRIPTS += tests/script/sync-faults
+TESTS += tests/script/sync-faults
+EXTRA_DIST += tests/lossy/sync_faults.py
+
+.PHONY: sync-faults
+sync-faults: all tests/lossy/install-subject tests/lossy/lossy-restore tests/lossy/liblossy.so
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FULL=1 $(srcdir)/tests/script/sync-faults
 
 # the engine
 

@@ -266,6 +266,15 @@ static void try_save(struct installer *installer)
         installer->options.say(installer->options.context, LOG_LEVEL_WARNING, err.text);
 }
 
+/* Such a folder is not in the set, and each installation checks whether it has become empty. */
+static bool keeps_obsolete_folder(const struct install_plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        if (!plan->steps[i].entry && plan->steps[i].action == INSTALL_ADOPT)
+            return true;
+    return false;
+}
+
 static enum err_code execute(struct installer *installer, const struct install_plan *plan,
                              struct file_set *files, struct err *err)
 {
@@ -275,7 +284,7 @@ static enum err_code execute(struct installer *installer, const struct install_p
     else
         code = record_success(installer, plan, err);
     installer->needs_recovery = code != ERR_OK;
-    set_installed(installer, code ? NULL : files);
+    set_installed(installer, code || keeps_obsolete_folder(plan) ? NULL : files);
     return code;
 }
 

@@ -28,7 +28,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static char root[PATH_MAX];
 static size_t root_size;
 static int journal = -1;
-static uint64_t ids, calls, calls_of_kind[CALL_KINDS], kill_after;
+static uint64_t ids, calls_of_kind[CALL_KINDS], kill_after;
 static long sync_us = 200;
 
 static struct fault {
@@ -75,7 +75,8 @@ void follow_unlock(void) { pthread_mutex_unlock(&mutex); }
 
 static enum call_kind kind_of(const char *text)
 {
-    static const char *const names[] = {"write", "sync", "open", "rename", "unlink", "truncate"};
+    static const char *const names[] = {"write", "sync", "open", "rename", "unlink", "truncate",
+                                        "name", "mode", "any"};
     for (int kind = 0; kind < CALL_KINDS; kind++)
         if (!strcmp(text, names[kind]))
             return (enum call_kind)kind;
@@ -145,17 +146,18 @@ __attribute__((constructor)) static void follow_start(void)
 
 bool follow_fails(enum call_kind kind)
 {
-    calls++;
+    calls_of_kind[CALL_ANY]++;
     calls_of_kind[kind]++;
-    if (calls == kill_after) {
+    if (calls_of_kind[CALL_ANY] == kill_after) {
         kill(getpid(), SIGKILL);
         for (;;)
             pause();
     }
     for (size_t i = 0; i < fault_count; i++) {
         struct fault *fault = &faults[i];
-        if (fault->kind == kind && (calls_of_kind[kind] == fault->at ||
-                                    (fault->stays && calls_of_kind[kind] > fault->at))) {
+        uint64_t calls = calls_of_kind[fault->kind];
+        if ((fault->kind == kind || fault->kind == CALL_ANY) &&
+            (calls == fault->at || (fault->stays && calls > fault->at))) {
             errno = fault->error;
             return true;
         }

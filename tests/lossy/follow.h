@@ -6,8 +6,9 @@
  *     LOSSY_SYNC_US     how long a flush takes (200); the disk itself is not asked to flush, because
  *                       what is durable is what the journal says
  *     LOSSY_KILL_AFTER  n: SIGKILL to the process in place of its nth followed call
- *     LOSSY_FAIL        n[+]:EIO|ENOSPC|EDQUOT:write|sync|open|rename|unlink|truncate[,..]
- *                       the nth call of the kind fails, with + all that come after it too
+ *     LOSSY_FAIL        n[+]:EIO|ENOSPC|EDQUOT:write|sync|open|rename|unlink|truncate|name|mode|any[,..]
+ *                       the nth call of the kind fails, with + all that come after it too;
+ *                       "name" is mkdir, link or symlink
  *
  * Not followed, because such calls do not end in a crash of the rig but in a message and an abort:
  * shared writable mappings, O_TMPFILE, renames across the folder's edge. copy_file_range, sendfile
@@ -32,7 +33,7 @@
 #define DESCRIPTORS_MAX 65536
 
 enum call_kind { CALL_WRITE, CALL_SYNC, CALL_OPEN, CALL_RENAME, CALL_UNLINK, CALL_TRUNCATE,
-                 CALL_KINDS };
+                 CALL_NAME, CALL_MODE, CALL_ANY, CALL_KINDS };
 
 #pragma GCC visibility push(hidden)
 

@@ -18,7 +18,7 @@
 /* A file, a folder or a symbolic link. Nodes live as long as the image: names come and go. */
 struct node {
     struct list link;               /* in image.nodes */
-    mode_t mode;
+    mode_t mode, newest_mode;       /* the first is durable */
     struct pages pages;             /* the content; of a link, its target */
     struct names *names, *durable;  /* of a folder */
 };
@@ -120,7 +120,7 @@ static void names_free(struct names *names)
 static struct node *node_new(struct image *image, mode_t mode)
 {
     struct node *node = mem_xzalloc(sizeof(*node));
-    node->mode = mode;
+    node->mode = node->newest_mode = mode;
     if (S_ISDIR(mode)) {
         node->names = mem_xzalloc(sizeof(*node->names));
         node->durable = mem_xzalloc(sizeof(*node->durable));
@@ -223,7 +223,8 @@ void image_free(struct image *image)
     free(image);
 }
 
-static void empty_folder(const char *path)
+/* Subfolders that kept has too are emptied and stay, so that they keep their inodes. */
+static void empty_folder(const char *path, const struct node *kept)
 {
     DIR *listing = opendir(path);
     if (!listing)
@@ -233,8 +234,11 @@ static void empty_folder(const char *path)
             continue;
         char *below = mem_xformat("%s/%s", path, entry->d_name);
         if (unlink(below) && (errno == EISDIR || errno == EPERM)) {
-            empty_folder(below);
-            rmdir(below);
+            struct name *name = kept ? names_find(kept->durable, entry->d_name) : NULL;
+            bool stays = name && S_ISDIR(name->node->mode);
+            empty_folder(below, stays ? name->node : NULL);
+            if (!stays)
+                rmdir(below);
         }
         free(below);
     }
@@ -244,7 +248,8 @@ static void empty_folder(const char *path)
 static void write_file(const struct node *node, const char *path)
 {
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, node->mode & 07777);
-    if (file < 0 || !pages_write(&node->pages, file) || close(file))
+    if (file < 0 || !pages_write(&node->pages, file) || fchmod(file, node->mode & 07777) ||
+        close(file))
         die("%s: %s", path, strerror(errno));
 }
 
@@ -254,7 +259,7 @@ static void write_folder(const struct node *folder, const char *path)
         const struct name *name = &folder->durable->all[i];
         char *below = mem_xformat("%s/%s", path, name->text);
         if (S_ISDIR(name->node->mode)) {
-            if (mkdir(below, name->node->mode & 07777))
+            if ((mkdir(below, 0700) && errno != EEXIST) || chmod(below, name->node->mode & 07777))
                 die("%s: %s", below, strerror(errno));
             write_folder(name->node, below);
         } else if (S_ISLNK(name->node->mode)) {
@@ -273,7 +278,7 @@ static void write_folder(const struct node *folder, const char *path)
 
 void image_write(const struct image *image, const char *folder)
 {
-    empty_folder(folder);
+    empty_folder(folder, image->root);
     write_folder(image->root, folder);
 }
 
@@ -418,6 +423,7 @@ static void sync_all(struct image *image)
 {
     LIST_FOR_EACH(link, &image->nodes) {
         struct node *node = container_of(link, struct node, link);
+        node->mode = node->newest_mode;
         pages_flush_all(&node->pages);
         if (S_ISDIR(node->mode))
             flush_names(image, node, image->sequence);
@@ -444,6 +450,9 @@ static bool apply_to_inode(struct image *image, struct image_luck *luck,
     case JOURNAL_TRUNCATE:
         pages_resize(pages, record->size, rand_chance(&luck->rand, luck->write_back, 32));
         return true;
+    case JOURNAL_MODE:
+        node->newest_mode = (node->mode & S_IFMT) | record->mode;
+        return true;
     case JOURNAL_SYNC_START:
         flush_begin(image, record->id);
         pages_flush_start(pages, 0, UINT64_MAX);
@@ -457,6 +466,8 @@ static bool apply_to_inode(struct image *image, struct image_luck *luck,
         began = flush_end(image, record->id);
         if (!began)
             return false;
+        if (record->kind == JOURNAL_SYNC_END)
+            node->mode = node->newest_mode;
         if (S_ISDIR(node->mode))
             flush_names(image, node, began);
         else if (record->kind == JOURNAL_SYNC_END)
@@ -592,6 +603,8 @@ void image_settle(struct image *image, struct image_luck *luck)
 {
     LIST_FOR_EACH(link, &image->nodes) {
         struct node *node = container_of(link, struct node, link);
+        if (node->mode != node->newest_mode && rand_chance(&luck->rand, luck->keep, 256))
+            node->mode = node->newest_mode;
         if (S_ISDIR(node->mode))
             settle_names(image, luck, node);
         else

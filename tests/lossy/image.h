@@ -9,6 +9,7 @@
  *   - what a flush that ended covers is there, always;
  *   - of every other page the durable state, the one in flight or the dirty one, drawn for each page;
  *   - the size: the durable one, the newest, or what the last page kept needs;
+ *   - the mode: the durable one, or that of the last fchmod;
  *   - of each folder's changes that were not flushed the first few, in order. A change that concerns
  *     two folders (a rename across) comes with what came before it in both;
  *   - a file made shorter is so wholly or not at all, with all that was written to it since.

@@ -31,6 +31,7 @@ enum journal_kind {
     JOURNAL_RENAME,         /* path to other */
     JOURNAL_EXCHANGE,       /* path with other */
     JOURNAL_LINK,           /* other is one more name of path */
+    JOURNAL_MODE,           /* the inode has now this mode */
 };
 
 /* Followed by path, other and data, each of its size; paths are relative to the folder, "" itself. */

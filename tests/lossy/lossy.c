@@ -87,9 +87,11 @@ int syncfs(int descriptor)
         return real_syncfs(descriptor);
     follow_wait_for_disk();
     follow_lock();
-    follow_note((struct journal_record){.kind = JOURNAL_SYNC_ALL}, "", "");
+    int status = follow_fails(CALL_SYNC) ? -1 : 0;
+    if (status == 0)
+        follow_note((struct journal_record){.kind = JOURNAL_SYNC_ALL}, "", "");
     follow_unlock();
-    return 0;
+    return status;
 }
 
 /* --- writing --- */
@@ -293,6 +295,21 @@ int posix_fallocate(int descriptor, off_t offset, off_t size)
     return status;
 }
 ALSO(posix_fallocate, posix_fallocate64);
+
+/* --- modes --- */
+
+int fchmod(int descriptor, mode_t mode)
+{
+    REAL(fchmod, int, int, mode_t);
+    struct journal_record record = {.kind = JOURNAL_MODE, .mode = mode & 07777};
+    follow_lock();
+    bool followed = follow_descriptor(descriptor, &record.inode);
+    int status = followed && follow_fails(CALL_MODE) ? -1 : real_fchmod(descriptor, mode);
+    if (followed && status == 0)
+        follow_note(record, "", "");
+    follow_unlock();
+    return status;
+}
 
 /* --- opening and closing --- */
 
@@ -546,7 +563,7 @@ int linkat(int from_at, const char *from, int to_at, const char *to, int flags)
     if (!to_ours)
         return real_linkat(from_at, from, to_at, to, flags);
     follow_lock();
-    int status = real_linkat(from_at, from, to_at, to, flags);
+    int status = follow_fails(CALL_NAME) ? -1 : real_linkat(from_at, from, to_at, to, flags);
     if (status == 0)
         note_path(JOURNAL_LINK, place, other, 0);
     follow_unlock();
@@ -561,7 +578,7 @@ int symlinkat(const char *target, int at, const char *path)
     if (!follow_path(at, path, place))
         return real_symlinkat(target, at, path);
     follow_lock();
-    int status = real_symlinkat(target, at, path);
+    int status = follow_fails(CALL_NAME) ? -1 : real_symlinkat(target, at, path);
     if (status == 0)
         note_path(JOURNAL_SYMLINK, place, target, 0);
     follow_unlock();
@@ -576,9 +593,11 @@ int mkdirat(int at, const char *path, mode_t mode)
     if (!follow_path(at, path, place))
         return real_mkdirat(at, path, mode);
     follow_lock();
-    int status = real_mkdirat(at, path, mode);
+    bool exists = faccessat(at, path, F_OK, 0) == 0;
+    int status = !exists && follow_fails(CALL_NAME) ? -1 : real_mkdirat(at, path, mode);
+    struct stat made;
     if (status == 0)
-        note_path(JOURNAL_MKDIR, place, "", mode);
+        note_path(JOURNAL_MKDIR, place, "", fstatat(at, path, &made, 0) ? mode : made.st_mode);
     follow_unlock();
     return status;
 }

@@ -1,0 +1,231 @@
+"""usage: sync_faults.py installer|program WORK PROGRAM BUILDDIR
+
+Interrupts a sync at its nth call that changes DIR or the data folder. Then each file must be whole,
+and foreign ones untouched. The next start must converge and reload; the power fails after it too.
+tests/script/sync-faults provides the member and the invitation.
+"""
+import itertools
+import os
+import random
+import shutil
+import signal
+import stat
+import subprocess
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+
+class Node(NamedTuple):
+    kind: int
+    mode: int
+    content: str = ""
+
+
+Tree = dict[str, Node]
+
+
+def file(word: str, mode: int = 0o644) -> Node:
+    return Node(stat.S_IFREG, mode, f"{word:10}" * 500)  # two pages
+
+
+def link(target: str) -> Node:
+    return Node(stat.S_IFLNK, 0o777, target)
+
+
+FOLDER = Node(stat.S_IFDIR, 0o755)
+FOREIGN = {"local": file("local", 0o640), "shared": FOLDER, "shared/local": link("../local")}
+OLD = {"conf": file("one"), "mode": file("same"), "link": link("conf"), "edited": file("same"),
+       "shared": FOLDER, "shared/gone": file("same"), "to-folder": file("same"),
+       "to-file": FOLDER, "to-file/f": file("same"), "d": FOLDER, "d/f": file("same")}
+NEW = {"conf": file("two"), "mode": file("same", 0o755), "link": link("mode"), "edited": file("same"),
+       "shared": FOLDER, "shared/new": file("two", 0o600), "to-file": file("two"),
+       "to-folder": FOLDER, "to-folder/f": file("two"),
+       "d": Node(stat.S_IFDIR, 0o750), "d/f": file("same")}
+MANY = NEW | {f"d/{i}": file("many") for i in range(36)}  # more than FLUSHER_SINGLES_MAX
+
+# Each begins where the one before it has ended: the name, local writes, the published tree.
+SCENARIOS: list[tuple[str, Tree, Tree]] = [
+    ("first sync", {"conf": file("original")}, OLD),
+    ("change and repair", {"edited": file("edit")}, NEW),
+    ("many files", {}, MANY),
+]
+# The variable of liblossy, and the options of a power loss.
+KILL = "LOSSY_KILL_AFTER={}"
+FAULTS: dict[str, tuple[str, list[str] | None]] = {
+    "kill": (KILL, None),
+    "power loss": (KILL, ["--keep", "0"]),
+    "partial power loss": (KILL, ["--keep", "200"]),
+    "ENOSPC once": ("LOSSY_FAIL={}:ENOSPC:any", None),
+    "ENOSPC": ("LOSSY_FAIL={}+:ENOSPC:any", None),
+}
+
+
+def write_tree(root: Path, tree: Tree) -> None:
+    for name, node in sorted(tree.items()):
+        path = root / name
+        if node.kind == stat.S_IFLNK:
+            path.symlink_to(node.content)
+            continue
+        if node.kind == stat.S_IFDIR:
+            path.mkdir(exist_ok=True)
+        else:
+            path.write_bytes(node.content.encode("latin-1"))
+        path.chmod(node.mode)
+
+
+def read_tree(root: str | Path, prefix: str = "") -> Tree:
+    tree = {}
+    for entry in os.scandir(root):
+        name, mode = prefix + entry.name, entry.stat(follow_symlinks=False).st_mode
+        if stat.S_ISLNK(mode):
+            tree[name] = link(os.readlink(entry))
+        elif stat.S_ISREG(mode):
+            tree[name] = Node(stat.S_IFREG, stat.S_IMODE(mode), Path(entry).read_bytes().decode("latin-1"))
+        elif stat.S_ISDIR(mode):
+            tree[name] = Node(stat.S_IFDIR, stat.S_IMODE(mode))
+            tree |= read_tree(entry.path, name + "/")
+    return tree
+
+
+def replace_tree(root: Path, tree: Tree) -> None:
+    """Keeps the inode of root, by which sync recognizes its directory."""
+    root.mkdir(0o700, parents=True, exist_ok=True)
+    for entry in list(os.scandir(root)):
+        if entry.is_dir(follow_symlinks=False):
+            shutil.rmtree(entry)
+        else:
+            os.unlink(entry)
+    write_tree(root, tree)
+
+
+def differences(left: Tree, right: Tree) -> list[str]:
+    return sorted(name for name in left | right if left.get(name) != right.get(name))
+
+
+class Host:
+    def __init__(self, subject: str, work: str, program: str, build: str) -> None:
+        self.subject, self.work, self.program = subject, Path(work), program
+        self.tools, self.home = Path(build, "tests/lossy"), Path(work, subject)
+        self.disk, self.source, self.reloads = (self.home / name for name in ("disk", "source", "reloads"))
+        self.directory, self.data = self.disk / "dir", self.disk / "data"
+        self.name, self.situation, self.output = "", "", ""
+        self.names = (f"web{i}" for i in itertools.count())
+        replace_tree(self.directory, FOREIGN)
+        replace_tree(self.data, {})
+
+    def require(self, fact: bool, problem: str) -> None:
+        if not fact:
+            sys.exit(f"wrong: {self.subject}, {self.situation}: {problem}\n{self.output}")
+
+    def publish(self, tree: Tree) -> None:
+        replace_tree(self.source, tree)
+        if self.subject == "program":
+            subprocess.run([self.program, "publish", "--preserve", "--force", "--data", self.work / "a",
+                            self.source, "/app/"],
+                           check=True, stdout=subprocess.DEVNULL)
+
+    def restore(self, *arguments: str) -> None:
+        subprocess.run([self.tools / "lossy-restore", *arguments, self.disk, self.home / "image"],
+                       check=True, stdout=subprocess.DEVNULL)
+
+    def reset(self, files: Tree, data: Tree) -> None:
+        replace_tree(self.directory, files)
+        replace_tree(self.data, data)
+        self.reloads.write_text("")
+        self.restore("init")
+        self.name = self.name if data else next(self.names)
+        self.output = ""
+
+    def command(self) -> list[str | Path]:
+        if self.subject == "installer":
+            return [self.tools / "install-subject", self.source, self.home / "objects",
+                    self.directory, self.data / "sync", self.reloads]
+        return [self.program, "sync", "--once", "--join", self.work / "web.inv", "--name", self.name,
+                "--data", self.data, "--on-change", f"cat >>{self.reloads}", self.directory]
+
+    def sync(self, fault: str = KILL.format(0)) -> int:
+        variable, value = fault.split("=")
+        environment = os.environ | {
+            variable: value, "LOSSY_DIR": str(self.disk), "LOSSY_IMAGE": str(self.home / "image"),
+            "LOSSY_SYNC_US": "0", "LD_PRELOAD": str(self.tools / "liblossy.so"),
+            "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        try:
+            result = subprocess.run(self.command(), env=environment, timeout=60, check=False,
+                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        except subprocess.TimeoutExpired as expired:
+            self.require(False, f"it hangs: {expired.output!r}")
+        self.output += f"{result.stdout.decode()}(status {result.returncode})\n"
+        self.require(result.returncode >= 0 or result.returncode == -signal.SIGKILL, "it crashed")
+        return result.returncode
+
+
+class Scenario:
+    def __init__(self, host: Host, local: Tree, published: Tree) -> None:
+        host.publish(published)
+        self.host, self.local = host, local
+        self.before, self.data = read_tree(host.directory) | local, read_tree(host.data)
+        self.after = FOREIGN | published
+
+    def check_safe(self) -> Tree:
+        found = read_tree(self.host.directory)
+        for name in found | self.before:
+            allowed = [self.before.get(name), self.after.get(name)]
+            if sum(node is not None and node.kind == stat.S_IFDIR for node in allowed) == 1:
+                allowed.append(None)
+            self.host.require(found.get(name) in allowed or ".concordfs-sync" in name,
+                              f"{name} is neither old nor new: {found.get(name)!r:.70}")
+        kept = [node.content for node in (found | read_tree(self.host.data, "/")).values()]
+        for name, node in self.local.items():
+            self.host.require(node.content in kept, f"the local content of {name} is lost")
+        return found
+
+    def check_converged(self) -> None:
+        differing = differences(self.check_safe(), self.after)
+        self.host.require(not differing, f"it has not converged: {differing}")
+        reloaded = self.host.reloads.read_text().split()
+        for name in differences(self.before, self.after):
+            is_folder = (self.before | self.after)[name].kind == stat.S_IFDIR
+            self.host.require(is_folder or name in reloaded, f"no reload of {name}: {reloaded}")
+
+    def attempt(self, fault: str, step: int) -> bool:
+        """Returns true if the fault has ended the first run."""
+        host, (variable, loss) = self.host, FAULTS[fault]
+        host.reset(self.before, self.data)
+        status = host.sync(variable.format(step))
+        if loss:
+            host.restore("crash", "--seed", str(random.getrandbits(32)), *loss)
+        if status == 0:
+            self.check_converged()
+        else:
+            self.check_safe()
+        host.require(host.sync() == 0, "the next start fails")
+        host.restore("crash", "--keep", "0")
+        self.check_converged()
+        return status != 0
+
+
+def main() -> None:
+    host = Host(*sys.argv[1:])
+    seed = int(os.environ.get("SEED") or random.getrandbits(32))
+    random.seed(seed)
+    is_full = bool(os.environ.get("FULL"))
+    stride = 1 if is_full else {"installer": 40, "program": 150}[host.subject]
+    for name, local, published in SCENARIOS if host.subject == "installer" else SCENARIOS[:2]:
+        scenario, runs = Scenario(host, local, published), 0
+        # The first kill that comes too late shows that all steps are covered.
+        for first in itertools.count(1, stride):
+            is_covered = False
+            for fault in FAULTS:
+                step = first + random.randrange(stride)
+                host.situation = f"SEED={seed}, {name}, {fault} at step {step}"
+                is_covered |= not scenario.attempt(fault, step) and fault == "kill"
+                runs += 1
+            if is_covered:
+                break
+        host.require(first + stride > 30, "too few calls were followed")
+        print(f"{host.subject}, {name}: {runs} runs, up to step {first + stride - 1}", flush=True)
+
+
+if __name__ == "__main__":
+    main()

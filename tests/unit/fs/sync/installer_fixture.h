@@ -1,0 +1,192 @@
+/* An installer for "dir" in a temporary working directory. Flushes are only counted.
+ *
+ * Trees are written as words: "f=content", "link>target" and "folder/". A mode other than 644 or
+ * 755 follows as ":600".
+ */
+#ifndef TESTS_UNIT_FS_SYNC_INSTALLER_FIXTURE_H
+#define TESTS_UNIT_FS_SYNC_INSTALLER_FIXTURE_H
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/sync/installer.h"
+#include "proto/base/check.h"
+#include "proto/base/mem.h"
+#include "tests/test.h"
+
+static struct fixture {
+    char *home, directory[4096];
+    struct scope scope;
+    struct installer_options options;
+    struct installer *installer;
+    struct err err;
+    struct buf text;
+    unsigned flushes, failing_flush;
+    const char *race; /* a command that runs at the next flush */
+} fixture;
+
+static inline void shell(const char *command)
+{
+    mode_t mask = umask(022);
+    if (system(command) != 0)
+        fail_msg("%s", command);
+    umask(mask);
+}
+
+int count_flush(int fd) __asm__("__wrap_fsync");
+int count_data_flush(int fd) __asm__("__wrap_fdatasync");
+int count_filesystem_flush(int fd) __asm__("__wrap_syncfs");
+
+int count_flush(int fd)
+{
+    (void)fd;
+    if (fixture.race)
+        shell(fixture.race);
+    fixture.race = NULL;
+    errno = ENOSPC;
+    return ++fixture.flushes == fixture.failing_flush ? -1 : 0;
+}
+
+int count_data_flush(int fd)
+{
+    return count_flush(fd);
+}
+int count_filesystem_flush(int fd)
+{
+    return count_flush(fd);
+}
+
+static inline void restart(void)
+{
+    installer_close(fixture.installer);
+    assert_ok(installer_open(&fixture.installer, &fixture.options, NULL));
+}
+
+static inline int set_up(void **state)
+{
+    (void)state;
+    fixture = (struct fixture){.home = test_folder_new()};
+    umask(077);
+    CHECK(chdir(fixture.home) == 0 && mkdir("dir", 0700) == 0);
+    snprintf(fixture.directory, sizeof fixture.directory, "%s/dir", fixture.home);
+    fixture.options = (struct installer_options){.directory = fixture.directory,
+                                                 .data_path = "data",
+                                                 .scope = &fixture.scope,
+                                                 .objects = objects_open("objects")};
+    restart();
+    return 0;
+}
+
+static inline int tear_down(void **state)
+{
+    (void)state;
+    CHECK(seteuid(getuid()) == 0 && chdir("/") == 0);
+    installer_close(fixture.installer);
+    objects_close(fixture.options.objects);
+    scope_release(&fixture.scope);
+    buf_release(&fixture.text);
+    test_folder_remove(fixture.home);
+    return 0;
+}
+
+static inline void parse_word(char *word, struct file_edits *edits)
+{
+    char *mode = word, *path = strsep(&mode, ":"), *mark = strpbrk(path, "=>");
+    struct file_entry entry = {.path = path, .kind = FILE_FOLDER, .mode = 0755};
+    if (mark) {
+        entry.kind = *mark == '=' ? FILE_REGULAR : FILE_LINK;
+        entry.mode = *mark == '=' ? 0644 : 0777;
+        assert_ok(objects_add(fixture.options.objects, bytes_of_text(mark + 1), &entry, NULL));
+    }
+    *(mark ? mark : path + strlen(path) - 1) = '\0';
+    if (mode)
+        entry.mode = (uint32_t)strtoul(mode, NULL, 8);
+    file_edits_put(edits, &entry);
+}
+
+static inline enum err_code install(const char *tree)
+{
+    struct file_edits edits = {0};
+    struct file_set *files = NULL;
+    char *words = mem_xstrdup(tree), *rest;
+    for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
+        parse_word(word, &edits);
+    free(words);
+    assert_ok(file_set_edit(NULL, &edits, &files, NULL));
+    fixture.flushes = 0;
+    enum err_code code = installer_install(fixture.installer, files, &fixture.err);
+    fixture.failing_flush = 0;
+    file_set_unref(files);
+    return code;
+}
+
+static inline size_t inspect(void)
+{
+    size_t count = 0;
+    assert_ok(installer_inspect(fixture.installer, &count, NULL));
+    return count;
+}
+
+static inline void append_word(struct buf *to, const char *path, mode_t mode, const char *content)
+{
+    const char *mark = S_ISDIR(mode) ? "/" : S_ISLNK(mode) ? ">" : "=";
+    buf_append_format(to, "%s%s%s%s", to->size ? " " : "", path, mark, content);
+    if (!S_ISLNK(mode) && (mode & 07777) != (S_ISDIR(mode) ? 0755 : 0644))
+        buf_append_format(to, ":%o", mode & 07777);
+}
+
+static inline const char *end_text(struct buf *text)
+{
+    buf_append_u8(text, '\0');
+    buf_clear(text);
+    return (const char *)text->data;
+}
+
+static inline void describe(const char *path, size_t root_size)
+{
+    char content[64] = "";
+    struct stat about;
+    struct dirent **names = NULL;
+    CHECK(lstat(path, &about) == 0);
+    if (S_ISLNK(about.st_mode))
+        CHECK(readlink(path, content, sizeof content - 1) > 0);
+    if (S_ISREG(about.st_mode)) {
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        CHECK(fd >= 0 && read(fd, content, sizeof content - 1) >= 0 && close(fd) == 0);
+    }
+    if (path[root_size])
+        append_word(&fixture.text, path + root_size + 1, about.st_mode, content);
+    int count = S_ISDIR(about.st_mode) ? scandir(path, &names, NULL, alphasort) : 0;
+    for (int i = 0; i < count; i++) {
+        char *below = mem_xformat("%s/%s", path, names[i]->d_name);
+        if (strcmp(names[i]->d_name, ".") != 0 && strcmp(names[i]->d_name, "..") != 0)
+            describe(below, root_size);
+        free(below);
+        free(names[i]);
+    }
+    free(names);
+}
+
+/* The texts of these two live until the next call. */
+static inline const char *tree_of(const char *root)
+{
+    describe(root, strlen(root));
+    return end_text(&fixture.text);
+}
+
+/* Returns the pending paths between spaces, and clears them. */
+static inline const char *take_pending(void)
+{
+    buf_append_u8(&fixture.text, ' ');
+    installer_list_pending(fixture.installer, &fixture.text);
+    installer_clear_pending(fixture.installer);
+    for (size_t i = 0; i < fixture.text.size; i++)
+        if (!fixture.text.data[i])
+            fixture.text.data[i] = ' ';
+    return end_text(&fixture.text);
+}
+
+#endif

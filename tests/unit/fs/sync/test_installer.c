@@ -1,0 +1,294 @@
+/* The rules of fs/sync/installer.h, one situation at a time. */
+#include <sched.h>
+#include <sys/mount.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <sys/xattr.h>
+
+#include "tests/unit/fs/sync/installer_fixture.h"
+
+#define assert_installs(tree, result)                                                              \
+    do {                                                                                           \
+        if (install(tree))                                                                         \
+            fail_msg("%s", fixture.err.text);                                                      \
+        assert_string_equal(tree_of("dir"), result);                                               \
+    } while (0)
+
+/* Each level lacks more than the one before. */
+static enum { LACKS_NOTHING, LACKS_NEW_CALLS, LACKS_LINKS } lacking;
+
+#define OPTIONAL_CALL(level, type, name, parameters, ...)                                          \
+    type optional_##name parameters __asm__("__wrap_" #name);                                      \
+    type optional_##name parameters                                                                \
+    {                                                                                              \
+        errno = EOPNOTSUPP;                                                                        \
+        return lacking >= (level) ? -1 : (type)syscall(SYS_##name, __VA_ARGS__);                   \
+    }
+
+OPTIONAL_CALL(LACKS_LINKS, int, linkat, (int at, char *from, int to_at, char *to, int flags), at,
+              from, to_at, to, flags)
+OPTIONAL_CALL(LACKS_NEW_CALLS, int, renameat2, (int at, char *from, int to_at, char *to, int flags),
+              at, from, to_at, to, flags)
+OPTIONAL_CALL(LACKS_NEW_CALLS, int, statx, (int at, char *name, int flags, int mask, void *ret), at,
+              name, flags, mask, ret)
+OPTIONAL_CALL(LACKS_NEW_CALLS, ssize_t, fgetxattr, (int fd, char *name, void *ret, size_t size), fd,
+              name, ret, size)
+
+static void assert_refuses(const char *tree, enum err_code code, const char *text)
+{
+    char *before = mem_xstrdup(tree_of("dir"));
+    assert_int_equal(install(tree), code);
+    if (!strstr(fixture.err.text, text))
+        fail_msg("%s", fixture.err.text);
+    assert_string_equal(tree_of("dir"), before);
+    free(before);
+}
+
+static void restart_with_path(const char *operand)
+{
+    assert_ok(scope_add(&fixture.scope, fixture.directory, operand, NULL));
+    restart();
+}
+
+static void test_takeover(void **state)
+{
+    (void)state;
+    shell("cd dir; printf old >a; chmod 640 a; ln a b; printf 1 >same; ln same ../same; mkdir -m "
+          "700 d");
+    assert_installs("a=1:755 b=1 d/ same=1", "a=1:640 b=1:640 d/:700 same=1");
+    shell("[ $(cat data/originals/*) = oldold ] && [ same -ef dir/same ]");
+    assert_string_equal(take_pending(), " a b ");
+    restart();
+    assert_installs("a=2:600", "a=2:600 d/:700");
+    assert_installs("a=2:666", "a=2:640 d/:700");
+    shell("printf 1 >dir/late");
+    assert_refuses("a=3 late=1", ERR_CONFLICT, "dir/late\" exists");
+    restart_with_path("late");
+    assert_installs("late=2", "a=2:640 d/:700 late=2");
+}
+
+static void test_obstacles(void **state)
+{
+    (void)state;
+    shell("mkdir out dir/folder; printf 1 >out/f; ln -s ../out dir/link; mkfifo dir/pipe");
+    assert_refuses("a=1 link/ link/f=2", ERR_CONFLICT, "is a link");
+    assert_refuses("a=1 pipe=1", ERR_CONFLICT, "socket or pipe");
+    assert_refuses("a=1 folder=1", ERR_CONFLICT, "is a folder");
+    shell("rm -r dir/*");
+    assert_ok(install("d>../out"));
+    assert_installs("d/ d/f=1", "d/ d/f=1");
+    shell("printf x >dir/d/x");
+    assert_refuses("d=1", ERR_CONFLICT, "move \"d/x\" away");
+    assert_installs("", "d/ d/x=x");
+    assert_ok(install("d/ d/f=1"));
+    shell("rm -r dir/d; ln -s ../out dir/d");
+    assert_refuses("d/ d/f=2", ERR_CONFLICT, "is a link");
+    assert_installs("", "d>../out");
+    assert_string_equal(tree_of("out"), "f=1");
+}
+
+static void test_changes_after_the_vet(void **state)
+{
+    (void)state;
+    for (lacking = LACKS_NOTHING; lacking <= LACKS_LINKS; lacking++) {
+        assert_installs("c=1 d/ l>c", "c=1 d/ l>c");
+        fixture.race = "printf x >dir/b";
+        assert_err(install("a=2 b=2 c=2 d/"), CONFLICT);
+        assert_string_equal(tree_of("dir"), "b=x c=1 d/ l>c");
+        fixture.race = "printf edit >dir/c";
+        assert_err(install("c=2 d/"), CONFLICT);
+        assert_installs("c=2 d/", "b=x c=2 d/");
+        fixture.race = "mv dir/d out; ln -s ../out dir/d";
+        assert_err(install("c=3 d/ d/f=1"), CONFLICT);
+        assert_installs("", "b=x d>../out");
+        shell("grep -q edit data/edits/* && rmdir out && rm dir/* data/edits/*");
+    }
+    lacking = LACKS_NOTHING;
+}
+
+static void test_local_edits(void **state)
+{
+    (void)state;
+    shell("printf old >dir/a");
+    assert_ok(install("a=1 b=1 c=1"));
+    take_pending();
+    sleep(test_repetitions(0, 4)); /* until the stamps are trusted */
+    assert_int_equal(inspect(), 0);
+    shell("cd dir; touch -r a ../time; printf 2 >a; touch -r ../time a; chmod u+s b; rm c");
+    assert_int_equal(inspect(), 3);
+    assert_installs("a=1 b=1 c=1", "a=1 b=1 c=1");
+    restart();
+    assert_string_equal(take_pending(), " a b c ");
+    assert_int_equal(installer_status_get(fixture.installer).local_edits, 3);
+    shell("[ $(cat data/edits/*) = 2 ] && printf last >dir/a && cd data/edits && touch $(seq 150)");
+    assert_installs("", "");
+    shell("[ $(ls data/edits | wc -l) = 100 ] && grep -q last data/edits/a.*");
+    assert_ok(installer_erase_edits(fixture.installer, NULL));
+    shell("rmdir data/edits && grep -q old data/originals/a.*");
+}
+
+static void test_unusable_manifest(void **state)
+{
+    (void)state;
+    assert_ok(install("a=1 b=1"));
+    shell("rm data/manifest");
+    restart();
+    assert_installs("b=2 c=2", "a=1 b=2 c=2");
+    shell("printf damage | dd of=data/manifest bs=1 seek=20 conv=notrunc status=none");
+    restart();
+    assert_installs("c=3", "a=1 b=2 c=3");
+    shell("cp -a dir other");
+    fixture.options.directory = "other";
+    restart();
+    assert_installs("", "a=1 b=2 c=3");
+    assert_string_equal(tree_of("other"), "a=1 b=2 c=3");
+}
+
+static void test_other_paths(void **state)
+{
+    (void)state;
+    assert_ok(install("a/ a/f=1 b/ b/f=1 b/g=1"));
+    restart_with_path("a/");
+    assert_installs("", "b/ b/f=1 b/g=1");
+    restart_with_path("b/");
+    assert_installs("b/ b/f=2", "b/ b/f=2 b/g=1");
+    assert_refuses("b/ b/g=2", ERR_CONFLICT, "exists");
+}
+
+static void test_replaced_directory(void **state)
+{
+    (void)state;
+    assert_ok(install("a=1 b=1 c=1"));
+    shell("mv dir first");
+    assert_installs("a=1 b=1 c=1", "a=1 b=1 c=1");
+    shell("mv dir second; mkdir dir; printf x >dir/a; printf y >dir/b");
+    assert_installs("a=1 c=1", "a=1 b=y c=1");
+    shell("[ $(cat data/originals/*) = x ] && [ $(stat -c %a second) = 755 ]");
+}
+
+static void test_two_installers(void **state)
+{
+    (void)state;
+    assert_ok(install("d/ d/a=1"));
+    fixture.options.data_path = "second";
+    restart();
+    assert_installs("d/:700 d/b=2", "d/ d/a=1 d/b=2");
+    fixture.options.data_path = "data";
+    restart();
+    assert_refuses("d/ d/b=1", ERR_CONFLICT, "exists");
+    assert_installs("", "d/ d/b=2");
+}
+
+static void test_costs(void **state)
+{
+    (void)state;
+    struct buf tree = {0};
+    struct rlimit limit;
+    buf_append_format(&tree, "f=1");
+    for (unsigned i = 0; i < test_repetitions(150, 10000); i++)
+        buf_append_format(&tree, " %u/ %u/f=1", i, i);
+    CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    CHECK(setrlimit(RLIMIT_NOFILE, &(struct rlimit){24, limit.rlim_max}) == 0);
+    assert_ok(install(end_text(&tree)));
+    CHECK(setrlimit(RLIMIT_NOFILE, &limit) == 0);
+    assert_in_range(fixture.flushes, 3, 70);
+    for (int content = '2'; content <= '4'; content++) {
+        take_pending();
+        tree.data[2] = (uint8_t)content;
+        assert_ok(install((const char *)tree.data));
+    }
+    assert_int_equal(fixture.flushes, 3);
+    take_pending();
+    restart();
+    assert_ok(install((const char *)tree.data));
+    assert_int_equal(fixture.flushes, 0);
+    buf_release(&tree);
+}
+
+static void test_owners_and_labels(void **state)
+{
+    (void)state;
+    /* u::rw-, u:9:r--, g::---, m::r--, o::--- */
+    static const char acl[] =
+        "\2\0\0\0\1\0\6\0\377\377\377\377\2\0\4\0\11\0\0\0\4\0\0\0\377\377\377\377"
+        "\20\0\4\0\377\377\377\377\40\0\0\0\377\377\377\377";
+    static const char label[] = "system_u:object_r:etc_t:s0", access[] = "system.posix_acl_access";
+    char value[64];
+    shell("touch dir/a dir/plain");
+    if (chown("dir/a", 7, 8) || setxattr("dir/a", access, acl, sizeof acl - 1, 0) ||
+        setxattr("dir", "system.posix_acl_default", acl, sizeof acl - 1, 0) ||
+        setxattr("dir/a", "security.selinux", label, sizeof label, 0))
+        skip();
+    assert_installs("a=1 l>a new=1:0 plain=1", "a=1:640 l>a new=1:0 plain=1");
+    assert_int_equal(getxattr("dir/a", access, value, sizeof value), sizeof acl - 1);
+    assert_memory_equal(value, acl, sizeof acl - 1);
+    assert_int_equal(getxattr("dir/a", "security.selinux", value, sizeof value), sizeof label);
+    assert_int_equal(getxattr("dir/new", access, NULL, 0), sizeof acl - 1);
+    assert_int_equal(getxattr("dir/plain", access, NULL, 0), -1);
+    shell("[ $(stat --printf %u:%g, dir/*) = 7:8,0:0,0:0,0:0, ]");
+    fixture.options.owner = (struct layout_owner){.has_uid = true, .uid = 5};
+    restart();
+    assert_ok(install("a=1 d/ l>a"));
+    shell("[ $(stat --printf %u:%g, dir/*) = 5:8,5:0,5:0, ]");
+    assert_int_equal(installer_status_get(fixture.installer).local_edits, 0);
+}
+
+static void test_without_root(void **state)
+{
+    (void)state;
+    if (geteuid() != 0)
+        skip();
+    shell("chown -R 7 .; mkdir dir/r; printf x >dir/x");
+    CHECK(seteuid(7) == 0);
+    fixture.options.directory = "dir";
+    restart();
+    assert_refuses("a=1 x=1", ERR_DENIED, "cannot keep its owner");
+    assert_refuses("a=1 r/ r/f=1", ERR_DENIED, "user 7 needs access");
+    assert_ok(install("d/:555 d/f=1:0"));
+    assert_int_equal(inspect(), 0);
+    assert_installs("d/:555 d/f=2:0", "d/ d/f=2:400 r/ x=x");
+    assert_installs("", "r/ x=x");
+}
+
+static void test_mounts(void **state)
+{
+    (void)state;
+    if (unshare(CLONE_NEWNS) != 0 || mount("", "/", "", MS_REC | MS_PRIVATE, NULL) != 0)
+        skip();
+    shell("printf longer >bound; touch dir/f; mkdir dir/m");
+    CHECK(mount("bound", "dir/f", "", MS_BIND, NULL) == 0);
+    CHECK(mount("tmpfs", "dir/m", "tmpfs", 0, "nr_blocks=2,mode=755") == 0);
+    assert_installs("a=1 f=1 m/ m/a=1", "a=1 f=1 m/ m/a=1");
+    take_pending();
+    assert_refuses("a=2 f=2 m/ m/a=2 m/b=2", ERR_NO_SPACE, "m/b");
+    restart();
+    assert_string_equal(take_pending(), " ");
+    assert_refuses("f>a", ERR_CONFLICT, "mount point");
+    lacking = LACKS_NEW_CALLS;
+    assert_installs("a=1 f=2", "a=1 f=2 m/");
+    assert_refuses("a=2 b=2 f>a", ERR_IO, "dir/f"); /* the renames are undone */
+    lacking = LACKS_NOTHING;
+    assert_installs("", "f=2 m/");
+    CHECK(umount("dir/f") == 0 && umount("dir/m") == 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_takeover),
+        TEST(test_obstacles),
+        TEST(test_changes_after_the_vet),
+        TEST(test_local_edits),
+        TEST(test_unusable_manifest),
+        TEST(test_other_paths),
+        TEST(test_replaced_directory),
+        TEST(test_two_installers),
+        TEST(test_costs),
+        TEST(test_owners_and_labels),
+        TEST(test_without_root),
+        TEST(test_mounts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
