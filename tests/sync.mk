@@ -43,6 +43,8 @@ sync-faults: all tests/lossy/install-subject tests/lossy/lossy-restore tests/los
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FULL=1 $(srcdir)/tests/script/sync-faults
 
 # the engine
+dist_check_SCRIPTS += tests/script/sync-engine
+TESTS += tests/script/sync-engine
 
 # the command
 dist_check_SCRIPTS += tests/script/sync-command
