@@ -285,7 +285,7 @@ static void on_saved(uv_work_t *work, int status)
         ledger_save_failed(&hook->ledger);
         say(hook, LOG_LEVEL_WARNING,
             "on-change: cannot write \"" STATE_FILE_NAME "\" in the data folder: %s; "
-            "the command may run again at the next mount",
+            "the command may run again at the next start",
             strerror(hook->save_error));
     } else if (hook->options.recorded) {
         hook->options.recorded(hook->options.context);
@@ -381,7 +381,8 @@ void hook_set_files(struct hook *hook, kv_rev revision, enum hook_news news)
     hook->files.has_changes |= news != HOOK_FILES_SAME;
     if (news != HOOK_FILES_SAME)
         on_changed(hook, news == HOOK_FILES_REPLACED);
-    else if (hook->stage == IDLE)
+    /* The first run does not wait for a burst: its standstill also covers a survivor (H2). */
+    if (news != HOOK_FILES_CHANGED && hook->stage == IDLE)
         uv_timer_start(&hook->timer, on_timer, 0, 0);
 }
 

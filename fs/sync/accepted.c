@@ -95,7 +95,7 @@ enum err_code accepted_save(struct accepted *self, struct err *err)
 
 static bool is_same_source(const struct tree_origin *left, const struct tree_origin *right)
 {
-    return file_digest_equal(&left->source, &right->source);
+    return left->setup && file_digest_equal(&left->source, &right->source);
 }
 
 bool accepted_has_origin(const struct accepted *self, enum tree_role role,
@@ -153,7 +153,9 @@ void accepted_note_installed(struct accepted *self, const struct accepted_tree *
         self->output_changed = how->revision;
     if (is_new_source)
         retire_installed(self, how);
-    assign(self, TREE_INSTALLED, tree);
+    for (enum tree_role role = TREE_INSTALLED; role < TREE_ROLE_COUNT; role++)
+        if (role == TREE_INSTALLED || is_same_source(&self->trees[role].origin, &tree->origin))
+            assign(self, role, tree);
     if (accepted_has_origin(self, TREE_CANDIDATE, &tree->origin))
         assign(self, TREE_CANDIDATE, &no_tree);
     self->history = how->history;

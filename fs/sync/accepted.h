@@ -66,6 +66,7 @@ struct tree_installation {
     kv_rev revision, fallback; /* of the mirror */
     bool follows_success;      /* of the hook, on the tree that it replaces */
 };
+/* Makes tree the installed one. It also replaces older renderings of its source. */
 void accepted_note_installed(struct accepted *self, const struct accepted_tree *tree,
                              struct file_set *source, const struct tree_installation *how);
 /* Drops all trees but the installed one, and that of the mirror's present fallback. */
