@@ -1,26 +1,23 @@
-/* An installation runs the parts in install/ in this order:
+/* An installation runs the files install_*.c in this order:
  *
  *     plan -> copies -> manifest (flush) -> stage (flush) -> commit -> recovery (flush)
  */
 #include "fs/sync/installer.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/sync/install/commit.h"
-#include "fs/sync/install/copies.h"
-#include "fs/sync/install/flusher.h"
-#include "fs/sync/install/recovery.h"
-#include "fs/sync/install/stage.h"
+#include "fs/sync/install_commit.h"
+#include "fs/sync/install_copies.h"
+#include "fs/hook/file_io.h"
+#include "fs/sync/install_recovery.h"
+#include "fs/sync/install_stage.h"
 
 static enum err_code create_data_folder(const char *path, struct err *err)
 {
-    char *parent = mem_xformat("%s/..", path);
     bool exists = mkdir(path, 0700) == 0 || errno == EEXIST;
-    int error = exists ? flusher_add_folder(NULL, AT_FDCWD, parent) : errno;
-    free(parent);
+    int error = exists ? file_io_flush(path, "..") : errno;
     return error ? err_set_errno(err, error, "cannot create \"%s\"", path) : ERR_OK;
 }
 
@@ -119,12 +116,31 @@ enum err_code installer_inspect(struct installer *installer, size_t *ret_edited,
     return code;
 }
 
+/* Returns true if a folder has vanished since the last inspection, and with it unchanged files. */
+static bool finds_lost_folder(const struct installer *installer, const struct install_plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct install_step *step = &plan->steps[i];
+        const struct manifest_record *record = sync_manifest_find(&installer->manifest, step->path);
+        if (step->action == INSTALL_ADD && record && record->installed.kind == TARGET_FOLDER &&
+            !record->needs_repair)
+            return true;
+    }
+    return false;
+}
+
 static enum err_code begin_plan(struct installer *installer, struct file_set *files,
                                 struct install_plan *ret, struct err *err)
 {
     size_t edited;
     *ret = (struct install_plan){0};
     enum err_code code = open_target(installer, &edited, err);
+    if (!code)
+        code = install_plan_init(ret, installer, files, err);
+    if (code || !finds_lost_folder(installer, ret))
+        return code;
+    install_plan_release(ret);
+    code = recover(installer, installer->manifest.directory_id, &edited, err);
     return code ? code : install_plan_init(ret, installer, files, err);
 }
 
@@ -202,6 +218,8 @@ static bool record_ownership(struct installer *installer, const struct install_s
     enum ownership ownership = step->action == INSTALL_ADOPT   ? OWNERSHIP_OWNED
                                : step->action == INSTALL_SHARE ? OWNERSHIP_SHARED
                                                                : OWNERSHIP_NONE;
+    if (record)
+        record->needs_repair = false;
     if (record && record->ownership == ownership &&
         manifest_record_matches(record, &step->found.version))
         return false;

@@ -4,7 +4,7 @@
  *   I1  It writes only below the directory and within the given paths, and follows no link there.
  *   I2  It replaces and removes only what its manifest lists. It takes an existing file over only
  *       at the first installation, or if that is a given path. Existing folders are not changed.
- *   I3  A content that it has not written is copied aside, durably, before it goes.
+ *   I3  A content that was never published is copied aside, durably, before it goes.
  *   I4  Each file is whole at any time, also after a power loss, unless it is a mount point.
  *   I5  No target changes before all new files are written, so a full disk changes nothing.
  *   I6  A path is pending from before its change until installer_clear_pending, also after a crash.

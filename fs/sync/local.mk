@@ -11,16 +11,16 @@ libfs_a_SOURCES += \
 	fs/sync/stored_sets.c fs/sync/stored_sets.h
 
 # installation
-libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install/state.h \
-	fs/sync/install/attributes.c fs/sync/install/attributes.h \
-	fs/sync/install/commit.c fs/sync/install/commit.h \
-	fs/sync/install/copies.c fs/sync/install/copies.h \
-	fs/sync/install/flusher.c fs/sync/install/flusher.h \
-	fs/sync/install/manifest.c fs/sync/install/manifest.h \
-	fs/sync/install/plan.c fs/sync/install/plan.h \
-	fs/sync/install/recovery.c fs/sync/install/recovery.h \
-	fs/sync/install/stage.c fs/sync/install/stage.h \
-	fs/sync/install/target.c fs/sync/install/target.h
+libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state.h \
+	fs/sync/install_attributes.c fs/sync/install_attributes.h \
+	fs/sync/install_commit.c fs/sync/install_commit.h \
+	fs/sync/install_copies.c fs/sync/install_copies.h \
+	fs/sync/flusher.c fs/sync/flusher.h \
+	fs/sync/install_manifest.c fs/sync/install_manifest.h \
+	fs/sync/install_plan.c fs/sync/install_plan.h \
+	fs/sync/install_recovery.c fs/sync/install_recovery.h \
+	fs/sync/install_stage.c fs/sync/install_stage.h \
+	fs/sync/install_target.c fs/sync/install_target.h
 
 # what --render and --check see
 libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/sync/work_folder.h

@@ -6,14 +6,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "fs/hook/file_io.h"
+#include "fs/sync/flusher.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -272,14 +271,13 @@ enum err_code objects_add_file(struct objects *objects, int fd, struct file_entr
 /* Returns ENOSYS where syncfs is forbidden or has no effect. */
 static int flush_filesystem(const char *path)
 {
-    struct statfs filesystem;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = ENOSYS;
     if (fd < 0)
         return errno;
-    if (fstatfs(fd, &filesystem) == 0 && filesystem.f_type != FUSE_SUPER_MAGIC)
+    if (flusher_supports_syncfs(fd))
         error = syncfs(fd) != 0 ? errno : 0;
     close(fd);
-    return error == EPERM ? ENOSYS : error;
+    return error;
 }
 
 static int flush_each(const char *path, const struct file_digest *digests, size_t count)

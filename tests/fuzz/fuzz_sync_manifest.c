@@ -1,6 +1,6 @@
 /* The manifest of "concordfs sync": what is accepted has only valid paths, and is stored again
  * without a loss. */
-#include "fs/sync/install/manifest.h"
+#include "fs/sync/install_manifest.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

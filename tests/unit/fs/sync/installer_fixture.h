@@ -42,7 +42,9 @@ int count_filesystem_flush(int fd) __asm__("__wrap_syncfs");
 
 int count_flush(int fd)
 {
-    (void)fd;
+    errno = EBADF;
+    if (fd < 0)
+        return -1;
     if (fixture.race)
         shell(fixture.race);
     fixture.race = NULL;

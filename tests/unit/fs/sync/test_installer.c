@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 
+#include "fs/sync/install_state.h"
 #include "tests/unit/fs/sync/installer_fixture.h"
 
 #define assert_installs(tree, result)                                                              \
@@ -60,6 +61,9 @@ static void test_takeover(void **state)
     assert_string_equal(take_pending(), " a b ");
     restart();
     assert_installs("a=2:600", "a=2:600 d/:700");
+    assert_ok(install("a>d"));
+    assert_installs("a=1:666", "a=1:640 d/:700");
+    shell("rm dir/a");
     assert_installs("a=2:666", "a=2:640 d/:700");
     shell("printf 1 >dir/late");
     assert_refuses("a=3 late=1", ERR_CONFLICT, "dir/late\" exists");
@@ -81,6 +85,8 @@ static void test_obstacles(void **state)
     assert_refuses("d=1", ERR_CONFLICT, "move \"d/x\" away");
     assert_installs("", "d/ d/x=x");
     assert_ok(install("d/ d/f=1"));
+    shell("rm -r dir/d");
+    assert_installs("d/ d/f=1 d/g=1", "d/ d/f=1 d/g=1");
     shell("rm -r dir/d; ln -s ../out dir/d");
     assert_refuses("d/ d/f=2", ERR_CONFLICT, "is a link");
     assert_installs("", "d>../out");
@@ -226,6 +232,7 @@ static void test_owners_and_labels(void **state)
     assert_int_equal(getxattr("dir/new", access, NULL, 0), sizeof acl - 1);
     assert_int_equal(getxattr("dir/plain", access, NULL, 0), -1);
     shell("[ $(stat --printf %u:%g, dir/*) = 7:8,0:0,0:0,0:0, ]");
+    assert_ok(install("a>l"));
     fixture.options.owner = (struct layout_owner){.has_uid = true, .uid = 5};
     restart();
     assert_ok(install("a=1 d/ l>a"));
@@ -248,6 +255,20 @@ static void test_without_root(void **state)
     assert_int_equal(inspect(), 0);
     assert_installs("d/:555 d/f=2:0", "d/ d/f=2:400 r/ x=x");
     assert_installs("", "r/ x=x");
+}
+
+static void test_foreign_hidden_folder(void **state)
+{
+    (void)state;
+    if (geteuid() != 0)
+        skip();
+    assert_ok(install("a=1"));
+    char *command = mem_xformat("chmod 1777 dir; install -d -o 7 dir/%s",
+                                fixture.installer->target.hidden_name);
+    shell(command);
+    free(command);
+    assert_err(install("a=2"), CONFLICT);
+    assert_installs("a=2", "a=2");
 }
 
 static void test_mounts(void **state)
@@ -288,6 +309,7 @@ int main(void)
         TEST(test_costs),
         TEST(test_owners_and_labels),
         TEST(test_without_root),
+        TEST(test_foreign_hidden_folder),
         TEST(test_mounts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

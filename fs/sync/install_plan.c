@@ -1,4 +1,4 @@
-#include "fs/sync/install/plan.h"
+#include "fs/sync/install_plan.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -285,7 +285,7 @@ static enum err_code choose_owner(const struct installer *installer, struct inst
     if (!can_set_owner(installer, folder, step->owner))
         return refuse(installer, step, ERR_DENIED, "cannot get the owner of -o owner=; run as root",
                       err);
-    if (step->found.version.kind != step->wanted.kind)
+    if (step->found.version.kind == TARGET_ABSENT || step->action == INSTALL_CONVERT)
         return ERR_OK;
     struct file_owner kept = {step->owner.uid == UID_DEFAULT ? step->found.uid : step->owner.uid,
                               step->owner.gid == GID_DEFAULT ? step->found.gid : step->owner.gid};
@@ -325,7 +325,7 @@ enum err_code install_plan_init(struct install_plan *plan, struct installer *ins
     create_steps(plan, installer, files);
     for (size_t i = 0; i < plan->count && !code; i++) {
         struct install_step *step = &plan->steps[i];
-        if (new_parent && !target_path_is_within(step->path, new_parent->path))
+        if (new_parent && !file_path_is_within(step->path, new_parent->path))
             new_parent = NULL;
         code = plan_step(installer, step, new_parent, err);
         if (!new_parent && step->found.version.kind != TARGET_FOLDER)
@@ -347,4 +347,5 @@ void install_plan_release(struct install_plan *plan)
     for (size_t i = 0; i < plan->count; i++)
         free(plan->steps[i].path);
     free(plan->steps);
+    *plan = (struct install_plan){0};
 }

@@ -60,8 +60,6 @@ void target_close(struct target *target);
 /* The root's path is empty. */
 struct bytes target_path_parent(struct bytes path);
 const char *target_path_name(const char *path);
-/* Returns true if path is top, or below it. */
-bool target_path_is_within(const char *path, const char *top);
 
 /* These lend an O_PATH descriptor until the next call on the target. ENOENT: also if a file or a
  * link is in the place of a folder. */

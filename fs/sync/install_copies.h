@@ -9,7 +9,7 @@
 #ifndef FS_SYNC_INSTALL_COPIES_H
 #define FS_SYNC_INSTALL_COPIES_H
 
-#include "fs/sync/install/plan.h"
+#include "fs/sync/install_plan.h"
 
 #define COPIES_EDITS_MAX 100
 #define COPIES_EDITS_SIZE_MAX ((uint64_t)64 << 20)

@@ -1,7 +1,7 @@
 /* Makes many files durable with few flushes. The first ones are flushed one by one, because syncfs
  * also waits for the writes of other programs. Functions return 0 or an errno. */
-#ifndef FS_SYNC_INSTALL_FLUSHER_H
-#define FS_SYNC_INSTALL_FLUSHER_H
+#ifndef FS_SYNC_FLUSHER_H
+#define FS_SYNC_FLUSHER_H
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -23,5 +23,8 @@ int flusher_add(struct flusher *flusher, int fd) MUST_USE;
 int flusher_add_folder(struct flusher *flusher, int at, const char *name) MUST_USE;
 /* Makes all added files durable, and releases the flusher. */
 int flusher_finish(struct flusher *flusher) MUST_USE;
+
+/* Returns false where syncfs is forbidden or has no effect. */
+bool flusher_supports_syncfs(int fd);
 
 #endif

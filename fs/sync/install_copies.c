@@ -1,4 +1,4 @@
-#include "fs/sync/install/copies.h"
+#include "fs/sync/install_copies.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "fs/hook/file_io.h"
-#include "fs/sync/install/flusher.h"
+#include "fs/sync/flusher.h"
 #include "proto/base/anchor.h"
 #include "proto/base/hash.h"
 

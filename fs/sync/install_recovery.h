@@ -3,7 +3,7 @@
 #ifndef FS_SYNC_INSTALL_RECOVERY_H
 #define FS_SYNC_INSTALL_RECOVERY_H
 
-#include "fs/sync/install/state.h"
+#include "fs/sync/install_state.h"
 
 /* Ends an installation, whether it has succeeded, failed or crashed: removes the hidden folders,
  * flushes the changed ones, and only then records the outcome. It may be repeated. */

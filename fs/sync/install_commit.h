@@ -7,9 +7,9 @@
 #ifndef FS_SYNC_INSTALL_COMMIT_H
 #define FS_SYNC_INSTALL_COMMIT_H
 
-#include "fs/sync/install/plan.h"
+#include "fs/sync/install_plan.h"
 
-/* Sets the progress of each record. The folders are not flushed yet (recovery.h). */
+/* Sets the progress of each record. The folders are not flushed yet (install_recovery.h). */
 enum err_code install_commit(struct installer *installer, const struct install_plan *plan,
                              struct err *err) MUST_USE;
 

@@ -1,4 +1,4 @@
-#include "fs/sync/install/attributes.h"
+#include "fs/sync/install_attributes.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "fs/sync/install/flusher.h"
+#include "fs/sync/flusher.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,10 +14,11 @@ static int flush_single(int fd)
     return fsync(fd) == 0 || errno == EINVAL ? 0 : errno;
 }
 
-static bool supports_syncfs(int fd)
+bool flusher_supports_syncfs(int fd)
 {
     struct statfs about;
-    return fstatfs(fd, &about) == 0 && about.f_type != FILESYSTEM_FUSE;
+    bool is_permitted = syncfs(-1) != 0 && errno == EBADF;
+    return is_permitted && fstatfs(fd, &about) == 0 && about.f_type != FILESYSTEM_FUSE;
 }
 
 int flusher_add(struct flusher *flusher, int fd)
@@ -29,7 +30,7 @@ int flusher_add(struct flusher *flusher, int fd)
         return errno;
     if (flusher->has_filesystem && flusher->device == about.st_dev)
         return 0;
-    if (!supports_syncfs(fd))
+    if (!flusher_supports_syncfs(fd))
         return flush_single(fd);
     int error = flusher_finish(flusher);
     if (error)

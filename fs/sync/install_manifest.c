@@ -1,4 +1,4 @@
-#include "fs/sync/install/manifest.h"
+#include "fs/sync/install_manifest.h"
 
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
@@ -151,7 +151,7 @@ bool sync_manifest_is_first(const struct sync_manifest *manifest, const char *pa
     if (!paths.rest.size)
         return !manifest->has_installed;
     for (const char *given = take_text(&paths); *given; given = take_text(&paths))
-        if (target_path_is_within(path, given))
+        if (file_path_is_within(path, given))
             return false;
     return true;
 }

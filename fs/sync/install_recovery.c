@@ -1,10 +1,10 @@
-#include "fs/sync/install/recovery.h"
+#include "fs/sync/install_recovery.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "fs/sync/install/flusher.h"
+#include "fs/sync/flusher.h"
 
 /* Reads the content only if the file may have changed. Programs can restore an mtime, but not the
  * ctime. Returns 0 or an errno. */
@@ -130,7 +130,7 @@ enum err_code install_settle(struct installer *installer, struct manifest_record
 static bool is_in_scope(const struct scope *scope, const struct manifest_record *record)
 {
     for (size_t i = 0; i < scope->count && record->installed.kind == TARGET_FOLDER; i++)
-        if (target_path_is_within(scope->paths[i].path, record->path))
+        if (file_path_is_within(scope->paths[i].path, record->path))
             return true;
     return scope_contains(scope, record->path);
 }

@@ -6,7 +6,7 @@
 #ifndef FS_SYNC_INSTALL_STAGE_H
 #define FS_SYNC_INSTALL_STAGE_H
 
-#include "fs/sync/install/plan.h"
+#include "fs/sync/install_plan.h"
 
 struct staged_names {
     char new[sizeof FILE_RESERVED_PREFIX + 26];

@@ -1,4 +1,4 @@
-#include "fs/sync/install/target.h"
+#include "fs/sync/install_target.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -7,7 +7,7 @@
 #include <sys/statvfs.h>
 #include <time.h>
 
-#include "fs/sync/install/flusher.h"
+#include "fs/sync/flusher.h"
 #include "fs/sync/objects.h"
 #include "proto/base/hash.h"
 #include "proto/base/libc.h"
@@ -27,8 +27,7 @@ bool file_version_has_content(const struct file_version *version)
 bool file_version_same_content(const struct file_version *left, const struct file_version *right)
 {
     return left->kind == right->kind &&
-           (!file_version_has_content(left) ||
-            memcmp(left->digest.bytes, right->digest.bytes, FILE_DIGEST_SIZE) == 0);
+           (!file_version_has_content(left) || file_digest_equal(&left->digest, &right->digest));
 }
 
 struct bytes target_path_parent(struct bytes path)
@@ -41,12 +40,6 @@ const char *target_path_name(const char *path)
 {
     const char *slash = strrchr(path, '/');
     return slash ? slash + 1 : path;
-}
-
-bool target_path_is_within(const char *path, const char *top)
-{
-    size_t size = strlen(top);
-    return strncmp(path, top, size) == 0 && (path[size] == '\0' || path[size] == '/');
 }
 
 /* ---- folders ---- */
@@ -149,6 +142,16 @@ int target_parent(struct target *target, const char *path, int *ret_fd)
     return target_folder(target, target_path_parent(bytes_of_text(path)), ret_fd);
 }
 
+/* In a sticky folder, another user cannot replace the targets, but could prepare the hidden folder
+ * and replace what is staged. Elsewhere the owner is not compared, since NFS and SMB may map it. */
+static bool is_trusted(int parent, int hidden)
+{
+    struct stat outer, inner;
+    if (fstat(parent, &outer) != 0 || fstat(hidden, &inner) != 0)
+        return false;
+    return !(outer.st_mode & S_ISVTX) || inner.st_uid == geteuid();
+}
+
 static int open_hidden(struct target *target, struct bytes folder)
 {
     int parent, error = target_folder(target, folder, &parent);
@@ -159,6 +162,10 @@ static int open_hidden(struct target *target, struct bytes folder)
     int fd = openat(parent, target->hidden_name, O_PATH | FOLDER_FLAGS);
     if (fd < 0 && errno == ENOENT && mkdirat(parent, target->hidden_name, 0700) == 0)
         fd = openat(parent, target->hidden_name, O_PATH | FOLDER_FLAGS);
+    if (fd >= 0 && !is_trusted(parent, fd)) {
+        close(fd);
+        return ESTALE;
+    }
     target->hidden.fd = fd;
     return fd < 0 ? errno : 0;
 }

@@ -2,8 +2,8 @@
 #ifndef FS_SYNC_INSTALL_STATE_H
 #define FS_SYNC_INSTALL_STATE_H
 
-#include "fs/sync/install/attributes.h"
-#include "fs/sync/install/manifest.h"
+#include "fs/sync/install_attributes.h"
+#include "fs/sync/install_manifest.h"
 #include "fs/sync/installer.h"
 
 struct installer {

@@ -9,7 +9,7 @@
 #define FS_SYNC_INSTALL_MANIFEST_H
 
 #include "fs/sync/frame_log.h"
-#include "fs/sync/install/target.h"
+#include "fs/sync/install_target.h"
 #include "fs/sync/scope.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/list.h"

@@ -2,7 +2,7 @@
 #ifndef FS_SYNC_INSTALL_PLAN_H
 #define FS_SYNC_INSTALL_PLAN_H
 
-#include "fs/sync/install/state.h"
+#include "fs/sync/install_state.h"
 
 enum install_action {
     /* These change only the manifest. */

@@ -1,8 +1,8 @@
-#include "fs/sync/install/stage.h"
+#include "fs/sync/install_stage.h"
 
 #include <errno.h>
 
-#include "fs/sync/install/flusher.h"
+#include "fs/sync/flusher.h"
 #include "proto/base/libc.h"
 
 struct staged_names install_staged_names(const struct install_plan *plan,

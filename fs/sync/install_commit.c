@@ -1,10 +1,10 @@
-#include "fs/sync/install/commit.h"
+#include "fs/sync/install_commit.h"
 
 #include <errno.h>
 
 #include "fs/hook/file_io.h"
-#include "fs/sync/install/flusher.h"
-#include "fs/sync/install/stage.h"
+#include "fs/sync/flusher.h"
+#include "fs/sync/install_stage.h"
 #include "proto/base/libc.h"
 
 /* Functions of type int return 0 or an errno. */
@@ -182,7 +182,7 @@ static void undo(const struct commit *commit, enum install_action action)
 }
 
 static const struct phase {
-    unsigned actions;
+    uint64_t actions; /* a bit for each */
     int (*run)(const struct commit *commit, struct install_step *step);
     const char *verb;
     bool children_first, is_reversible;
