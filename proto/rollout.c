@@ -72,6 +72,14 @@ const struct rollout_result *rollout_result_of(const struct rollout_record *reco
     return NULL;
 }
 
+bool rollout_losses_contain(const struct rollout_losses *losses, uint64_t number)
+{
+    for (size_t i = 0; i < losses->count; i++)
+        if (rollout_hosts_contain(&losses->attempts[i].hosts, number))
+            return true;
+    return false;
+}
+
 const struct rollout_result *rollout_unconfirmed_failure(const struct rollout_record *record)
 {
     const struct rollout_result *last = &record->results[0];
@@ -200,6 +208,7 @@ struct rollout_result rollout_result_so_far(const struct rollout_record *record)
                                     .applied = progress->applied,
                                     .failed = progress->failed,
                                     .excused = progress->excused,
+                                    .unaffected = progress->unaffected,
                                     .departed = record->departed,
                                     .outer_size = progress->outer_size};
     memcpy(result.cause, record->cause, sizeof result.cause);

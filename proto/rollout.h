@@ -216,6 +216,8 @@ struct rollout_losses {
     uint32_t outer_size; /* as in rollout_progress */
 };
 
+bool rollout_losses_contain(const struct rollout_losses *losses, uint64_t number);
+
 /* Failed attempts in a row that hosts have shown, and that share changes. */
 struct rollout_repeats {
     uint32_t count;

@@ -44,6 +44,7 @@ static void put_result(const struct rollout_result *result, struct buf *ret)
     message.applied = result->applied;
     message.failed = result->failed;
     message.excused = result->excused;
+    message.unaffected = result->unaffected;
     message.departed = result->departed;
     message.outer_size = result->outer_size;
     message.cause = flat_text(result->cause);
@@ -100,6 +101,7 @@ static void encode_progress(const struct rollout_progress *progress, struct buf 
     message.applied = progress->applied;
     message.failed = progress->failed;
     message.excused = progress->excused;
+    message.unaffected = progress->unaffected;
     message.outer_size = progress->outer_size;
     message.failed_hosts = flat_text(progress->failed_hosts);
     message.late_hosts = flat_text(progress->late_hosts);
@@ -199,6 +201,7 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
                                    .applied = narrow(message.applied),
                                    .failed = narrow(message.failed),
                                    .excused = narrow(message.excused),
+                                   .unaffected = narrow(message.unaffected),
                                    .outer_size = narrow(message.outer_size)};
     if (message.is_withdrawn)
         ret->outcome = ROLLOUT_WITHDRAWN;
@@ -218,6 +221,7 @@ static bool get_progress(struct bytes from, struct rollout_progress *ret)
                                      .applied = narrow(message.applied),
                                      .failed = narrow(message.failed),
                                      .excused = narrow(message.excused),
+                                     .unaffected = narrow(message.unaffected),
                                      .outer_size = narrow(message.outer_size)};
     if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_REPLACEMENT)
         ret->wait = (enum rollout_wait)message.exact_wait;

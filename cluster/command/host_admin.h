@@ -15,7 +15,7 @@ struct host_admin {
     const char *absent;
     bool finishes, is_json;
     bool is_long, includes_hosts, selects_all;
-    bool publishes, forces;
+    bool publishes, forces, is_ephemeral;
     const char *word; /* the argument; NULL: none */
     struct flags flags;
     struct client client;

@@ -76,6 +76,11 @@ void survey_format_reason(const struct survey_host *host, struct buf *ret)
                           host->later_revision);
         return;
     }
+    if (host->standing == STANDING_ABSENT && host->presence.has_left) {
+        buf_append_format(ret, "it %s, and is not awaited",
+                          host->presence.is_one_shot ? "runs with --once" : "has stopped");
+        return;
+    }
     if (!host->presence.entry)
         return;
     const char *problem = presence_problem(&host->presence);
@@ -144,6 +149,7 @@ static void json_report(const struct host_report *report, struct buf *ret)
         [HOOK_NONE] = "", [HOOK_SUCCEEDED] = "succeeded", [HOOK_FAILED] = "failed"};
     const struct hook_status *hook = host_report_result(report);
     json_number("revision", report->cluster_id, report->revision, ret);
+    json_number("output_changed", report->output_changed, report->output_changed, ret);
     json_text("version", report->version, ret);
     json_text("result", results[hook->outcome], ret);
     json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
@@ -176,6 +182,9 @@ void survey_format_json_host(const struct survey *survey, const struct survey_ho
     json_number("enrolled", host->record.enrolled, host->record.enrolled / NS_PER_S, ret);
     json_text("state", host->is_ignored ? "ignored" : standing_name(host->standing), ret);
     buf_append_format(ret, ",\"connected\":%s", presence->is_connected ? "true" : "false");
+    buf_append_format(ret, ",\"ephemeral\":%s,\"once\":%s",
+                      host->record.is_ephemeral ? "true" : "false",
+                      presence->is_one_shot ? "true" : "false");
     json_text("member", presence->member ? presence->member->name : "", ret);
     json_number("last_seen", seen, seen / NS_PER_S, ret);
     json_number("lag_changes", lag.is_known, (int64_t)lag.changes, ret);

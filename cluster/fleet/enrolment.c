@@ -2,10 +2,12 @@
 
 #define TIMEOUT_MS 3000
 #define ATTEMPTS_MAX 3
+#define PREDECESSORS_MAX 32 /* limits the records that one use can make */
 /* A host that keeps changing its name or address must not fill the log. */
 #define RENAME_INTERVAL_NS (60 * NS_PER_S)
 
 static void read_host(struct enrolment *enrolment);
+static void on_invitation_read(struct kv_request *request, enum err_code code);
 
 static struct enrolment *enrolment_of(struct kv_request *request)
 {
@@ -65,6 +67,7 @@ static void commit(struct enrolment *enrolment,
     memcpy(host->mountpoint, enrolment->hello.mountpoint, sizeof host->mountpoint);
     memcpy(host->address, enrolment->address, sizeof host->address);
     host->seen = enrolment->now;
+    host->is_one_shot = enrolment->is_one_shot;
     fleet_host_encode(host, &value);
     fleet_txn_require(&enrolment->txn, key, KV_COMPARE_MOD, KV_EQUAL, enrolment->host_revision);
     fleet_txn_put(&enrolment->txn, key, buf_bytes(&value));
@@ -109,8 +112,10 @@ static void admit_known(struct enrolment *enrolment)
     bool has_new_name = strcmp(host->name, enrolment->hello.name) != 0;
     bool is_renamed = has_new_name || strcmp(host->mountpoint, enrolment->hello.mountpoint) != 0 ||
                       strcmp(host->address, enrolment->address) != 0;
-    if ((!has_new_name || enrolment->may_rename) &&
-        enrolment->now - host->seen > (is_renamed ? RENAME_INTERVAL_NS : FLEET_DAY_NS))
+    bool has_changed = is_renamed || host->is_one_shot != enrolment->is_one_shot;
+    bool is_due = enrolment->now - host->seen > (has_changed ? RENAME_INTERVAL_NS : FLEET_DAY_NS);
+    bool has_become_daemon = host->is_one_shot && !enrolment->is_one_shot;
+    if ((!has_new_name || enrolment->may_rename) && (is_due || has_become_daemon))
         commit(enrolment, on_renewed);
     else
         enrolment->done(enrolment, ERR_OK);
@@ -147,17 +152,61 @@ static void enrol(struct enrolment *enrolment, const struct kv_item *item,
     struct bytes revoked = fleet_host_key(FLEET_REVOKED_PREFIX, &enrolment->id, enrolment->key);
     *host = (struct fleet_host){.id = enrolment->id,
                                 .invitation = fleet_invitation_id(invitation->hash),
-                                .enrolled = enrolment->now};
+                                .enrolled = enrolment->now,
+                                .is_ephemeral = invitation->is_ephemeral};
     memcpy(host->group, invitation->group, sizeof host->group);
     memcpy(host->machine, enrolment->hello.machine, sizeof host->machine);
     keep_prefix(enrolment, invitation->prefix);
     fleet_txn_require(txn, item->key, KV_COMPARE_CREATE, KV_EQUAL, item->create_revision);
-    fleet_txn_require(txn, item->key, KV_COMPARE_VERSION, KV_LESS,
-                      invitation->uses + refunds_of(&enrolment->request) + 1);
+    if (!enrolment->is_successor)
+        fleet_txn_require(txn, item->key, KV_COMPARE_VERSION, KV_LESS,
+                          invitation->uses + refunds_of(&enrolment->request) + 1);
     fleet_txn_require(txn, revoked, KV_COMPARE_MOD, KV_EQUAL, enrolment->revocation_revision);
     fleet_txn_put(txn, item->key, item->value);
     fleet_txn_delete(txn, revoked);
     commit(enrolment, on_committed);
+}
+
+static const char used_up[] = "the invitation is used up: \"concordfs host invite\" prints another";
+
+static bool is_predecessor(const struct enrolment *enrolment, const struct fleet_host *host)
+{
+    return host->invitation == fleet_invitation_id(enrolment->hash) &&
+           strcmp(host->name, enrolment->hello.name) == 0 &&
+           strcmp(host->mountpoint, enrolment->hello.mountpoint) == 0;
+}
+
+static void on_predecessors_read(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    size_t count = 0, connected = 0;
+    if (try_fail(enrolment, code))
+        return;
+    for (size_t i = 0; i < request->result.range.count; i++) {
+        struct fleet_host host;
+        if (fleet_host_decode(&request->result.range.items[i], &host) &&
+            is_predecessor(enrolment, &host)) {
+            count++;
+            connected += enrolment->is_connected(enrolment, &host.id);
+        }
+    }
+    enrolment->is_successor = count && count < PREDECESSORS_MAX && !connected;
+    if (enrolment->is_successor)
+        get_invitation(enrolment, fleet_invitation_id(enrolment->hash), on_invitation_read);
+    else if (connected) /* its end may not be known here yet */
+        enrolment->done(enrolment, err_set(&enrolment->err, ERR_BUSY,
+                                           "a host of this name is connected, and %s", used_up));
+    else
+        refuse(enrolment, used_up);
+}
+
+static void read_predecessors(struct enrolment *enrolment)
+{
+    struct kv_range hosts = {.key = BYTES_LITERAL(FLEET_HOST_PREFIX),
+                             .range_end = BYTES_LITERAL(FLEET_HOST_END),
+                             .serializable = true};
+    submit(enrolment,
+           (struct kv_request){.kind = KV_RANGE, .range = hosts, .done = on_predecessors_read});
 }
 
 /* Returns NULL if the invitation can be used. */
@@ -169,8 +218,8 @@ static const char *find_refusal(const struct enrolment *enrolment, const struct 
         return "the invitation is unknown or was revoked: \"concordfs host invite\" prints another";
     if (ret->expires <= enrolment->now)
         return "the invitation has expired: \"concordfs host invite\" prints another";
-    if (ret->used - refunds_of(&enrolment->request) >= ret->uses)
-        return "the invitation is used up: \"concordfs host invite\" prints another";
+    if (ret->used - refunds_of(&enrolment->request) >= ret->uses && !enrolment->is_successor)
+        return used_up;
     return NULL;
 }
 
@@ -186,6 +235,8 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
         enrol(enrolment, item, &invitation);
     else if (enrolment->is_known)
         admit_known(enrolment);
+    else if (refusal == used_up && invitation.is_ephemeral)
+        read_predecessors(enrolment);
     else if (enrolment->hello.position.cluster_id) /* it has a copy */
         enrolment->done(enrolment,
                         err_set(&enrolment->err, ERR_DENIED,
@@ -214,29 +265,35 @@ static void on_revocation_read(struct kv_request *request, enum err_code code)
 
 /* ---- a host that withdraws ---- */
 
+void enrolment_add_refund(struct fleet_txn *txn, const struct kv_item *invitation)
+{
+    struct fleet_invitation record;
+    char key[FLEET_RECORD_KEY_SIZE];
+    struct buf value = {0};
+    if (!invitation || !fleet_invitation_decode(invitation, &record))
+        return;
+    fleet_refunds_encode(record.expires, &value);
+    fleet_txn_put(txn, fleet_refunds_key(fleet_invitation_id(record.hash), key), buf_bytes(&value));
+    buf_release(&value);
+}
+
 static void on_spent_invitation_read(struct kv_request *request, enum err_code code)
 {
     struct enrolment *enrolment = enrolment_of(request);
     struct fleet_txn *txn = &enrolment->txn;
-    struct fleet_invitation invitation;
     if (try_fail(enrolment, code))
         return;
     struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &enrolment->id, enrolment->key);
     fleet_txn_require(txn, key, KV_COMPARE_MOD, KV_EQUAL, enrolment->host_revision);
     fleet_txn_delete(txn, key);
-    if (item_of(request) && fleet_invitation_decode(item_of(request), &invitation)) {
-        struct buf value = {0};
-        fleet_refunds_encode(invitation.expires, &value);
-        fleet_txn_put(txn, fleet_refunds_key(enrolment->host.invitation, enrolment->key),
-                      buf_bytes(&value));
-        buf_release(&value);
-    }
+    enrolment_add_refund(txn, item_of(request));
     submit(enrolment, (struct kv_request){.kind = KV_TXN, .txn = txn->txn, .done = on_committed});
 }
 
 static void withdraw(struct enrolment *enrolment)
 {
-    if (enrolment->is_known)
+    kv_rev wanted = enrolment->withdrawn_revision;
+    if (enrolment->is_known && (!wanted || wanted == enrolment->host_revision))
         get_invitation(enrolment, enrolment->host.invitation, on_spent_invitation_read);
     else
         enrolment->done(enrolment, ERR_OK);

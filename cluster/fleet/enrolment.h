@@ -6,6 +6,8 @@
  *   - A known host costs one read, and one write a day.
  *   - An enrolment spends one use, however often it is repeated. A withdrawal refunds one. Those of
  *     different hosts do not conflict.
+ *   - An ephemeral invitation that is used up still enrols the successor of an absent host: one
+ *     with the same name and folder. The removal of its predecessor repays that use.
  *
  * Loop thread only.
  */
@@ -23,6 +25,10 @@ struct enrolment {
     char address[FLEET_ADDRESS_SIZE];
     kv_time now;
     bool may_rename; /* otherwise a known host keeps its record if hello has another name */
+    bool is_one_shot;
+    kv_rev withdrawn_revision; /* a withdrawal leaves a record with another mod revision; 0: any */
+    /* To any member. A withdrawal does not need it. */
+    bool (*is_connected)(struct enrolment *enrolment, const struct member_key *id);
     /* Runs once, later. DENIED: the cluster refuses the host. Otherwise the errors of the kv. */
     void (*done)(struct enrolment *enrolment, enum err_code code);
 
@@ -38,7 +44,7 @@ struct enrolment {
     char key[FLEET_RECORD_KEY_SIZE], end[FLEET_RECORD_KEY_SIZE];
     uint8_t hash[INVITATION_HASH_SIZE];
     kv_rev host_revision, revocation_revision; /* of their last changes; 0: there is none */
-    bool is_known, is_canceled;
+    bool is_known, is_successor, is_canceled;
     unsigned attempts;
 };
 
@@ -47,5 +53,8 @@ void enrolment_start(struct enrolment *enrolment);
 void enrolment_cancel(struct enrolment *enrolment);
 /* After done. */
 void enrolment_release(struct enrolment *enrolment);
+
+/* Adds the refund of one use to txn, which can have only one. invitation is NULL if it is gone. */
+void enrolment_add_refund(struct fleet_txn *txn, const struct kv_item *invitation);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/enrolment.h"
+#include "cluster/fleet/ephemeral.h"
 #include "cluster/fleet/expiry.h"
 #include "cluster/fleet/feeds.h"
 #include "cluster/fleet/publish_protocol.h"
@@ -16,6 +17,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/rand.h"
+#include "proto/level.h"
 #include "proto/rollout.h"
 
 #define ADMISSIONS_MAX 64 /* at a time */
@@ -70,7 +72,7 @@ struct session {
     int64_t rename_ms;
     int64_t begun_ms, counted_ms, requests_left;
     int64_t silent_ms; /* counted in ticks, so a member that was frozen blames no host */
-    bool has_sent, was_busy, has_displaced, sends_keepalives;
+    bool has_sent, was_busy, has_displaced, sends_keepalives, is_ephemeral;
 };
 
 struct host_service {
@@ -80,6 +82,7 @@ struct host_service {
     struct publish_service *publishers;
     struct rpc_method publish_method;
     struct expiry expiry;
+    struct ephemeral ephemeral;
     struct hash_table by_id;
     uint64_t seed;
     struct list sessions, holding;
@@ -304,6 +307,7 @@ static void admit(struct session *session, const struct admission *admission)
     memcpy(session->group, enrolment->host.group, sizeof session->group);
     session->reporter.address = session->address;
     session->invitation = enrolment->host.invitation;
+    session->is_ephemeral = enrolment->host.is_ephemeral;
     session->admitted = enrolment->revision;
     session->subscriber = (struct feed_subscriber){
         .host = rollout_host_number(bytes_of(session->id.bytes, sizeof session->id.bytes)),
@@ -352,6 +356,15 @@ static void on_enrolled(struct enrolment *enrolment, enum err_code code)
     wake(service);
 }
 
+static bool is_connected_anywhere(struct enrolment *enrolment, const struct member_key *id)
+{
+    struct host_service *service = container_of(enrolment, struct admission, enrolment)->service;
+    struct report_page members;
+    const struct report_table *table = reports_survey(service->options.reports, &members);
+    return presence_of_host(table, &members, bytes_of(id, sizeof *id), now_ms(service))
+        .is_connected;
+}
+
 static struct admission *admission_new(const struct session *session,
                                        const struct host_hello *hello)
 {
@@ -360,6 +373,7 @@ static struct admission *admission_new(const struct session *session,
     admission->enrolment = (struct enrolment){.kv = session->service->options.kv,
                                               .id = session->id,
                                               .hello = *hello,
+                                              .is_connected = is_connected_anywhere,
                                               .done = on_enrolled};
     memcpy(admission->enrolment.address, session->address, sizeof session->address);
     return admission;
@@ -368,6 +382,10 @@ static struct admission *admission_new(const struct session *session,
 static void admission_start(struct admission *admission)
 {
     struct host_service *service = admission->service;
+    struct kv_status status;
+    kv_status_get(service->options.kv, &status);
+    admission->enrolment.is_one_shot =
+        status.level >= LEVEL_SAFEGUARDS && admission->pending.report.is_one_shot;
     list_push_back(&service->admitting, &admission->link);
     service->admitting_count++;
     admission->enrolment.now = clock_wall_ns(service->options.clock);
@@ -392,6 +410,7 @@ static void try_rename(struct session *session, int64_t now)
     memset(session->renaming->secret, 0, sizeof session->renaming->secret); /* it must not enrol */
     struct admission *admission = admission_new(session, session->renaming);
     admission->enrolment.may_rename = true;
+    admission->pending.report = session->report;
     admission_start(admission);
     free(session->renaming);
     session->renaming = NULL;
@@ -568,6 +587,7 @@ static void on_loaded(void *context, const struct registry_state *state)
     bool has_news = !bytes_equal(news.directory, buf_bytes(&service->directory));
     bool is_adopted = state->adoptions.own != service->adopted;
     buf_assign(&service->directory, news.directory);
+    ephemeral_note_change(&service->ephemeral);
     service->adopted = state->adoptions.own;
     feeds_set_adoptions(service->feeds, state->adoptions);
     service->options.set_key(service->options.context, state->has_key ? &state->key : NULL);
@@ -583,14 +603,21 @@ static void on_loaded(void *context, const struct registry_state *state)
 static void on_host_changed(void *context, const struct member_key *id, uint64_t invitation,
                             kv_rev revision)
 {
-    struct session *session = session_find(context, id);
+    struct host_service *service = context;
+    struct session *session = session_find(service, id);
+    ephemeral_note_change(&service->ephemeral);
+    if (!session && !invitation)
+        reports_forget(service->options.reports, bytes_of(id, sizeof *id));
     if (session && session->state == SESSION_ADMITTING) {
         session->admission->changed_revision = revision;
         session->admission->changed_invitation = invitation;
     } else if (session && is_admitted(session) && revision > session->admitted &&
                invitation != session->invitation) {
-        session_end(session, GRPC_PERMISSION_DENIED,
-                    invitation ? "this host has enrolled again" : "this host was revoked");
+        if (session->is_ephemeral) /* it may have expired just now; its next hello tells */
+            session_end(session, GRPC_UNAVAILABLE, "the record of this host has changed");
+        else
+            session_end(session, GRPC_PERMISSION_DENIED,
+                        invitation ? "this host has enrolled again" : "this host was revoked");
     }
 }
 
@@ -646,6 +673,8 @@ static void keep_alive(struct host_service *service, int64_t now)
             respond(session, &(struct host_response){0}, NULL);
         session->has_sent = false;
     }
+    if (serves && status.level >= LEVEL_SAFEGUARDS)
+        ephemeral_tick(&service->ephemeral);
     if (serves && now >= service->sweep_ms) {
         service->sweep_ms = now + EXPIRY_INTERVAL_MS;
         expiry_sweep(&service->expiry, clock_wall_ns(service->options.clock), status.clock);
@@ -688,6 +717,7 @@ struct host_service *host_service_new(const struct host_service_options *options
     service->publish_method = publish_service_method(on_publisher_begin);
     service->expiry =
         (struct expiry){.kv = options->kv, .is_connected = is_connected, .finished = on_swept};
+    service->ephemeral.options = &service->options;
     service->registry =
         registry_new(&(struct registry_options){.kv = options->kv,
                                                 .addresses = options->addresses,
@@ -720,14 +750,15 @@ void host_service_stop(struct host_service *service)
     publish_service_stop(service->publishers);
     registry_stop(service->registry);
     expiry_stop(&service->expiry);
+    ephemeral_stop(&service->ephemeral);
     feeds_stop(service->feeds);
 }
 
 bool host_service_is_idle(const struct host_service *service)
 {
     return service->admitting_count == 0 && registry_is_idle(service->registry) &&
-           expiry_is_idle(&service->expiry) && feeds_is_idle(service->feeds) &&
-           publish_service_is_idle(service->publishers);
+           expiry_is_idle(&service->expiry) && ephemeral_is_idle(&service->ephemeral) &&
+           feeds_is_idle(service->feeds) && publish_service_is_idle(service->publishers);
 }
 
 void host_service_free(struct host_service *service)

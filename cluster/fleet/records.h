@@ -3,7 +3,7 @@
  *     adoption         the last "host adopt"
  *     host/ID          an enrolled host. A machine with several client mounts is several hosts
  *     invitation/ID    its version counts the uses, so that enrolments never conflict
- *     invitation/ID/refunds   its version counts the uses that failed first mounts have returned
+ *     invitation/ID/refunds   its version counts the uses that were returned (enrolment.h)
  *     key              the fleet key, which members prove to hosts
  *     member/ID        the addresses at which hosts reach that member
  *     mount/ID         the prefix of that member's own mount, if it has --on-change
@@ -29,6 +29,7 @@
 
 #define FLEET_ADOPTION_KEY KV_FLEET_PREFIX "adoption"
 #define FLEET_HOST_PREFIX KV_FLEET_PREFIX "host/"
+#define FLEET_HOST_END KV_FLEET_PREFIX "host0"
 #define FLEET_INVITATION_PREFIX KV_FLEET_PREFIX "invitation/"
 #define FLEET_KEY_KEY KV_FLEET_PREFIX "key"
 #define FLEET_MEMBER_PREFIX KV_FLEET_PREFIX "member/"

@@ -58,6 +58,8 @@ void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
     message.enrolled = host->enrolled;
     message.seen = host->seen;
     message.address = flat_text(host->address);
+    message.is_ephemeral = host->is_ephemeral;
+    message.is_one_shot = host->is_one_shot;
     flat_encode(&message.base, ret);
 }
 
@@ -69,7 +71,9 @@ bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret)
                                .invitation = message.invitation,
                                .rights = message.rights,
                                .enrolled = message.enrolled,
-                               .seen = message.seen};
+                               .seen = message.seen,
+                               .is_ephemeral = message.is_ephemeral,
+                               .is_one_shot = message.is_one_shot};
     return is_valid && ret->enrolled >= 0 && ret->seen >= 0 && feed_prefix_is_valid(ret->prefix) &&
            fleet_name_copy(message_bytes(message.name), ret->name) &&
            fleet_name_copy(message_bytes(message.group), ret->group) &&
@@ -100,6 +104,7 @@ void fleet_invitation_encode(const struct fleet_invitation *invitation, struct b
     message.prefix = message_field(invitation->prefix);
     message.uses = invitation->uses;
     message.expires = invitation->expires;
+    message.is_ephemeral = invitation->is_ephemeral;
     flat_encode(&message.base, ret);
 }
 
@@ -110,6 +115,7 @@ bool fleet_invitation_decode(const struct kv_item *item, struct fleet_invitation
     *ret = (struct fleet_invitation){.prefix = message_bytes(message.prefix),
                                      .uses = message.uses,
                                      .used = item->version - 1,
+                                     .is_ephemeral = message.is_ephemeral,
                                      .expires = message.expires};
     return is_valid && ret->uses >= 0 && ret->uses <= INT32_MAX && ret->expires >= 0 &&
            feed_prefix_is_valid(ret->prefix) &&

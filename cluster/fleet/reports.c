@@ -114,6 +114,17 @@ void reports_disconnect(struct reports *reports, struct reporter *reporter)
     reporter->entry = NULL;
 }
 
+void reports_forget(struct reports *reports, struct bytes id)
+{
+    const struct report_entry *entry, *kept = NULL;
+    while ((entry = report_table_find(&reports->table, id, kept))) {
+        if (entry->is_connected)
+            kept = entry;
+        else
+            report_table_remove(&reports->table, (struct report_entry *)entry);
+    }
+}
+
 void reports_update_mount(struct reports *reports, struct bytes prefix,
                           const struct host_report *report)
 {

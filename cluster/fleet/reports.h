@@ -42,6 +42,8 @@ void reports_update(struct reports *reports, struct reporter *reporter,
                     const struct host_report *report);
 /* Call it before reporter is freed. Harmless when repeated. */
 void reports_disconnect(struct reports *reports, struct reporter *reporter);
+/* Drops the ended streams of a host whose record is gone. */
+void reports_forget(struct reports *reports, struct bytes id);
 
 /* Sets the report of this member's own mount, which has --on-change: before the node's first turn,
  * and whenever the status changes. Only hook and problem are needed; the member fills in the rest.

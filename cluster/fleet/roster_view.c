@@ -17,18 +17,29 @@ bool roster_view_is_complete(const struct roster_view *view, int64_t since_ms,
     return true;
 }
 
+/* A mount that has stopped has taken its files away, so only an ephemeral one may leave. */
+static bool has_said_goodbye(const struct host_report *report, const struct fleet_host *record)
+{
+    const struct hook_status *result = host_report_result(report);
+    bool is_healthy = result->outcome != HOOK_FAILED && !result->is_running;
+    return report->has_stopped && is_healthy && (report->output_changed || record->is_ephemeral);
+}
+
 struct roster_host roster_view_host(const struct roster_view *view,
                                     const struct report_table *reports,
                                     const struct fleet_host *record)
 {
     struct bytes id = bytes_of(&record->id, sizeof record->id);
+    struct presence presence = presence_of_host(reports, view->members, id, view->now_ms);
+    const struct host_report *report = presence.entry ? &presence.entry->report : NULL;
+    presence.is_one_shot = report ? report->is_one_shot : record->is_one_shot;
+    presence.has_left = presence.is_one_shot || (report && has_said_goodbye(report, record));
     return (struct roster_host){.number = rollout_host_number(id),
                                 .id = id,
                                 .name = record->name,
                                 .group = record->group,
                                 .prefix = record->prefix,
-                                .presence =
-                                    presence_of_host(reports, view->members, id, view->now_ms),
+                                .presence = presence,
                                 .seen = record->seen};
 }
 
@@ -83,5 +94,5 @@ bool roster_view_is_offline(const struct roster_view *view, const struct presenc
 bool roster_view_is_disconnected(const struct roster_view *view, const struct presence *presence)
 {
     bool has_stopped = presence->entry && presence->entry->report.has_stopped;
-    return !has_stopped && roster_view_is_offline(view, presence);
+    return !has_stopped && !presence->is_one_shot && roster_view_is_offline(view, presence);
 }

@@ -29,6 +29,9 @@ struct presence {
     bool is_connected;
     bool is_cloned;  /* it reports to two members at once */
     int64_t seen_ms; /* or REPORT_NEVER */
+    /* roster_view_host sets these, since they depend on the host's record. */
+    bool is_one_shot;
+    bool has_left; /* no wait expects it: it is one-shot, or has said goodbye */
 };
 
 struct wanted_change {

@@ -5,7 +5,7 @@
 #include "cluster/command/fleet/host_list.h"
 
 static const char help[] =
-    "usage: concordfs host invite GROUP --prefix PREFIX [--uses N] [--ttl TIME]\n"
+    "usage: concordfs host invite GROUP --prefix PREFIX [--uses N] [--ttl TIME] [--ephemeral]\n"
     "       concordfs host invite NAME --prefix PREFIX --publish [--ttl TIME]\n"
     "       concordfs host invitations\n"
     "       concordfs host list [--group GROUP] [--invitation ID] [--long] [--json]\n"
@@ -42,6 +42,8 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct host_admin, uses), .actions = "invite", .is_once = true},
     {"ttl", 0, "TIME", "for how long; default: 1d", OPTION_TEXT(struct host_admin, ttl),
      .actions = "invite", .is_once = true},
+    {"ephemeral", 0, NULL, "remove its hosts after ten minutes of absence, and return their uses",
+     OPTION_FLAG(struct host_admin, is_ephemeral), .actions = "invite", .since = 5},
     {"publish", 0, NULL,
      "print a credential for \"concordfs publish --join\" instead; without --ttl it lasts until it "
      "is revoked",

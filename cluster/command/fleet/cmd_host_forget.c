@@ -6,6 +6,7 @@
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
+#include "cluster/fleet/enrolment.h"
 #include "cluster/fleet/expiry.h"
 #include "proto/base/units.h"
 
@@ -37,12 +38,41 @@ static bool is_in_doubt(const struct survey *survey, const struct survey_host *h
     return presence_is_in_doubt(&host->presence, &survey->members, survey->view.now_ms);
 }
 
+static enum err_code remove_with_refund(struct host_admin *admin, const struct fleet_host *host)
+{
+    char space[FLEET_RECORD_KEY_SIZE];
+    const struct kv_item *invitation;
+    struct fleet_txn txn = {0};
+    (void)fleet_numbered_key(FLEET_INVITATION_PREFIX, host->invitation, space);
+    enum err_code code = host_admin_get(admin, space, &invitation);
+    if (code)
+        return code;
+    struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &host->id, space);
+    fleet_txn_require(&txn, key, KV_COMPARE_CREATE, KV_GREATER, 0);
+    fleet_txn_delete(&txn, key);
+    enrolment_add_refund(&txn, invitation);
+    code = host_admin_commit(admin, &txn);
+    return code == ERR_CONFLICT ? ERR_OK : code; /* it is gone already */
+}
+
+/* The deletion may remain in batch, which the caller commits. */
+static enum err_code remove_host(struct host_admin *admin, const struct fleet_host *host,
+                                 struct fleet_txn *batch)
+{
+    char space[FLEET_RECORD_KEY_SIZE];
+    if (host->is_ephemeral)
+        return remove_with_refund(admin, host);
+    fleet_txn_delete(batch, fleet_host_key(FLEET_HOST_PREFIX, &host->id, space));
+    return host_admin_commit_above(admin, batch, FLEET_TXN_OPS_MAX - 1);
+}
+
 static enum err_code forget_one(struct host_admin *admin, const struct survey_host *host)
 {
-    char id[MEMBER_KEY_TEXT_SIZE], space[FLEET_RECORD_KEY_SIZE];
+    char id[MEMBER_KEY_TEXT_SIZE];
     struct fleet_txn txn = {0};
-    fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &host->record.id, space));
-    enum err_code code = host_admin_commit(admin, &txn);
+    enum err_code code = remove_host(admin, &host->record, &txn);
+    if (!code)
+        code = host_admin_commit_above(admin, &txn, 0);
     survey_format_id(host, id);
     if (!code)
         (void)printf("forgot host %s\n", id);
@@ -76,19 +106,18 @@ static enum err_code forget_absent(struct host_admin *admin, const struct survey
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < survey->host_count && !code; i++) {
         const struct survey_host *host = &survey->hosts[i];
-        char space[FLEET_RECORD_KEY_SIZE];
         if (host->member_id || host->presence.is_connected || absence_ms(survey, host) < least_ms)
             continue;
         if (least_ms < STANDING_RECONNECT_MS && is_in_doubt(survey, host)) {
             doubtful++;
             continue;
         }
-        fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &host->record.id, space));
         count++;
-        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 1);
+        code = remove_host(admin, &host->record, &txn);
     }
     if (!code)
         code = host_admin_commit_above(admin, &txn, 0);
+    fleet_txn_release(&txn);
     if (code)
         return code;
     (void)printf("forgot %zu host%s\n", count, host_admin_plural(count));

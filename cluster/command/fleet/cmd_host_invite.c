@@ -6,6 +6,7 @@
 
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_publishers.h"
+#include "cluster/command/fleet/rollout_admin.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
@@ -41,6 +42,8 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
                          prefix);
     if (uses && admin->publishes)
         return cmd_usage("host", "--publish excludes --uses; limit a credential with --ttl");
+    if (admin->is_ephemeral && admin->publishes)
+        return cmd_usage("host", "--publish excludes --ephemeral");
     if (uses && cmd_parse_number(uses, 1, USES_MAX, &count) != ERR_OK)
         return cmd_usage("host", "--uses takes a number from 1 to %d, not \"%s\"", USES_MAX, uses);
     if (ttl && (!units_whole_time(bytes_of_text(ttl), 1000, &ttl_s) || !ttl_s || ttl_s > TTL_MAX_S))
@@ -48,6 +51,7 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
                          ttl, units_time_hint(bytes_of_text(ttl)));
     *ret = (struct fleet_invitation){.prefix = bytes_of_text(prefix),
                                      .uses = count,
+                                     .is_ephemeral = admin->is_ephemeral,
                                      .expires = host_admin_now() + (kv_time)ttl_s * NS_PER_S};
     if (admin->publishes && !ttl)
         ret->expires = 0;
@@ -142,9 +146,9 @@ static void print_invitation(const struct host_invitation *invitation,
             record->expires ? survey_format_time(record->expires, time) : "it is revoked");
     else
         terminal_print_line(
-            stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
+            stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s%s can enrol until %s",
             fleet_invitation_id(record->hash), record->uses, record->uses == 1 ? "" : "s",
-            survey_format_time(record->expires, time));
+            record->is_ephemeral ? " at a time" : "", survey_format_time(record->expires, time));
     if (has_open_clients)
         terminal_print_line(stderr,
                             "concordfs host: warning: the prefix does not limit a host that "
@@ -184,6 +188,8 @@ int cmd_host_invite(struct host_admin *admin)
     key_draw(invitation.secret, sizeof invitation.secret);
     key_hash(bytes_of(invitation.secret, sizeof invitation.secret), record.hash);
     code = await_directory(admin, &search);
+    if (code == ERR_OK && record.is_ephemeral)
+        code = rollout_require_safeguards(&admin->client, "--ephemeral", &admin->err);
     if (code == ERR_OK)
         code = admin->publishes ? host_publishers_store(admin, &record)
                                 : store_invitation(admin, &record);
@@ -199,7 +205,10 @@ static void print_record(void *context, const struct fleet_invitation *record)
 {
     char time[SURVEY_TIME_SIZE], refunds[64] = "";
     (void)context;
-    if (record->refunded)
+    if (record->is_ephemeral)
+        (void)snprintf(refunds, sizeof refunds, "  ephemeral, %" PRId64 " returned",
+                       record->refunded);
+    else if (record->refunded)
         (void)snprintf(refunds, sizeof refunds, "  also used by %" PRId64 " failed mount%s",
                        record->refunded, host_admin_plural((size_t)record->refunded));
     terminal_print_line(stdout,

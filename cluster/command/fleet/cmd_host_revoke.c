@@ -50,7 +50,7 @@ static void add_invitation(void *context, const struct fleet_invitation *record)
     struct selection *selection = context;
     struct invited invited = {.id = fleet_invitation_id(record->hash),
                               .expires = record->expires,
-                              .has_uses = record->used < record->uses};
+                              .has_uses = record->used < record->uses || record->is_ephemeral};
     invited.is_selected = selection->group
                               ? strcmp(record->group, selection->group) == 0
                               : !selection->host && invited.id == selection->invitation;

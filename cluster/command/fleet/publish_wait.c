@@ -24,7 +24,7 @@ enum err_code publish_wait_check(struct publish_wait *wait, struct err *err)
         code = survey_complete(survey, err);
     for (size_t i = 0; !code && !has_host && i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
-        has_host = (!group || strcmp(group, host->record.group) == 0) &&
+        has_host = (!group || strcmp(group, host->record.group) == 0) && !host->presence.has_left &&
                    !(wait->options.ignores_absent &&
                      roster_view_is_offline(&survey->view, &host->presence)) &&
                    publish_plan_affects(wait->plan, host->prefix->key);

@@ -113,7 +113,8 @@ static enum err_code check_level(struct client *client, struct err *err)
                    LEVEL_ROLLOUTS);
 }
 
-static enum err_code check_safeguards(struct client *client, const char *feature, struct err *err)
+enum err_code rollout_require_safeguards(struct client *client, const char *feature,
+                                         struct err *err)
 {
     unsigned level;
     enum err_code code = client_read_level(client, &level, err);
@@ -227,7 +228,7 @@ enum err_code rollout_check(struct invocation *invocation, struct bytes folder,
     struct rollout_list list = {0};
     enum err_code code = check_level(client, err);
     if (!code && options->given.max_failures_percent)
-        code = check_safeguards(client, "a percentage for --max-failures", err);
+        code = rollout_require_safeguards(client, "a percentage for --max-failures", err);
     if (!code)
         code = check_folder(invocation, folder, err);
     if (!code)
@@ -408,7 +409,7 @@ static enum err_code try_request(struct invocation *invocation, struct bytes fol
     kv_rev base = rollout_view_base(view);
     bool is_unset = order->request == ROLLOUT_REQUEST_UNSET;
     order->after = *view;
-    if (is_retry && (code = check_safeguards(&invocation->client, "retry", err)))
+    if (is_retry && (code = rollout_require_safeguards(&invocation->client, "retry", err)))
         return code;
     order->was_needed = is_retry ? has_something_to_retry(view) : base || is_unset;
     if (!order->was_needed || view->record.request == order->request)

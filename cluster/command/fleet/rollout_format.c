@@ -30,15 +30,20 @@ static void format_text(const char *before, const char *text, const char *after,
     buf_append(ret, bytes_of_text(after));
 }
 
-static void format_counts(uint32_t applied, uint32_t concerned, uint32_t failed, uint32_t excused,
-                          struct buf *ret)
+static void format_counts(const struct rollout_result *counts, struct buf *ret)
 {
-    buf_append_format(ret, "applied on %" PRIu32 " of %" PRIu32 " host%s", applied, concerned,
-                      concerned == 1 ? "" : "s");
-    if (failed)
-        buf_append_format(ret, ", %" PRIu32 " failed", failed);
-    if (excused)
-        buf_append_format(ret, ", %" PRIu32 " not counted", excused);
+    if (counts->unaffected && !counts->concerned)
+        buf_append_format(ret, "no effect on %" PRIu32 " host%s", counts->unaffected,
+                          counts->unaffected == 1 ? "" : "s");
+    else
+        buf_append_format(ret, "applied on %" PRIu32 " of %" PRIu32 " host%s", counts->applied,
+                          counts->concerned, counts->concerned == 1 ? "" : "s");
+    if (counts->failed)
+        buf_append_format(ret, ", %" PRIu32 " failed", counts->failed);
+    if (counts->unaffected && counts->concerned)
+        buf_append_format(ret, ", no effect on %" PRIu32 " more", counts->unaffected);
+    if (counts->excused)
+        buf_append_format(ret, ", %" PRIu32 " not counted", counts->excused);
 }
 
 void rollout_format_revisions(kv_rev first, kv_rev last, struct buf *ret)
@@ -111,8 +116,8 @@ void rollout_format_progress(const struct rollout_record *record, kv_time now, s
                       record->step < count ? (size_t)record->step + 1 : count, count);
     if (progress->wait != ROLLOUT_WAIT_NEW_FILE && progress->wait != ROLLOUT_WAIT_REPLACEMENT) {
         buf_append_format(ret, ", ");
-        format_counts(progress->applied, progress->concerned, progress->failed, progress->excused,
-                      ret);
+        struct rollout_result so_far = rollout_result_so_far(record);
+        format_counts(&so_far, ret);
     }
     format_wait(record, now, ret);
 }
@@ -134,13 +139,14 @@ static void format_departed(const struct rollout_result *result, struct buf *ret
 void rollout_format_result(const struct rollout_result *result, struct buf *ret)
 {
     rollout_format_revisions(result->first, result->target, ret);
-    if (result->outcome == ROLLOUT_CONFIRMED && !result->concerned && !result->excused) {
+    if (result->outcome == ROLLOUT_CONFIRMED && !result->concerned && !result->excused &&
+        !result->unaffected) {
         buf_append_format(ret, ": confirmed; no host is concerned");
         return;
     }
     if (result->outcome == ROLLOUT_CONFIRMED) {
         buf_append_format(ret, ": confirmed; ");
-        format_counts(result->applied, result->concerned, result->failed, result->excused, ret);
+        format_counts(result, ret);
         return;
     }
     if (result->outcome == ROLLOUT_PROMOTED) {
@@ -233,6 +239,7 @@ static void json_rollout(const struct rollout_result *rollout, struct buf *ret)
                       rollout->first, rollout->target, (uint64_t)rollout->step + 1,
                       rollout->concerned, rollout->admitted, rollout->applied, rollout->failed,
                       rollout->excused);
+    buf_append_format(ret, ",\"unaffected\":%" PRIu32, rollout->unaffected);
     json_text("cause", rollout->cause, ret);
 }
 

@@ -174,8 +174,8 @@ static struct verdict_counts count_staged(const struct wait_result *result)
         struct rollout_result rollout = change->state == STAGED_DECIDED
                                             ? change->result
                                             : rollout_result_so_far(&change->view.record);
-        sum.concerned += rollout.concerned;
-        sum.by_standing[success] += rollout.applied;
+        sum.concerned += rollout.concerned + rollout.unaffected;
+        sum.by_standing[success] += rollout.applied + rollout.unaffected;
         sum.by_standing[STANDING_FAILED] += rollout.failed;
         sum.by_standing[STANDING_LATE] += rollout.concerned - rollout.applied - rollout.failed;
         sum.ignored += rollout.excused;

@@ -26,6 +26,8 @@ bool census_takes_tests(const struct steps_input *input, const struct roster_hos
 
 bool census_has_stopped(const struct steps_input *input, const struct roster_host *host)
 {
+    if (host->presence.is_one_shot)
+        return true;
     return census_takes_tests(input, host) && host->presence.entry->report.has_stopped &&
            !MUTANT(ROLLOUT_BLAMES_STOPPED);
 }
@@ -37,6 +39,22 @@ bool census_has_returned(const struct steps_input *input, const struct roster_ho
            entry->report.returned_to && entry->report.revision > input->record->target;
 }
 
+/* A host has the confirmed files at its admission (S6), under a revision up to base or that of the
+ * last return. It then jumps to the target, which is above both. */
+static bool has_confirmed_output(const struct steps_input *input, const struct roster_host *host)
+{
+    kv_rev changed = host->presence.entry->report.output_changed;
+    bool is_from_return = changed <= input->record->returned && !MUTANT(ROLLOUT_COUNTS_RETURN);
+    return changed && (changed <= input->record->base || is_from_return) &&
+           !MUTANT(ROLLOUT_COUNTS_UNAFFECTED);
+}
+
+bool census_is_unaffected(const struct steps_input *input, const struct roster_host *host)
+{
+    struct wanted_change change = {input->roster->cluster_id, input->record->target, false};
+    return presence_has_change(&host->presence, &change) && has_confirmed_output(input, host);
+}
+
 bool census_is_testing(const struct census *census, const struct roster_host *host)
 {
     return census_takes_tests(census->input, host) &&
@@ -45,14 +63,15 @@ bool census_is_testing(const struct census *census, const struct roster_host *ho
 
 bool census_may_have_shown(const struct steps_input *input)
 {
-    size_t rejections = 0;
+    size_t spared = 0;
     for (size_t i = 0; input->roster && i < input->roster->count; i++) {
         const struct roster_host *host = &input->roster->hosts[i];
         const struct hook_status *failure = census_failure(input, host, input->record->target);
-        rejections += failure && hook_command_rejects(failure->command) &&
-                      rollout_admitted_find(&input->admitted, host->number);
+        bool has_rejected = failure && hook_command_rejects(failure->command);
+        spared += (has_rejected || census_is_unaffected(input, host)) &&
+                  rollout_admitted_find(&input->admitted, host->number);
     }
-    return rejections < input->admitted.hosts.size / ROLLOUT_ADMISSION_SIZE;
+    return spared < input->admitted.hosts.size / ROLLOUT_ADMISSION_SIZE;
 }
 
 static bool is_contested(const struct steps_input *input, struct bytes prefix)
@@ -208,11 +227,15 @@ static enum role examine_admitted(struct census *census, struct census_entry *en
     struct wanted_change change = {input->roster->cluster_id, input->record->target, false};
     enum role failed =
         entry->admission == ROLLOUT_ADMITTED_FAILING ? ROLE_FAILED_AGAIN : ROLE_FAILED;
+    if (census_is_unaffected(input, entry->host))
+        return ROLE_UNAFFECTED;
     entry->failure = census_failure(input, entry->host, change.revision);
     if (entry->failure)
         return failed;
     if (census_has_returned(input, entry->host)) {
         entry->reason = "it reached no member with the change, and returned to the confirmed files";
+        if (has_confirmed_output(input, entry->host))
+            return ROLE_DEPARTED;
         census->is_spoiled = latest_outage(census) >= census->clock->began_ms;
         return census->is_spoiled ? ROLE_PENDING : failed;
     }
@@ -236,6 +259,14 @@ static enum role examine_admitted(struct census *census, struct census_entry *en
 
 /* ---- all hosts ---- */
 
+/* A lost host is not forgiven by running once, as in the init container of its pod. */
+static bool is_concerned(const struct steps_input *input, const struct roster_host *host)
+{
+    return extent_touches(input->extent, host->prefix) &&
+           (!host->presence.is_one_shot ||
+            rollout_losses_contain(&input->record->losses, host->number));
+}
+
 static void examine_all(struct census *census)
 {
     const struct steps_input *input = census->input;
@@ -248,7 +279,7 @@ static void examine_all(struct census *census)
                                      .admission =
                                          rollout_admitted_find(&input->admitted, host->number),
                                      .reason = ""};
-        if (!entry.admission && !extent_touches(input->extent, host->prefix))
+        if (!entry.admission && !is_concerned(input, host))
             continue;
         entry.role =
             entry.admission ? examine_admitted(census, &entry) : examine_waiting(census, &entry);

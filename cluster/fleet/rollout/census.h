@@ -1,4 +1,4 @@
-/* Gives each host of a running rollout its role, by rules S3, S4 and S6 to S9 of steps.h.
+/* Gives each host of a running rollout its role, by rules S3, S4, S6 to S9, S11 and S12 of steps.h.
  *
  * Pure.
  */
@@ -22,6 +22,7 @@ enum role {
     ROLE_FAILED_AGAIN, /* as on the confirmed state */
     ROLE_DEPARTED,     /* without a verdict: it has stopped cleanly, or left in an outage */
     ROLE_UNABLE,       /* to get the change, or to stay connected, as before */
+    ROLE_UNAFFECTED,   /* the target leaves its output unchanged */
     ROLE_COUNT
 };
 
@@ -58,10 +59,12 @@ const struct hook_status *census_failure(const struct steps_input *input,
 bool census_has_stopped(const struct steps_input *input, const struct roster_host *host);
 /* Returns true if host has left the target for the confirmed files. It cannot take it again. */
 bool census_has_returned(const struct steps_input *input, const struct roster_host *host);
+/* Returns true if host has the target, with the output of the confirmed files. */
+bool census_is_unaffected(const struct steps_input *input, const struct roster_host *host);
 bool census_takes_tests(const struct steps_input *input, const struct roster_host *host);
 /* Returns true if host takes tests, and has not answered the current one. */
 bool census_is_testing(const struct census *census, const struct roster_host *host);
-/* Returns false if --check has kept the target from all admitted hosts. The roster may be NULL. */
+/* Returns false if all admitted hosts reject the target or are unaffected. roster may be NULL. */
 bool census_may_have_shown(const struct steps_input *input);
 
 /* Names a few hosts whose ROLE_BIT is in roles, with reasons, in one line that can be logged. */

@@ -37,10 +37,11 @@ bool folder_end_attempt(struct work *work)
     CHECK(work->record.state == ROLLOUT_RUNNING);
     if (!work->has_safeguards)
         return false;
+    bool may_have_shown = census_may_have_shown(&input); /* it reads the earlier return */
     losses_add(&work->record.losses, &input);
     if (input.admitted.hosts.size)
         work->record.returned = rollout_reserved_revision(&work->record);
-    return census_may_have_shown(&input);
+    return may_have_shown;
 }
 
 static void restart(struct work *work)

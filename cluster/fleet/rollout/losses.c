@@ -109,6 +109,7 @@ enum losses_demand losses_mark(struct census *census)
 /* ---- the end of an attempt ---- */
 
 enum condition {
+    CONDITION_UNAFFECTED,
     CONDITION_REJECTED,
     CONDITION_HARMED,
     CONDITION_UNCERTAIN,
@@ -121,6 +122,8 @@ static enum condition condition_of(const struct steps_input *input, uint64_t num
     const struct roster_host *host = input->roster ? find_host(input->roster, number) : NULL;
     if (!host)
         return CONDITION_UNCERTAIN;
+    if (census_is_unaffected(input, host))
+        return CONDITION_UNAFFECTED;
     const struct hook_status *failure = census_failure(input, host, input->record->target);
     if (failure && hook_command_rejects(failure->command))
         return CONDITION_REJECTED;
@@ -212,8 +215,9 @@ static enum recovery recovery_of(const struct steps_input *input, const struct r
     bool has_result = report->hook.outcome == HOOK_NONE || report->hook.last >= report->revision;
     if (report->hook.outcome == HOOK_FAILED)
         return report->hook.last > loss->target ? RECOVERY_FAILING : RECOVERY_PENDING;
-    bool is_admitted = rollout_admitted_find(&input->admitted, host->number);
-    return has_result && !is_admitted && is_past_target(input, loss, report) ? RECOVERY_DONE
+    bool is_on_trial =
+        rollout_admitted_find(&input->admitted, host->number) && !census_is_unaffected(input, host);
+    return has_result && !is_on_trial && is_past_target(input, loss, report) ? RECOVERY_DONE
                                                                              : RECOVERY_PENDING;
 }
 

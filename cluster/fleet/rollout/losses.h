@@ -3,9 +3,9 @@
  *
  *   L1  An attempt that ends unconfirmed before its last step lists its hosts in a loss. The damage
  *       may show later, so that includes those that look healthy, unless their --check has
- *       rejected the target. A host is in at most one loss.
+ *       rejected the target or they are unaffected. A host is in at most one loss.
  *   L2  A host leaves the list when it has recovered or is revoked, but not while it is admitted:
- *       its success with a target counts only after the bake.
+ *       its success with a target counts only after the bake, unless it is unaffected.
  *   L3  A listed host must succeed first if the target contains the whole change of its loss, or if
  *       there are two losses. Only hosts that can be admitted to the target count for this.
  *   L4  A loss whose hosts have all stopped cleanly counts only towards those two, and only until

@@ -110,7 +110,7 @@ struct roster *roster_new(struct kv *kv, roster_survey *survey, void (*wake)(voi
     struct roster *roster = mem_xzalloc(sizeof *roster);
     roster->records = (struct range_follower){.kv = kv,
                                               .key = BYTES_LITERAL(FLEET_HOST_PREFIX),
-                                              .end = BYTES_LITERAL(KV_FLEET_PREFIX "host0"),
+                                              .end = BYTES_LITERAL(FLEET_HOST_END),
                                               .wake = wake,
                                               .context = context};
     roster->survey = survey;

@@ -86,8 +86,12 @@ static unsigned rank_of(const struct census *census, const struct roster_host *h
 static bool awaits_test(const struct census *census, const struct census_entry *entry)
 {
     bool is_overdue = census->input->roster->now_ms - census->clock->test_ms > STEPS_TEST_MS;
-    return census_is_testing(census, entry->host) && !is_overdue &&
-           !presence_problem(&entry->host->presence)[0];
+    if (!census_is_testing(census, entry->host) || is_overdue)
+        return false;
+    /* A sync client that kept its failed output would then look unaffected. */
+    bool must_return = entry->host->presence.entry->report.output_changed &&
+                       rollout_losses_contain(&census->input->record->losses, entry->host->number);
+    return must_return || !presence_problem(&entry->host->presence)[0];
 }
 
 /* A host that is still testing keeps its place, or the host that tests least would be first. */
@@ -155,15 +159,33 @@ static bool admit_failing(struct turn *turn, struct pool pool)
     return false;
 }
 
-/* Returns the group that must have a success in step, or NULL. If the change touches no host of a
+/* Returns true if the change has affected none of pool, and no other host of it can be tried. */
+static bool has_no_effect(const struct census *census, struct pool pool)
+{
+    bool may_return = census->is_in_doubt || census->awaits_outage ||
+                      (census->may_reboot && census->input->record->departed);
+    if (!count_roles(census, ROLE_UNAFFECTED, ROLE_UNAFFECTED, pool))
+        return false;
+    for (size_t i = 0; i < census->count; i++) {
+        const struct census_entry *entry = &census->entries[i];
+        bool is_out_of_reach = entry->role == ROLE_CONTESTED ||
+                               (entry->role == ROLE_ABSENT && !may_return) ||
+                               (entry->role == ROLE_UNABLE && entry->host->presence.is_connected);
+        if (is_in_pool(entry, pool) && entry->role != ROLE_UNAFFECTED && !is_out_of_reach)
+            return false;
+    }
+    return true;
+}
+
+/* Returns the group that must have a success in step, or NULL. If the change affects no host of a
  * group that exists, its step is one of a single host. */
 static const char *group_of(const struct census *census, const struct rollout_step *step)
 {
     const struct roster_view *roster = census->input->roster;
-    if (step->kind != ROLLOUT_STEP_GROUP)
+    struct pool pool = {.group = step->group};
+    if (step->kind != ROLLOUT_STEP_GROUP || has_no_effect(census, pool))
         return NULL;
-    if (count_roles(census, ROLE_BROKEN_BY_CHANGE, ROLE_UNABLE,
-                    (struct pool){.group = step->group}))
+    if (count_roles(census, ROLE_BROKEN_BY_CHANGE, ROLE_UNABLE, pool))
         return step->group;
     for (size_t i = 0; i < roster->count; i++)
         if (roster->hosts[i].number && strcmp(roster->hosts[i].group, step->group) == 0)
@@ -229,11 +251,23 @@ static bool has_outlasted_bake(const struct census *census, const struct roster_
     return !reported->report.hook.passes || reported->probed_ms >= baked_ms - STEPS_PROBE_AGE_MS;
 }
 
+static uint64_t sum_applied(const struct census *census)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < census->count; i++)
+        if (census->entries[i].role == ROLE_APPLIED)
+            sum += census->entries[i].host->number;
+    return sum;
+}
+
 /* Returns true if the bake of stage is over, and all hosts with a success have confirmed it. */
 static bool run_bake(struct turn *turn, uint32_t stage)
 {
     struct census *census = &turn->census;
-    if (is_baking(turn, stage) || census->is_in_doubt || census->awaits_outage)
+    bool awaits_hosts = census->is_in_doubt || census->awaits_outage;
+    if (census->roles[ROLE_UNAFFECTED] && turn->clock->baked == sum_applied(census))
+        return !awaits_hosts;
+    if (is_baking(turn, stage) || awaits_hosts)
         return false;
     if (census->input->has_safeguards && !turn->clock->has_final_test) {
         turn->clock->has_final_test = true;
@@ -250,7 +284,10 @@ static bool run_bake(struct turn *turn, uint32_t stage)
                             ? "no response since the bake"
                             : "its probe has not ended");
     }
-    return !census->roles[ROLE_PENDING];
+    if (census->roles[ROLE_PENDING])
+        return false;
+    turn->clock->baked = sum_applied(census);
+    return true;
 }
 
 /* ---- steps ---- */
@@ -292,6 +329,8 @@ static bool run_step(struct turn *turn)
         return true;
     if (count_roles(census, ROLE_DEPARTED, ROLE_DEPARTED, pool))
         turn->decision->verdict = STEPS_RESTART;
+    else if (has_no_effect(census, pool))
+        turn->decision->verdict = STEPS_CONFIRM;
     else
         seek_success(turn, pool);
     return false;
@@ -324,7 +363,8 @@ static enum losses_demand find_demand(struct turn *turn)
     struct census *census = &turn->census;
     enum losses_demand demand = turn->decision->step ? LOSSES_NO_DEMAND : losses_mark(census);
     for (size_t i = 0; demand && i < census->count; i++)
-        if (census->entries[i].admission && !census->entries[i].is_lost)
+        if (census->entries[i].admission && !census->entries[i].is_lost &&
+            census->entries[i].role != ROLE_UNAFFECTED)
             return LOSSES_NO_DEMAND;
     return demand;
 }
@@ -371,7 +411,8 @@ static void describe(const struct turn *turn, struct rollout_progress *ret)
         (uint32_t)(admitted + count_roles(census, ROLE_BROKEN_BY_CHANGE, ROLE_READY, all_hosts));
     ret->applied = (uint32_t)(census->roles[ROLE_APPLIED] + turn->retesting);
     ret->failed = (uint32_t)census->roles[ROLE_FAILED];
-    ret->excused = (uint32_t)census->count - ret->concerned;
+    ret->unaffected = census->input->has_safeguards ? (uint32_t)census->roles[ROLE_UNAFFECTED] : 0;
+    ret->excused = (uint32_t)census->count - ret->concerned - ret->unaffected;
     ret->outer_size = census_outer_size(census);
     census_name_hosts(census, ROLE_BIT(ROLE_FAILED), ret->failed_hosts);
     census_name_hosts(census, ROLE_BIT(ROLE_PENDING), ret->late_hosts);

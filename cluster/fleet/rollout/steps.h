@@ -31,6 +31,13 @@
  *   S10 Hosts that have failed since the last confirmation are admitted first. If losses.h demands
  *       it, a lost host must succeed and bake before the first step.
  *
+ * For sync clients:
+ *
+ *   S11 A host whose output the target leaves unchanged is unaffected. It neither succeeds nor
+ *       fails, and another takes its place. A step that adds only such hosts has no bake. If all
+ *       connected hosts are unaffected, the change is confirmed.
+ *   S12 A host that runs only once is neither admitted nor awaited.
+ *
  * Pure.
  */
 #ifndef CLUSTER_FLEET_ROLLOUT_STEPS_H
@@ -52,6 +59,7 @@ struct steps_clock {
     uint32_t baking;     /* the stage whose bake has begun; 0: none */
     int64_t bake_began_ms;
     kv_time bake_began;
+    uint64_t baked;      /* the sum of the numbers of the hosts that have passed the last bake */
     bool has_final_test; /* test was requested after that bake */
     uint64_t test;       /* the last one that it has requested, and when; 0: none */
     int64_t test_ms;

@@ -124,6 +124,9 @@ static struct verdict_host judge_host(const struct round *round, size_t index, b
     struct verdict_host judged =
         is_stored ? judge_by_guard(round, host, guarded)
                   : judge_by_prefix(round, host, round->change->prefixes[index], was_confirmed);
+    bool has_result = judged.standing == STANDING_APPLIED || judged.standing == STANDING_FAILED;
+    if (judged.reason == VERDICT_HOST_COUNTED && host->presence.has_left && !has_result)
+        judged.reason = VERDICT_HOST_IGNORED;
     bool has_failed = judged.reason == VERDICT_HOST_COUNTED && judged.standing == STANDING_FAILED;
     if (has_failed && guarded && guard_host_is_excused(guarded, round->verdict->guard) &&
         !(is_stored && MUTANT(GUARD_DISAGREES)))

@@ -55,7 +55,7 @@ struct verdict_host {
     enum standing standing;
     enum {
         VERDICT_HOST_UNCONCERNED,
-        VERDICT_HOST_IGNORED, /* it was offline before the change */
+        VERDICT_HOST_IGNORED, /* it was offline before the change, or has left */
         VERDICT_HOST_EXCUSED, /* it has failed, which causes no rollback */
         VERDICT_HOST_COUNTED,
     } reason;

@@ -38,7 +38,9 @@ struct daemon {
     struct site *site;
     struct system system;
     struct disks shown_disks, received_disks;
-    uint64_t unapplied; /* the gate's, which is stored */
+    uint64_t unapplied;    /* the gate's, which is stored */
+    struct files rendered; /* these three model the stored output of a sync client */
+    kv_rev rendered_revision, output_changed;
     struct worker worker;
     struct list jobs;
     struct process process;
@@ -284,6 +286,17 @@ static void open_hook(struct daemon *daemon)
 
 /* ---- turns ---- */
 
+static void render(struct daemon *daemon, kv_rev revision)
+{
+    if (!daemon->machine->unused || revision == daemon->rendered_revision)
+        return;
+    struct files files = folder_files_at(copy_store(daemon->process.shown->current), 0);
+    if (!daemon->output_changed || machine_is_affected(daemon->machine, daemon->rendered, files))
+        daemon->output_changed = revision;
+    daemon->rendered = files;
+    daemon->rendered_revision = revision;
+}
+
 static void update_report(struct daemon *daemon, const struct gate_state *state)
 {
     struct host_report *report = &daemon->process.report;
@@ -292,6 +305,7 @@ static void update_report(struct daemon *daemon, const struct gate_state *state)
                                    .through = state->mirror.durable_through,
                                    .version = PACKAGE_VERSION,
                                    .has_probe = true,
+                                   .output_changed = daemon->output_changed,
                                    .tested = report->tested,
                                    .rejection = state->rejection,
                                    .rejected_cluster_id = state->rejected_cluster_id};
@@ -333,6 +347,7 @@ static void turn(struct daemon *daemon)
     if (!process->hook)
         open_hook(daemon);
     hook_set_rollout(process->hook, state.mirror.rollout, state.mirror.test);
+    render(daemon, state.mirror.revision);
     update_report(daemon, &state);
 }
 

@@ -9,10 +9,18 @@ unsigned machine_harms(const struct machine *machine, struct files files)
     unsigned harms = 0;
     for (size_t i = 0; i < FILE_COUNT; i++) {
         const struct version *version = &machine->site->versions[files.versions[i]];
-        if (version->victims >> machine->number & 1)
+        if (version->victims >> machine->number & 1 && !(machine->unused & BIT(i)))
             harms |= BIT(version->harm);
     }
     return harms;
+}
+
+bool machine_is_affected(const struct machine *machine, struct files from, struct files to)
+{
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        if (from.versions[i] != to.versions[i] && !(machine->unused & BIT(i)))
+            return true;
+    return !machine->unused;
 }
 
 bool machine_is_reachable(const struct machine *machine, bool is_new_connection)
@@ -43,9 +51,10 @@ void machine_start_service(struct machine *machine)
 
 static bool reload(struct machine *machine, struct files files)
 {
+    bool is_affected = machine_is_affected(machine, machine->loaded, files);
     promises_note_reload(machine, files);
     machine->loaded = files;
-    if (!machine_is_dead(machine) || machine->reload_starts_service)
+    if (is_affected && (!machine_is_dead(machine) || machine->reload_starts_service))
         machine_start_service(machine);
     return !(machine_harms(machine, files) & BIT(HARM_TYPO));
 }
@@ -89,6 +98,7 @@ void machine_init(struct machine *machine, struct site *site)
     *machine = (struct machine){.site = site,
                                 .number = (size_t)(machine - site->machines),
                                 .reload_starts_service = machine->reload_starts_service,
+                                .unused = machine->unused,
                                 .dies_ms = NEVER,
                                 .connected_ms = NEVER};
     machine->has_check = draw(site, 3) == 0;

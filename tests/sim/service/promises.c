@@ -21,8 +21,8 @@
 struct attempt {
     kv_rev target;
     struct files files;
-    unsigned changed, withdrawn; /* a bit for each file */
-    unsigned admitted, reached;  /* a bit for each machine */
+    unsigned changed, withdrawn;          /* a bit for each file */
+    unsigned affected, admitted, reached; /* a bit for each machine */
     int64_t began_ms, ended_ms;
     bool has_failed, has_saved_withdrawal;
     bool is_forgiven;    /* an exception of P1 applies */
@@ -99,11 +99,23 @@ static bool was_confirmed(const struct observations *seen, struct files files)
 /* Returns the machines that the changes of attempt harm. */
 static unsigned victims_of(const struct site *site, const struct attempt *attempt)
 {
+    struct files changes = {0};
     unsigned victims = 0;
     for (size_t i = 0; i < FILE_COUNT; i++)
         if (has_bit(attempt->changed, i))
-            victims |= site->versions[attempt->files.versions[i]].victims;
+            changes.versions[i] = attempt->files.versions[i];
+    for (size_t i = 0; i < MACHINE_COUNT; i++)
+        victims |= (unsigned)(machine_harms(&site->machines[i], changes) != 0) << i;
     return victims;
+}
+
+static bool has_proven_host(struct site *site, const struct attempt *attempt)
+{
+    FOR_EACH_MACHINE(machine, site)
+        if (has_bit(attempt->affected, machine->number) &&
+            history_of(machine)->unfit_ms < site->now_ms - RECOVERY_MS)
+            return true;
+    return false;
 }
 
 /* ---- P1: exposure ---- */
@@ -111,8 +123,10 @@ static unsigned victims_of(const struct site *site, const struct attempt *attemp
 static void check_passed_step(struct site *site, const struct attempt *attempt)
 {
     unsigned victims = victims_of(site, attempt);
-    promises_require(site, victims != ALL_MACHINES,
-                     "P1: a change that harms every host has passed a step");
+    promises_require(site, !attempt->changed || attempt->admitted & attempt->affected,
+                     "P1: a step has passed without an affected host");
+    promises_require(site, !victims || victims != attempt->affected,
+                     "P1: a change that harms every affected host has passed a step");
     FOR_EACH_MACHINE(machine, site) {
         const struct host_history *host = history_of(machine);
         bool was_fair =
@@ -121,6 +135,16 @@ static void check_passed_step(struct site *site, const struct attempt *attempt)
         promises_require(site, !was_fair || host->killer != attempt || !machine_is_dead(machine),
                          "P1: a step has passed although the change has killed a service");
     }
+}
+
+static void check_no_effect(struct site *site, const struct attempt *attempt)
+{
+    bool has_effect = has_proven_host(site, attempt);
+    site->totals[SITE_WITHOUT_EFFECT]++;
+    FOR_EACH_MACHINE(machine, site)
+        has_effect |=
+            has_bit(attempt->affected, machine->number) && history_of(machine)->attempt == attempt;
+    promises_require(site, !has_effect, "P1: a change with an effect was confirmed untested");
 }
 
 static void check_breaking_attempts(struct site *site)
@@ -212,14 +236,6 @@ static bool is_fit(const struct machine *machine)
            machine->site->now_ms - machine->contact_ms <= SECONDS(1);
 }
 
-static bool has_proven_host(struct site *site)
-{
-    FOR_EACH_MACHINE(machine, site)
-        if (history_of(machine)->unfit_ms < site->now_ms - RECOVERY_MS)
-            return true;
-    return false;
-}
-
 static void check_failure(struct site *site, const struct attempt *attempt)
 {
     bool is_excused = attempt->had_no_choice;
@@ -271,7 +287,10 @@ static void end_attempt(struct site *site, bool is_confirmed)
         site->totals[SITE_CONFIRMED]++;
         site->seen->saved_withdrawals = 0;
         promises_require(site, !attempt->withdrawn, "P5: a withdrawn change was confirmed");
-        check_passed_step(site, attempt);
+        if (site->record.results[0].unaffected && !site->record.results[0].applied)
+            check_no_effect(site, attempt);
+        else
+            check_passed_step(site, attempt);
         for (struct attempt *earlier = site->seen->attempts; earlier < attempt; earlier++)
             earlier->is_forgiven |= earlier->has_only_stops;
         return;
@@ -279,8 +298,9 @@ static void end_attempt(struct site *site, bool is_confirmed)
     attempt->has_only_stops = true;
     FOR_EACH_MACHINE(machine, site) {
         if (has_bit(attempt->admitted, machine->number)) {
-            attempt->has_only_stops &= machine->state != MACHINE_RUNNING &&
-                                       history_of(machine)->accident_ms < attempt->began_ms;
+            attempt->has_only_stops &= !has_bit(attempt->affected, machine->number) ||
+                                       (machine->state != MACHINE_RUNNING &&
+                                        history_of(machine)->accident_ms < attempt->began_ms);
             history_of(machine)->may_be_lost = true;
             history_of(machine)->unfit_ms = site->now_ms;
         }
@@ -299,6 +319,9 @@ static void begin_attempt(struct site *site)
                                       .changed = differing(files, site->confirmed),
                                       .began_ms = site->now_ms,
                                       .ended_ms = NEVER};
+    FOR_EACH_MACHINE(machine, site)
+        if (machine_is_affected(machine, site->confirmed, files))
+            seen->running->affected |= 1U << machine->number;
 }
 
 static void admit(struct machine *machine, struct attempt *attempt)
@@ -308,7 +331,9 @@ static void admit(struct machine *machine, struct attempt *attempt)
     promises_require(site, !attempt->withdrawn, "P5: a host was admitted to a withdrawn change");
     check_repeat_delay(site, attempt);
     attempt->admitted |= 1U << machine->number;
-    attempt->had_no_choice |= !is_fit(machine) && (host->may_be_lost || !has_proven_host(site));
+    attempt->had_no_choice |=
+        !is_fit(machine) && (host->may_be_lost || !has_proven_host(site, attempt));
+    site->totals[SITE_UNAFFECTED] += !has_bit(attempt->affected, machine->number);
     if (host->attempt && files_equal(machine->loaded, attempt->files))
         host->attempt = attempt;
 }
@@ -434,7 +459,7 @@ void promises_note_reload(struct machine *machine, struct files files)
     promises_require(site, attempt, "P1: a host has files to which it was not admitted");
     promises_require(site, later(attempt->ended_ms, machine->boot_ms) > site->now_ms - REACTION_MS,
                      "P5: a change has reached a host after the end of its attempt");
-    attempt->reached |= 1U << machine->number;
+    attempt->reached |= attempt->affected & 1U << machine->number;
     host->attempt = attempt;
     if (machine->dies_ms == NEVER && !machine->defect)
         host->killer = attempt;

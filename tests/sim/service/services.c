@@ -305,8 +305,9 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     rand_init(&site->rand, seed);
     cluster_init(site);
     promises_init(site);
-    bool reload_starts_service = draw(site, 2);
+    bool reload_starts_service = draw(site, 2), has_renderers = draw(site, 2);
     FOR_EACH_MACHINE(machine, site) {
+        machine->unused = has_renderers ? (unsigned)draw(site, (1 << FILE_COUNT) - 1) : 0;
         machine->reload_starts_service = reload_starts_service;
         machine_init(machine, site);
     }
@@ -335,6 +336,7 @@ const struct scenario service_scenario = {
     .run = run_seed,
 #define X(name, rate) #name,
     .totals = {"attempts", "confirmed", "failed", "of them good", "undone", "withdrawn", "returns",
-               "returns without a network", "retries", EVENTS(X)},
+               "returns without a network", "retries", "unaffected hosts",
+               "confirmed without effect", EVENTS(X)},
 #undef X
     .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};

@@ -31,6 +31,8 @@ enum site_total {
     SITE_RETURNS,
     SITE_LONE_RETURNS,
     SITE_RETRIES,
+    SITE_UNAFFECTED,
+    SITE_WITHOUT_EFFECT,
     SITE_EVENTS
 };
 
@@ -66,6 +68,7 @@ struct machine {
     struct daemon *daemon;
 
     /* its service */
+    unsigned unused; /* a bit for each file that its renderer ignores; 0: it has a mount */
     bool has_check, check_needs_service, reload_starts_service;
     int64_t start_delay_ms;
     enum defect defect;
@@ -170,6 +173,8 @@ void machine_tick(struct machine *machine);
 void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_ms);
 /* Returns a bit for each enum harm that files do to machine. */
 unsigned machine_harms(const struct machine *machine, struct files files);
+/* Returns true if a change between these files makes machine reload. */
+bool machine_is_affected(const struct machine *machine, struct files from, struct files to);
 bool machine_is_reachable(const struct machine *machine, bool is_new_connection);
 bool machine_is_dead(const struct machine *machine);
 /* Runs a command that sees files. Returns true if it succeeds. */

@@ -1,13 +1,16 @@
 /* The hosts' service over a store in memory, with connections whose bytes the test carries. */
 #include "cluster/fleet/cluster_choice.h"
+#include "cluster/fleet/ephemeral.h"
 #include "cluster/fleet/expiry.h"
 #include "cluster/fleet/host_protocol.h"
 #include "cluster/fleet/host_service.h"
+#include "cluster/fleet/report_table.h"
 #include "cluster/fleet/reports.h"
 #include "cluster/rpc/rpc_client.h"
 #include "proto/base/mem.h"
 #include "proto/level.h"
 #include "proto/publisher.h"
+#include "proto/rollout.h"
 #include "tests/sim/door/kv_direct.h"
 #include "tests/test.h"
 
@@ -40,15 +43,21 @@ static struct {
     size_t peer_count, connected;
     kv_rev reported;
     bool has_problem;
+    bool invites_ephemeral, is_other_silent;
+    int64_t other_started_ms, wall_offset_ns;
+    struct report_table table;
 } the;
+
+static int64_t time_ns(struct clock *clock);
 
 /* ---- in place of the member's reports ---- */
 
 void reports_connect(struct reports *reports, struct reporter *reporter, struct bytes id,
                      const char *group)
 {
-    (void)reports, (void)id, (void)group;
-    reporter->entry = (struct report_entry *)(void *)&the;
+    (void)reports, (void)group;
+    reporter->entry = report_table_change(&the.table, 1, id);
+    reporter->entry->is_connected = true;
     the.connected++;
 }
 
@@ -57,6 +66,7 @@ void reports_update(struct reports *reports, struct reporter *reporter,
 {
     (void)reports;
     assert_non_null(reporter->entry);
+    reporter->entry->report = *report;
     the.reported = report->revision;
     the.has_problem = report->problem[0] != 0;
 }
@@ -69,15 +79,30 @@ void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, st
 
 const struct report_table *reports_survey(struct reports *reports, struct report_page *ret_members)
 {
-    (void)reports, (void)ret_members;
-    CHECK(false); /* no host changes its name */
-    return NULL;
+    int64_t now_ms = time_ns(NULL) / NS_PER_MS;
+    (void)reports;
+    *ret_members =
+        (struct report_page){.source_count = 2,
+                             .sources = {{.id = 1, .complete_ms = now_ms},
+                                         {.id = 2,
+                                          .complete_ms = the.is_other_silent ? 0 : now_ms,
+                                          .started_ms = the.other_started_ms}}};
+    return &the.table;
+}
+
+void reports_forget(struct reports *reports, struct bytes id)
+{
+    (void)reports, (void)id;
 }
 
 void reports_disconnect(struct reports *reports, struct reporter *reporter)
 {
     (void)reports;
     the.connected -= reporter->entry != NULL;
+    if (reporter->entry) {
+        reporter->entry->is_connected = false;
+        reporter->entry->seen_ms = time_ns(NULL) / NS_PER_MS;
+    }
     reporter->entry = NULL;
     buf_release(&reporter->prefix);
 }
@@ -88,6 +113,11 @@ static int64_t time_ns(struct clock *clock)
 {
     (void)clock;
     return START_NS + the.elapsed_ns;
+}
+
+static int64_t wall_ns(struct clock *clock)
+{
+    return time_ns(clock) + the.wall_offset_ns;
 }
 
 static void watch(struct kv *kv, struct kv_watch *one)
@@ -155,7 +185,8 @@ static int set_up(void **state)
 {
     (void)state;
     memset(&the, 0, sizeof the);
-    the.clock = (struct clock){.monotonic_ns = time_ns, .wall_ns = time_ns};
+    the.clock = (struct clock){.monotonic_ns = time_ns, .wall_ns = wall_ns};
+    report_table_init(&the.table, 1);
     kv_direct_init(&the.direct);
     kv_direct_set_level(&the.direct, LEVEL_MOUNTS);
     the.direct.status.has_quorum = true;
@@ -192,6 +223,7 @@ static int tear_down(void **state)
         free(peer);
     }
     host_service_free(the.service);
+    report_table_release(&the.table);
     kv_direct_release(&the.direct);
     return 0;
 }
@@ -213,6 +245,7 @@ static uint64_t invite(uint8_t secret, const char *group, int64_t uses, int64_t 
     uint8_t bytes[HOST_INVITATION_SECRET_SIZE] = {secret};
     struct fleet_invitation record = {.prefix = BYTES_LITERAL("/app/"),
                                       .uses = uses,
+                                      .is_ephemeral = the.invites_ephemeral,
                                       .expires = time_ns(NULL) + days * FLEET_DAY_NS};
     char key[FLEET_RECORD_KEY_SIZE];
     struct buf value = {0};
@@ -761,6 +794,112 @@ static void only_a_displaced_host_that_returns_is_a_clone(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+/* ---- ephemeral hosts ---- */
+
+static uint64_t invite_pods(int64_t uses)
+{
+    kv_direct_set_level(&the.direct, LEVEL_SAFEGUARDS);
+    the.invites_ephemeral = true;
+    return invite(1, "pods", uses, 1);
+}
+
+static struct peer *join_pod(unsigned host, char name)
+{
+    struct host_request request = hello(1);
+    request.hello.name[0] = name;
+    return join(host, request);
+}
+
+static void leave(struct peer *peer, bool is_clean)
+{
+    struct buf message = {0};
+    assert_int_equal(peer->status, RUNS);
+    host_request_encode(&(struct host_request){.has_report = true, .report.has_stopped = is_clean},
+                        &message);
+    rpc_client_send(peer->client, &peer->ask, buf_bytes(&message), true);
+    buf_release(&message);
+    settle();
+}
+
+static void pass_minutes(int minutes)
+{
+    for (int i = 0; i < minutes * 6; i++)
+        pass(10 * NS_PER_S);
+}
+
+static void an_absent_pod_returns_its_use(void **state)
+{
+    (void)state;
+    (void)invite(2, "web", 1, 1);
+    leave(join(9, hello(2)), true);
+    uint64_t invitation = invite_pods(3);
+    leave(join_pod(1, 'a'), false);
+    (void)join_pod(2, 'b');
+    (void)join_pod(3, 'c');
+    revoke_host(3, invitation);
+    pass_minutes(9);
+    assert_refused(join_pod(4, 'd'), "used up");
+    pass_minutes(2);
+    assert_true(!is_enrolled(1) && is_enrolled(2) && is_enrolled(9));
+    assert_refused(join_pod(3, 'c'), "revoked");
+    assert_true(has(join_pod(1, 'a'), "inside"));
+    assert_refused(join_pod(4, 'd'), "used up");
+}
+
+static void unknown_time_is_no_absence(void **state)
+{
+    (void)state;
+    (void)invite_pods(2);
+    leave(join_pod(1, 'a'), false);
+    leave(join_pod(2, 'b'), true);
+    pass_minutes(1);
+    the.wall_offset_ns = FLEET_DAY_NS;
+    pass_minutes(6);
+    pass(EPHEMERAL_ABSENCE_MS * NS_PER_MS); /* the member was frozen */
+    pass_minutes(6);
+    the.direct.status.has_quorum = false;
+    pass_minutes(1);
+    the.direct.status.has_quorum = true;
+    pass_minutes(6);
+    the.other_started_ms = time_ns(NULL) / NS_PER_MS;
+    pass_minutes(9);
+    assert_true(is_enrolled(1) && is_enrolled(2));
+    the.is_other_silent = true;
+    pass_minutes(11);
+    assert_false(is_enrolled(2));
+    the.is_other_silent = false;
+    pass_minutes(9);
+    assert_true(is_enrolled(1));
+    pass_minutes(2);
+    assert_false(is_enrolled(1));
+}
+
+static void a_lost_pod_stays_and_its_successor_enrols(void **state)
+{
+    struct member_key id = id_of(1);
+    struct rollout_record record = {
+        .policy = {.steps = {{ROLLOUT_STEP_PERCENT, 100, ""}}, .step_count = 1},
+        .confirmed = 1,
+        .losses.count = 1};
+    struct buf value = {0};
+    (void)state;
+    record.losses.attempts[0] = (struct rollout_loss){
+        .target = 2, .hosts = {{rollout_host_number(bytes_of(&id, sizeof id))}, 1}};
+    rollout_record_encode(&record, &value);
+    put(BYTES_LITERAL(ROLLOUT_RECORD_PREFIX "/app/"), &value);
+    (void)invite_pods(1);
+    struct peer *first = join_pod(1, 'a');
+    assert_non_null(strstr(join_pod(2, 'a')->text, "is connected"));
+    leave(first, false);
+    assert_true(has(join_pod(2, 'a'), "inside"));
+    pass_minutes(12);
+    assert_true(is_enrolled(1));
+    (void)kv_direct_other_delete(&the.direct, ROLLOUT_RECORD_PREFIX "/app/");
+    pass_minutes(1);
+    assert_false(is_enrolled(1));
+    assert_refused(join_pod(3, 'b'), "used up");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -783,6 +922,9 @@ int main(void)
         TEST(a_copy_is_chosen_only_without_the_original),
         TEST(an_adoption_before_the_backup_is_passed_on),
         TEST(absent_hosts_expire),
+        TEST(an_absent_pod_returns_its_use),
+        TEST(unknown_time_is_no_absence),
+        TEST(a_lost_pod_stays_and_its_successor_enrols),
         TEST(expired_credentials_go_with_their_receipts),
         cmocka_unit_test(a_damaged_invitation_is_refused),
     };

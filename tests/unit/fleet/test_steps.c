@@ -641,6 +641,74 @@ static void a_failing_host_is_admitted_only_after_its_test(void **state)
     assert_int_equal(decide(fleet), 1);
 }
 
+/* ---- sync clients ---- */
+
+static unsigned show_no_effect(struct fleet *fleet, size_t host, enum hook_outcome outcome)
+{
+    report(fleet, host, fleet->record.target, outcome);
+    fleet->entries[host].report.output_changed = BASE;
+    return decide(fleet);
+}
+
+static void an_unaffected_host_is_replaced_and_never_blamed(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.max_failures_percent = 50;
+    assert_int_equal(answer(fleet, 0), 1);
+    assert_int_equal(show_no_effect(fleet, 0, HOOK_SUCCEEDED), 3);
+    assert_int_equal(show_no_effect(fleet, 1, HOOK_FAILED), 7);
+    disconnect(fleet, 0);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(decide(fleet), 7);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+    show_target(fleet, 2, HOOK_FAILED);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    end_attempt(fleet);
+    assert_int_equal(fleet->record.losses.attempts[0].hosts.count, 1);
+}
+
+static void a_change_without_effect_needs_no_bake_and_one_test(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 1000;
+    fleet->record.policy.steps[0] = (struct rollout_step){ROLLOUT_STEP_GROUP, 1, "canary"};
+    fleet->hosts[0].group = fleet->hosts[HOSTS - 1].group = "canary";
+    stop(fleet, HOSTS - 1);
+    answer(fleet, 0);
+    for (size_t i = 0; i < HOSTS - 1; i++) {
+        assert_int_equal(decide(fleet), (2U << i) - 1);
+        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+        show_no_effect(fleet, i, HOOK_SUCCEEDED);
+    }
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+    assert_int_equal(fleet->decision.progress.unaffected, HOSTS - 1);
+}
+
+static void only_a_step_with_an_affected_host_bakes(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 1000;
+    answer(fleet, 0);
+    show_target(fleet, 0, HOOK_SUCCEEDED);
+    fleet->now_ms += 1000;
+    decide(fleet);
+    assert_int_equal(answer(fleet, 0), 31);
+    for (size_t i = 1; i < HOSTS; i++)
+        show_no_effect(fleet, i, HOOK_SUCCEEDED);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+static void a_one_shot_host_is_not_admitted_nor_forgiven(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->hosts[0].presence.is_one_shot = true;
+    lose(fleet, 1);
+    fleet->hosts[1].presence.is_one_shot = true;
+    begin(fleet, 1, 0);
+    assert_int_equal(answer(fleet, 0), 0);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_LOST);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -675,6 +743,10 @@ int main(void)
         WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
         WITH_SAFEGUARDS(only_a_lasting_problem_is_a_failure),
         WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
+        WITH_SAFEGUARDS(an_unaffected_host_is_replaced_and_never_blamed),
+        WITH_SAFEGUARDS(a_change_without_effect_needs_no_bake_and_one_test),
+        WITH_SAFEGUARDS(only_a_step_with_an_affected_host_bakes),
+        WITH_SAFEGUARDS(a_one_shot_host_is_not_admitted_nor_forgiven),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
