@@ -17,3 +17,6 @@ FUZZ += tests/fuzz/fuzz_hosts
 tests_fuzz_fuzz_hosts_SOURCES = tests/fuzz/fuzz_hosts.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_hosts_LDADD = libcluster.a libraft.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(NET_LIBS)
 tests_fuzz_fuzz_hosts_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+dist_check_SCRIPTS += tests/script/sync-fleet
+TESTS += tests/script/sync-fleet

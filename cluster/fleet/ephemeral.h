@@ -26,8 +26,8 @@ struct ephemeral {
 
     /* private */
     enum { EPHEMERAL_IDLE, EPHEMERAL_READING, EPHEMERAL_REMOVING } state;
-    bool has_hosts;   /* at the last sweep */
-    bool is_current;  /* no record of a host has changed since that began */
+    bool has_hosts;  /* at the last sweep */
+    bool is_current; /* no record of a host has changed since that began */
     bool is_stopping;
     int64_t ticked_ms, sweep_ms;
     int64_t serving_since_ms, complete_since_ms; /* E1, E2 */

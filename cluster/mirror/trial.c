@@ -112,7 +112,9 @@ bool mirror_note_report(struct mirror *mirror, const struct host_report *report)
     const struct copy_label *label = copy_label(mirror->current);
     if (trial->reloaded == label->reserved || !has_reloaded(report, label))
         return false;
-    bool is_unaffected = report->output_changed && report->output_changed <= trial->confirmed;
+    bool is_unaffected =
+        report->output_changed && (report->output_changed <= trial->confirmed ||
+                                   report->output_changed <= trial->fallback_revision);
     bool reconnects = report->hook.outcome != HOOK_NONE && !is_unaffected &&
                       trial->reconnect_odds &&
                       hash_u64((uint64_t)mirror_now(mirror)) % trial->reconnect_odds == 0;

@@ -327,8 +327,13 @@ static bool changes_again(struct reading *reading, kv_rev revision)
 static enum err_code begin_revision(struct reading *reading, const struct change_row *row)
 {
     struct feed_point point = {row->revision.main, row->time};
-    bool is_jump = reading->query->wants_jump ||
-                   (point.revision < reading->window.low && changes_again(reading, point.revision));
+    const struct feed_attempts *attempts = &reading->window.attempts;
+    /* Under its own revision, the change would pass for a state of an attempt that has ended. */
+    bool is_repeated =
+        attempts->base && attempts->base < point.revision && point.revision < attempts->returned;
+    bool is_jump =
+        reading->query->wants_jump || (point.revision < reading->window.low &&
+                                       (is_repeated || changes_again(reading, point.revision)));
     if (is_jump && !reading->query->takes_jumps)
         return err_set(reading->err, ERR_COMPACTED, "the host can skip revisions only with a seed");
     enum err_code code = is_jump ? point_of(reading->source, reading->window.low, &point) : ERR_OK;

@@ -40,7 +40,7 @@ bool census_has_returned(const struct steps_input *input, const struct roster_ho
 }
 
 /* A host has the confirmed files at its admission (S6), under a revision up to base or that of the
- * last return. It then jumps to the target, which is above both. */
+ * last return. The feed then brings the target under a revision above both. */
 static bool has_confirmed_output(const struct steps_input *input, const struct roster_host *host)
 {
     kv_rev changed = host->presence.entry->report.output_changed;

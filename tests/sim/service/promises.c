@@ -358,12 +358,24 @@ static unsigned read_rollout(struct site *site)
     return bits;
 }
 
+/* No rollout can detect a lockout that hits only absent hosts, nor a firewall that spares the first
+ * step. No correction reaches those hosts, so an operator adapts their network. */
+static void lift_lockouts(struct site *site)
+{
+    for (size_t i = 0; i < FILE_COUNT; i++) {
+        struct version *version = &site->versions[site->confirmed.versions[i]];
+        if (version->harm >= HARM_FIREWALL)
+            version->victims = 0;
+    }
+}
+
 static void note_confirmation(struct site *site)
 {
     struct observations *seen = site->seen;
     CHECK(seen->confirmed_count < ATTEMPTS_MAX);
     site->confirmed = folder_files_at(site->store.store, site->record.confirmed);
     seen->confirmed[seen->confirmed_count++] = site->confirmed;
+    lift_lockouts(site);
     FOR_EACH_MACHINE(machine, site)
         if (files_equal(machine->loaded, site->confirmed))
             history_of(machine)->attempt = NULL;
