@@ -12,6 +12,7 @@
  *       incomplete tree.
  *   E4  A tree that equals the installed one causes no reload, and no check except in a test.
  *   E5  Whatever has caused a problem is repeated.
+ *   E6  A start installs the accepted tree, and then renders it again: a template may have changed.
  *
  * Its files are in DATA/sync, apart from those of fs/hook. Loop thread only; it does not block.
  */

@@ -128,13 +128,18 @@ enum err_code engine_disk_read_output(struct engine_disk *disk, struct err *err)
     return work_folder_read(disk->candidate_route, disk->objects, &disk->pass.tree.files, err);
 }
 
+/* The check must see local edits as the installation will leave them: repaired. */
 enum err_code engine_disk_vet(struct engine_disk *disk, struct err *err)
 {
     struct engine_pass *pass = &disk->pass;
-    if (pass->needs_check && !disk->options->check_uses_candidate)
-        return preview_build(disk->installer, disk->options->directory, disk->objects,
-                             pass->tree.files, &pass->overlay_fd, err);
-    enum err_code code = installer_vet(disk->installer, pass->tree.files, err);
+    bool needs_preview = pass->needs_check && !disk->options->check_uses_candidate;
+    enum err_code code =
+        needs_preview ? installer_inspect(disk->installer, &disk->edited, err) : ERR_OK;
+    if (needs_preview)
+        return code ? code
+                    : preview_build(disk->installer, disk->options->directory, disk->objects,
+                                    pass->tree.files, &pass->overlay_fd, err);
+    code = installer_vet(disk->installer, pass->tree.files, err);
     if (code || !pass->needs_check)
         return code;
     return work_folder_write(disk->candidate_route, pass->tree.files, disk->objects, err);

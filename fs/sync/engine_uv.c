@@ -44,7 +44,7 @@ struct engine {
     struct engine_state state;
     struct err problem;
     uint64_t followed_count; /* the change_count at the last FOLLOWING */
-    bool is_current;         /* that has succeeded */
+    bool is_current;         /* those files are installed */
     bool wants_refresh;
     int64_t inspect_ms, collect_ms, scrub_ms; /* when each is due */
     int64_t pause_ms;
@@ -54,7 +54,7 @@ struct engine {
         struct engine_position position;
         bool is_repeat; /* so its commands are not logged */
         bool is_test, inspects, refreshes;
-        bool has_met_damage;
+        bool has_met_damage, leaves_garbage;
         struct hook_status result;
         enum err_code code; /* of a failed result */
     } task;
@@ -260,6 +260,7 @@ static void run_renderer(struct engine *engine)
 
 static void make_tree(struct engine *engine)
 {
+    engine->task.leaves_garbage = true;
     if (engine->options.render) {
         start_step(engine, engine_disk_prepare_render, run_renderer);
         return;
@@ -296,17 +297,23 @@ static void await_hook(struct engine *engine)
     }
 }
 
-/* Applies E2. An edit does not delay another tree, which may be a return. */
+/* Applies E2 and E6. An edit may be newer than the candidate, but does not delay a return. */
 static void choose_tree(struct engine *engine)
 {
     const struct engine_disk *disk = &engine->disk;
-    bool is_known = find_tree(engine);
-    bool is_repair = is_known && disk->edited &&
-                     accepted_has_files(&disk->accepted, TREE_INSTALLED, disk->pass.tree.files);
-    if (!is_known || is_repair || engine->task.refreshes)
+    const struct accepted_tree *tree = &disk->pass.tree;
+    bool renders = engine->options.render != NULL, is_known = find_tree(engine);
+    bool is_installed =
+        is_known && accepted_has_files(&disk->accepted, TREE_INSTALLED, tree->files);
+    bool is_new_output =
+        renders && accepted_has_origin(&disk->accepted, TREE_CANDIDATE, &tree->origin);
+    if (!is_known || (disk->edited && (is_installed || is_new_output)) || engine->task.refreshes) {
         make_tree(engine);
-    else
-        await_hook(engine);
+        return;
+    }
+    if (renders && is_installed && !engine->state.installed.revision)
+        engine_refresh(engine);
+    await_hook(engine);
 }
 
 /* ---- exporting ---- */
@@ -416,14 +423,15 @@ static void set_position(struct engine *engine, const struct engine_position *po
 static void end_following(struct engine *engine)
 {
     struct err why;
-    engine->is_current = !engine->task.code;
-    if (engine->is_current) {
+    if (!engine->task.code) {
+        engine->is_current = true;
         engine->problem = (struct err){0};
         engine->pause_ms = PAUSE_MIN_MS;
         engine->state.output_changed = engine->disk.accepted.output_changed;
         set_position(engine, &engine->task.position);
         return;
     }
+    engine->is_current &= engine->disk.is_complete && !engine->disk.edited;
     describe_failure(engine, &why);
     if (engine->disk.edited && engine->task.result.command != HOOK_VET)
         err_wrap(&why, why.code, "a local edit is not repaired");
@@ -452,7 +460,7 @@ static void end_task(struct engine *engine)
     if (engine->disk.installer) {
         engine->state.files = installer_status_get(engine->disk.installer);
         engine->state.oldest_stored = engine->disk.accepted.oldest_stored;
-        if (kind != TIDYING && engine->collect_ms == NEVER)
+        if (engine->task.leaves_garbage && engine->collect_ms == NEVER)
             engine->collect_ms = now_ms(engine) + COLLECT_DELAY_MS;
     }
     if (kind == JUDGING)
@@ -487,6 +495,7 @@ void engine_check(struct engine *engine, kv_rev revision, bool is_repeat)
     begin_task(engine, JUDGING);
     engine->task.position.revision = revision;
     engine->task.is_repeat = is_repeat;
+    engine->task.leaves_garbage = true;
     begin_export(engine);
 }
 
@@ -495,14 +504,16 @@ static bool has_shown_changed(const struct engine *engine)
     return engine->input.change_count != engine->followed_count;
 }
 
-/* A change goes first: it is newly rendered or a return, and an inspection would delay it. */
+/* A change needs no refresh: it is newly rendered, or a return. */
 static void begin_following(struct engine *engine)
 {
     bool is_change = has_shown_changed(engine);
     begin_task(engine, FOLLOWING);
     engine->task.is_repeat = engine->problem.code && !is_change;
     engine->task.refreshes = engine->wants_refresh && !is_change;
-    engine->task.inspects = !is_change || !engine->disk.is_complete;
+    engine->task.inspects = !is_change || !engine->disk.is_complete || engine->options.render;
+    engine->task.leaves_garbage = is_change;
+    engine->is_current &= !is_change;
     if (engine->task.inspects)
         engine->inspect_ms = now_ms(engine) + ENGINE_INSPECT_MS;
     engine->wants_refresh = false;
