@@ -197,6 +197,13 @@ static void open_engine(struct sync_client *self)
                                              .context = self});
 }
 
+static bool awaits_source(const struct client_core *core)
+{
+    struct mirror_state shown;
+    mirror_state_get(core->shown, &shown);
+    return core->feeder && !shown.is_connected && !core->outage.code;
+}
+
 static void turn_engine(struct sync_client *self)
 {
     struct client_core *core = &self->core;
@@ -220,6 +227,7 @@ static void turn_engine(struct sync_client *self)
                                        .fallback = shown.fallback,
                                        .scrubbed = shown.scrubbed,
                                        .oldest_stored = shown.oldest_stored,
+                                       .awaits_source = awaits_source(core),
                                        .name = name ? name : identity.name,
                                        .group = identity.group});
     hook_set_rollout(hook_of(self), shown.rollout, shown.test);

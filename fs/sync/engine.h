@@ -13,6 +13,8 @@
  *   E4  A tree that equals the installed one causes no reload, and no check except in a test.
  *   E5  Whatever has caused a problem is repeated.
  *   E6  A start installs the accepted tree, and then renders it again: a template may have changed.
+ *   E7  At a start, E2 and E6 wait up to ENGINE_PATIENCE_MS for the source. It may have newer
+ * files, such as the fix that was also made by hand.
  *
  * Its files are in DATA/sync, apart from those of fs/hook. Loop thread only; it does not block.
  */
@@ -23,6 +25,7 @@
 #include "fs/sync/installer.h"
 
 #define ENGINE_INSPECT_MS 60000
+#define ENGINE_PATIENCE_MS 5000
 
 struct engine;
 
@@ -57,13 +60,14 @@ struct engine_position {
     kv_rev revision, through, returned_to;
 };
 
-/* The fields are those of gate_state.mirror. */
+/* Most fields are those of gate_state.mirror. */
 struct engine_input {
     bool has_copy, has_unsaved_change, is_broken;
     uint64_t change_count;
     kv_time adopted; /* of its source */
     struct engine_position durable;
     kv_rev fallback, scrubbed, oldest_stored;
+    bool awaits_source;       /* it has neither confirmed shown, nor proved unreachable */
     const char *name, *group; /* of the host, for --render; they are copied, and may be NULL */
 };
 

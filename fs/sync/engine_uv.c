@@ -48,6 +48,8 @@ struct engine {
     bool wants_refresh;
     int64_t inspect_ms, collect_ms, scrub_ms; /* when each is due */
     int64_t pause_ms;
+    int64_t patience_ms; /* when E7 ends; 0: it has */
+    bool is_postponed;   /* the last FOLLOWING, by E7 */
 
     struct {
         enum task kind;
@@ -136,7 +138,6 @@ static void start_step(struct engine *engine, engine_step *step, continuation *n
 static void repeat_after_damage(struct engine *engine)
 {
     engine->task.has_met_damage = true;
-    engine->task.refreshes |= engine->options.render != NULL;
     export_reset(engine->disk.exporters[engine->disk.pass.side]);
     begin_export(engine);
 }
@@ -297,7 +298,7 @@ static void await_hook(struct engine *engine)
     }
 }
 
-/* Applies E2 and E6. An edit may be newer than the candidate, but does not delay a return. */
+/* Applies E2, E6 and E7. An edit may be newer than the candidate, but does not delay a return. */
 static void choose_tree(struct engine *engine)
 {
     const struct engine_disk *disk = &engine->disk;
@@ -307,11 +308,17 @@ static void choose_tree(struct engine *engine)
         is_known && accepted_has_files(&disk->accepted, TREE_INSTALLED, tree->files);
     bool is_new_output =
         renders && accepted_has_origin(&disk->accepted, TREE_CANDIDATE, &tree->origin);
-    if (!is_known || (disk->edited && (is_installed || is_new_output)) || engine->task.refreshes) {
-        make_tree(engine);
+    bool is_repair = disk->edited && (is_installed || is_new_output);
+    bool is_refresh = engine->task.refreshes && is_installed && !is_new_output;
+    if (!is_known || is_repair || is_refresh || (renders && engine->task.has_met_damage)) {
+        engine->is_postponed = engine->patience_ms && !disk->pass.is_bare;
+        if (engine->is_postponed)
+            end_task(engine);
+        else
+            make_tree(engine);
         return;
     }
-    if (renders && is_installed && !engine->state.installed.revision)
+    if (renders && is_installed && !is_new_output && !engine->state.installed.revision)
         engine_refresh(engine);
     await_hook(engine);
 }
@@ -411,6 +418,8 @@ static void end_judging(struct engine *engine)
         describe_failure(engine, &why);
         say(engine, LOG_LEVEL_WARNING, why.text);
     }
+    if (engine->patience_ms && !engine->task.code) /* for the gate to pass the state on */
+        engine->patience_ms = now_ms(engine) + ENGINE_PATIENCE_MS;
     engine->options.decided(engine->options.context, &engine->task.result);
 }
 
@@ -423,6 +432,9 @@ static void set_position(struct engine *engine, const struct engine_position *po
 static void end_following(struct engine *engine)
 {
     struct err why;
+    engine->wants_refresh |= engine->task.refreshes && (engine->is_postponed || engine->task.code);
+    if (engine->is_postponed)
+        return;
     if (!engine->task.code) {
         engine->is_current = true;
         engine->problem = (struct err){0};
@@ -438,7 +450,6 @@ static void end_following(struct engine *engine)
     if (strcmp(why.text, engine->problem.text) != 0)
         say(engine, LOG_LEVEL_ERROR, why.text);
     engine->problem = why;
-    engine->wants_refresh |= engine->task.refreshes;
     engine->inspect_ms = now_ms(engine) + engine->pause_ms;
     engine->pause_ms = engine->pause_ms < PAUSE_MAX_MS / 2 ? 2 * engine->pause_ms : PAUSE_MAX_MS;
 }
@@ -504,19 +515,20 @@ static bool has_shown_changed(const struct engine *engine)
     return engine->input.change_count != engine->followed_count;
 }
 
-/* A change needs no refresh: it is newly rendered, or a return. */
 static void begin_following(struct engine *engine)
 {
     bool is_change = has_shown_changed(engine);
     begin_task(engine, FOLLOWING);
     engine->task.is_repeat = engine->problem.code && !is_change;
-    engine->task.refreshes = engine->wants_refresh && !is_change;
+    engine->task.refreshes = engine->wants_refresh;
     engine->task.inspects = !is_change || !engine->disk.is_complete || engine->options.render;
     engine->task.leaves_garbage = is_change;
     engine->is_current &= !is_change;
     if (engine->task.inspects)
         engine->inspect_ms = now_ms(engine) + ENGINE_INSPECT_MS;
-    engine->wants_refresh = false;
+    if (now_ms(engine) >= engine->patience_ms || (is_change && engine->is_postponed))
+        engine->patience_ms = 0;
+    engine->wants_refresh = engine->is_postponed = false;
     engine->followed_count = engine->input.change_count;
     begin_export(engine);
 }
@@ -545,7 +557,8 @@ static void begin_due_task(struct engine *engine)
     const struct engine_input *input = &engine->input;
     int64_t now = now_ms(engine);
     bool may_follow = input->has_copy && !input->has_unsaved_change;
-    int64_t follow_ms = !may_follow ? NEVER : has_shown_changed(engine) ? now : engine->inspect_ms;
+    int64_t repeat_ms = engine->is_postponed ? engine->patience_ms : engine->inspect_ms;
+    int64_t follow_ms = !may_follow ? NEVER : has_shown_changed(engine) ? now : repeat_ms;
     bool needs_scrub =
         engine->state.oldest_stored < input->scrubbed && input->scrubbed <= input->oldest_stored;
     if (now >= follow_ms) {
@@ -578,6 +591,8 @@ void engine_turn(struct engine *engine, const struct engine_input *input)
     if (engine->closed)
         return;
     engine->input = *input;
+    if (!input->awaits_source)
+        engine->patience_ms = 0;
     if (engine->awaited == AWAITS_HOOK)
         await_hook(engine);
     if (engine->is_current && engine->task.kind != FOLLOWING && !has_shown_changed(engine))
@@ -629,6 +644,7 @@ void engine_state_get(const struct engine *engine, struct engine_state *ret)
         ret->oldest_stored = engine->input.oldest_stored;
     ret->problem = engine->problem.code ? &engine->problem : NULL;
     ret->is_settled = engine->task.kind == IDLE && !has_shown_changed(engine) &&
+                      !engine->is_postponed &&
                       (ret->problem || engine->reload.stage != PENDING_NEW);
 }
 
@@ -653,6 +669,7 @@ struct engine *engine_open(const struct engine_options *options)
     engine->followed_count = UINT64_MAX;
     engine->collect_ms = NEVER;
     engine->pause_ms = PAUSE_MIN_MS;
+    engine->patience_ms = now_ms(engine) + ENGINE_PATIENCE_MS;
     engine_disk_init(&engine->disk, &engine->options);
     reload_init(&engine->reload, &engine->options);
     engine->runner = runner_new(&(struct runner_options){.name = "check",
