@@ -133,6 +133,17 @@ void client_status_write(const struct status_writer *to, const struct client_sta
         status_write_none(to, "last error", "none");
 }
 
+char *client_status_sync_warning(const struct engine_state *state)
+{
+    if (!state->installed.revision || state->problem)
+        return NULL;
+    if (state->files.absent_path)
+        return mem_xformat("the PATH \"%s/\" matches nothing", state->files.absent_path);
+    return state->files.files
+               ? NULL
+               : mem_xstrdup("there is no file to install; check the prefix and the PATHs");
+}
+
 void client_status_write_sync(const struct status_writer *to, const struct sync_target *target,
                               const struct engine_state *state)
 {
@@ -147,4 +158,7 @@ void client_status_write_sync(const struct status_writer *to, const struct sync_
     status_write_number(to, "local edits", state->files.local_edits);
     if (state->files.local_edits)
         write_taken(to, "edits saved in", mem_xformat("%s/sync/edits", target->data_path));
+    char *warning = client_status_sync_warning(state);
+    if (warning)
+        write_taken(to, "warning", warning);
 }

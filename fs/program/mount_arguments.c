@@ -116,12 +116,11 @@ static const struct option_row mount_rows[] = {
 
 static const char sync_help[] =
     "usage: concordfs sync [OPTION..] DIR [PATH..]\n\n"
-    "Keeps ordinary files in DIR up to date with a folder of the cluster, or a prefix of etcd. It\n"
-    "needs neither FUSE nor root, and leaves other files alone. PATHs limit what it writes: a "
-    "file,\n"
-    "which must always exist, or a folder with a final \"/\". Commands and PATHs are remembered.\n"
-    "It returns when the files are installed, and runs until \"concordfs stop "
-    "DIR\".\n\n" OPTIONS_HELP "\n"
+    "Keeps ordinary files in DIR up to date with a folder of the cluster, or a prefix of etcd.\n"
+    "It needs neither FUSE nor root, and leaves other files alone. PATHs limit what it writes:\n"
+    "a file, which must always exist, or a folder with a final \"/\".\n"
+    "Commands and PATHs are remembered. Commands run in \"/\", so give them absolute paths.\n"
+    "It returns when the files are installed; \"concordfs stop DIR\" ends it.\n\n" OPTIONS_HELP "\n"
     "  concordfs sync --join ssh.inv --check 'sshd -t' --on-change 'systemctl reload ssh' \\\n"
     "      /etc/ssh sshd_config\n"
     "  concordfs sync --join pods.inv --data /state --once /dags\n"
@@ -132,7 +131,9 @@ static const struct option_row sync_rows[] = {
     {.group = foreground_rows},
     {"once", 0, NULL, "install the newest files, run the commands, and exit",
      OPTION_FLAG(struct mount_arguments, is_once)},
-    {NULL, 'o', "OPTION,...", "prefix=KEY/ owner=USER:GROUP fmask=022 dmask=022 timeo=5s",
+    {NULL, 'o', "OPTION,...",
+     "prefix=KEY/ owner=USER:GROUP timeo=5s; only for keys without a mode, as in etcd: fmask=022 "
+     "dmask=022",
      OPTION_CALL(struct mount_arguments, options, take_list),
      .list_choices = mount_options_list_of_sync},
     {"data", 'd', "DATA", "data folder; each DIR has a default of its own",
@@ -144,6 +145,8 @@ static const struct option_row sync_rows[] = {
      OPTION_TEXT(struct mount_arguments, start.name)},
     {"render", 0, "COMMAND", "make the files: read $CONCORDFS_SOURCE, fill $CONCORDFS_CANDIDATE",
      OPTION_TEXT(struct mount_arguments, options.render)},
+    {"forget-render", 0, NULL, "drop the remembered --render, which --forget-commands keeps",
+     OPTION_FLAG(struct mount_arguments, options.forgets_render)},
     {.group = change_rows},
     {.group = client_rows},
     {"cert", 0, "FILE", "show etcd this certificate",

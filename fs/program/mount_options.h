@@ -25,7 +25,7 @@ struct mount_options {
     const char *on_change, *check, *probe; /* NULL: none */
     bool is_of_sync_client;                /* -o takes the options of "concordfs sync" */
     const char *render;                    /* of a sync client; NULL: none */
-    bool check_uses_candidate, forgets_commands;
+    bool check_uses_candidate, forgets_commands, forgets_render;
     int64_t on_change_timeout_ms, probe_grace_ms; /* 0: the default */
     /* of a plain etcd; NULL: not said. certificate and key are its client's, too */
     const char *endpoints, *authority, *login, *password_file;

@@ -47,8 +47,9 @@ static bool recall(const struct daemon *daemon, enum hook_command kind, const ch
     if (*command || !stored)
         return false;
     *command = stored;
-    announce(daemon, mem_xformat("using the remembered %s \"%s\"; --forget-commands drops it",
-                                 hook_command_name(kind), stored));
+    announce(daemon, mem_xformat("using the remembered %s \"%s\"; --forget-%s drops it",
+                                 hook_command_name(kind), stored,
+                                 kind == HOOK_RENDER ? "render" : "commands"));
     return true;
 }
 
@@ -82,7 +83,8 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
 {
     struct mount_options stored = {0};
     struct buf text = {0};
-    if (options->forgets_commands)
+    bool lacks_render = options->is_of_sync_client && !options->render && !options->forgets_render;
+    if (options->forgets_commands && !lacks_render)
         return ERR_OK;
     enum err_code code = read_own(folder, FILE_NAME, &text, err);
     if (code == ERR_NOT_FOUND && !names_source)
@@ -90,12 +92,18 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
     if (!code)
         commands_text_parse(mount_options_keep(options, bytes_to_text(buf_bytes(&text))), &stored);
     buf_release(&text);
+    if (options->forgets_render)
+        stored.render = NULL;
+    if (options->forgets_commands)
+        stored = (struct mount_options){.render = stored.render};
     merge(daemon, &stored, options);
     if (code == ERR_NOT_FOUND && !options->on_change && !options->is_of_sync_client)
         warn_of_unknown(folder, daemon);
     if (!code || code == ERR_NOT_FOUND)
         return ERR_OK;
-    err_wrap(err, code, "cannot read the remembered commands; give them all, or --forget-commands");
+    err_wrap(err, code,
+             "cannot read the remembered commands; give them all, or --forget-commands%s",
+             lacks_render ? " and --forget-render" : "");
     if (!mount_options_has_commands(options))
         return code;
     daemon_announce(daemon, err->text);
@@ -168,9 +176,10 @@ static bool recall_option(const struct daemon *daemon, const struct mount_option
     const char *value = mount_options_get(stored, name);
     const char *equals = mount_options_is_flag(name) ? "" : "=";
     bool is_label = strstr(name, "context") != NULL;
+    bool selects_synced_files = options->is_of_sync_client && strcmp(name, "prefix") == 0;
     if (!value || mount_options_decides(options, name))
         return false;
-    if (is_complete && !is_label) {
+    if (is_complete && !is_label && !selects_synced_files) {
         announce(daemon, mem_xformat("warning: the last %s had -o %s%s%s, and this one does not",
                                      daemon->command, name, equals, value));
         return false;

@@ -15,6 +15,7 @@
 #include "fs/program/mount_options.h"
 
 /* Adds each stored command that options lack, unless forgets_commands is set, and announces it.
+ * Only forgets_render drops --render, because that replaces the files by their sources.
  * CORRUPT, DENIED, IO: options have no command, and the file is damaged or not this user's. */
 enum err_code remembered_recall(const struct datadir *folder, const struct daemon *daemon,
                                 struct mount_options *options, bool names_source,
@@ -27,8 +28,8 @@ void remembered_store(const struct datadir *folder, const struct daemon *daemon,
                       const struct mount_options *options);
 
 /* Adds the stored options of the view that options lack. If is_complete, the command line is meant
- * as it is: only SELinux labels are added, and the loss of any other option is announced. So is a
- * file that cannot be read. Errors: those of shown_owner_resolve. */
+ * as it is: only SELinux labels and a sync client's prefix are added, and the loss of any other
+ * option is announced. So is a file that cannot be read. Errors: those of shown_owner_resolve. */
 enum err_code remembered_recall_view(const struct datadir *folder, const struct daemon *daemon,
                                      struct mount_options *options, bool is_complete,
                                      struct err *err) MUST_USE;
@@ -42,7 +43,7 @@ enum err_code remembered_recall_paths(const struct datadir *folder, struct buf *
                                       struct err *err) MUST_USE;
 enum err_code remembered_store_paths(const struct datadir *folder, struct bytes paths,
                                      struct err *err) MUST_USE;
-/* Reads those of another client. Returns false if they are unknown. */
+/* Reads them without a lock, only for a message. Returns false if they are unknown. */
 bool remembered_peek_paths(const char *data_path, struct buf *ret);
 
 #endif

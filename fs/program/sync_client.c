@@ -250,6 +250,18 @@ static void report(struct sync_client *self, const struct engine_state *state)
     client_core_send_report(&self->core, state->problem ? state->problem->text : NULL);
 }
 
+static void warn_of_absent_files(const struct sync_client *self)
+{
+    const struct engine_state state = engine_state_of(self);
+    char *warning = client_status_sync_warning(&state);
+    if (!warning)
+        return;
+    char *line = mem_xformat("warning: %s", warning);
+    daemon_announce(&self->core.daemon, line);
+    free(line);
+    free(warning);
+}
+
 static void become_ready(struct sync_client *self, const struct err *problem)
 {
     struct client_core *core = &self->core;
@@ -261,6 +273,7 @@ static void become_ready(struct sync_client *self, const struct err *problem)
     char *line = mem_xformat("syncing \"%s\", data in \"%s\"", core->directory, core->folder.path);
     say(self, LOG_LEVEL_INFO, line);
     free(line);
+    warn_of_absent_files(self);
     self->stage = READY;
     supervisor_ready(getpid());
     daemon_tell(&core->daemon, CMD_OK, warning->code ? warning->text : NULL);
@@ -275,10 +288,12 @@ static void follow_engine(struct sync_client *self)
         return;
     report(self, &state);
     if (self->core.arguments->is_once &&
-        one_shot_is_over(&self->shot, &state, hook_of(self), &failure))
+        one_shot_is_over(&self->shot, &state, hook_of(self), &failure)) {
+        warn_of_absent_files(self);
         stop(self, &failure);
-    else if (!self->core.arguments->is_once && self->stage < READY)
+    } else if (!self->core.arguments->is_once && self->stage < READY) {
         become_ready(self, state.problem);
+    }
 }
 
 static int64_t earlier(int64_t left_ns, int64_t right_ns)

@@ -45,6 +45,16 @@ static enum err_code parse_paths(struct sync_target *target, struct bytes lines,
     return code;
 }
 
+/* Adds the paths that a data folder remembers. Returns false if they are unknown. */
+static bool peek_paths(struct sync_target *target, const char *data_path)
+{
+    struct buf lines = {0};
+    bool is_known = remembered_peek_paths(data_path, &lines) &&
+                    parse_paths(target, buf_bytes(&lines), NULL) == ERR_OK;
+    buf_release(&lines);
+    return is_known;
+}
+
 void sync_target_format_paths(const struct sync_target *target, const char *separator,
                               struct buf *ret)
 {
@@ -90,10 +100,8 @@ static enum err_code check_unshared(const char *root, const struct running_sync 
                                     struct err *err)
 {
     struct sync_target other = {.directory = running->directory};
-    struct buf lines = {0};
     enum err_code code = ERR_OK;
-    bool is_known = remembered_peek_paths(running->data_path, &lines) &&
-                    parse_paths(&other, buf_bytes(&lines), NULL) == ERR_OK;
+    bool is_known = peek_paths(&other, running->data_path);
     for (size_t i = 0; is_known && !code && i < count_roots(&other); i++) {
         char *taken = root_at(&other, i);
         if (overlaps(root, taken))
@@ -104,7 +112,6 @@ static enum err_code check_unshared(const char *root, const struct running_sync 
         free(taken);
     }
     scope_release(&other.scope);
-    buf_release(&lines);
     return code;
 }
 
@@ -235,12 +242,29 @@ static enum err_code recall_paths(struct sync_target *target, const struct datad
     return code ? code : check_roots(target, err);
 }
 
+static void warn_of_dropped_paths(const struct sync_target *target, const struct daemon *daemon)
+{
+    struct sync_target before = {.directory = target->directory};
+    bool is_known = peek_paths(&before, daemon->data->route);
+    for (size_t i = 0; is_known && i < before.scope.count; i++) {
+        const char *path = before.scope.paths[i].path;
+        if (scope_contains(&target->scope, path))
+            continue;
+        char *line =
+            mem_xformat("warning: \"%s\" is no longer a PATH; its files stay as they are", path);
+        daemon_announce(daemon, line);
+        free(line);
+    }
+    scope_release(&before.scope);
+}
+
 enum err_code sync_target_prepare(struct sync_target *target, const struct datadir *folder,
                                   const struct daemon *daemon, struct err *err)
 {
     struct buf lines = {0};
     if (!target->has_given_paths)
         return recall_paths(target, folder, daemon, err);
+    warn_of_dropped_paths(target, daemon);
     sync_target_format_paths(target, "\n", &lines);
     if (lines.size)
         buf_append_u8(&lines, '\n');

@@ -348,10 +348,20 @@ void installer_clear_pending(struct installer *installer)
     try_save(installer);
 }
 
+static const char *find_absent_path(const struct installer *installer)
+{
+    const struct scope *scope = installer->options.scope;
+    for (size_t i = 0; scope && installer->installed && i < scope->count; i++)
+        if (!file_set_find(installer->installed, scope->paths[i].path))
+            return scope->paths[i].path;
+    return NULL;
+}
+
 struct installer_status installer_status_get(const struct installer *installer)
 {
     return (struct installer_status){.files = installer->manifest.owned_files,
-                                     .local_edits = installer->manifest.local_edits};
+                                     .local_edits = installer->manifest.local_edits,
+                                     .absent_path = find_absent_path(installer)};
 }
 
 enum err_code installer_erase_edits(struct installer *installer, struct err *err)

@@ -76,8 +76,9 @@ void installer_list_pending(const struct installer *installer, struct buf *ret);
 void installer_clear_pending(struct installer *installer);
 
 struct installer_status {
-    uint64_t files;       /* that it owns */
-    uint64_t local_edits; /* that it has ever replaced */
+    uint64_t files;          /* that it owns */
+    uint64_t local_edits;    /* that it has ever replaced */
+    const char *absent_path; /* the first given path that the installed set lacks, or NULL */
 };
 struct installer_status installer_status_get(const struct installer *installer);
 /* Erases the copies of local edits, for a scrub. Those of files that were taken over stay. */
