@@ -1,0 +1,73 @@
+/* The hosts' service over a store in memory, with connections whose bytes the test carries. */
+#ifndef TESTS_UNIT_FLEET_SERVICE_FIXTURE_H
+#define TESTS_UNIT_FLEET_SERVICE_FIXTURE_H
+
+#include "cluster/fleet/host_protocol.h"
+#include "cluster/fleet/host_service.h"
+#include "cluster/fleet/report_table.h"
+#include "cluster/fleet/reports.h"
+#include "cluster/rpc/rpc_client.h"
+#include "proto/base/mem.h"
+#include "proto/level.h"
+#include "tests/sim/door/kv_direct.h"
+#include "tests/test.h"
+
+#define PEERS_MAX 300
+#define TURNS 60
+#define START_NS (20000 * FLEET_DAY_NS)
+#define RUNS (-1)
+
+struct peer {
+    struct rpc *server;
+    struct rpc_client *client;
+    struct rpc_ask ask;
+    struct buf received; /* all bytes of the connection */
+    char group[FLEET_NAME_SIZE], text[ERR_TEXT_SIZE];
+    int status;
+    uint64_t retry;
+    kv_time adopted; /* of the last source in its feed */
+    bool is_waiting, is_stalled;
+};
+
+struct service_fixture {
+    struct kv_direct direct;
+    struct kv_ops ops;
+    const struct kv_ops *direct_ops;
+    struct kv_watch *records; /* the service's watch of them */
+    struct clock clock;
+    int64_t elapsed_ns;
+    struct host_service *service;
+    struct peer *peers[PEERS_MAX];
+    size_t peer_count, connected;
+    kv_rev reported;
+    bool has_problem;
+    bool invites_ephemeral, is_other_silent;
+    int64_t other_started_ms, wall_offset_ns;
+    struct report_table table;
+};
+
+extern struct service_fixture the;
+
+int64_t time_ns(struct clock *clock);
+void carry(struct peer *peer);
+void settle(void);
+void pass(int64_t ns);
+int set_up(void **state);
+int tear_down(void **state);
+void put(struct bytes key, struct buf *value);
+/* The invitation's secret is the byte secret, followed by zeros. Returns its id. */
+uint64_t invite(uint8_t secret, const char *group, int64_t uses, int64_t days);
+struct member_key id_of(unsigned host);
+bool is_enrolled(unsigned host);
+void revoke_host(unsigned host, uint64_t invitation);
+struct peer *call(unsigned host, const char *path);
+void send_request(struct peer *peer, const struct host_request *request);
+struct host_request hello(uint8_t secret);
+struct peer *begin(unsigned host, struct host_request request);
+struct peer *join(unsigned host, struct host_request request);
+bool has(const struct peer *peer, const char *text);
+void assert_refused(const struct peer *peer, const char *text);
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+#endif
