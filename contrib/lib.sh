@@ -18,7 +18,7 @@ build_packages="autoconf automake make gcc libc6-dev pkg-config libfuse3-dev fus
  protobuf-compiler zlib1g-dev libllhttp-dev|libhttp-parser-dev"
 test_packages="clang rsync git vim-tiny attr strace e2fsprogs python3 procps iproute2 dnsmasq-base
  bind9-dnsutils xz-utils busybox etcd-client acl sqlite3 lmdb-utils btrfs-progs xfsprogs dpkg-dev
- curl openssl patch nginx chromium zsh g++ libsnappy-dev faketime"
+ curl openssl patch nginx chromium zsh g++ libsnappy-dev faketime haproxy jq"
 lint_packages="clang-format clang-tidy shellcheck mypy pyflakes3"
 script_lint_packages="node-typescript eslint"
 asan_packages="libclang-rt-dev|clang" # older releases of clang include it
@@ -45,21 +45,30 @@ is_installed() {
     dpkg-query -W -f='${Status}' "$1" 2>/dev/null | grep -q '^install ok installed$'
 }
 
-# Debian starts nginx when it is installed, and at every boot. The tests need only the program.
+# Debian starts a service when it is installed, and at every boot. The tests need only the programs.
 policy_file=/usr/sbin/policy-rc.d
-forbid_nginx() {
-    [ ! -e $policy_file ] || return 0
-    printf '%s\n' '#!/bin/sh' '# concordfs' 'case " $* " in *" nginx"*) exit 101 ;; esac' |
-        as_root install -m 755 /dev/stdin $policy_file
+find_new_services() {
+    services=
+    case "$missing " in *" nginx "*) is_installed nginx-common || services=nginx ;; esac
+    case "$missing " in *" haproxy "*) services="$services haproxy" ;; esac
 }
-disable_nginx() {
+forbid_services() {
+    [ ! -e $policy_file ] || return 0
+    {
+        printf '%s\n' '#!/bin/sh' '# concordfs'
+        for service in $services; do printf 'case " $* " in *" %s"*) exit 101 ;; esac\n' "$service"; done
+    } | as_root install -m 755 /dev/stdin $policy_file
+}
+disable_services() {
     if grep -qsx '# concordfs' $policy_file; then
         as_root rm $policy_file
     fi
-    [ -x /etc/init.d/nginx ] || return 0
-    as_root update-rc.d nginx disable >/dev/null 2>&1 || say "nginx could not be disabled"
-    # The system's own policy may have let it start.
-    as_root invoke-rc.d --quiet nginx stop >/dev/null 2>&1 || true
+    for service in $services; do
+        [ -x "/etc/init.d/$service" ] || continue
+        as_root update-rc.d "$service" disable >/dev/null 2>&1 || say "$service could not be disabled"
+        # The system's own policy may have let it start.
+        as_root invoke-rc.d --quiet "$service" stop >/dev/null 2>&1 || true
+    done
 }
 
 # Prints debian, fedora, suse, alpine, arch or other.
@@ -133,13 +142,13 @@ need() {
     as_root apt-get -qq update || say "the package lists could not be updated; trying with the old ones"
     find_missing "$@"
     say "installing$missing"
-    adds_nginx=false installed=true
-    case "$missing " in *" nginx "*) is_installed nginx-common || adds_nginx=true ;; esac
-    ! $adds_nginx || forbid_nginx
+    installed=true
+    find_new_services
+    [ -z "$services" ] || forbid_services
     # shellcheck disable=SC2086
     as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends \
         -o Dpkg::Use-Pty=0 install $missing >/dev/null || installed=false
-    ! $adds_nginx || disable_nginx
+    [ -z "$services" ] || disable_services
     $installed || die "could not install:$missing"
 }
 

@@ -72,7 +72,7 @@ clean-local:
 
 dist_doc_DATA = contrib/doc/hosts.png contrib/doc/architecture.md contrib/doc/deploy.md contrib/doc/distribute.md contrib/doc/etcd.md contrib/doc/history.md contrib/doc/import.md \
 	contrib/doc/monitoring.md \
-	contrib/doc/performance.md contrib/doc/recovery.md contrib/doc/security.md contrib/doc/tour.md
+	contrib/doc/performance.md contrib/doc/recovery.md contrib/doc/security.md contrib/doc/sync.md contrib/doc/tour.md
 
 completiondir = $(datarootdir)/bash-completion/completions
 dist_completion_DATA = contrib/completion/concordfs

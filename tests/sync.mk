@@ -51,6 +51,8 @@ dist_check_SCRIPTS += tests/script/sync-command
 TESTS += tests/script/sync-command
 
 # real programs
+dist_check_SCRIPTS += tests/script/guide-sync tests/script/sync-haproxy tests/script/sync-preview
+TESTS += tests/script/guide-sync tests/script/sync-haproxy tests/script/sync-preview
 
 # the benchmark
 EXTRA_DIST += tests/bench/bench_sync.sh tests/bench/bench_sync.py

@@ -153,8 +153,12 @@ static void read_conf(struct configured *configured, const char *folder, const c
     struct configured_member *member = add_member(configured, path);
     member->name = bytes_to_text(bytes_of(file, strlen(file) - strlen(CONF_SUFFIX)));
     member->data = mem_xformat(UNIT_DATA "/%s", member->name);
-    set_path(&member->mountpoint, mountpoint, strlen(mountpoint));
+    char *directory = find_value(text, "DIRECTORY");
+    member->is_sync = directory[0] != '\0';
+    const char *place = member->is_sync ? directory : mountpoint;
+    set_path(&member->mountpoint, place, strlen(place));
     take_command_line(member, options);
+    free(directory);
     free(options);
     free(mountpoint);
     free(whole);
@@ -239,6 +243,8 @@ char *configured_start_command(const struct configured_member *member)
 {
     if (member->name[0] == '/')
         return mem_xformat("mount %s", member->name);
+    if (member->is_sync)
+        return mem_xformat("systemctl start concordfs-sync@%s", member->name);
     return mem_xformat("systemctl start concordfs%s@%s", member->mountpoint ? "-mount" : "",
                        member->name);
 }

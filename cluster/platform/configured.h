@@ -1,6 +1,6 @@
 /* The members that this host is configured to start, whether or not they run or have data yet:
  *
- *   /etc/concordfs/NAME.conf   read by the units concordfs@NAME and concordfs-mount@NAME
+ *   /etc/concordfs/NAME.conf   read by the units concordfs@, concordfs-mount@ and concordfs-sync@
  *   /etc/fstab                 lines of the type concordfs or fuse.concordfs
  *
  * Client mounts are listed too. Only these files and root's default folders of client mounts are
@@ -20,6 +20,7 @@ struct configured_member {
     char *mountpoint; /* NULL: none */
     char *flags;      /* those of ro, noexec and sync that its line of fstab has; NULL: none */
     bool has_peers;   /* its options have --cluster or --join */
+    bool is_sync;     /* mountpoint is the DIRECTORY of a sync client */
 };
 
 struct configured {

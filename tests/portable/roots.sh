@@ -170,6 +170,27 @@ check_member() {
     ends 0 inside umount /mnt/fstab
 }
 
+# The root has nothing but the program, the volumes and resolv.conf. As in a pod, the program is process 1 and owns no volume.
+check_sidecar() {
+    local pod=$work/pod first second sidecar
+    install -D "$BUILDDIR/concordfs-static" "$pod/concordfs"
+    mkdir -m 777 "$pod"/{dags,state}
+    c host invite pods --prefix /dags/ --ephemeral --data "$(data a)" | install -D -m 644 /dev/stdin "$pod/secret/pods.inv"
+    printf 'nameserver 127.0.0.1\n' | install -D -m 644 /dev/stdin "$pod/etc/resolv.conf"
+    { read -ra first && read -ra second; } < <(sed -n 's/^ *args: //p' "$SRCDIR/contrib/doc/sync.md" | tr -d '[],')
+    local in_pod=(env -i unshare --pid --fork --root="$pod" --setuid=4321 --setgid=4321 /concordfs)
+    ends 0 c put --data "$(data a)" /dags/team/daily.py one
+    ends 0 timeout "$WAIT_S" "${in_pod[@]}" "${first[@]}"
+    is "the file and its owner" "$(cat "$pod/dags/team/daily.py") $(stat -c %u "$pod/dags/team/daily.py")" "one 4321"
+    "${in_pod[@]}" "${second[@]}" &
+    sidecar=$!
+    ends 0 c put --data "$(data a)" /dags/team/daily.py two
+    until_true "the sidecar follows" grep -x two "$pod/dags/team/daily.py"
+    kill "$(pgrep -P $sidecar)"
+    ends 0 wait $sidecar
+    is "what it leaves" "$(find "$pod/dags" -mindepth 1 -printf '%P ')" "team team/daily.py "
+}
+
 ip link set lo up
 dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file= --no-resolv --no-hosts --user=root --bind-interfaces \
     --listen-address=127.0.0.1 --local=/#/ --host-record=a.fleet.test,127.0.0.1 &
@@ -200,4 +221,6 @@ for system in "$@"; do
     kill "$holder" && wait "$holder"
     rm -rf --one-file-system "$root"
 done
+say "sync as an unprivileged user in an empty root"
+check_sidecar
 all_stop a

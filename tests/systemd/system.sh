@@ -19,7 +19,7 @@ from_guide() {
     awk -v path="$1" '
         /^```/ { if (found) { printf "%s", block; exit } block = ""; next }
         $1 == "#" && ($2 == path || $2 == path ";") { found = 1; next }
-        { block = block $0 "\n" }' "$SRCDIR"/contrib/doc/{deploy,distribute}.md | grep .
+        { block = block $0 "\n" }' "$SRCDIR"/contrib/doc/{deploy,distribute,sync}.md | grep .
 }
 copy_from_guide() { from_guide "$1" | write "$1"; }
 

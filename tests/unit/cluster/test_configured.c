@@ -56,6 +56,7 @@ static void conf_files_have_the_syntax_of_systemd(void **state)
     (void)state;
     static const char *const texts[] = {
         "MOUNTPOINT=/m n",
+        "MOUNTPOINT=/cfg\nDIRECTORY=/m n",
         "\xef\xbb\xbfMOUNTPOINT=/m n\r\nOPTIONS=--name a\r\n",
         "  MOUNTPOINT = /m n  \n",
         "MOUNTPOINT=\"/m n\"\n",
