@@ -19,7 +19,7 @@ libbase_a_SOURCES = \
 	proto/base/list.h \
 	proto/base/log.c proto/base/log.h \
 	proto/base/mem.c proto/base/mem.h \
-	proto/base/mount_table.c proto/base/mount_table.h \
+	proto/base/link_target.c proto/base/link_target.h proto/base/mount_table.c proto/base/mount_table.h \
 	proto/base/mutant.c proto/base/mutant.h \
 	proto/base/note.c proto/base/note.h \
 	proto/base/proc.c proto/base/proc.h proto/base/proc_self.c proto/base/proc_self.h \

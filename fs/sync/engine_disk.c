@@ -118,7 +118,7 @@ enum err_code engine_disk_export(struct engine_disk *disk, struct err *err)
 enum err_code engine_disk_prepare_render(struct engine_disk *disk, struct err *err)
 {
     enum err_code code =
-        work_folder_write(disk->source_route, disk->pass.source, disk->objects, err);
+        work_folder_write_source(disk->source_route, disk->pass.source, disk->objects, err);
     return code ? code : work_folder_write(disk->candidate_route, NULL, disk->objects, err);
 }
 

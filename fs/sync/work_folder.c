@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "proto/base/link_target.h"
 #include "proto/base/mem.h"
 
 #define OPEN_FLAGS (O_NOFOLLOW | O_CLOEXEC)
@@ -118,6 +119,47 @@ enum err_code work_folder_write(const char *path, const struct file_set *files,
     }
     close(root);
     return code;
+}
+
+/* ---- a renderer's input ---- */
+
+struct input {
+    const struct file_set *files;
+    struct objects *objects;
+    enum err_code code;
+    struct err *err;
+};
+
+static char *read_target(void *context, const char *path)
+{
+    struct input *input = context;
+    const struct file_entry *entry = file_set_find(input->files, path);
+    if (input->code || !entry || entry->kind != FILE_LINK)
+        return NULL;
+    struct buf target = {0};
+    input->code = objects_read(input->objects, entry, &target, input->err);
+    char *text = input->code ? NULL : bytes_to_text(buf_bytes(&target));
+    buf_release(&target);
+    return text;
+}
+
+enum err_code work_folder_write_source(const char *path, const struct file_set *source,
+                                       struct objects *objects, struct err *err)
+{
+    struct input input = {.files = source, .objects = objects, .err = err};
+    const struct link_reader reader = {read_target, &input};
+    for (size_t i = 0; i < file_set_count(source); i++) {
+        const struct file_entry *entry = file_set_at(source, i);
+        bool leads_out = entry->kind == FILE_LINK && link_target_is_outside(reader, entry->path);
+        if (input.code)
+            return input.code;
+        if (leads_out)
+            return err_set(err, ERR_INVALID,
+                           "the link \"%s\" leads out of the published folder: remove it, and let "
+                           "--render create it",
+                           entry->path);
+    }
+    return work_folder_write(path, source, objects, err);
 }
 
 bool work_folder_is_private(const struct file_set *source)

@@ -14,6 +14,10 @@
  * begins with the empty set. CORRUPT: an object is damaged. */
 enum err_code work_folder_write(const char *path, const struct file_set *files,
                                 struct objects *objects, struct err *err) MUST_USE;
+/* Does the same for a renderer's input. INVALID: a link leads out of it, so a publisher could make
+ * the renderer read or write any file of the host. */
+enum err_code work_folder_write_source(const char *path, const struct file_set *source,
+                                       struct objects *objects, struct err *err) MUST_USE;
 /* Adds a renderer's output to objects. INVALID: it has no file, a special one, or a bad name. */
 enum err_code work_folder_read(const char *path, struct objects *objects, struct file_set **ret,
                                struct err *err) MUST_USE;

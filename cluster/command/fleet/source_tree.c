@@ -11,11 +11,11 @@
 
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
+#include "proto/base/link_target.h"
 #include "proto/base/mem.h"
 
 /* The kernel's file times advance in steps of at most 10 ms. */
 #define TIME_STEP_NS (20 * NS_PER_MS)
-#define LINKS_FOLLOWED_MAX 40 /* in one path, as in Linux */
 
 /* ---- errors ---- */
 
@@ -242,41 +242,22 @@ void source_tree_release(struct source_tree *tree)
 
 /* ---- links ---- */
 
-/* Replaces path, which names a link, by the path of its target. Returns false if that leaves the
- * tree. Names that the tree lacks count as folders, because a host may have them. */
-static bool resolve_link(const struct source_tree *tree, struct buf *path, int *followed_count)
+static char *read_target(void *context, const char *path)
 {
-    char *text = bytes_to_text(buf_bytes(path)), *full = full_path(tree, text);
-    char *target = mem_xzalloc(PATH_MAX + 1), *rest = target;
-    bool is_read = ++*followed_count <= LINKS_FOLLOWED_MAX && readlink(full, target, PATH_MAX) > 0;
-    bool is_inside = target[0] != '/';
-    path->size = folder_of(buf_bytes(path)).size;
-    while (is_read && is_inside && rest) {
-        const char *name = strsep(&rest, "/");
-        if (strcmp(name, "..") == 0) {
-            is_inside = path->size > 0;
-            path->size = folder_of(buf_bytes(path)).size;
-        } else if (name[0] && strcmp(name, ".") != 0) {
-            buf_append_format(path, "%s%s", path->size ? "/" : "", name);
-            const struct source_entry *entry = find_entry(tree, buf_bytes(path));
-            if (entry && S_ISLNK(entry->status.st_mode))
-                is_inside = resolve_link(tree, path, followed_count);
-        }
-    }
-    free(target);
+    const struct source_tree *tree = context;
+    const struct source_entry *entry = find_entry(tree, bytes_of_text(path));
+    if (!entry || !S_ISLNK(entry->status.st_mode))
+        return NULL;
+    char *full = full_path(tree, path), *target = mem_xzalloc(PATH_MAX + 1);
+    (void)!readlink(full, target, PATH_MAX); /* source_tree_read reports a failure */
     free(full);
-    free(text);
-    return is_inside;
+    return target;
 }
 
 bool source_tree_link_leads_out(const struct source_tree *tree, const struct source_entry *link)
 {
-    struct buf path = {0};
     CHECK(S_ISLNK(link->status.st_mode));
-    buf_append(&path, bytes_of_text(link->path));
-    bool is_inside = resolve_link(tree, &path, &(int){0});
-    buf_release(&path);
-    return !is_inside;
+    return link_target_is_outside((struct link_reader){read_target, (void *)tree}, link->path);
 }
 
 /* ---- reading ---- */
