@@ -111,6 +111,16 @@ check_client_mount() {
     ends 0 c host revoke --data "$(data a)" "$system"
 }
 
+# /dev and /proc are inner mounts.
+check_sync_of_root() {
+    ends 0 c put --data "$(data a)" /system/etc/motd hello
+    c host invite system --prefix /system/ --data "$(data a)" | write /root/system.inv
+    ends 0 inside concordfs sync --once --join /root/system.inv --name "$system-root" --data /var/lib/system \
+        --check 'grep hello /etc/motd >/dev/null && grep alice /etc/passwd && test -d /proc/self' / etc/motd
+    is "the synced file" "$(output_of cat /etc/motd)" hello
+    ends 0 c host revoke --data "$(data a)" "$system-root"
+}
+
 check_names() {
     local name
     for name in a.fleet.test a listed.test; do
@@ -212,6 +222,8 @@ for system in "$@"; do
     is "the commands" "$(output_of concordfs --help)" "$(c --help)"
     say "$system: a client mount"
     check_client_mount
+    say "$system: a check of sync in /"
+    check_sync_of_root
     say "$system: names"
     ends 0 inside concordfs mount --name own --bcrypt-cost 4 --data /var/lib/own /mnt/own
     check_names
