@@ -108,6 +108,7 @@ tests/fuzz/%: override LDFLAGS := $(TEST_LDFLAGS) $(LDFLAGS)
 # so they would take more CPU time if they all ran at once. Long tests mostly wait.
 # Unit tests and others without daemons use the time in which the rest wait.
 BUSY_TESTS = \
+	tests/mount/99-web.sh tests/script/rollout-nginx tests/script/recovery \
 	tests/mount/56-limits.sh tests/sim/seeds.sh tests/mount/95-outlive.sh tests/mount/83-exactly-once.sh \
 	tests/mount/64-programs.sh tests/mount/90-fleet-check.sh tests/mount/66-locks.sh \
 	tests/mount/88-lock-faults.sh tests/mount/20-snapshot.sh tests/script/full-disk tests/mount/61-released.sh \
@@ -116,10 +117,11 @@ BUSY_TESTS = \
 	tests/script/scrub tests/mount/30-torn.sh tests/differ/check.sh tests/mount/96-outlive-client.sh \
 	tests/writers/check.sh tests/script/spellings tests/script/manual tests/mount/93-local-reads.sh
 LONG_TESTS = \
-	tests/script/rollout-nginx tests/script/damage tests/script/damage-check \
-	tests/mount/99-web.sh tests/script/trust tests/mount/69-disks.sh tests/mount/63-like-ext4.sh \
+	tests/script/rollout tests/script/damage tests/script/damage-check tests/script/backups \
+	tests/script/sync-engine tests/script/sync-fleet tests/mount/92-client-check.sh \
+	tests/script/trust tests/mount/69-disks.sh tests/mount/63-like-ext4.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \
-	tests/script/recovery tests/mount/44-listing.sh tests/script/publish tests/mount/92-client-faults.sh \
+	tests/mount/44-listing.sh tests/script/publish tests/mount/92-client-faults.sh \
 	tests/script/hosts tests/mount/72-founding.sh tests/script/guide-recovery tests/mount/15-rename-folder.sh \
 	tests/mount/53-full-disk.sh tests/script/guide-deploy tests/script/health tests/script/frozen \
 	tests/script/restore tests/script/publish-wait tests/lossy/test_values.sh tests/mount/98-upgrade.sh \
