@@ -104,7 +104,7 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
     err_wrap(err, code,
              "cannot read the remembered commands; give them all, or --forget-commands%s",
              lacks_render ? " and --forget-render" : "");
-    if (!mount_options_has_commands(options))
+    if (!mount_options_has_commands(options) || lacks_render)
         return code;
     daemon_announce(daemon, err->text);
     return ERR_OK;

@@ -16,7 +16,8 @@
 
 /* Adds each stored command that options lack, unless forgets_commands is set, and announces it.
  * Only forgets_render drops --render, because that replaces the files by their sources.
- * CORRUPT, DENIED, IO: options have no command, and the file is damaged or not this user's. */
+ * CORRUPT, DENIED, IO: the file is damaged or not this user's, and options have no command, or do
+ * not say whether a sync client has a renderer. */
 enum err_code remembered_recall(const struct datadir *folder, const struct daemon *daemon,
                                 struct mount_options *options, bool names_source,
                                 struct err *err) MUST_USE;
