@@ -18,9 +18,11 @@
 #include "fs/program/candidate.h"
 #include "fs/program/remembered.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc_self.h"
 
 #define FETCH_POLL_MS 500
 #define TRIM_DELAY_MS 2000 /* after a change */
+#define TRIM_TABLE_SIZE_MIN ((size_t)512 * KIB)
 
 static void say(void *context, enum log_level level, const char *line)
 {
@@ -157,14 +159,21 @@ enum client_news client_core_update_report(struct client_core *self, const struc
     self->test_failure = gate->test_failure;
     self_test_report(gate, hook_is_testing(hook), report);
     if (is_new_revision)
-        event_alarm_set(self->events, &self->trim_alarm, TRIM_DELAY_MS);
+        client_core_trim_later(self);
     return is_new_revision ? CLIENT_NEW_REVISION : CLIENT_NEW_STATUS;
+}
+
+void client_core_trim_later(struct client_core *self)
+{
+    event_alarm_set(self->events, &self->trim_alarm, TRIM_DELAY_MS);
 }
 
 /* Returns the memory of the start, of a seed or of a large revision to the system. */
 static void on_trim_alarm(struct event_alarm *alarm)
 {
-    (void)alarm;
+    const struct client_core *self = container_of(alarm, struct client_core, trim_alarm);
+    if (self->options->is_of_sync_client) /* it reads all of LevelDB's tables, but only once */
+        proc_self_page_out(".ldb", TRIM_TABLE_SIZE_MIN);
 #ifdef __GLIBC__
     malloc_trim(0);
 #endif
@@ -428,7 +437,8 @@ static enum err_code complete_options(struct client_core *self, struct err *err)
 static enum err_code open_mirror(struct client_core *self, struct err *err)
 {
     const struct fs_options *fs = &self->options->fs;
-    self->slots = mirror_slots_leveldb_new(self->folder.anchor->route);
+    self->slots =
+        mirror_slots_leveldb_new(self->folder.anchor->route, self->options->is_of_sync_client);
     return mirror_open(&self->shown,
                        &(struct mirror_options){.slots = self->slots,
                                                 .worker = event_loop_worker(self->events),

@@ -110,6 +110,9 @@ void client_core_write_status(const struct client_core *self, struct client_stat
 enum err_code client_core_adopt(struct client_core *self, struct buf *ret,
                                 struct err *err) MUST_USE;
 
+/* Returns unused memory to the system a short time after the last call. */
+void client_core_trim_later(struct client_core *self);
+
 /* Closes the feeder and the socket, and stops shown. The loop ends when all is idle. */
 void client_core_stop(struct client_core *self, bool says_goodbye);
 /* Logs failure, and returns the exit status. */

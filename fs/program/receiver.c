@@ -98,7 +98,7 @@ enum err_code receiver_open(struct receiver *receiver, struct mirror *shown, str
 {
     const struct mount_options *options = receiver->options;
     receiver->path = datadir_route(receiver->folder, RECEIVER_FOLDER);
-    receiver->slots = mirror_slots_leveldb_new(receiver->path);
+    receiver->slots = mirror_slots_leveldb_new(receiver->path, options->is_of_sync_client);
     enum err_code code =
         mirror_open(&receiver->mirror,
                     &(struct mirror_options){.slots = receiver->slots,

@@ -20,6 +20,7 @@ struct sync_client {
     struct sync_target *target;
     enum stage stage;
     struct engine *engine; /* NULL: the prefix is not known yet, or it is stopping */
+    bool was_busy;         /* the engine, in the last turn */
     bool is_closing_engine;
     struct one_shot shot; /* for --once */
 };
@@ -307,7 +308,11 @@ static int64_t turn_files(struct sync_client *self)
     turn_engine(self);
     if (self->core.arguments->is_once && self->stage != FETCHING)
         due_ns = one_shot_turn(&self->shot, &self->core, self->engine);
-    bool may_check = engine_may_check(self->engine) && !self->shot.has_verdict;
+    bool is_busy = !engine_may_check(self->engine);
+    if (is_busy || self->was_busy)
+        client_core_trim_later(&self->core);
+    self->was_busy = is_busy;
+    bool may_check = !is_busy && !self->shot.has_verdict;
     due_ns = earlier(due_ns, receiver_turn_gate(&self->core.receiver, may_check));
     if (self->stage != FETCHING)
         follow_engine(self);

@@ -334,6 +334,9 @@ static void use_source(struct engine *engine)
 {
     struct engine_disk *disk = &engine->disk;
     struct tree_origin *origin = &disk->pass.tree.origin;
+    for (enum engine_side side = 0; side < SIDE_COUNT; side++)
+        if (disk->exporters[side])
+            export_share(disk->exporters[disk->pass.side], export_files(disk->exporters[side]));
     disk->pass.source = export_files(disk->exporters[disk->pass.side]);
     *origin =
         (struct tree_origin){.source = file_set_digest(disk->pass.source), .setup = engine->setup};

@@ -514,3 +514,13 @@ struct file_set *export_files(const struct exporter *self)
 {
     return self->files;
 }
+
+void export_share(struct exporter *self, struct file_set *files)
+{
+    struct file_set *own = self->files;
+    CHECK(self->state == EXPORT_IDLE);
+    if (!file_set_equal(own, files))
+        return;
+    self->files = file_set_ref(files);
+    file_set_unref(own);
+}

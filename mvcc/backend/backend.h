@@ -109,6 +109,8 @@ struct backend_leveldb_options {
     bool create;
     size_t write_buffer_size;           /* 0: WRITE_BUFFER_SIZE */
     size_t cache_size;                  /* of blocks; 0: the default */
+    /* A flush does not wait for the compaction that it causes. Nothing may be flushed beside the writer then. */
+    bool flushes_promptly;
 };
 
 /* Opens a folder with paranoid checks, after its *.log files were moved into folder/aside: LevelDB's own

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <leveldb/c.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -30,6 +31,7 @@
                                            its index and filter, and dwarfs the read it is for */
 #define FILTER_BITS 10                  /* per row: one look in a hundred is in vain */
 #define BATCH_KEPT_MAX (4 * MIB)        /* a larger write batch is given back to the heap */
+#define FLUSH_POLL_US 200
 
 struct backend_snapshot {
     const leveldb_snapshot_t *snapshot;
@@ -46,6 +48,8 @@ struct leveldb_backend {
     leveldb_writeoptions_t *write;
     leveldb_writebatch_t *batch;        /* the writer's, used again */
     size_t buffer_size;
+    bool flushes_promptly;
+    atomic_uint flush_threads;          /* that still use db */
     char *folder;
     int lock;                           /* descriptor of folder/OWNER, locked */
 };
@@ -311,9 +315,37 @@ static bool may_end_log(struct backend *backend)
 }
 
 /* Compacting an interval without rows replaces the memtable and its log. */
+static void replace_log(struct leveldb_backend *self)
+{
+    leveldb_compact_range(self->db, "\xff", 1, "\xff\xff", 2);
+}
+
+static void *run_flush_thread(void *context)
+{
+    struct leveldb_backend *self = context;
+    replace_log(self);
+    self->flush_threads--;
+    return NULL;
+}
+
+/* Every fourth new table starts a compaction, for which replace_log waits although the log is gone by then. A prompt flush
+ * leaves that wait to a thread. Only this thread can have ended the log, so it cannot end a later one. */
 static void leveldb_door_hasten(struct backend *backend)
 {
-    leveldb_compact_range(self_of(backend)->db, "\xff", 1, "\xff\xff", 2);
+    struct leveldb_backend *self = self_of(backend);
+    pthread_t thread;
+    uint64_t log;
+    if (!self->flushes_promptly || leveldb_door_log_current(backend, &log, NULL) != ERR_OK) {
+        replace_log(self);
+        return;
+    }
+    self->flush_threads++;
+    if (pthread_create(&thread, NULL, run_flush_thread, self) == 0)
+        pthread_detach(thread);
+    else
+        run_flush_thread(self);
+    while (self->flush_threads && leveldb_door_log_exists(backend, log))
+        usleep(FLUSH_POLL_US);
 }
 
 /* An empty batch brings out an error that this left behind. */
@@ -391,6 +423,8 @@ static enum err_code leveldb_door_forget_logs(struct backend *backend, struct er
 static void leveldb_door_close(struct backend *backend)
 {
     struct leveldb_backend *self = self_of(backend);
+    while (self->flush_threads)
+        usleep(FLUSH_POLL_US);
     if (self->db)
         leveldb_close(self->db);
     leveldb_options_destroy(self->options);
@@ -554,6 +588,7 @@ static void options_set(struct leveldb_backend *self,
 {
     size_t buffer = options->write_buffer_size ? options->write_buffer_size : WRITE_BUFFER_SIZE;
     self->buffer_size = buffer;
+    self->flushes_promptly = options->flushes_promptly;
     self->options = leveldb_options_create();
     self->cache = leveldb_cache_create_lru(options->cache_size ? options->cache_size : CACHE_SIZE);
     self->filter = leveldb_filterpolicy_create_bloom(FILTER_BITS);

@@ -27,8 +27,10 @@ struct mirror_slots {
  *     DATA/copy-0 to copy-2      the slots
  *     DATA/copy-old              a slot that is being erased
  *     DATA/reserve               space that is released if a copy cannot be opened on a full disk
+ *
+ * flushes_promptly is as in backend_leveldb_options.
  */
-struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder);
+struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder, bool flushes_promptly);
 void mirror_slots_leveldb_free(struct mirror_slots *slots); /* accepts NULL */
 /* Removes a folder that only has slots, as far as that is possible. */
 void mirror_slots_leveldb_remove(const char *folder);

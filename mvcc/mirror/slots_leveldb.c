@@ -22,6 +22,7 @@ struct leveldb_slots {
     struct mirror_slots slots;
     char *folder, *old, *reserve;
     char *paths[MIRROR_SLOT_COUNT];
+    bool flushes_promptly;
 };
 
 static struct leveldb_slots *slots_of(struct mirror_slots *slots)
@@ -46,7 +47,8 @@ static enum err_code open_slot(struct mirror_slots *slots, unsigned slot, bool c
     struct backend_leveldb_options options = {.folder = self->paths[slot],
                                               .create = create,
                                               .write_buffer_size = BUFFER_SIZE,
-                                              .cache_size = CACHE_SIZE};
+                                              .cache_size = CACHE_SIZE,
+                                              .flushes_promptly = self->flushes_promptly};
     (void)!files_remove(self->old, &(struct err){0}); /* a crash may have left it */
     enum err_code code = backend_leveldb_open(ret, &options, err);
     if (code == ERR_NO_SPACE && !create && unlink(self->reserve) == 0)
@@ -85,7 +87,7 @@ static uint64_t free_bytes(struct mirror_slots *slots)
     return (uint64_t)(geteuid() == 0 ? disk.f_bfree : disk.f_bavail) * disk.f_frsize;
 }
 
-struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder)
+struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder, bool flushes_promptly)
 {
     struct leveldb_slots *self = mem_xzalloc(sizeof *self);
     self->slots =
@@ -95,6 +97,7 @@ struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder)
     self->reserve = mem_xformat("%s/reserve", data_folder);
     for (unsigned slot = 0; slot < MIRROR_SLOT_COUNT; slot++)
         self->paths[slot] = mem_xformat("%s/copy-%u", data_folder, slot);
+    self->flushes_promptly = flushes_promptly;
     return &self->slots;
 }
 

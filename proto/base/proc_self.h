@@ -17,5 +17,8 @@ struct proc_self_memory {
 
 /* Returns false if the figures cannot be read. */
 bool proc_self_read_memory(struct proc_self_memory *ret);
+/* Asks the kernel to reclaim each mapped file whose name contains name_part, and of which at least
+ * size_min is resident. Its pages are read again when they are needed. */
+void proc_self_page_out(const char *name_part, size_t size_min);
 
 #endif

@@ -15,7 +15,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from statistics import median
+from statistics import mean, median
 
 SMALL, LARGE = 1000, 10000
 FILES_PER_FOLDER = 100
@@ -127,6 +127,8 @@ def report(name: str, figures: str, value: float, limit: float) -> None:
 def compare(name: str, pairs: list[tuple[float, float]], limit: float) -> None:
     ours, theirs = (1000 * median(side) for side in zip(*pairs))
     report(name, f"{ours:.1f} / {theirs:.1f} ms =", ours / theirs, limit)
+    ours, theirs = (1000 * mean(side) for side in zip(*pairs))
+    print(f"    means: {ours:.1f} / {theirs:.1f} ms = {ours / theirs:.2f}", flush=True)
 
 
 def main() -> None:
@@ -136,6 +138,7 @@ def main() -> None:
             [(large.start_client(), large.rsync("--fsync")) for _ in range(copies)], 1.5)
     small.start_client()
     time.sleep(IDLE_S)
+    report("an idle client after its first copy", "MiB resident:", large.resident_mib(), 20)
     rounds = [(small.change(number), large.change(number), large.rsync())
               for number in range(0, changes * FILES_PER_FOLDER, FILES_PER_FOLDER)]
     compare(f"a change of {LARGE} files / of {SMALL}", [(many, few) for few, many, _ in rounds], 2)
@@ -143,7 +146,7 @@ def main() -> None:
     time.sleep(IDLE_S)
     for tree in small, large:
         tree.verify()
-        report(f"an idle client with {tree.count} files", "MiB resident:", tree.resident_mib(), 20)
+        report(f"after the changes, {tree.count} files", "MiB resident:", tree.resident_mib(), 20)
 
 
 main()

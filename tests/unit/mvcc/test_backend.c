@@ -296,6 +296,31 @@ static void test_leveldb_iterator_ends_at_damage(void **state)
     test_folder_remove(folder);
 }
 
+/* Flushes, writes and the close overlap the compactions. */
+static void test_leveldb_prompt_flush_is_durable(void **state)
+{
+    (void)state;
+    char *folder = test_folder_new(), value[] = "a";
+    struct backend_leveldb_options options = {.folder = folder, .create = true, .flushes_promptly = true};
+    struct backend *backend = NULL;
+    struct buf found = {0};
+    assert_ok(backend_leveldb_open(&backend, &options, NULL));
+    for (uint64_t log; value[0] <= 'j'; value[0]++) {
+        put(backend, "k", value);
+        assert_ok(backend->ops->log_current(backend, &log, NULL));
+        assert_ok(backend->ops->flush(backend, NULL));
+        assert_false(backend->ops->log_exists(backend, log));
+    }
+    put(backend, "k", "not flushed");
+    backend_close(backend);
+    backend = open_leveldb(folder, false);
+    assert_ok(backend->ops->get(backend, NULL, BYTES_LITERAL("k"), &found, NULL));
+    assert_bytes_equal(buf_bytes(&found), BYTES_LITERAL("j"));
+    buf_release(&found);
+    backend_close(backend);
+    test_folder_remove(folder);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +330,7 @@ int main(void)
         cmocka_unit_test(test_leveldb_log_is_not_trusted),
         cmocka_unit_test(test_leveldb_finds_lost_row),
         cmocka_unit_test(test_leveldb_keeps_each_log_aside),
+        cmocka_unit_test(test_leveldb_prompt_flush_is_durable),
         cmocka_unit_test(test_leveldb_missing),
         cmocka_unit_test(test_leveldb_locked),
         cmocka_unit_test(test_leveldb_corrupt_table),
