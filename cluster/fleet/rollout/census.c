@@ -111,6 +111,15 @@ static bool is_recent(const struct census *census, int64_t time_ms, int64_t age_
     return time_ms >= census->input->roster->now_ms - age_max_ms;
 }
 
+bool census_is_test_overdue(const struct census *census, const struct roster_host *host)
+{
+    const struct report_entry *entry = host->presence.entry;
+    bool answers_none = entry->report.tested <= (uint64_t)census->input->record->target &&
+                        !is_recent(census, census->clock->first_test_ms, STEPS_TEST_MS) &&
+                        !is_recent(census, entry->connected_ms, STEPS_TEST_MS);
+    return answers_none || !is_recent(census, census->clock->test_ms, STEPS_TEST_MS);
+}
+
 static int64_t latest_outage(const struct census *census)
 {
     int64_t latest_ms = outages_latest(&census->clock->outages, census->input->roster);
@@ -181,8 +190,7 @@ static enum role examine_waiting(struct census *census, struct census_entry *ent
                              is_recent(census, latest_outage(census), OUTAGE_PATIENCE_MS);
     if ((fails_on_confirmed(census, entry) && !MUTANT(ROLLOUT_TRIES_BROKEN)) || entry->reason[0])
         return ROLE_FAILING;
-    if (census_is_testing(census, host) &&
-        !is_recent(census, census->clock->test_ms, STEPS_TEST_MS)) {
+    if (census_is_testing(census, host) && census_is_test_overdue(census, host)) {
         entry->reason = "its test of the confirmed files has not ended";
         return ROLE_FAILING;
     }

@@ -64,6 +64,8 @@ bool census_is_unaffected(const struct steps_input *input, const struct roster_h
 bool census_takes_tests(const struct steps_input *input, const struct roster_host *host);
 /* Returns true if host takes tests, and has not answered the current one. */
 bool census_is_testing(const struct census *census, const struct roster_host *host);
+/* For such a host. One that answers no test is awaited once, and not again in each step. */
+bool census_is_test_overdue(const struct census *census, const struct roster_host *host);
 /* Returns false if all admitted hosts reject the target or are unaffected. roster may be NULL. */
 bool census_may_have_shown(const struct steps_input *input);
 

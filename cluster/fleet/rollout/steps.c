@@ -85,8 +85,7 @@ static unsigned rank_of(const struct census *census, const struct roster_host *h
  * change, whose return the target would overtake. */
 static bool awaits_test(const struct census *census, const struct census_entry *entry)
 {
-    bool is_overdue = census->input->roster->now_ms - census->clock->test_ms > STEPS_TEST_MS;
-    if (!census_is_testing(census, entry->host) || is_overdue)
+    if (!census_is_testing(census, entry->host) || census_is_test_overdue(census, entry->host))
         return false;
     /* A sync client that kept its failed output would then look unaffected. */
     bool must_return = entry->host->presence.entry->report.output_changed &&
@@ -433,6 +432,7 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock,
     CHECK(input->record->state == ROLLOUT_RUNNING && rollout_policy_is_valid(policy));
     *ret = (struct steps_decision){.step = input->record->step < last ? input->record->step : last};
     if (input->has_safeguards && (!clock->test || !input->admitted.test)) {
+        clock->first_test_ms = input->roster->now_ms;
         clock->has_taken_over = input->admitted.hosts.size;
         request_test(input, clock);
     }

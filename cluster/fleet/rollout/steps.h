@@ -63,6 +63,7 @@ struct steps_clock {
     bool has_final_test; /* test was requested after that bake */
     uint64_t test;       /* the last one that it has requested, and when; 0: none */
     int64_t test_ms;
+    int64_t first_test_ms;
     struct outages outages;
     bool has_taken_over; /* hosts were admitted before began_ms */
     uint64_t troubled;   /* the sum of the numbers of admitted hosts that report a problem */
