@@ -25,9 +25,10 @@ struct attempt {
     unsigned affected, admitted, reached; /* a bit for each machine */
     int64_t began_ms, ended_ms;
     bool has_failed, has_saved_withdrawal;
-    bool is_forgiven;    /* an exception of P1 applies */
-    bool has_only_stops; /* all its hosts had stopped cleanly at its end */
-    bool had_no_choice;  /* but to try a host that was broken */
+    bool is_forgiven;        /* an exception of P1 applies */
+    bool has_only_stops;     /* all its hosts had stopped cleanly at its end */
+    bool updates_stale_host; /* as a last resort: one that had not loaded the confirmed files */
+    bool had_no_choice;      /* but to try a host that was broken */
 };
 
 struct last_write {
@@ -123,7 +124,9 @@ static bool has_proven_host(struct site *site, const struct attempt *attempt)
 static void check_passed_step(struct site *site, const struct attempt *attempt)
 {
     unsigned victims = victims_of(site, attempt);
-    promises_require(site, !attempt->changed || attempt->admitted & attempt->affected,
+    promises_require(site,
+                     !attempt->changed || attempt->updates_stale_host ||
+                         attempt->admitted & attempt->affected,
                      "P1: a step has passed without an affected host");
     promises_require(site, !victims || victims != attempt->affected,
                      "P1: a change that harms every affected host has passed a step");
@@ -331,6 +334,8 @@ static void admit(struct machine *machine, struct attempt *attempt)
     promises_require(site, !attempt->withdrawn, "P5: a host was admitted to a withdrawn change");
     check_repeat_delay(site, attempt);
     attempt->admitted |= 1U << machine->number;
+    attempt->updates_stale_host |= machine->unused && !has_proven_host(site, attempt) &&
+                                   machine_is_affected(machine, machine->loaded, site->confirmed);
     attempt->had_no_choice |=
         !is_fit(machine) && (host->may_be_lost || !has_proven_host(site, attempt));
     site->totals[SITE_UNAFFECTED] += !has_bit(attempt->affected, machine->number);
