@@ -237,7 +237,7 @@ enum err_code engine_disk_scrub(struct engine_disk *disk, struct err *err)
     accepted_forget_old(&disk->accepted, disk->pass.installation.fallback);
     enum err_code code = remove_work_folders(disk, err);
     if (!code)
-        code = installer_erase_edits(disk->installer, err);
+        code = installer_scrub(disk->installer, err);
     if (!code)
         code = engine_disk_collect(disk, err);
     if (!code)

@@ -12,9 +12,11 @@
 #include "proto/base/anchor.h"
 #include "proto/base/hash.h"
 
-#define EDITS_NAME "edits"
-#define ORIGINALS_NAME "originals"
 #define NAMED_PATH_SIZE_MAX 200
+
+enum copy_kind { COPY_ORIGINAL, COPY_ADOPTED, COPY_EDIT, COPY_NONE };
+
+static const char *const folder_names[COPY_NONE] = {"originals", "adopted", "edits"};
 
 /* ---- removing ---- */
 
@@ -63,9 +65,9 @@ static int prune(int folder, size_t kept_max)
     return error;
 }
 
-enum err_code copies_erase_edits(const char *data_path, struct err *err)
+static enum err_code erase_kind(const char *data_path, enum copy_kind kind, struct err *err)
 {
-    char *path = mem_xformat("%s/" EDITS_NAME, data_path);
+    char *path = mem_xformat("%s/%s", data_path, folder_names[kind]);
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int error = folder < 0 && errno != ENOENT ? errno : 0;
     if (folder >= 0) {
@@ -79,17 +81,27 @@ enum err_code copies_erase_edits(const char *data_path, struct err *err)
     return code;
 }
 
+enum err_code copies_scrub(const char *data_path, struct err *err)
+{
+    enum err_code code = erase_kind(data_path, COPY_EDIT, err);
+    return code ? code : erase_kind(data_path, COPY_ADOPTED, err);
+}
+
 /* ---- saving ---- */
 
-static bool needs_copy(const struct installer *installer, const struct install_step *step,
-                       enum install_origin origin)
+static enum copy_kind needed_copy(const struct installer *installer,
+                                  const struct install_step *step)
 {
     const struct file_version *found = &step->found.version;
-    if (step->origin != origin || !install_step_is_change(step) || !file_version_has_content(found))
-        return false;
+    if (step->action == INSTALL_FORGET || !file_version_has_content(found))
+        return COPY_NONE;
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, step->path);
-    return !file_version_same_content(found, &step->wanted) &&
-           !(record && file_version_same_content(found, &record->installed));
+    if (record && file_version_same_content(found, &record->installed))
+        return COPY_NONE;
+    bool is_published = file_version_same_content(found, &step->wanted);
+    if (step->origin == ORIGIN_FOREIGN)
+        return is_published ? COPY_ADOPTED : COPY_ORIGINAL;
+    return is_published ? COPY_NONE : COPY_EDIT;
 }
 
 static char *name_copy(const struct install_step *step)
@@ -152,7 +164,7 @@ static int save_step(struct installer *installer, const struct install_step *ste
 {
     char *name = name_copy(step), *path = mem_xformat("%s/%s", folder, name);
     int error = write_copy(&installer->target, step, path, flusher);
-    if (!error) {
+    if (!error && needed_copy(installer, step) != COPY_ADOPTED) {
         bool is_edit = step->origin == ORIGIN_EDITED;
         char *text =
             mem_xformat("%s; a copy is in \"%s\"", is_edit ? "was edited locally" : "is taken over",
@@ -166,7 +178,7 @@ static int save_step(struct installer *installer, const struct install_step *ste
 }
 
 static int fill_folder(struct installer *installer, const struct install_plan *plan,
-                       enum install_origin origin, const char *path)
+                       enum copy_kind kind, const char *path)
 {
     struct flusher flusher = {0};
     if (mkdir(path, 0700) != 0 && errno != EEXIST)
@@ -174,9 +186,9 @@ static int fill_folder(struct installer *installer, const struct install_plan *p
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0)
         return errno;
-    int error = origin == ORIGIN_EDITED ? prune(folder, COPIES_EDITS_MAX - 1) : 0;
+    int error = kind == COPY_EDIT ? prune(folder, COPIES_EDITS_MAX - 1) : 0;
     for (size_t i = 0; i < plan->count && !error; i++)
-        if (needs_copy(installer, &plan->steps[i], origin))
+        if (needed_copy(installer, &plan->steps[i]) == kind)
             error = save_step(installer, &plan->steps[i], path, &flusher);
     if (!error)
         error = flusher_add(&flusher, folder);
@@ -187,16 +199,16 @@ static int fill_folder(struct installer *installer, const struct install_plan *p
     return error ? error : flush_error;
 }
 
-static enum err_code save_origin(struct installer *installer, const struct install_plan *plan,
-                                 enum install_origin origin, const char *name, struct err *err)
+static enum err_code save_kind(struct installer *installer, const struct install_plan *plan,
+                                 enum copy_kind kind, struct err *err)
 {
     size_t first = 0;
-    while (first < plan->count && !needs_copy(installer, &plan->steps[first], origin))
+    while (first < plan->count && needed_copy(installer, &plan->steps[first]) != kind)
         first++;
     if (first == plan->count)
         return ERR_OK;
-    char *path = mem_xformat("%s/%s", installer->options.data_path, name);
-    int error = fill_folder(installer, plan, origin, path);
+    char *path = mem_xformat("%s/%s", installer->options.data_path, folder_names[kind]);
+    int error = fill_folder(installer, plan, kind, path);
     enum err_code code = ERR_OK;
     if (error)
         code = err_set_errno(err, error, "cannot copy the local files of \"%s\" to \"%s\"",
@@ -208,6 +220,8 @@ static enum err_code save_origin(struct installer *installer, const struct insta
 enum err_code copies_save(struct installer *installer, const struct install_plan *plan,
                           struct err *err)
 {
-    enum err_code code = save_origin(installer, plan, ORIGIN_FOREIGN, ORIGINALS_NAME, err);
-    return code ? code : save_origin(installer, plan, ORIGIN_EDITED, EDITS_NAME, err);
+    enum err_code code = ERR_OK;
+    for (enum copy_kind kind = 0; kind < COPY_NONE && !code; kind++)
+        code = save_kind(installer, plan, kind, err);
+    return code;
 }

@@ -1,6 +1,7 @@
 /* Private copies of contents that the installer has not written, in the data folder.
  *
  *     originals/   files that were taken over; kept for ever
+ *     adopted/     those that had the published content already; a scrub erases them
  *     edits/       local edits; the newest ones are kept, and all of the last repair
  *
  * A name consists of the path, with '%' for '/', and a hash of path and content. So a repeated
@@ -17,6 +18,6 @@
 /* Copies the contents that plan would destroy, durably. */
 enum err_code copies_save(struct installer *installer, const struct install_plan *plan,
                           struct err *err) MUST_USE;
-enum err_code copies_erase_edits(const char *data_path, struct err *err) MUST_USE;
+enum err_code copies_scrub(const char *data_path, struct err *err) MUST_USE;
 
 #endif

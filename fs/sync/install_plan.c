@@ -190,6 +190,21 @@ static const char *decide(const struct installer *installer, struct install_step
     }
 }
 
+/* A takeover sets the limit. A local chmod to exactly the published mode raises it. */
+static uint32_t choose_mode_limit(const struct install_step *step,
+                                  const struct manifest_record *record)
+{
+    const struct file_version *found = &step->found.version;
+    uint32_t limit = record && record->ownership != OWNERSHIP_NONE ? record->mode_limit : 0777;
+    if (found->kind != TARGET_REGULAR)
+        return limit;
+    if (!record || step->origin == ORIGIN_FOREIGN)
+        return limit & found->mode;
+    bool has_consent = step->entry && found->mode == step->entry->mode &&
+                       file_version_same_content(found, &record->installed);
+    return has_consent ? limit | found->mode : limit;
+}
+
 /* new_parent is the topmost folder above the step that does not exist yet, or NULL. */
 static enum err_code plan_step(struct installer *installer, struct install_step *step,
                                const struct install_step *new_parent, struct err *err)
@@ -204,9 +219,7 @@ static enum err_code plan_step(struct installer *installer, struct install_step 
         return target_error(target, error, "read", step->path, err);
 
     step->origin = origin_of(record, &step->found);
-    step->mode_limit = record && record->ownership != OWNERSHIP_NONE ? record->mode_limit : 0777;
-    if (step->origin == ORIGIN_FOREIGN && step->found.version.kind == TARGET_REGULAR)
-        step->mode_limit &= step->found.version.mode;
+    step->mode_limit = choose_mode_limit(step, record);
     step->wanted = wanted_version(installer, step->entry, step->mode_limit);
     step->owner = installer->owner;
     step->base = new_parent ? new_parent->base : target_path_parent(bytes_of_text(step->path));

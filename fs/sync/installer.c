@@ -14,6 +14,8 @@
 #include "fs/sync/install_recovery.h"
 #include "fs/sync/install_stage.h"
 
+#define LOGGED_LIMITS_MAX 10
+
 static enum err_code create_data_folder(const char *path, struct err *err)
 {
     bool exists = mkdir(path, 0700) == 0 || errno == EEXIST;
@@ -197,6 +199,7 @@ static void record_edit(struct installer *installer, const struct install_step *
             installer_log(installer, LOG_LEVEL_WARNING, step->path,
                           is_absent ? "was removed locally" : "got another mode locally");
     }
+    record->mode_limit = step->mode_limit;
     sync_manifest_set(manifest, record, is_absent ? OWNERSHIP_CLAIMED : OWNERSHIP_OWNED, *found);
     sync_manifest_set_pending(manifest, record, true);
 }
@@ -293,6 +296,25 @@ static bool keeps_obsolete_folder(const struct install_plan *plan)
     return false;
 }
 
+static void log_limited_modes(const struct installer *installer, const struct file_set *files)
+{
+    struct file_set_diff diff = {.from = installer->installed, .to = files};
+    for (size_t count = 0; count < LOGGED_LIMITS_MAX && file_set_diff_next(&diff);) {
+        const struct file_entry *entry = diff.after;
+        if (!entry || (diff.before && diff.before->mode == entry->mode))
+            continue;
+        const struct manifest_record *record = sync_manifest_find(&installer->manifest, entry->path);
+        if (!record || !(entry->mode & ~record->installed.mode & ~record->mode_limit))
+            continue;
+        char *text = mem_xformat("has mode %o, since the file that was taken over allowed no more; "
+                                 "to accept the published mode, run \"chmod %o\" on it",
+                                 (unsigned)record->installed.mode, (unsigned)entry->mode);
+        installer_log(installer, LOG_LEVEL_NOTICE, entry->path, text);
+        free(text);
+        count++;
+    }
+}
+
 static enum err_code execute(struct installer *installer, const struct install_plan *plan,
                              struct file_set *files, struct err *err)
 {
@@ -301,6 +323,8 @@ static enum err_code execute(struct installer *installer, const struct install_p
         try_save(installer);
     else
         code = record_success(installer, plan, err);
+    if (!code)
+        log_limited_modes(installer, files);
     installer->needs_recovery = code != ERR_OK;
     set_installed(installer, code || keeps_obsolete_folder(plan) ? NULL : files);
     return code;
@@ -364,7 +388,7 @@ struct installer_status installer_status_get(const struct installer *installer)
                                      .absent_path = find_absent_path(installer)};
 }
 
-enum err_code installer_erase_edits(struct installer *installer, struct err *err)
+enum err_code installer_scrub(struct installer *installer, struct err *err)
 {
-    return copies_erase_edits(installer->options.data_path, err);
+    return copies_scrub(installer->options.data_path, err);
 }

@@ -81,7 +81,7 @@ struct installer_status {
     const char *absent_path; /* the first given path that the installed set lacks, or NULL */
 };
 struct installer_status installer_status_get(const struct installer *installer);
-/* Erases the copies of local edits, for a scrub. Those of files that were taken over stay. */
-enum err_code installer_erase_edits(struct installer *installer, struct err *err) MUST_USE;
+/* Erases the copies that may have published content, for a scrub. Other originals stay. */
+enum err_code installer_scrub(struct installer *installer, struct err *err) MUST_USE;
 
 #endif

@@ -129,7 +129,7 @@ static void test_local_edits(void **state)
     shell("[ $(cat data/edits/*) = 2 ] && printf last >dir/a && cd data/edits && touch $(seq 150)");
     assert_installs("", "");
     shell("[ $(ls data/edits | wc -l) = 100 ] && grep -q last data/edits/a.*");
-    assert_ok(installer_erase_edits(fixture.installer, NULL));
+    assert_ok(installer_scrub(fixture.installer, NULL));
     shell("rmdir data/edits && grep -q old data/originals/a.*");
 }
 
@@ -159,6 +159,32 @@ static void test_other_paths(void **state)
     restart_with_path("b/");
     assert_installs("b/ b/f=2", "b/ b/f=2 b/g=1");
     assert_refuses("b/ b/g=2", ERR_CONFLICT, "exists");
+}
+
+static void test_takeover_of_equal_file(void **state)
+{
+    (void)state;
+    shell("printf 1 >dir/a");
+    assert_installs("a=1", "a=1");
+    assert_installs("", "");
+    shell("[ $(cat data/adopted/a.*) = 1 ]");
+    assert_ok(installer_scrub(fixture.installer, NULL));
+    shell("rmdir data/adopted");
+}
+
+static void test_chmod_raises_mode_limit(void **state)
+{
+    (void)state;
+    shell("printf 0 >dir/a");
+    assert_installs("a=1:755", "a=1");
+    shell("chmod 777 dir/a");
+    restart();
+    assert_installs("a=1:755", "a=1");
+    shell("chmod 755 dir/a");
+    restart();
+    assert_installs("a=1:755", "a=1:755");
+    restart();
+    assert_installs("a=2:777", "a=2:755");
 }
 
 static void test_replaced_directory(void **state)
@@ -304,7 +330,7 @@ int main(void)
         TEST(test_local_edits),
         TEST(test_unusable_manifest),
         TEST(test_other_paths),
-        TEST(test_replaced_directory),
+        TEST(test_replaced_directory),TEST(test_takeover_of_equal_file),TEST(test_chmod_raises_mode_limit),
         TEST(test_two_installers),
         TEST(test_costs),
         TEST(test_owners_and_labels),

@@ -124,7 +124,7 @@ static void check_reloads_and_copies(const struct tree *before, const struct tre
             assert_non_null(strstr(tree_of("data/edits"), old->content));
     }
     free(pending);
-    assert_ok(installer_erase_edits(fixture.installer, NULL));
+    assert_ok(installer_scrub(fixture.installer, NULL));
 }
 
 static void install_and_check(const struct tree *source, struct tree *disk)
