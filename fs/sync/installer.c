@@ -199,7 +199,6 @@ static void record_edit(struct installer *installer, const struct install_step *
             installer_log(installer, LOG_LEVEL_WARNING, step->path,
                           is_absent ? "was removed locally" : "got another mode locally");
     }
-    record->mode_limit = step->mode_limit;
     sync_manifest_set(manifest, record, is_absent ? OWNERSHIP_CLAIMED : OWNERSHIP_OWNED, *found);
     sync_manifest_set_pending(manifest, record, true);
 }
@@ -223,7 +222,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
                                                                : OWNERSHIP_NONE;
     if (record)
         record->needs_repair = false;
-    if (record && record->ownership == ownership &&
+    if (record && record->ownership == ownership && record->mode_limit == step->mode_limit &&
         manifest_record_matches(record, &step->found.version))
         return false;
     if (ownership == OWNERSHIP_NONE && step->origin != ORIGIN_FOREIGN && step->found.is_mount_point)
