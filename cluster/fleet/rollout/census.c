@@ -262,7 +262,10 @@ static enum role examine_admitted(struct census *census, struct census_entry *en
         is_recent(census, census->clock->troubled_ms, STEPS_PATIENCE_MS))
         return ROLE_PENDING;
     bool is_cloned = strcmp(entry->reason, REPORT_CLONE_PROBLEM) == 0;
-    return is_cloned || !presence_has_change(presence, &change) ? ROLE_UNABLE : failed;
+    /* A sync client reports only what it has installed, and repeats a failed installation. */
+    bool may_hold_target =
+        presence_has_change(presence, &change) || presence->entry->report.output_changed;
+    return is_cloned || !may_hold_target ? ROLE_UNABLE : failed;
 }
 
 /* ---- all hosts ---- */

@@ -10,7 +10,7 @@
  *   S3  An admitted host has failed if one of its commands has. It also has after
  *       STEPS_PATIENCE_MS without a member, unless others are still returning, or for so long
  *       with the change and a problem. One whose problem keeps the change from it for so long no
- *       longer counts.
+ *       longer counts, but a sync client has then failed: it may install the change at any time.
  *   S4  Hosts that fail on the confirmed state do not count. They are admitted only if no other
  *       host can succeed, because the change may be their repair: one at a time, and no more than
  *       the policy's failures allow. Each "rollout retry" begins with the next one.

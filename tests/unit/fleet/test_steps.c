@@ -684,6 +684,17 @@ static void a_change_without_effect_needs_no_bake_and_one_test(void **state)
     assert_int_equal(fleet->decision.progress.unaffected, HOSTS - 1);
 }
 
+static void a_sync_client_that_cannot_install_is_not_replaced(void **state)
+{
+    struct fleet *fleet = *state;
+    assert_int_equal(answer(fleet, 0), 1);
+    fleet->entries[0].report.output_changed = BASE;
+    fleet->entries[0].report.problem[0] = 'x';
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(decide(fleet), 1);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
 static void only_a_step_with_an_affected_host_bakes(void **state)
 {
     struct fleet *fleet = *state;
@@ -745,6 +756,7 @@ int main(void)
         WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
         WITH_SAFEGUARDS(an_unaffected_host_is_replaced_and_never_blamed),
         WITH_SAFEGUARDS(a_change_without_effect_needs_no_bake_and_one_test),
+        WITH_SAFEGUARDS(a_sync_client_that_cannot_install_is_not_replaced),
         WITH_SAFEGUARDS(only_a_step_with_an_affected_host_bakes),
         WITH_SAFEGUARDS(a_one_shot_host_is_not_admitted_nor_forgiven),
     };
