@@ -40,6 +40,8 @@ static void format_counts(const struct rollout_result *counts, struct buf *ret)
                           counts->concerned, counts->concerned == 1 ? "" : "s");
     if (counts->failed)
         buf_append_format(ret, ", %" PRIu32 " failed", counts->failed);
+    if (counts->unaffected && !counts->concerned && counts->excused)
+        buf_append_format(ret, ", tested by none");
     if (counts->unaffected && counts->concerned)
         buf_append_format(ret, ", no effect on %" PRIu32 " more", counts->unaffected);
     if (counts->excused)

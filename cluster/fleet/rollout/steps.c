@@ -158,6 +158,13 @@ static bool admit_failing(struct turn *turn, struct pool pool)
     return false;
 }
 
+/* The wait counts from the start, so that hosts which keep leaving cannot prolong it. */
+static bool has_just_left(const struct census *census, const struct roster_host *host)
+{
+    int64_t since_ms = census->input->roster->now_ms - STEPS_PATIENCE_MS;
+    return host->presence.seen_ms >= since_ms && census->clock->began_ms >= since_ms;
+}
+
 /* Returns true if the change has affected none of pool, and no other host of it can be tried. */
 static bool has_no_effect(const struct census *census, struct pool pool)
 {
@@ -167,9 +174,10 @@ static bool has_no_effect(const struct census *census, struct pool pool)
         return false;
     for (size_t i = 0; i < census->count; i++) {
         const struct census_entry *entry = &census->entries[i];
-        bool is_out_of_reach = entry->role == ROLE_CONTESTED ||
-                               (entry->role == ROLE_ABSENT && !may_return) ||
-                               (entry->role == ROLE_UNABLE && entry->host->presence.is_connected);
+        bool is_out_of_reach =
+            entry->role == ROLE_CONTESTED ||
+            (entry->role == ROLE_ABSENT && !may_return && !has_just_left(census, entry->host)) ||
+            (entry->role == ROLE_UNABLE && entry->host->presence.is_connected);
         if (is_in_pool(entry, pool) && entry->role != ROLE_UNAFFECTED && !is_out_of_reach)
             return false;
     }

@@ -35,7 +35,8 @@
  *
  *   S11 A host whose output the target leaves unchanged is unaffected. It neither succeeds nor
  *       fails, and another takes its place. A step that adds only such hosts has no bake. If all
- *       connected hosts are unaffected, the change is confirmed.
+ *       connected hosts are unaffected, the change is confirmed. Hosts that have just left are
+ *       first awaited for up to STEPS_PATIENCE_MS.
  *   S12 A host that runs only once is neither admitted nor awaited.
  *
  * Pure.

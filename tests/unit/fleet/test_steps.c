@@ -675,7 +675,9 @@ static void a_change_without_effect_needs_no_bake_and_one_test(void **state)
     fleet->hosts[0].group = fleet->hosts[HOSTS - 1].group = "canary";
     stop(fleet, HOSTS - 1);
     answer(fleet, 0);
-    for (size_t i = 0; i < HOSTS - 1; i++) {
+    assert_int_equal(show_no_effect(fleet, 0, HOOK_SUCCEEDED), 1);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    for (size_t i = 1; i < HOSTS - 1; i++) {
         assert_int_equal(decide(fleet), (2U << i) - 1);
         assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
         show_no_effect(fleet, i, HOOK_SUCCEEDED);
