@@ -200,7 +200,7 @@ static int fill_folder(struct installer *installer, const struct install_plan *p
 }
 
 static enum err_code save_kind(struct installer *installer, const struct install_plan *plan,
-                                 enum copy_kind kind, struct err *err)
+                               enum copy_kind kind, struct err *err)
 {
     size_t first = 0;
     while (first < plan->count && needed_copy(installer, &plan->steps[first]) != kind)

@@ -302,7 +302,8 @@ static void log_limited_modes(const struct installer *installer, const struct fi
         const struct file_entry *entry = diff.after;
         if (!entry || (diff.before && diff.before->mode == entry->mode))
             continue;
-        const struct manifest_record *record = sync_manifest_find(&installer->manifest, entry->path);
+        const struct manifest_record *record =
+            sync_manifest_find(&installer->manifest, entry->path);
         if (!record || !(entry->mode & ~record->installed.mode & ~record->mode_limit))
             continue;
         char *text = mem_xformat("has mode %o, since the file that was taken over allowed no more; "
