@@ -4,6 +4,7 @@ noinst_LIBRARIES += libbase.a
 libbase_a_SOURCES = \
 	proto/base/anchor.c proto/base/anchor.h \
 	proto/base/arena.c proto/base/arena.h \
+	proto/base/backoff.h \
 	proto/base/block_pool.c proto/base/block_pool.h \
 	proto/base/base64.c proto/base/base64.h \
 	proto/base/bytes.c proto/base/bytes.h \

@@ -8,6 +8,7 @@
 
 #include "cluster/fleet/admitted_lists.h"
 #include "cluster/fleet/range_follower.h"
+#include "proto/base/backoff.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/history.h"
@@ -762,7 +763,7 @@ static int64_t shed_if_lagging(struct feeds *feeds, int64_t now_ms)
         return due_ms;
     end_all(feeds, &(struct err){ERR_NO_LEADER, "the member is behind the others"});
     feeds->shed_ms = now_ms;
-    feeds->shed_pause_ms = feeds->shed_pause_ms ? 2 * feeds->shed_pause_ms : LAG_MAX_MS;
+    feeds->shed_pause_ms = backoff_next(LAG_MAX_MS, BACKOFF_UNLIMITED, feeds->shed_pause_ms);
     return now_ms + feeds->shed_pause_ms;
 }
 

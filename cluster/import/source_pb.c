@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "cluster/client/remote_pb.h"
+#include "proto/base/backoff.h"
 
 #define BACKOFF_MS 250           /* doubled for each attempt */
 #define REVISION_MAX (1LL << 62) /* leaves room for the revisions that follow */
@@ -14,7 +15,7 @@ bool source_retries(struct source *source, enum err_code code, int attempt)
     if (attempt >= SOURCE_ATTEMPTS || !(is_passing || may_be_expired))
         return false;
     remote_move_on(source->remote);
-    poll(NULL, 0, BACKOFF_MS << (attempt - 1));
+    poll(NULL, 0, (int)backoff_pause(BACKOFF_MS, INT32_MAX, (uint64_t)attempt - 1));
     return true;
 }
 

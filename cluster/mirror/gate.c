@@ -8,6 +8,7 @@
 
 #include "cluster/mirror/mirror_internal.h"
 #include "mvcc/mirror/differences.h"
+#include "proto/base/backoff.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/history.h"
@@ -190,8 +191,7 @@ static void on_failed(struct mirror_feeder *feeder, const struct err *why)
     (void)why;
     forget_stream(gate);
     gate->shown_generation = 0;
-    gate->pause_ns = gate->pause_ns ? 2 * gate->pause_ns : PAUSE_MIN_NS;
-    gate->pause_ns = gate->pause_ns < PAUSE_MAX_NS ? gate->pause_ns : PAUSE_MAX_NS;
+    gate->pause_ns = backoff_next(PAUSE_MIN_NS, PAUSE_MAX_NS, gate->pause_ns);
     gate->due_ns = mirror_now(gate->shown) + gate->pause_ns;
     if (gate->verdict == SHOWN)
         gate->verdict = ACCEPTED;

@@ -5,13 +5,13 @@
 
 #include "cluster/net/net_uv.h"
 #include "cluster/rpc/rpc_client.h"
+#include "proto/base/backoff.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
 
 #define TICK_MS 1000
 #define STABLE_MS 10000 /* a connection that is established for so long resets the back-off */
 #define LINGER_MS 100
-#define DOUBLINGS_MAX 16
 
 static const struct grpc_backoff after_failure = {100, 5000};
 
@@ -80,8 +80,8 @@ static void drop(struct grpc_link *link, enum grpc_link_state state)
 
 static void retry_after(struct grpc_link *link, const struct grpc_backoff *backoff, unsigned count)
 {
-    uint64_t ms = backoff->first_ms << (count < DOUBLINGS_MAX ? count : DOUBLINGS_MAX);
-    uint64_t half_ms = (ms < backoff->max_ms ? ms : backoff->max_ms) / 2;
+    uint64_t half_ms =
+        (uint64_t)backoff_pause((int64_t)backoff->first_ms, (int64_t)backoff->max_ms, count) / 2;
     uv_timer_start(&link->retry, on_retry, half_ms ? half_ms + rand_below(&link->rand, half_ms) : 0,
                    0);
 }
@@ -100,7 +100,8 @@ static void lose(struct grpc_link *link, struct grpc_loss loss, const struct grp
         link->failure_count = 0;
         retry_after(link, backoff, link->round_count++);
     } else {
-        retry_after(link, &(struct grpc_backoff){link->owner.next_address_ms, UINT64_MAX}, 0);
+        retry_after(link, &(struct grpc_backoff){link->owner.next_address_ms, BACKOFF_UNLIMITED},
+                    0);
     }
     drop(link, GRPC_LINK_WAITING);
     link->owner.lost(link->owner.context, &loss);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/peer/peer_internal.h"
+#include "proto/base/backoff.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 
@@ -64,9 +65,7 @@ static void back_off(struct peers *peers, struct lane *lane, int64_t opened_ns, 
         lane_hope(lane);
     int64_t half = lane->backoff_ns / 2;
     lane->retry_ns = now + half + (int64_t)rand_below(&peers->rand, (uint64_t)half + 1);
-    lane->backoff_ns *= 2;
-    if (lane->backoff_ns > PEER_BACKOFF_MAX_MS * NS_PER_MS)
-        lane->backoff_ns = PEER_BACKOFF_MAX_MS * NS_PER_MS;
+    lane->backoff_ns = backoff_pause(lane->backoff_ns, PEER_BACKOFF_MAX_MS * NS_PER_MS, 1);
 }
 
 void lane_clear(struct lane *lane)

@@ -1,5 +1,6 @@
 #include "fs/hook/probe_schedule.h"
 
+#include "proto/base/backoff.h"
 #include "proto/base/mutant.h"
 
 static void begin_grace(struct probe_schedule *schedule, int64_t default_ms, int64_t now_ms)
@@ -56,10 +57,10 @@ void probe_schedule_begin(struct probe_schedule *schedule)
 
 static int64_t next_pause_ms(const struct probe_schedule *schedule, bool has_failed)
 {
-    if (has_failed && schedule->result.outcome != HOOK_FAILED)
-        return PROBE_PERIOD_MS;
-    bool may_double = has_failed && 2 * schedule->pause_ms < PROBE_PERIOD_MAX_MS;
-    return may_double ? 2 * schedule->pause_ms : PROBE_PERIOD_MAX_MS;
+    if (!has_failed)
+        return PROBE_PERIOD_MAX_MS;
+    bool is_repeat = schedule->result.outcome == HOOK_FAILED;
+    return backoff_next(PROBE_PERIOD_MS, PROBE_PERIOD_MAX_MS, is_repeat ? schedule->pause_ms : 0);
 }
 
 void probe_schedule_record(struct probe_schedule *schedule, const struct hook_status *result,

@@ -18,6 +18,7 @@
 #include "fs/sync/engine_disk.h"
 #include "fs/sync/reload.h"
 #include "fs/sync/work_folder.h"
+#include "proto/base/backoff.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
@@ -454,7 +455,7 @@ static void end_following(struct engine *engine)
         say(engine, LOG_LEVEL_ERROR, why.text);
     engine->problem = why;
     engine->inspect_ms = now_ms(engine) + engine->pause_ms;
-    engine->pause_ms = engine->pause_ms < PAUSE_MAX_MS / 2 ? 2 * engine->pause_ms : PAUSE_MAX_MS;
+    engine->pause_ms = backoff_next(PAUSE_MIN_MS, PAUSE_MAX_MS, engine->pause_ms);
 }
 
 static void end_tidying(struct engine *engine)

@@ -11,6 +11,7 @@
 #include "cluster/command/fleet/wait_format.h"
 #include "cluster/command/rollout_view.h"
 #include "cluster/command/signals.h"
+#include "proto/base/backoff.h"
 
 #define FIRST_POLL_MS 2 /* the pause doubles up to SURVEY_POLL_MS */
 #define ERASE_LINE "\r\033[K"
@@ -74,7 +75,7 @@ static void await(struct host_wait *wait, poll_function *poll_subject, void *sub
         if (wait->code || round.state == ROUND_DECIDED || has_timed_out)
             break;
         wait->code = pause_for(wait, pause_ms);
-        pause_ms = 2 * pause_ms < SURVEY_POLL_MS ? 2 * pause_ms : SURVEY_POLL_MS;
+        pause_ms = (int)backoff_next(FIRST_POLL_MS, SURVEY_POLL_MS, pause_ms);
     }
     if (shown.size)
         (void)fputs(ERASE_LINE, stderr);

@@ -1,5 +1,6 @@
 #include "cluster/fleet/rollout/repeats.h"
 
+#include "proto/base/backoff.h"
 #include "proto/base/mutant.h"
 
 _Static_assert(ROLLOUT_SAMPLES_MAX <= 64, "rollout_repeats.shared has a bit for each sample");
@@ -14,10 +15,7 @@ static bool is_sampled(const struct rollout_change *change, struct rollout_sampl
 
 static kv_time delay_after(uint32_t failures)
 {
-    kv_time delay = REPEATS_DELAY_NS;
-    for (uint32_t i = 2; i < failures && delay < REPEATS_DELAY_MAX_NS; i++)
-        delay *= 2;
-    return delay < REPEATS_DELAY_MAX_NS ? delay : REPEATS_DELAY_MAX_NS;
+    return backoff_pause(REPEATS_DELAY_NS, REPEATS_DELAY_MAX_NS, failures > 2 ? failures - 2 : 0);
 }
 
 void repeats_add_failure(struct rollout_repeats *repeats, const struct extent *change, kv_time now)

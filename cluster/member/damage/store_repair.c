@@ -1,12 +1,13 @@
 #include "cluster/member/damage/store_repair.h"
 
 #include "cluster/member/damage/verifier.h"
+#include "proto/base/backoff.h"
 #include "proto/level.h"
 
 #define LOOK_NS (100 * NS_PER_MS)
 #define REQUEST_NS (500 * NS_PER_MS)
 #define REQUESTS_PER_SOURCE 10
-#define FAILURE_DOUBLINGS_MAX 10 /* of the pause after a failed arrival */
+#define PAUSE_MAX_NS (512 * NS_PER_S) /* after a failed arrival */
 #define HAND_OVERS_BEFORE_REQUEST 2
 #define CONNECT_NS (3 * NS_PER_S)          /* peers may be connecting for so long after a start */
 #define VALUES_PATIENCE_NS (15 * NS_PER_S) /* then a whole store is tried */
@@ -49,8 +50,7 @@ static void note_progress(struct store_repair *repair, int64_t now)
         repair->arrived_bytes = done;
     repair->repairs = common->repair.count;
     if (repair->is_arriving && !is_arriving) {
-        repair->request_ns = now + (REQUEST_NS << repair->failures);
-        repair->failures += repair->failures < FAILURE_DOUBLINGS_MAX;
+        repair->request_ns = now + backoff_pause(REQUEST_NS, PAUSE_MAX_NS, repair->failures++);
         repair->requests = 0;
         repair->source_turn++;
     }

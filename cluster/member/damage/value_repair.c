@@ -1,6 +1,7 @@
 #include "cluster/member/damage/value_repair.h"
 
 #include "mvcc/backend/batch.h"
+#include "proto/base/backoff.h"
 #include "proto/level.h"
 
 enum { KIND_REQUEST = PEER_KIND_OWN + 128, KIND_RESPONSE };
@@ -8,7 +9,7 @@ enum { KIND_REQUEST = PEER_KIND_OWN + 128, KIND_RESPONSE };
 #define RESPONSE_BYTES (256 * KIB) /* no further value is added */
 #define PATIENCE_NS NS_PER_S
 #define PAUSE_MIN_NS (10 * NS_PER_MS)
-#define PAUSE_DOUBLINGS_MAX 9
+#define PAUSE_MAX_NS (5120 * NS_PER_MS)
 
 static enum err_code read_row(struct backend *backend, struct bytes row, struct buf *ret)
 {
@@ -107,8 +108,7 @@ bool value_response_decode(struct bytes from, struct backend_op ret[VALUE_REPAIR
 
 static int64_t pause_ns(const struct value_repair *repair)
 {
-    return PAUSE_MIN_NS << (repair->failures < PAUSE_DOUBLINGS_MAX ? repair->failures
-                                                                   : PAUSE_DOUBLINGS_MAX);
+    return backoff_pause(PAUSE_MIN_NS, PAUSE_MAX_NS, repair->failures);
 }
 
 /* Turns to the next peer, and after all of them to the next values. */

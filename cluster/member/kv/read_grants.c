@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "proto/base/backoff.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -107,8 +108,8 @@ static bool is_lagging(const struct read_grant *grant, int64_t now)
 static void exclude(struct read_grants *grants, struct read_grant *grant, int64_t now)
 {
     bool is_repeat = grant->exclusion_ns && now - grant->excluded_until_ns < READ_EXCLUSION_MAX_NS;
-    int64_t length_ns = is_repeat ? 2 * grant->exclusion_ns : READ_EXCLUSION_MIN_NS;
-    grant->exclusion_ns = length_ns < READ_EXCLUSION_MAX_NS ? length_ns : READ_EXCLUSION_MAX_NS;
+    grant->exclusion_ns = backoff_next(READ_EXCLUSION_MIN_NS, READ_EXCLUSION_MAX_NS,
+                                       is_repeat ? grant->exclusion_ns : 0);
     grant->excluded_until_ns = now + grant->exclusion_ns;
     grants->exclusions++;
     TRACE(grants->common->trace, "read leases excluded=%" PRIu64, grant->id);

@@ -13,6 +13,7 @@
 #include <inttypes.h>
 
 #include "mvcc/backend/findings.h"
+#include "proto/base/backoff.h"
 
 #define HAND_OVER_PAUSE_NS (30 * NS_PER_S) /* the next leader's store may be damaged too */
 
@@ -96,7 +97,7 @@ static void back_off(struct transfer *transfer, const char *whom, struct bytes w
 {
     struct transfer_out *out = &transfer->out;
     out->again_ns =
-        common_now(transfer->common) + (50 * NS_PER_MS << (out->failures < 5 ? out->failures : 5));
+        common_now(transfer->common) + backoff_pause(50, 1600, out->failures) * NS_PER_MS;
     if (!(out->failures & (out->failures + 1)) || out->failures % 256 == 255)
         common_notice(transfer->common, KV_NOTICE_TRANSFER, "the store cannot be sent to %s: %.*s",
                       whom, (int)why.size, (const char *)why.data);

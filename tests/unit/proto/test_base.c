@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "proto/base/arena.h"
+#include "proto/base/backoff.h"
 #include "proto/base/block_pool.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/hash.h"
@@ -368,9 +369,25 @@ static void large_arenas_keep_their_memory_for_a_moment(void **state)
     assert_int_equal(block_pool_tick(), 0);
 }
 
+static void test_backoff_doubles_up_to_its_maximum(void **state)
+{
+    (void)state;
+    static const int64_t pauses[] = {3, 6, 12, 24, 25, 25};
+    for (size_t i = 0; i < ARRAY_COUNT(pauses); i++) {
+        assert_int_equal(backoff_pause(3, 25, i), pauses[i]);
+        assert_int_equal(backoff_next(3, 25, i ? pauses[i - 1] : 0), pauses[i]);
+    }
+    assert_int_equal(backoff_next(30, 25, 0), 25);
+    assert_int_equal(backoff_pause(0, 25, UINT64_MAX), 0);
+    assert_int_equal(backoff_pause(1, BACKOFF_UNLIMITED, 62), INT64_C(1) << 62);
+    assert_int_equal(backoff_pause(1, BACKOFF_UNLIMITED, 64), INT64_MAX);
+    assert_int_equal(backoff_next(1, BACKOFF_UNLIMITED, INT64_MAX), INT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_backoff_doubles_up_to_its_maximum),
         cmocka_unit_test(errors_have_a_row_each),
         cmocka_unit_test(errors_wrap_and_cut),
         cmocka_unit_test(large_arenas_keep_their_memory_for_a_moment),
