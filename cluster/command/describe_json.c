@@ -1,5 +1,6 @@
 #include "cluster/command/describe_json.h"
 
+#include <inttypes.h>
 #include <time.h>
 
 #include "proto/layout.h"
@@ -14,6 +15,14 @@ void describe_json_text(const char *name, struct bytes text, struct buf *ret)
     buf_append_format(ret, ",\"%s_base64\":\"", name);
     base64_encode(text, ret);
     buf_append_u8(ret, '"');
+}
+
+void describe_json_number(const char *name, bool is_known, int64_t number, struct buf *ret)
+{
+    if (is_known)
+        buf_append_format(ret, ",\"%s\":%" PRId64, name, number);
+    else
+        buf_append_format(ret, ",\"%s\":null", name);
 }
 
 void describe_json_instant(const char *name, kv_time time, struct buf *ret)

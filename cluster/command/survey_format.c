@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "cluster/command/describe_json.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
 #include "proto/json_text.h"
@@ -135,24 +136,16 @@ static void json_text(const char *name, const char *text, struct buf *ret)
         json_string(bytes_of_text(text), ret);
 }
 
-static void json_number(const char *name, bool is_known, int64_t number, struct buf *ret)
-{
-    if (is_known)
-        buf_append_format(ret, ",\"%s\":%" PRId64, name, number);
-    else
-        buf_append_format(ret, ",\"%s\":null", name);
-}
-
 static void json_report(const struct host_report *report, struct buf *ret)
 {
     static const char *const results[] = {
         [HOOK_NONE] = "", [HOOK_SUCCEEDED] = "succeeded", [HOOK_FAILED] = "failed"};
     const struct hook_status *hook = host_report_result(report);
-    json_number("revision", report->cluster_id, report->revision, ret);
-    json_number("output_changed", report->output_changed, report->output_changed, ret);
+    describe_json_number("revision", report->cluster_id, report->revision, ret);
+    describe_json_number("output_changed", report->output_changed, report->output_changed, ret);
     json_text("version", report->version, ret);
     json_text("result", results[hook->outcome], ret);
-    json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
+    describe_json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
     json_text("message", hook->message, ret);
     json_text("failed_command",
               hook->outcome == HOOK_FAILED ? hook_command_word(hook->command) : "", ret);
@@ -179,19 +172,19 @@ void survey_format_json_host(const struct survey *survey, const struct survey_ho
     json_text("mountpoint", host->record.mountpoint, ret);
     json_text("address", survey_address_of(host), ret);
     json_text("invitation", invitation, ret);
-    json_number("enrolled", host->record.enrolled, host->record.enrolled / NS_PER_S, ret);
+    describe_json_number("enrolled", host->record.enrolled, host->record.enrolled / NS_PER_S, ret);
     json_text("state", host->is_ignored ? "ignored" : standing_name(host->standing), ret);
     buf_append_format(ret, ",\"connected\":%s", presence->is_connected ? "true" : "false");
     buf_append_format(ret, ",\"ephemeral\":%s,\"once\":%s",
                       host->record.is_ephemeral ? "true" : "false",
                       presence->is_one_shot ? "true" : "false");
     json_text("member", presence->member ? presence->member->name : "", ret);
-    json_number("last_seen", seen, seen / NS_PER_S, ret);
-    json_number("lag_changes", lag.is_known, (int64_t)lag.changes, ret);
-    json_number("lag_seconds", lag.is_known, lag.seconds, ret);
+    describe_json_number("last_seen", seen, seen / NS_PER_S, ret);
+    describe_json_number("lag_changes", lag.is_known, (int64_t)lag.changes, ret);
+    describe_json_number("lag_seconds", lag.is_known, lag.seconds, ret);
     json_report(presence->entry ? &presence->entry->report : &(struct host_report){0}, ret);
     json_text("problem", presence_problem(presence), ret);
-    json_number("later_revision", host->later_revision, host->later_revision, ret);
+    describe_json_number("later_revision", host->later_revision, host->later_revision, ret);
     buf_append_u8(ret, '}');
 }
 

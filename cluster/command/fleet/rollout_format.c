@@ -214,21 +214,13 @@ void rollout_format_state(const struct rollout_view *view, kv_time now, struct b
 
 /* ---- JSON ---- */
 
-/* 0 and "" are null. */
-static void json_revision(const char *name, kv_rev revision, struct buf *ret)
-{
-    if (revision)
-        buf_append_format(ret, ",\"%s\":%" PRId64, name, revision);
-    else
-        buf_append_format(ret, ",\"%s\":null", name);
-}
-
+/* An empty text is null. */
 static void json_text(const char *name, const char *text, struct buf *ret)
 {
     if (text[0])
         describe_json_text(name, bytes_of_text(text), ret);
     else
-        json_revision(name, 0, ret);
+        buf_append_format(ret, ",\"%s\":null", name);
 }
 
 /* Appends the fields that a result and the progress have in common. */
@@ -263,7 +255,7 @@ void rollout_format_result_json(const struct rollout_result *result, struct buf 
     struct buf line = {0};
     buf_append_format(ret, "{\"outcome\":\"%s\",", outcomes[result->outcome]);
     json_rollout(result, ret);
-    json_revision("undo", result->undo, ret);
+    describe_json_number("undo", result->undo != 0, result->undo, ret);
     describe_json_time("time", result->time, ret);
     rollout_format_result(result, &line);
     json_finish(&line, ret);
@@ -324,9 +316,9 @@ void rollout_format_json(const struct rollout_view *view, struct bytes path, kv_
     buf_append_format(ret, ",\"policy\":%s", record->state == ROLLOUT_ENDED ? "null" : "");
     if (record->state != ROLLOUT_ENDED)
         json_policy(&record->policy, ret);
-    json_revision("confirmed", record->confirmed, ret);
-    json_revision("waiting_first", view->waiting_first, ret);
-    json_revision("waiting_last", view->waiting_last, ret);
+    describe_json_number("confirmed", record->confirmed != 0, record->confirmed, ret);
+    describe_json_number("waiting_first", view->waiting_first != 0, view->waiting_first, ret);
+    describe_json_number("waiting_last", view->waiting_last != 0, view->waiting_last, ret);
     buf_append_format(ret, ",\"lost\":%" PRIu32, record->losses.lost);
     json_text("lost_hosts", record->losses.lost_hosts, ret);
     buf_append_format(ret, ",\"rollout\":%s", rollout_has_target(record) ? "" : "null");

@@ -50,11 +50,10 @@ static const struct option_row options[] = {
 
 static void print_json(const struct invocation *invocation, const struct history_pin *pin)
 {
-    struct buf json = {0}, path = {0};
-    location_append_path(&invocation->location, pin->scope.key, &path);
+    struct buf json = {0};
     buf_append_format(&json, "{\"revision\":%" PRId64, pin->source);
     describe_json_text("name", pin->name, &json);
-    describe_json_text("path", buf_bytes(&path), &json);
+    describe_path_json("path", &invocation->location, pin->scope.key, &json);
     describe_json_text("key", pin->scope.key, &json);
     describe_json_time("time", pin->time, &json);
     describe_json_time("created", pin->created, &json);
@@ -62,7 +61,6 @@ static void print_json(const struct invocation *invocation, const struct history
         buf_append(&json, BYTES_LITERAL(",\"rollout\":true"));
     buf_append_u8(&json, '}');
     output_json(&json);
-    buf_release(&path);
 }
 
 /* Escapes also in a pipe, where a tab or a newline would break the table. */

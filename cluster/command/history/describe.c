@@ -232,8 +232,8 @@ void describe_action(const struct note *note, struct buf *ret)
 
 /* ---- JSON ---- */
 
-static void append_json_path(const char *name, const struct location *location, struct bytes key,
-                             struct buf *ret)
+void describe_path_json(const char *name, const struct location *location, struct bytes key,
+                        struct buf *ret)
 {
     struct buf path = {0};
     location_append_path(location, key, &path);
@@ -266,10 +266,10 @@ void describe_change_json(const struct location *location, const struct file_cha
     const struct history_difference *difference = &change->difference;
     const char *separator = "";
     buf_append_format(ret, "\"change\":\"%s\"", describe_kind(change->kind));
-    append_json_path("path", location, difference->key, ret);
+    describe_path_json("path", location, difference->key, ret);
     describe_json_text("key", difference->key, ret);
     if (change->from.size)
-        append_json_path("from", location, change->from, ret);
+        describe_path_json("from", location, change->from, ret);
     buf_append(ret, BYTES_LITERAL(",\"aspects\":["));
     for (size_t i = 0; i < ARRAY_COUNT(aspect_names); i++) {
         if (difference->aspects & aspect_names[i].aspect) {

@@ -33,6 +33,9 @@ void describe_owner(const struct meta *meta, struct buf *ret);
 /* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */
 void describe_action(const struct note *note, struct buf *ret);
 
+/* Appends the path of key as describe_json_text does. */
+void describe_path_json(const char *name, const struct location *location, struct bytes key,
+                        struct buf *ret);
 /* Appends the members of an object, without braces. */
 void describe_change_json(const struct location *location, const struct file_change *change,
                           struct buf *ret);

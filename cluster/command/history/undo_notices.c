@@ -62,18 +62,14 @@ void notice_obstacles_json(const struct invocation *invocation, const struct und
                            struct buf *ret)
 {
     const struct change_list *obstacles = &undo->obstacles;
-    struct buf path = {0};
     for (size_t i = 0; i < obstacles->count; i++) {
         const struct history_difference *found = &obstacles->items[i].difference;
         buf_append_format(ret, "%s{\"reason\":\"%s\"", i ? "," : ",\"obstacles\":[",
                           undo_obstacle_name(found->obstacle));
-        buf_clear(&path);
-        location_append_path(&invocation->location, found->key, &path);
-        describe_json_text("path", buf_bytes(&path), ret);
+        describe_path_json("path", &invocation->location, found->key, ret);
         append_cause(undo, found, true, ret);
         buf_append_format(ret, "}%s", i + 1 == obstacles->count ? "]" : "");
     }
-    buf_release(&path);
 }
 
 /* Returns the mount point if a command without a path would not find it; otherwise NULL. */
