@@ -151,6 +151,7 @@ static const char *const group_titles[CMD_GROUP_COUNT] = {
     [CMD_GROUP_FILESYSTEM] = "Filesystem",
     [CMD_GROUP_HISTORY] = "History",
     [CMD_GROUP_MEMBERS] = "Members",
+    [CMD_GROUP_HOSTS] = "Client mounts",
     [CMD_GROUP_KEYS] = "Keys",
     [CMD_GROUP_COORDINATION] = "Coordination",
     [CMD_GROUP_ACCESS] = "Authentication",

@@ -13,11 +13,9 @@
 static const char help[] =
     "usage: concordfs bench put|fill|get|range|list|count|txn|watch|lease [OPTION..]\n"
     "\n"
-    "Measures a server of etcd's API. Each client sends its next request when it has its answer. "
-    "Writes keys below\n"
-    "/bench/ of that server. put draws its keys, and fill writes each in turn. range reads all "
-    "keys, list\n"
-    "does so in pages at one revision, and count counts them.\n"
+    "Measures a server of etcd's API, and writes keys below --prefix there. Each client waits for\n"
+    "a response before its next request. put writes random keys, and fill each in turn. range\n"
+    "reads all keys, list does so in pages at one revision, and count counts them.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs bench put --clients 64 --total 100000\n"
@@ -45,9 +43,9 @@ static int take_prefix(const struct option_use *use)
 static const struct option_row options[] = {
     {"endpoints", 0, "LIST", "the servers, HOST:PORT,...; default: 127.0.0.1:2379",
      OPTION_TEXT(struct load_options, endpoints)},
-    {"cacert", 0, "FILE", "encrypts: certificates of authorities that may have signed the servers'",
+    {"cacert", 0, "FILE", "use TLS, and verify the servers with this authority",
      OPTION_TEXT(struct load_options, server.authority)},
-    {"cert", 0, "FILE", "who the clients are",
+    {"cert", 0, "FILE", "the certificate of the clients",
      OPTION_TEXT(struct load_options, server.certificate)},
     {"key", 0, "FILE", "the key of that certificate", OPTION_TEXT(struct load_options, server.key)},
     {"clients", 0, "N", "clients at a time; default: 1. For watch: watchers of one key",
@@ -58,7 +56,7 @@ static const struct option_row options[] = {
      OPTION_NUMBER(struct load_options, total, 1, 100000000)},
     {"keys", 0, "N", "keys that are written or read; default: 10000",
      OPTION_NUMBER(struct load_options, keys, 1, 99999999)},
-    {"prefix", 0, "PREFIX", "of these keys; default: /bench/",
+    {"prefix", 0, "PREFIX", "the prefix of the keys; default: /bench/",
      OPTION_CALL(struct load_options, prefix, take_prefix)},
     {"namespaces", 0, "N", "names keys as Kubernetes does, PREFIX NAMESPACE/NAME, in N namespaces",
      OPTION_NUMBER(struct load_options, namespaces, 1, 99999999)},

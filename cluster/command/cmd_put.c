@@ -13,8 +13,8 @@ static const char help[] =
     "usage: concordfs put [OPTION..] KEY [VALUE]\n"
     "\n"
     "Stores VALUE at KEY. If VALUE is missing or \"-\", the value is read from standard input. Exit\n"
-    "status 0 means that the value is durable on a majority and visible on every host. Put \"--\"\n"
-    "before a KEY or VALUE that begins with '-'.\n"
+    "status 0 means that the value is durable on a majority. Client mounts and mounts with reads=local\n"
+    "may show it later. Put \"--\" before a KEY or VALUE that begins with '-'.\n"
     "\n"
     OPTIONS_HELP
     "\n"

@@ -54,9 +54,9 @@ struct choices {
 static const struct option_row status_options[] = {
     OPTION_DATA(
         struct choices, flags.remote.data,
-        "the same as DIR, the member: its data folder, or a folder of its mount; the mount of the "
-        "working directory, the default data folder or the only mount without it"),
-    {.help = "a server to ask instead: HOST:PORT; a member or etcd. It says less",
+        "the same as DIR: the member's data folder, or a folder of its mount; default: the mount "
+        "of the working directory, the default data folder or the only mount"),
+    {.help = "a member or etcd to ask instead: HOST:PORT; prints only what etcd's API reports",
      FLAGS_REMOTE(struct choices, flags)},
     {.help = "print one JSON object", OPTION_JSON(struct choices, is_json)},
     {0},

@@ -33,7 +33,7 @@ static const char help[] =
     "\n"
     "  get /owner\n"
     "\n"
-    "Exit status: 0 done, whichever way, 1 failed, 2 usage or a line that makes no sense.\n";
+    "Exit status: 0 done, even if a comparison is false; 1 failed; 2 usage or an invalid line.\n";
 
 struct txn {
     struct flags flags;
@@ -43,7 +43,7 @@ struct txn {
 };
 
 static const struct option_row options[] = {
-    {"interactive", 'i', NULL, "say what comes next; also where standard input is a terminal",
+    {"interactive", 'i', NULL, "prompt for each part; the default on a terminal",
      OPTION_FLAG(struct txn, is_interactive)},
     {OPTION_FORMAT(struct txn, format)},
     FLAGS(struct txn, flags),

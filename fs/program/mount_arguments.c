@@ -91,16 +91,24 @@ static const struct option_row client_rows[] = {
 static const struct option_row mount_rows[] = {
     {.group = foreground_rows},
     {NULL, 'o', "OPTION,...",
-     "prefix=KEY/ timeo=5s reads=strict|lease|local locks=cluster|local ro uid=N gid=N "
-     "owner=USER:GROUP fmask=022 "
-     "dmask=022 max_file_size=1M allow_other noallow_other noexec sync inotify=on|off "
-     "fence=file|mount restart=on|off restart_limit=3 data=DATA name=NAME listen=H:P advertise=H:P "
-     "join=H:P learner listen_client=H:P advertise_client=URL listen_metrics=H:P "
-     "watch_progress=TIME listen_hosts=H:P advertise_hosts=H:P cert=FILE key=FILE client_ca=FILE "
-     "peer_cert=FILE peer_key=FILE peer_ca=FILE on_change=COMMAND on_change_timeout=TIME "
-     "check=COMMAND check_uses_candidate probe=COMMAND probe_grace=TIME forget_commands "
-     "endpoints=LIST cacert=FILE login=NAME password_file=FILE",
+     "the following, and most long options with _ for -, as in on_change=COMMAND; concordfs(8) has "
+     "all",
      OPTION_CALL(struct mount_arguments, options, take_list), .list_choices = mount_options_list},
+    {.help =
+         "     prefix=KEY/             show only the keys below KEY/; default: /\n"
+         "     timeo=TIME              how long a request waits for a quorum; default: 5s\n"
+         "     reads=MODE              strict; lease: fewer round trips; local: can be stale\n"
+         "     locks=cluster|local     whether file locks apply on all hosts\n"
+         "     fence=file|mount        what cannot be changed after a lock has expired\n"
+         "     restart=on|off          restart the daemon after a crash\n"
+         "     restart_limit=N         give up at the Nth crash in a minute; default: 3\n"
+         "     uid=N gid=N             the owner of files that have none stored\n"
+         "     fmask=022 dmask=022     the masks of files and folders without a stored mode\n"
+         "     owner=USER:GROUP        the owner of all files of a client mount\n"
+         "     max_file_size=SIZE      refuse larger files\n"
+         "     allow_other             admit other users; root's default, unless noallow_other\n"
+         "     inotify=on|off          report the changes of other hosts to watchers\n"
+         "     ro noexec sync          as in mount(8)"},
     {"data", 'd', "DATA", "data folder; each client mount has a default of its own",
      OPTION_TEXT(struct mount_arguments, options.data_path)},
     {.group = change_rows},

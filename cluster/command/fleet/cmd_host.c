@@ -30,7 +30,7 @@ static const char help[] =
     "  rekey               announce a new fleet key to the hosts\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
-    "  concordfs host invite web --prefix /nginx/ --uses 1000 --ttl 90d > web.inv\n"
+    "  (umask 077; concordfs host invite web --prefix /nginx/ --uses 1000 --ttl 90d > web.inv)\n"
     "  concordfs host revoke web17\n"
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such host, group or invitation.\n";
@@ -122,6 +122,6 @@ static int host_main(void *state, struct command_line *line)
     return status;
 }
 
-COMMAND(host, CMD_GROUP_MEMBERS, "invite|list|revoke|..", "invite, list or revoke client mounts",
+COMMAND(host, CMD_GROUP_HOSTS, "invite|list|revoke|..", "invite, list or revoke client mounts",
         help, options, host_main, CMD_STATE(struct host_admin), CMD_ACTIONS(actions),
         .operands_max = 1, .parse = parse);

@@ -78,7 +78,7 @@ static const struct option_row options[] = {
     {"check", 0, "COMMAND", "publish only if this shell command succeeds",
      OPTION_CALL(struct publish_command, check, take_check)},
     {"exclude", 0, "PATTERN",
-     "neither send nor delete such paths; .git is always excluded, unless a PATTERN is empty",
+     "neither send nor delete such paths; .git is excluded too, unless you add --exclude ''",
      OPTION_CALL(struct publish_command, exclusions, take_exclusion)},
     {"dereference", 'L', NULL, "follow symbolic links in SOURCE, and publish what they lead to",
      OPTION_FLAG(struct publish_command, source.follows_links)},

@@ -21,7 +21,8 @@ static const char help[] =
     "       concordfs rollout abort|retry|unset DIR\n"
     "\n"
     "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
-    "fail, the cluster restores the last confirmed state. Run the command on a member.\n"
+    "fail, they return to the confirmed files. The cluster also undoes the changes in DIR, if one\n"
+    "job made them all. Run the command on a member.\n"
     "\n"
     "  set                 give DIR a policy, or change the given parts of its policy\n"
     "  status              print the progress and the last results; without DIR, of all policies\n"
@@ -286,7 +287,7 @@ static int rollout_main(void *state, struct command_line *line)
     return invocation_finish(&command->invocation, result);
 }
 
-COMMAND(rollout, CMD_GROUP_HISTORY, "set|status|abort|.. [DIR]",
+COMMAND(rollout, CMD_GROUP_HOSTS, "set|status|abort|.. [DIR]",
         "send the changes of a folder to its hosts in steps", help, options, rollout_main,
         CMD_STATE(struct rollout_command), CMD_ACTIONS(actions), CMD_OPERANDS("DIR", INT_MAX),
         .parse = invocation_parse);

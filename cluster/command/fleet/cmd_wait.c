@@ -38,7 +38,7 @@ static const struct option_row options[] = {
      "leave out hosts that were offline before REVISION was made; without a number, before the "
      "wait began",
      OPTION_FLAG(struct wait_command, rollout.ignores_absent)},
-    {.help = "print the result and every host as one JSON object",
+    {.help = "print the result and the hosts as JSON; under a policy, only the failed hosts",
      OPTION_JSON(struct wait_command, is_json)},
     {OPTION_JOIN(struct wait_command, join)},
     OPTION_DATA(struct wait_command, flags.remote.data, NULL),
@@ -89,6 +89,6 @@ static int wait_main(void *state, struct command_line *line)
     return status;
 }
 
-COMMAND(wait, CMD_GROUP_MEMBERS, "[OPTION..] [REVISION]",
+COMMAND(wait, CMD_GROUP_HOSTS, "[OPTION..] [REVISION]",
         "wait until the hosts have applied a change", help, options, wait_main,
         CMD_STATE(struct wait_command), CMD_OPERANDS("WHEN", 1));
