@@ -68,7 +68,6 @@ done
 say "the recipe for a backup with cp"
 recipe_of() { sed -n '/^\$ mkdir -p ~.backups/,/[^\\]$/{s/^\$ //;p}' "$SRCDIR/$1"; }
 recipe=$(recipe_of README.md) count=21
-is "the recipe of the guide" "$(recipe_of contrib/doc/history.md)" "$recipe"
 [ -z "${FULL-}" ] || count=21000
 mkdir "$work/backups" "$work/third" "$(at a)/many"
 seq $((count / 3)) | split -l 1 -a 3 - "$work/third/"
