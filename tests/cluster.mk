@@ -273,8 +273,8 @@ tests_unit_access_test_access_LDADD = $(CLUSTER_LDADD)
 
 # The gateway's JSON.
 UNIT += tests/unit/gateway/test_json
-tests_unit_gateway_test_json_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_gateway_test_json_LDADD = libcluster.a libproto.a libbase.a $(NET_LIBS) $(CMOCKA_LIBS)
+tests_unit_gateway_test_json_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)
+tests_unit_gateway_test_json_LDADD = libcluster.a libproto.a libbase.a $(NET_LIBS) $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)
 
 UNIT += tests/unit/cluster/test_lineage
 tests_unit_cluster_test_lineage_CFLAGS = $(UNIT_CFLAGS)

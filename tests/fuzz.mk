@@ -98,7 +98,8 @@ tests_fuzz_fuzz_api_LDFLAGS = $(FUZZ_LINK_FLAGS)
 # What clients send to the JSON gateway.
 FUZZ += tests/fuzz/fuzz_json
 tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz_json.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_json_LDADD = libcluster.a libproto.a libbase.a $(NET_LIBS)
+tests_fuzz_fuzz_json_CFLAGS = $(AM_CFLAGS) $(PROTOBUF_C_CFLAGS)
+tests_fuzz_fuzz_json_LDADD = libcluster.a libproto.a libbase.a $(NET_LIBS) $(PROTOBUF_C_LIBS)
 tests_fuzz_fuzz_json_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 # Backups.

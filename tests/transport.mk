@@ -1,9 +1,7 @@
 # Tests of limits, HTTP and TLS of the client port.
-UNIT += tests/unit/rpc/test_budget tests/unit/gateway/test_schema
+UNIT += tests/unit/rpc/test_budget
 tests_unit_rpc_test_budget_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_rpc_test_budget_LDADD = $(RPC_LDADD)
-tests_unit_gateway_test_schema_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)
-tests_unit_gateway_test_schema_LDADD = libcluster.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)
 
 dist_check_SCRIPTS += tests/script/client-port
 TESTS += tests/script/client-port

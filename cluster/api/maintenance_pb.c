@@ -8,8 +8,6 @@
 #include "proto/message_pb.h"
 #include "proto/schema/api.pb-c.h"
 
-enum { ALARM_LIST, ALARM_RAISE, ALARM_END };
-
 /* ---- alarms ---- */
 
 struct alarm_list {
@@ -22,7 +20,7 @@ struct alarm_list {
 static void alarm_add(struct alarm_list *list, uint64_t member_id, enum kv_alarm_kind kind)
 {
     for (size_t i = 0; i < list->count; i++)
-        if (list->items[i].memberid == member_id && list->items[i].alarm == kind)
+        if (list->items[i].memberid == member_id && list->items[i].alarm == (Api__AlarmType)kind)
             return;
     if (list->wanted && list->wanted != kind)
         return;
@@ -30,7 +28,7 @@ static void alarm_add(struct alarm_list *list, uint64_t member_id, enum kv_alarm
     list->count++;
     api__alarm_member__init(item);
     item->memberid = member_id;
-    item->alarm = kind;
+    item->alarm = (Api__AlarmType)kind;
 }
 
 /* NOSPACE names the members whose disk is nearly full, or else this one. */
@@ -72,12 +70,14 @@ static void alarm_decide(struct unary *unary)
     struct alarm_list list = {.wanted = request->alarm};
     struct kv_status status;
     kv_status_get(unary->api->kv, &status);
-    if (request->action == ALARM_LIST)
+    if (request->action == API__ALARM_REQUEST__ACTION__GET)
         alarms_gather(&status, &list);
-    struct kv_alarm alarm = {request->memberid, request->alarm, request->action == ALARM_RAISE};
+    bool raises = request->action == API__ALARM_REQUEST__ACTION__ACTIVATE;
+    bool ends = request->action == API__ALARM_REQUEST__ACTION__DEACTIVATE;
+    struct kv_alarm alarm = {request->memberid, (enum kv_alarm_kind)request->alarm, raises};
     bool was_raised = kv_alarms_find(&status.alarms, &alarm) < status.alarms.count;
     bool is_known = alarm.kind == KV_ALARM_NO_SPACE || alarm.kind == KV_ALARM_CORRUPT;
-    if (!(alarm.is_raised ? is_known : request->action == ALARM_END && was_raised)) {
+    if (!(raises ? is_known : ends && was_raised)) {
         alarms_send(unary->call, &list);
         return;
     }
@@ -96,16 +96,16 @@ static void alarm(struct rpc_call *call, struct bytes message)
         return;
     unary->user = request;
     enum auth_refusal refusal = AUTH_FINE;
-    if (request->action != ALARM_LIST)
+    if (request->action != API__ALARM_REQUEST__ACTION__GET)
         refusal = guard_authenticate(call, &unary->arena, &unary->guard);
-    if (request->action != ALARM_LIST && !refusal)
+    if (request->action != API__ALARM_REQUEST__ACTION__GET && !refusal)
         refusal = guard_check_root(unary->api, &unary->guard);
     struct kv_status status;
     kv_status_get(unary->api->kv, &status);
     if (refusal) {
         guard_refuse(call, refusal);
         unary_drop(unary);
-    } else if (request->action == ALARM_LIST && !status.has_quorum) {
+    } else if (request->action == API__ALARM_REQUEST__ACTION__GET && !status.has_quorum) {
         alarm_decide(unary);
         unary_drop(unary);
     } else {
@@ -127,7 +127,7 @@ static char **errors_of(const struct kv_status *status, struct arena *arena, siz
     for (size_t i = 0; i < list.count; i++, next++) {
         *next = arena_alloc(arena, TEXT_SIZE);
         snprintf(*next, TEXT_SIZE, "memberID:%" PRIu64 " alarm:%s ", list.items[i].memberid,
-                 kv_alarm_name(list.items[i].alarm));
+                 kv_alarm_name((enum kv_alarm_kind)list.items[i].alarm));
     }
     *ret_count = (size_t)(next - errors);
     return errors;
@@ -207,10 +207,10 @@ static bool is_version(struct bytes text)
 /* There is nothing to go back to: the API has one version. */
 static void downgrade_respond(struct rpc_call *call, const Api__DowngradeRequest *request)
 {
-    enum { VALIDATE, ENABLE, CANCEL };
     Api__DowngradeResponse response = API__DOWNGRADE_RESPONSE__INIT;
     response.version = (char *)"3.6";
-    if (request->action == CANCEL) /* etcd, too, does not mind that there is none */
+    /* etcd, too, accepts a cancellation without a downgrade. */
+    if (request->action == API__DOWNGRADE_REQUEST__ACTION__CANCEL)
         reply_message(call, 0, &response.base);
     else if (!is_version(bytes_of_text(request->version)))
         rpc_finish(call, GRPC_INVALID_ARGUMENT,

@@ -5,7 +5,6 @@
 #include "cluster/command/rpc_command_pb.h"
 
 #define ALARM "/etcdserverpb.Maintenance/Alarm"
-#define DEACTIVATE 2
 
 static const char help[] =
     "usage: concordfs alarm [OPTION..] list\n"
@@ -49,7 +48,7 @@ static int disarm(struct rpc_command *command)
         return cmd_fail_reading("alarm", err.code, &err);
     for (size_t i = 0; i < list->n_alarms; i++) {
         Api__AlarmRequest request = API__ALARM_REQUEST__INIT;
-        request.action = DEACTIVATE;
+        request.action = API__ALARM_REQUEST__ACTION__DEACTIVATE;
         request.memberid = list->alarms[i]->memberid;
         request.alarm = list->alarms[i]->alarm;
         if (!rpc_command_call(command, ALARM, &request.base, REMOTE_ONCE, type, &err))
@@ -60,9 +59,8 @@ static int disarm(struct rpc_command *command)
 }
 
 static const struct rpc_command_action actions[] = {
-    {"list", "", 0, 0, ALARM, &schema_alarm_response, &api__alarm_response__descriptor, NULL,
-     print_list},
-    {"disarm", "", 0, 0, NULL, NULL, NULL, NULL, disarm},
+    {"list", "", 0, 0, ALARM, &api__alarm_response__descriptor, NULL, print_list},
+    {"disarm", "", 0, 0, NULL, NULL, NULL, disarm},
 };
 
 COMMAND(alarm, CMD_GROUP_MONITORING, "list|disarm", "list or clear the alarms that block writes",

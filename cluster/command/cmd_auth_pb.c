@@ -84,11 +84,10 @@ static int print_status(struct rpc_command *command)
 }
 
 static const struct rpc_command_action auth_actions[] = {
-    {"enable", "", 0, 0, NULL, NULL, NULL, NULL, enable},
-    {"disable", "", 0, 0, AUTH("AuthDisable"), &schema_header_response, &api__response__descriptor,
-     NULL, print_disabled},
-    {"status", "", 0, 0, AUTH("AuthStatus"), &schema_auth_status_response,
-     &api__auth_status_response__descriptor, NULL, print_status},
+    {"enable", "", 0, 0, NULL, NULL, NULL, enable},
+    {"disable", "", 0, 0, AUTH("AuthDisable"), &api__response__descriptor, NULL, print_disabled},
+    {"status", "", 0, 0, AUTH("AuthStatus"), &api__auth_status_response__descriptor, NULL,
+     print_status},
 };
 
 COMMAND(auth, CMD_GROUP_ACCESS, "enable|disable|status", "require etcd clients to authenticate",
@@ -246,6 +245,14 @@ static int print_revoked(struct rpc_command *command)
     return CMD_OK;
 }
 
+static int print_users(struct rpc_command *command)
+{
+    const Api__AuthUserListResponse *list = command->response;
+    for (size_t i = 0; i < list->n_users; i++)
+        print_name_line(message_bytes(list->users[i]));
+    return CMD_OK;
+}
+
 int rpc_command_print_names(struct rpc_command *command)
 {
     const Api__AuthUserGetResponse *list = command->response;
@@ -288,20 +295,19 @@ static int print_user(struct rpc_command *command)
 }
 
 static const struct rpc_command_action user_actions[] = {
-    {"add", "NAME", 1, 1, AUTH("UserAdd"), &schema_header_response, &api__response__descriptor,
-     fill_add, print_added},
-    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response,
-     &api__response__descriptor, fill_passwd, print_changed},
-    {"get", "NAME", 1, 1, AUTH("UserGet"), &schema_roles_response,
-     &api__auth_user_get_response__descriptor, rpc_command_fill_name, print_user},
-    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response,
-     &api__response__descriptor, rpc_command_fill_name, print_deleted},
-    {"list", "", 0, 0, AUTH("UserList"), &schema_users_response,
-     &api__auth_user_get_response__descriptor, NULL, rpc_command_print_names},
-    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response,
-     &api__response__descriptor, fill_user_and_role, print_granted},
-    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response,
-     &api__response__descriptor, fill_user_and_role, print_revoked},
+    {"add", "NAME", 1, 1, AUTH("UserAdd"), &api__response__descriptor, fill_add, print_added},
+    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &api__response__descriptor, fill_passwd,
+     print_changed},
+    {"get", "NAME", 1, 1, AUTH("UserGet"), &api__auth_user_get_response__descriptor,
+     rpc_command_fill_name, print_user},
+    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &api__response__descriptor, rpc_command_fill_name,
+     print_deleted},
+    {"list", "", 0, 0, AUTH("UserList"), &api__auth_user_list_response__descriptor, NULL,
+     print_users},
+    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &api__response__descriptor,
+     fill_user_and_role, print_granted},
+    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &api__response__descriptor,
+     fill_user_and_role, print_revoked},
 };
 
 COMMAND(user, CMD_GROUP_ACCESS, "add|delete|list|..", "manage users", user_help, user_options,

@@ -133,7 +133,8 @@ static void print_renewal(struct session *session, enum cmd_format format)
     else if (format == CMD_PLAIN)
         printf("lease %016" PRIx64 " keepalived with TTL(%" PRId64 ")\n", id, session->ttl_s);
     else
-        answer_print(&schema_lease_keep_alive_response, buf_bytes(&session->response), format);
+        answer_print(&kv__lease_keep_alive_response__descriptor, buf_bytes(&session->response),
+                     format);
     (void)fflush(stdout);
     buf_clear(&session->response);
 }
@@ -172,15 +173,15 @@ static int keep_alive(struct rpc_command *command)
 }
 
 static const struct rpc_command_action actions[] = {
-    {"grant", "TTL", 1, 1, LEASE("LeaseGrant"), &schema_lease_grant_response,
-     &kv__lease_grant_response__descriptor, fill_grant, print_grant},
-    {"revoke", "LEASE", 1, 1, LEASE("LeaseRevoke"), &schema_header_response,
-     &api__response__descriptor, fill_revoke, print_revoke},
-    {"timetolive", "LEASE", 1, 1, LEASE("LeaseTimeToLive"), &schema_lease_time_response,
+    {"grant", "TTL", 1, 1, LEASE("LeaseGrant"), &kv__lease_grant_response__descriptor, fill_grant,
+     print_grant},
+    {"revoke", "LEASE", 1, 1, LEASE("LeaseRevoke"), &api__response__descriptor, fill_revoke,
+     print_revoke},
+    {"timetolive", "LEASE", 1, 1, LEASE("LeaseTimeToLive"),
      &kv__lease_time_to_live_response__descriptor, fill_time, print_time},
-    {"list", "", 0, 0, LEASE("LeaseLeases"), &schema_leases_response,
-     &kv__lease_leases_response__descriptor, NULL, print_list},
-    {"keep-alive", "LEASE", 1, 1, NULL, NULL, NULL, parse_lease, keep_alive},
+    {"list", "", 0, 0, LEASE("LeaseLeases"), &kv__lease_leases_response__descriptor, NULL,
+     print_list},
+    {"keep-alive", "LEASE", 1, 1, NULL, NULL, parse_lease, keep_alive},
 };
 
 COMMAND(lease, CMD_GROUP_COORDINATION, "grant|revoke|list|..",

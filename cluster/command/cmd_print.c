@@ -142,11 +142,11 @@ static void put_header(struct bytes header, struct buf *to)
     buf_append_format(to, "\"RaftTerm\" : %" PRIu64 "\n", wire_find_u64(header, HEADER_RAFT_TERM));
 }
 
-static void put_fields(const struct schema *schema, struct bytes message, const char *prefix, struct buf *to);
+static void put_fields(const struct ProtobufCMessageDescriptor *schema, struct bytes message, const char *prefix, struct buf *to);
 
 static void put_value(const struct schema_field *field, const struct wire_field *value, const char *prefix, struct buf *to)
 {
-    if (field->type == SCHEMA_MESSAGE && field->message == &schema_header) {
+    if (field->type == SCHEMA_MESSAGE && field->message == schema_header) {
         put_header(value->bytes, to);
         return;
     }
@@ -159,7 +159,11 @@ static void put_value(const struct schema_field *field, const struct wire_field 
         to->size -= 5, buf_append(to, BYTES_LITERAL("\" : "));      /* one line for each of them: "Key", not "Keys" */
     switch (field->type) {
     case SCHEMA_BOOL: buf_append_format(to, "%s", value->value ? "true" : "false"); break;
-    case SCHEMA_ENUM: buf_append_format(to, "%s", value->value < 3 ? field->values[value->value] : "?"); break;
+    case SCHEMA_ENUM: {
+        const char *name = schema_enum_name(field, value->value);
+        buf_append_format(to, "%s", name ? name : "?");
+        break;
+    }
     case SCHEMA_INT64: buf_append_format(to, "%" PRId64, (int64_t)value->value); break;
     case SCHEMA_BYTES:
     case SCHEMA_TEXT: answer_quote(value->bytes, to); break;
@@ -168,20 +172,20 @@ static void put_value(const struct schema_field *field, const struct wire_field 
     buf_append_u8(to, '\n');
 }
 
-static void put_fields(const struct schema *schema, struct bytes message, const char *prefix, struct buf *to)
+static void put_fields(const struct ProtobufCMessageDescriptor *schema, struct bytes message, const char *prefix, struct buf *to)
 {
-    for (size_t i = 0; i < schema->count; i++) {
-        const struct schema_field *field = &schema->fields[i];
+    struct schema_field field;
+    for (size_t i = 0; schema_field_at(schema, i, &field); i++) {
         struct cursor cursor = cursor_of(message);
         struct wire_field value;
-        bool any = field->is_repeated || field->type == SCHEMA_MESSAGE;     /* these are not printed where there is none */
+        bool any = field.is_repeated || field.type == SCHEMA_MESSAGE;     /* these are not printed where there is none */
         while (wire_next(&cursor, &value))
-            if (value.number == field->number && (value.type == WIRE_BYTES) == (field->type >= SCHEMA_BYTES)) {
-                put_value(field, &value, prefix, to);
+            if (value.number == field.number && (value.type == WIRE_BYTES) == (field.type >= SCHEMA_BYTES)) {
+                put_value(&field, &value, prefix, to);
                 any = true;
             }
         if (!any)
-            put_value(field, &(struct wire_field){.number = field->number}, prefix, to);
+            put_value(&field, &(struct wire_field){.number = field.number}, prefix, to);
     }
 }
 
@@ -205,7 +209,7 @@ void print_fields_item(const char *prefix, const struct kv_item *item)
     buf_release(&text);
 }
 
-void answer_print(const struct schema *schema, struct bytes message, enum cmd_format format)
+void answer_print(const struct ProtobufCMessageDescriptor *schema, struct bytes message, enum cmd_format format)
 {
     struct buf text = {0};
     if (format == CMD_FIELDS) {

@@ -7,7 +7,7 @@
 #include "cluster/client/client.h"
 #include "cluster/command/options.h"
 
-struct schema;
+struct ProtobufCMessageDescriptor;
 
 /* These escape control characters on a terminal (terminal.h). */
 void print_bytes(struct bytes bytes);                   /* text, which may have several lines */
@@ -27,7 +27,7 @@ void print_fields_item(const char *prefix, const struct kv_item *item);
 struct client_header print_header_of(const struct socket_response *response);
 
 /* One message of etcd's API in JSON or as fields, with the newline. */
-void answer_print(const struct schema *schema, struct bytes message, enum cmd_format format);
+void answer_print(const struct ProtobufCMessageDescriptor *schema, struct bytes message, enum cmd_format format);
 /* Appends a quoted string, as Go's %q has it. */
 void answer_quote(struct bytes from, struct buf *to);
 /* A KeyValue, as its key and its value in lines of their own. */

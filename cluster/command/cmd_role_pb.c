@@ -165,18 +165,18 @@ static int print_role(struct rpc_command *command)
 }
 
 static const struct rpc_command_action actions[] = {
-    {"add", "ROLE", 1, 1, AUTH("RoleAdd"), &schema_header_response, &api__response__descriptor,
-     rpc_command_fill_name, print_added},
-    {"get", "ROLE", 1, 1, AUTH("RoleGet"), &schema_role_get_response,
-     &api__auth_role_get_response__descriptor, rpc_command_fill_name, print_role},
-    {"delete", "ROLE", 1, 1, AUTH("RoleDelete"), &schema_header_response,
-     &api__response__descriptor, rpc_command_fill_name, print_deleted},
-    {"list", "", 0, 0, AUTH("RoleList"), &schema_roles_response,
-     &api__auth_user_get_response__descriptor, NULL, rpc_command_print_names},
+    {"add", "ROLE", 1, 1, AUTH("RoleAdd"), &api__response__descriptor, rpc_command_fill_name,
+     print_added},
+    {"get", "ROLE", 1, 1, AUTH("RoleGet"), &api__auth_role_get_response__descriptor,
+     rpc_command_fill_name, print_role},
+    {"delete", "ROLE", 1, 1, AUTH("RoleDelete"), &api__response__descriptor, rpc_command_fill_name,
+     print_deleted},
+    {"list", "", 0, 0, AUTH("RoleList"), &api__auth_user_get_response__descriptor, NULL,
+     rpc_command_print_names},
     {"grant-permission", "ROLE, read|write|readwrite and KEY", 3, 4, AUTH("RoleGrantPermission"),
-     &schema_header_response, &api__response__descriptor, fill_grant, print_updated},
+     &api__response__descriptor, fill_grant, print_updated},
     {"revoke-permission", "ROLE and KEY", 2, 3, AUTH("RoleRevokePermission"),
-     &schema_header_response, &api__response__descriptor, fill_revoke, print_revoked},
+     &api__response__descriptor, fill_revoke, print_revoked},
 };
 
 COMMAND(role, CMD_GROUP_ACCESS, "add|delete|list|..", "manage roles and their permissions", help,

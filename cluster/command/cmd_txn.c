@@ -148,7 +148,7 @@ static int run(struct txn *txn)
     if (txn->format == CMD_PLAIN)
         print_answer(buf_bytes(&txn->answer));
     else
-        answer_print(&schema_txn_response, buf_bytes(&txn->answer), txn->format);
+        answer_print(schema_txn_response, buf_bytes(&txn->answer), txn->format);
     return cmd_finish("txn", CMD_OK);
 }
 

@@ -92,7 +92,7 @@ static void print_event(const struct watch *watch, struct bytes event)
 {
     struct bytes previous = wire_find_bytes(event, EVENT_PREV_KV);
     if (watch->format == CMD_FIELDS) {
-        answer_print(&schema_event, event, CMD_FIELDS);
+        answer_print(schema_event, event, CMD_FIELDS);
         return;
     }
     puts(type_of(event));
@@ -109,12 +109,12 @@ static void print_json(struct bytes answer)
     struct wire_field field;
     const char *between = "";
     buf_append(&text, BYTES_LITERAL("{\"Header\":"));
-    json_write(&schema_header, wire_find_bytes(answer, RESPONSE_HEADER), JSON_ETCDCTL, &text);
+    json_write(schema_header, wire_find_bytes(answer, RESPONSE_HEADER), JSON_ETCDCTL, &text);
     buf_append(&text, BYTES_LITERAL(",\"Events\":["));
     while (wire_next(&cursor, &field))
         if (field.number == WATCH_RESPONSE_EVENTS) {
             buf_append_format(&text, "%s", between);
-            json_write(&schema_event, field.bytes, JSON_ETCDCTL, &text);
+            json_write(schema_event, field.bytes, JSON_ETCDCTL, &text);
             between = ",";
         }
     buf_append_format(&text, "],\"CompactRevision\":%" PRIu64 ",\"Canceled\":%s,\"Created\":%s}\n",
@@ -216,7 +216,7 @@ static int take_event(struct watch *watch, struct bytes event, uint64_t revision
         return CMD_OK;
     if (!watch->is_batch)
         return run_for_event(watch, event, revision);
-    json_write(&schema_event, event, JSON_ETCDCTL, &watch->batch);
+    json_write(schema_event, event, JSON_ETCDCTL, &watch->batch);
     buf_append_u8(&watch->batch, '\n');
     return CMD_OK;
 }
@@ -228,7 +228,7 @@ static int take_events(struct watch *watch, struct bytes answer)
     struct wire_field field;
     int status = CMD_OK;
     if (watch->format == CMD_FIELDS)
-        answer_print(&schema_header_response, answer, CMD_FIELDS);
+        answer_print(schema_header_response, answer, CMD_FIELDS);
     else if (watch->format == CMD_JSON)
         print_json(answer);
     while (watch->format != CMD_JSON && wire_next(&cursor, &field))

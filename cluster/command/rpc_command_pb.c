@@ -61,10 +61,10 @@ static int run_action(const struct rpc_command_action *action, struct rpc_comman
         code = send_request(action, command, &response, &err);
     if (code != ERR_OK)
         status = (only_reads(action) ? cmd_fail_reading : cmd_fail)(name, code, &err);
-    else if (command->format == CMD_PLAIN || !action->schema)
+    else if (command->format == CMD_PLAIN || !action->type)
         status = action->print(command);
     else
-        answer_print(action->schema, buf_bytes(&response), command->format);
+        answer_print(action->type, buf_bytes(&response), command->format);
     buf_release(&response);
     return cmd_finish(name, status);
 }

@@ -2,7 +2,7 @@
  * 60" and "user add NAME". Their output matches etcdctl's.
  *
  *     static const struct rpc_command_action actions[] = {
- *         {"grant", "TTL", 1, 1, "/etcdserverpb.Lease/LeaseGrant", &schema_lease_grant_response,
+ *         {"grant", "TTL", 1, 1, "/etcdserverpb.Lease/LeaseGrant",
  *          &kv__lease_grant_response__descriptor, grant_fill, grant_print}};
  *     COMMAND(lease, .., help, options, RPC_COMMAND(actions));
  */
@@ -12,7 +12,6 @@
 #include "cluster/client/remote_pb.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
-#include "cluster/api/gateway/json.h"
 
 struct rpc_command {
     struct flags flags;
@@ -32,8 +31,7 @@ struct rpc_command_action {
     const char *name, *words;               /* words: for the usage: "USER ROLE" */
     int least, most;                        /* how many of them */
     const char *path;                       /* NULL: print does all of it */
-    const struct schema *schema;            /* of the response, for JSON and fields */
-    const ProtobufCMessageDescriptor *type; /* of the response, for print */
+    const ProtobufCMessageDescriptor *type; /* of the response */
     /* the request; returns a status of cmd.h. NULL: it is empty */
     int (*fill)(struct rpc_command *command);
     int (*print)(struct rpc_command *command); /* in the simple form; returns a status of cmd.h */
@@ -65,7 +63,7 @@ static inline ProtobufCBinaryData rpc_command_word(const struct rpc_command *com
 
 /* Fills a request that has only the name of a user or role. */
 int rpc_command_fill_name(struct rpc_command *command);
-/* Prints the names in a list of users or roles, one a line. */
+/* Prints the names in a list of roles, one a line. */
 int rpc_command_print_names(struct rpc_command *command);
 void rpc_command_print_role(struct bytes name, const Api__AuthRoleGetResponse *role);
 

@@ -2,10 +2,11 @@
  * can be written, and read again with the same result. */
 #include "cluster/api/gateway/json.h"
 #include "proto/base/check.h"
+#include "proto/schema/api.pb-c.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check(const struct schema *schema, struct bytes text)
+static void check(const ProtobufCMessageDescriptor *schema, struct bytes text)
 {
     struct buf first = {0}, second = {0}, again = {0}, third = {0};
     struct err err = {0};
@@ -29,9 +30,9 @@ static void check(const struct schema *schema, struct bytes text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    check(&schema_txn_request, bytes_of(data, size));
-    check(&schema_watch_request, bytes_of(data, size));
-    check(&schema_user_add_request, bytes_of(data, size));
-    check(&schema_alarm_response, bytes_of(data, size));
+    check(&kv__txn_request__descriptor, bytes_of(data, size));
+    check(&kv__watch_request__descriptor, bytes_of(data, size));
+    check(&api__auth_user_add_request__descriptor, bytes_of(data, size));
+    check(&api__alarm_response__descriptor, bytes_of(data, size));
     return 0;
 }

@@ -7,7 +7,7 @@
 struct gateway_method {
     const char *path;   /* behind "/v3/" */
     const char *method; /* "/etcdserverpb.KV/Range" */
-    const struct schema *request, *response;
+    const struct ProtobufCMessageDescriptor *request, *response;
     bool is_stream;
 };
 

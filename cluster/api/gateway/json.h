@@ -16,12 +16,12 @@ enum json_style {
 
 /* Appends the message as an object, without fields that are zero. What the schema does not know is
  * left out; what does not decode ends the object. */
-void json_write(const struct schema *schema, struct bytes message, enum json_style style,
-                struct buf *to);
+void json_write(const struct ProtobufCMessageDescriptor *schema, struct bytes message,
+                enum json_style style, struct buf *to);
 /* Reads the message that text begins with, takes it off, and appends its protobuf form. What the
  * schema does not know is passed over. INVALID: it is no JSON, is beyond the bounds above, or a
  * field has another type; err says which. */
-enum err_code json_read(const struct schema *schema, struct bytes *text, struct buf *ret,
-                        struct err *err) MUST_USE;
+enum err_code json_read(const struct ProtobufCMessageDescriptor *schema, struct bytes *text,
+                        struct buf *ret, struct err *err) MUST_USE;
 
 #endif

@@ -86,15 +86,14 @@ static bool read_number(const struct schema_field *field, const json_t *value, u
 static bool read_enum(const struct schema_field *field, const json_t *value, uint64_t *ret)
 {
     *ret = json_is_integer(value) ? (uint64_t)json_integer_value(value) : 0;
-    for (uint64_t i = 0; json_is_string(value) && field->values[i]; i++)
-        if (strcmp(field->values[i], json_string_value(value)) == 0)
-            *ret = i;
+    if (json_is_string(value))
+        *ret = schema_enum_number(field, json_string_value(value));
     return json_is_string(value) ||
            (json_is_integer(value) && json_integer_value(value) >= 0 && *ret <= INT32_MAX);
 }
 
-static enum err_code object_read(const struct schema *schema, const json_t *object, struct buf *ret,
-                                 struct err *err);
+static enum err_code object_read(const struct ProtobufCMessageDescriptor *schema,
+                                 const json_t *object, struct buf *ret, struct err *err);
 
 static enum err_code message_read(const struct schema_field *field, const json_t *value,
                                   struct buf *ret, struct err *err)
@@ -153,25 +152,25 @@ static enum err_code array_read(const struct schema_field *field, const json_t *
     return code;
 }
 
-static enum err_code object_read(const struct schema *schema, const json_t *object, struct buf *ret,
-                                 struct err *err)
+static enum err_code object_read(const struct ProtobufCMessageDescriptor *schema,
+                                 const json_t *object, struct buf *ret, struct err *err)
 {
     enum err_code code = ERR_OK;
     for (void *at = json_object_iter((json_t *)(uintptr_t)object); at && code == ERR_OK;
          at = json_object_iter_next((json_t *)(uintptr_t)object, at)) {
-        const struct schema_field *field =
-            schema_find(schema, bytes_of_text(json_object_iter_key(at)));
+        struct schema_field field;
+        bool is_known = schema_find(schema, bytes_of_text(json_object_iter_key(at)), &field);
         const json_t *value = json_object_iter_value(at);
-        if (!field || json_is_null(value))
+        if (!is_known || json_is_null(value))
             continue;
-        code = field->is_repeated ? array_read(field, value, ret, err)
-                                  : value_read(field, value, ret, err);
+        code = field.is_repeated ? array_read(&field, value, ret, err)
+                                 : value_read(&field, value, ret, err);
     }
     return code;
 }
 
-enum err_code json_read(const struct schema *schema, struct bytes *text, struct buf *ret,
-                        struct err *err)
+enum err_code json_read(const struct ProtobufCMessageDescriptor *schema, struct bytes *text,
+                        struct buf *ret, struct err *err)
 {
     json_error_t error;
     enum err_code code = check_bounds(*text, err);

@@ -26,11 +26,9 @@ static void number_write(const struct schema_field *field, uint64_t value, enum 
 static void enum_write(const struct schema_field *field, uint64_t value, enum json_style style,
                        struct buf *to)
 {
-    size_t known = 0;
-    while (known <= value && field->values[known])
-        known++;
-    if (style == JSON_GATEWAY && value < known)
-        buf_append_format(to, "\"%s\"", field->values[value]);
+    const char *name = schema_enum_name(field, value);
+    if (style == JSON_GATEWAY && name)
+        buf_append_format(to, "\"%s\"", name);
     else
         buf_append_format(to, "%" PRIu64, value);
 }
@@ -143,25 +141,25 @@ static bool find(struct bytes message, uint32_t number, struct wire_field *ret)
     return is_found;
 }
 
-void json_write(const struct schema *schema, struct bytes message, enum json_style style,
-                struct buf *to)
+void json_write(const struct ProtobufCMessageDescriptor *schema, struct bytes message,
+                enum json_style style, struct buf *to)
 {
     bool is_first = true;
     buf_append_u8(to, '{');
-    for (size_t i = 0; i < schema->count; i++) {
-        const struct schema_field *field = &schema->fields[i];
+    struct schema_field field;
+    for (size_t i = 0; schema_field_at(schema, i, &field); i++) {
         struct wire_field value;
-        if (!find(message, field->number, &value) ||
-            (!field->is_repeated && !is_written(field, &value)))
+        if (!find(message, field.number, &value) ||
+            (!field.is_repeated && !is_written(&field, &value)))
             continue;
         put(to, is_first ? "" : ",");
         is_first = false;
-        name_write(field, style, to);
-        if (field->is_repeated)
-            repeated_write(field, message, style, to);
+        name_write(&field, style, to);
+        if (field.is_repeated)
+            repeated_write(&field, message, style, to);
         else
-            value_write(field, &value, style, to);
-        put(to, field->choice && style == JSON_ETCDCTL ? "}" : "");
+            value_write(&field, &value, style, to);
+        put(to, field.choice && style == JSON_ETCDCTL ? "}" : "");
     }
     buf_append_u8(to, '}');
 }

@@ -5,5 +5,5 @@ libcluster_a_SOURCES += \
 	cluster/api/gateway/json.h \
 	cluster/api/gateway/json_read_jansson.c \
 	cluster/api/gateway/json_write.c \
-	cluster/api/gateway/methods.c \
-	cluster/api/gateway/schema.c cluster/api/gateway/schema.h
+	cluster/api/gateway/methods_pb.c \
+	cluster/api/gateway/schema_pb.c cluster/api/gateway/schema.h

@@ -1,9 +1,13 @@
-/* Field names and types of etcd's messages, for converting messages to and from text. They are
- * listed only in schema.c; the field numbers match proto/schema. All data is static. */
+/* Field names and types of etcd's messages, for converting messages to and from text.
+ * A schema is the descriptor that protobuf-c generates from proto/schema, without the fields that
+ * etcd lacks. All names and descriptors are static. */
 #ifndef CLUSTER_GATEWAY_SCHEMA_H
 #define CLUSTER_GATEWAY_SCHEMA_H
 
 #include "proto/base/bytes.h"
+
+struct ProtobufCMessageDescriptor;
+struct ProtobufCEnumDescriptor;
 
 enum schema_type {
     SCHEMA_BOOL,
@@ -19,39 +23,27 @@ enum schema_type {
 struct schema_field {
     uint32_t number;
     enum schema_type type;
-    const char *name;             /* as in etcd's .proto: "range_end" */
-    const struct schema *message; /* of MESSAGE */
-    /* of ENUM: the name of each number from 0 on, NULL behind the last */
-    const char *const *values;
+    const char *name;                                 /* as in etcd's .proto: "range_end" */
+    const struct ProtobufCMessageDescriptor *message; /* of MESSAGE */
+    const struct ProtobufCEnumDescriptor *values;     /* of ENUM */
     bool is_repeated;
     const char *choice; /* of a oneof: etcd's name of it, as Go has it; else NULL */
 };
 
-struct schema {
-    const struct schema_field *fields;
-    size_t count;
-};
+/* For files that do not include generated headers. */
+extern const struct ProtobufCMessageDescriptor *const schema_header,
+    *const schema_header_response, *const schema_event, *const schema_txn_response;
 
-extern const struct schema schema_empty, schema_header, schema_key_value, schema_event,
-    schema_range_request, schema_range_response, schema_put_request, schema_put_response,
-    schema_delete_request, schema_delete_response, schema_txn_request, schema_txn_response,
-    schema_compaction_request, schema_header_response, schema_watch_request, schema_watch_response,
-    schema_lease_grant_request, schema_lease_grant_response, schema_lease_request,
-    schema_lease_keep_alive_response, schema_lease_time_request, schema_lease_time_response,
-    schema_leases_response, schema_member_add_request, schema_member_add_response,
-    schema_member_request, schema_member_update_request, schema_member_list_request,
-    schema_members_response, schema_alarm_request, schema_alarm_response, schema_status_response,
-    schema_hash_request, schema_hash_response, schema_snapshot_response, schema_move_leader_request,
-    schema_downgrade_request, schema_downgrade_response, schema_auth_status_response,
-    schema_authenticate_request, schema_authenticate_response, schema_user_add_request,
-    schema_name_request, schema_user_password_request, schema_user_grant_request,
-    schema_user_revoke_request, schema_roles_response, schema_users_response, schema_role_request,
-    schema_role_get_response, schema_role_grant_request, schema_role_revoke_request,
-    schema_lock_request, schema_key_response, schema_key_request, schema_campaign_request,
-    schema_campaign_response, schema_leader_response, schema_resign_request,
-    schema_proclaim_request;
+/* Gets the field at index, in the order of field numbers. Returns false after the last. */
+bool schema_field_at(const struct ProtobufCMessageDescriptor *schema, size_t index,
+                     struct schema_field *ret);
+/* Finds a field by name, also in camel case ("rangeEnd"). Returns false if there is none. */
+bool schema_find(const struct ProtobufCMessageDescriptor *schema, struct bytes name,
+                 struct schema_field *ret);
 
-/* The field of that name, also in the form that JSON has ("rangeEnd"). NULL: there is none. */
-const struct schema_field *schema_find(const struct schema *schema, struct bytes name);
+/* Returns the name of a number of an ENUM field, or NULL if it has none. */
+const char *schema_enum_name(const struct schema_field *field, uint64_t number);
+/* Returns the number of a name of an ENUM field, or 0 if the name is unknown. */
+uint64_t schema_enum_number(const struct schema_field *field, const char *name);
 
 #endif

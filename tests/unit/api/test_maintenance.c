@@ -68,7 +68,7 @@ static void test_alarm(void **state)
     assert_int_equal(status->n_errors, 2);
     assert_string_equal(status->errors[0], "memberID:2 alarm:NOSPACE ");
     message_free(status);
-    request.alarm = KV_ALARM_CORRUPT;
+    request.alarm = API__ALARM_TYPE__CORRUPT;
     call = client_ask(fixture, SERVICE "Alarm", &request.base);
     answer = client_next(call, &api__alarm_response__descriptor);
     assert_int_equal(answer->n_alarms, 0);
