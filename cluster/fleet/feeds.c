@@ -751,9 +751,8 @@ static void start_round(struct feeds *feeds, int64_t now_ms)
     read_submit(feeds, &feeds->round, (struct feed_query){.only_checks = true}, on_round_read);
 }
 
-/* A round waits as long as this member makes progress, however far it is behind. Its subscribers
- * should then try another member. Some may reach no other, so the pauses between these requests
- * double. Returns the time of the next one. */
+/* A round waits while this member makes progress, however far behind, so subscribers are told to
+ * try another. Some may reach no other, so the pause doubles. Returns when this is next due. */
 static int64_t shed_if_lagging(struct feeds *feeds, int64_t now_ms)
 {
     int64_t due_ms = feeds->round_began_ms + LAG_MAX_MS;
