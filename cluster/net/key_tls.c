@@ -6,6 +6,8 @@
 
 #include "proto/base/check.h"
 
+#define ED25519_PUBLIC_SIZE 32
+
 void key_draw(uint8_t *to, size_t size)
 {
     CHECK(RAND_priv_bytes(to, (int)size) == 1);
@@ -16,10 +18,24 @@ void key_hash(struct bytes secret, uint8_t ret[INVITATION_HASH_SIZE])
     CHECK(EVP_Digest(secret.data, secret.size, ret, NULL, EVP_sha256(), NULL) == 1);
 }
 
+/* Equals i2d_PUBKEY for Ed25519, without OpenSSL's slow search for an encoder. */
+static int encode_ed25519(const EVP_PKEY *key, uint8_t **ret)
+{
+    static const uint8_t head[] = {0x30, 0x2a, 0x30, 0x05, 0x06, 0x03,
+                                   0x2b, 0x65, 0x70, 0x03, 0x21, 0x00}; /* RFC 8410, 10.1 */
+    size_t size = ED25519_PUBLIC_SIZE;
+    *ret = OPENSSL_malloc(sizeof head + size);
+    CHECK(*ret);
+    memcpy(*ret, head, sizeof head);
+    CHECK(EVP_PKEY_get_raw_public_key(key, *ret + sizeof head, &size) == 1);
+    return (int)(sizeof head + size);
+}
+
 void key_of_public(EVP_PKEY *public, struct member_key *ret)
 {
     uint8_t *encoded = NULL, hash[INVITATION_HASH_SIZE];
-    int size = i2d_PUBKEY(public, &encoded);
+    int size = EVP_PKEY_is_a(public, "ED25519") ? encode_ed25519(public, &encoded)
+                                                : i2d_PUBKEY(public, &encoded);
     CHECK(size > 0);
     key_hash(bytes_of(encoded, (size_t)size), hash);
     OPENSSL_free(encoded);

@@ -11,6 +11,7 @@
 
 #include "cluster/net/algorithm.h"
 #include "cluster/net/tls_check.h"
+#include "cluster/net/tls_library.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -109,6 +110,7 @@ static enum err_code use_own_key(const struct tls_context *context, SSL_CTX *ope
 {
     EVP_PKEY *key;
     X509 *certificate;
+    SSL_CTX_set_mode(openssl, SSL_MODE_NO_AUTO_CHAIN); /* it has no issuer to search for */
     bool is_used = key_certify(&context->secret, &key, &certificate) &&
                    SSL_CTX_use_certificate(openssl, certificate) == 1 &&
                    SSL_CTX_use_PrivateKey(openssl, key) == 1;
@@ -210,7 +212,11 @@ static enum err_code make(const struct tls_context *context, SSL_CTX **ret, stru
     enum err_code code = algorithm_require_basics(err);
     if (code != ERR_OK)
         return code;
-    SSL_CTX *openssl = SSL_CTX_new(context->is_server ? TLS_server_method() : TLS_client_method());
+    bool has_only_keys =
+        context->is_member && !context->paths[FILE_CERTIFICATE] && !context->paths[FILE_AUTHORITY];
+    SSL_CTX *openssl =
+        SSL_CTX_new_ex(has_only_keys ? tls_library_get() : NULL, NULL,
+                       context->is_server ? TLS_server_method() : TLS_client_method());
     if (!openssl)
         return algorithm_refuse("TLS", err);
     SSL_CTX_set_min_proto_version(openssl, TLS1_2_VERSION);

@@ -391,6 +391,55 @@ static void test_the_queue_serves_clients_that_will_wait(void **state)
     run(world);
 }
 
+/* Stored fingerprints are hashes of OpenSSL's encoding. */
+static void assert_fingerprint(const struct talker *talker, EVP_PKEY *key)
+{
+    struct member_key proved;
+    uint8_t *encoded = NULL, hash[INVITATION_HASH_SIZE];
+    int size = i2d_PUBKEY(key, &encoded);
+    key_hash(bytes_of(encoded, (size_t)size), hash);
+    OPENSSL_free(encoded);
+    assert_non_null(talker->stream);
+    assert_true(net_peer_key(talker->net, talker->stream, &proved));
+    assert_memory_equal(proved.bytes, hash, sizeof proved.bytes);
+}
+
+static void test_a_member_without_files_knows_other_key_types(void **state)
+{
+    struct world *world = *state;
+    EVP_PKEY *keys[] = {EVP_PKEY_Q_keygen(NULL, NULL, "ED25519"), EVP_EC_gen("P-384"),
+                        EVP_RSA_gen(2048)};
+    struct tls_member member = {.secret = &(struct key_secret){{1}}};
+    struct net_tls_options options = {.below = sim_net_host(world->sim, 2), .member = &member};
+    struct err err;
+    assert_ok(net_tls_new(&world->server, &options, &err));
+    assert_ok(net_listen(world->server, "two:1", &(struct net_acceptor){on_accepted, world},
+                         &world->listener, &err));
+    world->there.net = world->server;
+    options.below = sim_net_host(world->sim, 1);
+    member.files.certificate = in_folder(world, "client.pem");
+    member.files.key = in_folder(world, "client.key");
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++) {
+        struct certificate made = certificate_make("one", "DNS:one", &world->authority, 3600);
+        EVP_PKEY_free(made.key);
+        made.key = keys[i];
+        assert_int_equal(X509_set_pubkey(made.x509, made.key), 1);
+        assert_true(X509_sign(made.x509, world->authority.key, EVP_sha256()) > 0);
+        certificate_write(&made, false, member.files.certificate);
+        certificate_write(&made, true, member.files.key);
+        net_tls_free(world->client);
+        assert_ok(net_tls_new(&world->client, &options, &err));
+        world->here.net = world->client;
+        assert_ok(net_connect(world->client, "two:1", &(struct net_handler){&events, &world->here},
+                              &world->here.stream, &err));
+        run(world);
+        assert_fingerprint(&world->there, made.key);
+        net_close(world->client, world->here.stream);
+        run(world);
+        certificate_free(&made);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -405,6 +454,7 @@ int main(void)
         TEST(test_bad_files_are_named),
         TEST(test_what_is_no_tls),
         TEST(test_the_queue_serves_clients_that_will_wait),
+        TEST(test_a_member_without_files_knows_other_key_types),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
