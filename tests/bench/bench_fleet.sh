@@ -6,13 +6,16 @@
 # then rollouts, and then the loss of members. Everything is encrypted. contrib/doc/performance.md
 # has the method. Needs root, and what tests/etcd needs. BENCH_DIR chooses the disk, BENCH_ROUNDS
 # the number of changes beside etcd (21; 0: none). BENCH_VERBOSE=1 shows why connections end.
+# BASELINE=FOLDER first measures the concordfs and tests/bench/bench_fleet of another build folder.
+# The goals are for 10,000 hosts, and against release 0.4.
 # shellcheck disable=SC2317 source=tests/etcd/lib.sh
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}} ENCRYPTED=yes
 . "$(dirname "$0")/../etcd/lib.sh"
 . "$(dirname "$0")/aged.sh"
 feeds=${FEEDS:-1000} mounts=${MOUNTS:-50} files=${FILES:-1000}
 export BENCH_ROUNDS=${BENCH_ROUNDS:-21}
-generator=$BUILDDIR/tests/bench/bench_fleet
+generator=${BENCH_GENERATOR:-$BUILDDIR/tests/bench/bench_fleet} receivers=()
+results=${BENCH_RESULTS:-$work/results}
 need_root
 need_fuse
 shopt -s nullglob
@@ -32,18 +35,26 @@ term() { status_has a '^term:' | tr -dc 0-9; }
 hosts_on() { c host list --data "$(data a)" | awk -v on="$1" '$9 == "now" && $10 == on' | wc -l; }
 running=("${members[@]}")
 members_files() { for name in "${running[@]}"; do echo "/proc/$(pid_of "$name")/$1"; done; }
-members_cpu_ms() {
-    members_files stat | xargs cat |
+cpu_ms() { # reads the paths of stat files
+    xargs -r cat |
         awk -v tick="$(getconf CLK_TCK)" '{ sum += $14 + $15 } END { print int(sum * 1000 / tick) }'
 }
+members_cpu_ms() { members_files stat | cpu_ms; }
+receivers_cpu_ms() { for pid in "${receivers[@]}"; do echo "/proc/$pid/stat"; done | cpu_ms; }
 members_mib() { # FIELD
     members_files status | xargs cat |
         awk -v field="$1:" '$1 == field { sum += $2 } END { print int(sum / 1024) }'
 }
-begin() { begun_term=$(term) begun_cpu_ms=$(members_cpu_ms) begun_ms=$(now_ms); }
+begin() {
+    begun_term=$(term) begun_cpu_ms=$(members_cpu_ms) begun_receivers_ms=$(receivers_cpu_ms)
+    begun_ms=$(now_ms)
+}
 end() { # WHAT
-    printf '%-44s %6d ms; members: %6d ms of CPU, %4d MiB (peak %d), %d elections; load %s\n' \
-        "$1" $(($(now_ms) - begun_ms)) $(($(members_cpu_ms) - begun_cpu_ms)) "$(members_mib VmRSS)" \
+    took_ms=$(($(now_ms) - begun_ms)) members_ms=$(($(members_cpu_ms) - begun_cpu_ms))
+    receivers_ms=$(($(receivers_cpu_ms) - begun_receivers_ms))
+    printf '%-44s %6d ms; receivers: %6d ms of CPU; ' "$1" "$took_ms" "$receivers_ms"
+    printf 'members: %6d ms of CPU, %4d MiB (peak %d), %d elections; load %s\n' \
+        "$members_ms" "$(members_mib VmRSS)" \
         "$(members_mib VmHWM)" $(($(term) - begun_term)) "$(cut -d ' ' -f 1 /proc/loadavg)"
 }
 change_and_wait() { # WHAT VALUE TEXT: wait must print TEXT
@@ -54,6 +65,19 @@ change_and_wait() { # WHAT VALUE TEXT: wait must print TEXT
     holds "$1" "$result" "$3"
 }
 settle() { sleep 3; } # hosts report their progress, and may make a checkpoint again
+record() { printf '%s\t%s\t%s\n' "$1" "$2" "${3-}" >>"$results"; } # WHAT VALUE [GOAL]
+compare_with_baseline() {
+    paste "$results" "$work/baseline" | awk -F '\t' '$5 > 0 {
+        goal = $3 ? sprintf("; goal: at most %s: %s", $3, $2 <= $3 * $5 ? "met" : "missed") : ""
+        printf "%-44s %.2f of the baseline%s\n", $1, $2 / $5, goal }'
+}
+
+if [ -n "${BASELINE-}" ]; then
+    echo "the baseline, then ours"
+    env -u BASELINE CONCORDFS="$BASELINE/concordfs" BENCH_RESULTS="$work/baseline" \
+        BENCH_GENERATOR="$BASELINE/tests/bench/bench_fleet" ETCD="$ETCD" ETCDCTL="$ETCDCTL" \
+        bash "$SRCDIR/tests/bench/bench_fleet.sh" || exit 1
+fi
 
 etcd_leader=none etcd_endpoints=none
 if [ "$BENCH_ROUNDS" != 0 ]; then
@@ -82,6 +106,7 @@ for number in $(seq "$mounts"); do
     mkdir "$work/mnt/host$number"
     c mount --join "$work/invitation" --name "host$number" --data "$(data "host$number")" \
         "$work/mnt/host$number" 2>>"$work/log" || { tail -n 5 "$work/log" && exit 1; }
+    receivers+=("$(pid_of "host$number")")
 done
 
 echo "$("$ETCD" --version | head -n 1); $(nproc) cores, load $(cut -d ' ' -f 1 /proc/loadavg)"
@@ -90,6 +115,7 @@ mkfifo "$work/input" "$work/output"
 "$generator" change "$(cat "$work/invitation")" $((feeds - mounts)) "$authority" \
     "${client[ours.$leader]}" "$etcd_leader" "$etcd_endpoints" "$work"/mnt/host* \
     <"$work/input" >"$work/output" &
+receivers+=($!)
 exec 7>"$work/input"
 while read -r line && [ "$line" != measured ]; do echo "$line"; done <"$work/output"
 [ "$line" = measured ] || exit 1
@@ -102,8 +128,10 @@ everywhere="applied on $feeds of $feeds hosts"
 
 settle
 begin
-settle
+sleep 15 # whole periods of the keepalives of both sides
 end "idle"
+record "idle: CPU of the members" $((members_ms * 1000000 / took_ms)) 0.5
+record "idle: CPU of the receivers" $((receivers_ms * 1000000 / took_ms))
 begin
 change_and_wait "a change without a policy" first "$everywhere"
 begin
@@ -139,8 +167,12 @@ for name in "${members[@]}"; do
 done
 wait "${started[@]}"
 change_and_wait "a change after kill -9 and restart of all" third "$everywhere"
+record "restart: time" "$took_ms" 0.25
+record "restart: CPU of the members" "$members_ms"
+record "restart: CPU of the receivers" "$receivers_ms"
 exec 7>&-
 wait
+[ -z "${BASELINE-}" ] || compare_with_baseline
 
 [ "$mounts" -gt 0 ] || finish
 cat "$work"/mnt/host1/file-* >/dev/null
