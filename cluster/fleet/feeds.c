@@ -9,6 +9,7 @@
 #include "cluster/fleet/admitted_lists.h"
 #include "cluster/fleet/range_follower.h"
 #include "proto/base/backoff.h"
+#include "proto/base/hash.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/history.h"
@@ -438,6 +439,7 @@ static void send_items(struct feed_cohort *cohort, struct bytes items)
         struct feed_subscriber *subscriber = subscriber_of(link);
         if (subscriber->is_ready(subscriber)) {
             cohort_add(cohort, subscriber);
+            subscriber->progress_hash = 0;
             subscriber->send(subscriber, message);
             continue;
         }
@@ -464,6 +466,17 @@ static struct blob *progress_new(const struct feed_cohort *cohort, uint64_t barr
     struct blob *message = message_new(cohort, buf_bytes(&item));
     buf_release(&item);
     return message;
+}
+
+/* Counts a periodic message. Returns true if the subscriber can do without it. A host on trial
+ * cannot: it waits to hear from a member after its reload. */
+static bool try_skip(struct feed_subscriber *subscriber, struct blob *message)
+{
+    uint64_t hash = hash_bytes(0, blob_bytes(message));
+    subscriber->repeats = hash == subscriber->progress_hash ? subscriber->repeats + 1 : 0;
+    subscriber->progress_hash = hash;
+    return !subscriber->cohort->trial.reserved &&
+           subscriber->repeats % (subscriber->skips + 1) != 0;
 }
 
 static void send_progress(struct feed_cohort *cohort)
@@ -494,7 +507,8 @@ static void send_progress(struct feed_cohort *cohort)
         subscriber->barrier = has_barrier ? 0 : subscriber->barrier;
         if (subscriber->barrier)
             expect_progress(subscriber);
-        subscriber->send(subscriber, message);
+        if (has_barrier || !try_skip(subscriber, message))
+            subscriber->send(subscriber, message);
         blob_unref(message);
     }
     blob_unref(shared);
@@ -864,7 +878,7 @@ void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, st
     cohort->takes_jumps = position->takes_jumps;
     cohort->admitted = admitted_lists_find_target(&feeds->lists, subscriber->host);
     subscriber->position = *position;
-    subscriber->barrier = subscriber->progress_round = 0;
+    subscriber->barrier = subscriber->progress_round = subscriber->progress_hash = 0;
     list_init(&subscriber->expecting);
     cohort_add(cohort, subscriber);
 }

@@ -26,7 +26,8 @@ struct feed_cohort;
 
 /* Embedded in its owner. */
 struct feed_subscriber {
-    uint64_t host; /* rollout_host_number */
+    uint64_t host;  /* rollout_host_number */
+    unsigned skips; /* how many periodic PROGRESS messages without news it can miss in a row */
     /* Returns false while the connection has enough to send; call feeds_resume afterwards. */
     bool (*is_ready)(struct feed_subscriber *subscriber);
     /* One message. Take a reference to keep it. */
@@ -43,6 +44,7 @@ struct feed_subscriber {
     struct feed_position position;
     uint64_t barrier, barrier_round; /* the last request, and the first round that covers it */
     uint64_t progress_round;         /* the last one that it was told */
+    uint64_t progress_hash, repeats; /* of the periodic message, and how often it was the same */
 };
 
 /* Borrows kv. wake requests a call of feeds_turn. */

@@ -14,6 +14,9 @@
  *     OUT_OF_RANGE         its cluster is a restored copy (cluster_choice.h)
  *     any other status     try another member
  *
+ * A member with many hosts makes further streams quiet, if their hosts accept that. Without news it
+ * then skips HOST_QUIET_SKIPS messages in a row, and the host's timeout is longer by as much.
+ *
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
  * it. Pure.
  */
@@ -27,6 +30,8 @@
 #define HOST_REQUEST_SIZE_MAX 4096
 #define HOST_REQUEST_INTERVAL_MS 1 /* at least, on average */
 #define HOST_KEEPALIVE_MS 1000
+#define HOST_QUIET_SKIPS 2
+#define HOST_QUIET_ABOVE 64 /* streams of one member */
 #define HOST_REQUEST_KEEPALIVE_MS 5000
 #define HOST_SILENCE_MAX_MS 20000
 #define HOST_REFUSED_PAUSE_MAX_MS 60000 /* before a refused or displaced host returns */
@@ -43,6 +48,7 @@ struct host_hello {
      * member of release 0.3 takes this for an ordinary hello. */
     bool withdraws;
     bool sends_keepalives; /* it sends a request at least every HOST_REQUEST_KEEPALIVE_MS */
+    bool accepts_quiet;    /* since release 0.5 */
     uint64_t rank_max;     /* cluster_choice.h; 0: any */
 };
 
@@ -60,6 +66,7 @@ bool host_request_decode(struct bytes from, struct host_request *ret) MUST_USE;
 /* Empty fields are absent. */
 struct host_response {
     char group[FLEET_NAME_SIZE];
+    bool is_quiet;          /* with group: for the whole stream */
     struct bytes directory; /* fleet_directory_format */
     struct bytes waiting;   /* why no feed comes before an adoption */
     uint64_t retry;         /* the host repeats its failed command, and reports this as retried */

@@ -22,6 +22,7 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     message.was_displaced = hello->was_displaced;
     message.withdraws = hello->withdraws;
     message.sends_keepalives = hello->sends_keepalives;
+    message.accepts_quiet = hello->accepts_quiet;
     message.rank_max = hello->rank_max;
     flat_encode(&message.base, ret);
     buf_release(&position);
@@ -38,6 +39,7 @@ static bool hello_decode(struct bytes from, struct host_hello *ret)
     ret->was_displaced = message.was_displaced;
     ret->withdraws = message.withdraws;
     ret->sends_keepalives = message.sends_keepalives;
+    ret->accepts_quiet = message.accepts_quiet;
     ret->rank_max = message.rank_max;
     return feed_position_decode(message_bytes(message.position), &ret->position) &&
            flat_copy_array(message.secret, ret->secret, sizeof ret->secret) &&
@@ -83,6 +85,7 @@ void host_response_encode_head(const struct host_response *response, struct buf 
     message.group = flat_text(response->group);
     message.directory = message_field(response->directory);
     message.waiting = message_field(response->waiting);
+    message.is_quiet = response->is_quiet;
     message.retry = response->retry;
     flat_encode(&message.base, ret);
     if (response->feed.size)
@@ -97,6 +100,7 @@ bool host_response_decode(struct bytes from, struct host_response *ret)
     *ret = (struct host_response){.directory = message_bytes(message.directory),
                                   .waiting = message_bytes(message.waiting),
                                   .retry = message.retry,
+                                  .is_quiet = message.is_quiet,
                                   .feed = message_bytes(message.feed)};
     return !message.group.len || fleet_name_copy(message_bytes(message.group), ret->group);
 }

@@ -29,6 +29,7 @@
 #define HTTP_NOT_FOUND 404
 
 static_assert(HOST_REQUEST_SIZE_MAX <= RPC_UNAUTHENTICATED_MESSAGE_MAX, "every hello is accepted");
+static_assert(FEED_PROGRESS_MS == HOST_KEEPALIVE_MS, "HOST_QUIET_SKIPS counts both");
 
 enum session_state {
     SESSION_NEW,
@@ -71,8 +72,9 @@ struct session {
     struct host_hello *renaming; /* has a name that is not stored yet; or NULL */
     int64_t rename_ms;
     int64_t begun_ms, counted_ms, requests_left;
-    int64_t silent_ms; /* counted in ticks, so a member that was frozen blames no host */
-    bool has_sent, was_busy, has_displaced, sends_keepalives, is_ephemeral;
+    int64_t silent_ms;     /* counted in ticks, so a member that was frozen blames no host */
+    unsigned unsent_ticks; /* since the last response */
+    bool was_busy, has_displaced, sends_keepalives, is_ephemeral;
 };
 
 struct host_service {
@@ -136,7 +138,7 @@ static void respond(struct session *session, const struct host_response *respons
     buf_clear(head);
     host_response_encode_head(response, head);
     rpc_send(session->call, buf_bytes(head), feed);
-    session->has_sent = true;
+    session->unsent_ticks = 0;
 }
 
 /* Sends or drops the held messages. */
@@ -301,6 +303,7 @@ static void admit(struct session *session, const struct admission *admission)
     const struct enrolment *enrolment = &admission->enrolment;
     struct host_response welcome = {.directory = buf_bytes(&service->directory)};
     memcpy(welcome.group, enrolment->host.group, sizeof welcome.group);
+    welcome.is_quiet = enrolment->hello.accepts_quiet && service->by_id.count > HOST_QUIET_ABOVE;
     rpc_authenticate(session->call);
     respond(session, &welcome, NULL);
     session->state = SESSION_FEEDING;
@@ -311,6 +314,7 @@ static void admit(struct session *session, const struct admission *admission)
     session->admitted = enrolment->revision;
     session->subscriber = (struct feed_subscriber){
         .host = rollout_host_number(bytes_of(session->id.bytes, sizeof session->id.bytes)),
+        .skips = welcome.is_quiet ? HOST_QUIET_SKIPS : 0,
         .is_ready = is_ready,
         .send = hold,
         .ended = on_feed_ended};
@@ -491,6 +495,7 @@ static void on_begin(struct rpc_call *call)
     *session = (struct session){.service = service, .call = call, .begun_ms = now_ms(service)};
     memcpy(session->id.bytes, key.data, key.size);
     copy_without_port(rpc_peer(call), session->address);
+    session->unsent_ticks = 1; /* a host that waits for admission hears of the first tick */
     list_init(&session->holding);
     *rpc_user(call) = session;
     struct session *older = session_find(service, &session->id);
@@ -665,13 +670,14 @@ static void keep_alive(struct host_service *service, int64_t now)
         if (session->renaming && serves)
             try_rename(session, now);
         session->silent_ms += HOST_KEEPALIVE_MS;
+        bool is_due = session->unsent_ticks > session->subscriber.skips;
         if (session->state == SESSION_NEW && now - session->begun_ms > HELLO_MAX_MS)
             session_end(session, GRPC_DEADLINE_EXCEEDED, "no hello has arrived");
         else if (session->sends_keepalives && session->silent_ms > HOST_SILENCE_MAX_MS)
             session_refuse(session, GRPC_DEADLINE_EXCEEDED, "the host has been silent for 20 s");
-        else if (serves && !session->has_sent && !session->held.size && !rpc_unsent(session->call))
+        else if (serves && is_due && !session->held.size && !rpc_unsent(session->call))
             respond(session, &(struct host_response){0}, NULL);
-        session->has_sent = false;
+        session->unsent_ticks++;
     }
     if (serves && status.level >= LEVEL_SAFEGUARDS)
         ephemeral_tick(&service->ephemeral);

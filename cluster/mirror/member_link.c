@@ -10,6 +10,7 @@
 #include "proto/base/rand.h"
 
 #define SILENCE_S (5 * HOST_KEEPALIVE_MS / 1000)
+#define QUIET_SILENCE_S (SILENCE_S + HOST_QUIET_SKIPS * HOST_KEEPALIVE_MS / 1000)
 #define CONNECT_S 4
 #define CONNECT_STEP_S 3 /* more after each failed round: members may be slow, not dead */
 #define CONNECT_STEPS_MAX 9
@@ -138,7 +139,7 @@ static void take_welcome(struct member_link *link, const struct host_response *r
         link->reason.code = ERR_OK;
         memset(link->invited_keys, 0, sizeof link->invited_keys);
         grpc_link_establish(link->grpc);
-        grpc_link_set_timeout(link->grpc, SILENCE_S);
+        grpc_link_set_timeout(link->grpc, response->is_quiet ? QUIET_SILENCE_S : SILENCE_S);
     }
     if (!fleet_directory_parse(response->directory, &directory))
         return;
@@ -339,7 +340,7 @@ struct member_link *member_link_new(const struct member_link_options *options)
     link->context = options->context;
     rand_init(&link->rand, rand_system_seed());
     hello->version = FEED_VERSION;
-    hello->sends_keepalives = true;
+    hello->sends_keepalives = hello->accepts_quiet = true;
     memcpy(hello->secret, options->invitation->secret, sizeof hello->secret);
     memcpy(hello->machine, options->machine, sizeof hello->machine);
     (void)snprintf(hello->name, sizeof hello->name, "%s", options->name);

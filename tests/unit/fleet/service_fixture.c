@@ -248,6 +248,8 @@ static void on_message(struct rpc_ask *ask, struct bytes message)
     if (response.group[0])
         memcpy(peer->group, response.group, sizeof peer->group);
     peer->retry = response.retry ? response.retry : peer->retry;
+    peer->response_count++;
+    peer->is_quiet |= response.is_quiet;
     peer->is_waiting |= response.waiting.size > 0;
     struct cursor items = cursor_of(response.feed);
     for (struct feed_item item; feed_item_next(&items, &item);)

@@ -26,7 +26,8 @@ struct peer {
     int status;
     uint64_t retry;
     kv_time adopted; /* of the last source in its feed */
-    bool is_waiting, is_stalled;
+    unsigned response_count;
+    bool is_quiet, is_waiting, is_stalled;
 };
 
 struct service_fixture {

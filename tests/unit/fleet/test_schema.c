@@ -151,8 +151,8 @@ static void check_response(struct host_response response, const char *hex)
 static void the_call_keeps_its_bytes(void **state)
 {
     (void)state;
-    struct host_hello hello = {FEED_VERSION, full_position, {1, 2}, {3, 4}, "web1",
-                               "/etc/x",     true,          false,  false,  0};
+    struct host_hello hello = {FEED_VERSION, full_position, {1, 2}, {3, 4}, "web1", "/etc/x",
+                               true,         false,         false,  false,  0};
     check_request((struct host_request){0}, "");
     check_request((struct host_request){.has_report = true}, "1200");
     check_request(
@@ -167,8 +167,8 @@ static void the_call_keeps_its_bytes(void **state)
                   "757418f4032001");
     check_response((struct host_response){0}, "");
     check_response((struct host_response){.retry = 7}, "2807");
-    check_response((struct host_response){"web", BYTES_LITERAL("key/a:1"), BYTES_LITERAL("why"), 0,
-                                          BYTES_LITERAL("\x4a\x00")},
+    check_response((struct host_response){"web", false, BYTES_LITERAL("key/a:1"),
+                                          BYTES_LITERAL("why"), 0, BYTES_LITERAL("\x4a\x00")},
                    "0a0377656212076b65792f613a311a0377687922024a00");
 }
 

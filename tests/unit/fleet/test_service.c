@@ -217,6 +217,48 @@ static void a_host_that_hangs_is_disconnected(void **state)
     assert_int_equal(old->status, RUNS);
 }
 
+static void pass_idle_ticks(unsigned count)
+{
+    for (size_t i = 0; i < the.peer_count; i++)
+        the.peers[i]->response_count = 0;
+    for (unsigned i = 0; i < count; i++) {
+        the.elapsed_ns += (int64_t)HOST_KEEPALIVE_MS * NS_PER_MS;
+        settle();
+    }
+}
+
+static void a_quiet_stream_skips_only_repetitions(void **state)
+{
+    struct host_request accepting = hello(1);
+    (void)state;
+    accepting.hello.accepts_quiet = true;
+    uint64_t invitation = invite(1, "web", 999, 1);
+    for (unsigned i = 0; i < HOST_QUIET_ABOVE; i++)
+        (void)begin(10 + i, accepting);
+    settle();
+    struct peer *old = join(1, hello(1)), *quiet = join(2, accepting), *unfed = join(3, accepting);
+    assert_true(quiet->is_quiet && !old->is_quiet && !the.peers[0]->is_quiet);
+    send_request(unfed, &(struct host_request){.suspends = true});
+    pass_idle_ticks(2);
+    for (int round = 0; round < 2; round++) {
+        pass_idle_ticks(HOST_QUIET_SKIPS + 1);
+        assert_int_equal(old->response_count, HOST_QUIET_SKIPS + 1);
+        assert_int_equal(quiet->response_count, 1);
+        assert_int_equal(unfed->response_count, 1);
+    }
+    for (uint64_t barrier = 1; barrier <= 2; barrier++) {
+        (void)kv_direct_other_put(&the.direct, "/elsewhere", "");
+        pass_idle_ticks(1);
+        assert_int_equal(quiet->response_count, 1);
+        send_request(quiet, &(struct host_request){.barrier = barrier});
+        settle();
+        assert_int_equal(quiet->response_count, 2);
+    }
+    revoke_host(2, invitation);
+    settle();
+    assert_int_equal(quiet->status, GRPC_PERMISSION_DENIED);
+}
+
 static void only_an_admitted_peer_may_send_much(void **state)
 {
     static const uint8_t large[RPC_UNAUTHENTICATED_MEMORY_MAX];
@@ -443,6 +485,7 @@ int main(void)
         TEST(bad_requests_end_the_call),
         TEST(a_connection_without_a_stream_is_closed),
         TEST(a_host_that_hangs_is_disconnected),
+        TEST(a_quiet_stream_skips_only_repetitions),
         TEST(only_an_admitted_peer_may_send_much),
         TEST(no_position_reaches_outside_the_prefix),
         TEST(a_flooding_or_stalled_host_delays_nobody),
