@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/admitted_lists.h"
+#include "cluster/fleet/feed_read.h"
 #include "cluster/fleet/range_follower.h"
 #include "proto/base/backoff.h"
 #include "proto/base/hash.h"
@@ -17,14 +18,6 @@
 
 #define WATCH_COUNT 3 /* keys, their records, and the records of folders */
 #define LAG_MAX_MS 10000
-
-struct feed_read {
-    struct kv_request request;
-    struct history_query query;
-    struct feed_query feed;
-    enum { READ_NONE, READ_RUNNING, READ_DONE } state;
-    enum err_code code;
-};
 
 struct group_watch {
     struct kv_watch watch;
@@ -86,35 +79,6 @@ struct feeds {
 static struct feed_subscriber *subscriber_of(struct list *link)
 {
     return container_of(link, struct feed_subscriber, link);
-}
-
-static void read_submit(struct feeds *feeds, struct feed_read *read, struct feed_query feed,
-                        void (*done)(struct kv_request *request, enum err_code code))
-{
-    read->state = READ_RUNNING;
-    read->feed = feed;
-    read->query = (struct history_query){
-        .kind = HISTORY_FEED, .feed = &read->feed, .serializable = !feed.only_checks};
-    read->request = (struct kv_request){.kind = KV_HISTORY_QUERY,
-                                        .query = &read->query,
-                                        .timeout_ms = FEEDS_BARRIER_TIMEOUT_MS,
-                                        .done = done};
-    kv_submit(feeds->kv, &read->request);
-}
-
-static void read_finish(struct feed_read *read, enum err_code code)
-{
-    read->state = READ_DONE;
-    read->code = code == ERR_TIMEOUT ? ERR_NO_LEADER : code;
-    if (code == ERR_TIMEOUT)
-        err_set(&read->request.err, ERR_NO_LEADER, "the member has no quorum");
-    read->request.err.code = read->code;
-}
-
-static void read_release(struct feed_read *read)
-{
-    kv_request_release(&read->request);
-    read->state = READ_NONE;
 }
 
 /* ---- cohorts ---- */
@@ -519,7 +483,7 @@ static void send_progress(struct feed_cohort *cohort)
 static void on_cohort_read(struct kv_request *request, enum err_code code)
 {
     struct feed_cohort *cohort = container_of(request, struct feed_cohort, read.request);
-    read_finish(&cohort->read, code);
+    feed_read_finish(&cohort->read, code);
     cohort_queue(cohort);
 }
 
@@ -626,7 +590,7 @@ static void finish_read(struct feed_cohort *cohort)
         finish_check(cohort);
     if (!cohort->read.code)
         cohort->trial = cohort->read.request.history->feed->trial;
-    read_release(&cohort->read);
+    feed_read_release(&cohort->read);
 }
 
 static void start_read(struct feed_cohort *cohort)
@@ -635,15 +599,15 @@ static void start_read(struct feed_cohort *cohort)
     struct kv_status status;
     kv_status_get(feeds->kv, &status);
     feeds->late_reads += cohort->is_checked && !cohort->keeps_up;
-    read_submit(feeds, &cohort->read,
-                (struct feed_query){.prefix = buf_bytes(&cohort->group->prefix),
-                                    .cursor = cohort->cursor,
-                                    .admitted = cohort->admitted,
-                                    .takes_jumps = cohort->takes_jumps,
-                                    .takes_returns =
-                                        cohort->takes_jumps && status.level >= LEVEL_SAFEGUARDS,
-                                    .only_checks = !cohort->is_checked},
-                on_cohort_read);
+    feed_read_submit(feeds->kv, &cohort->read,
+                     (struct feed_query){.prefix = buf_bytes(&cohort->group->prefix),
+                                         .cursor = cohort->cursor,
+                                         .admitted = cohort->admitted,
+                                         .takes_jumps = cohort->takes_jumps,
+                                         .takes_returns = cohort->takes_jumps &&
+                                                          status.level >= LEVEL_SAFEGUARDS,
+                                         .only_checks = !cohort->is_checked},
+                     on_cohort_read);
 }
 
 static bool has_ready_subscriber(struct feed_cohort *cohort)
@@ -711,7 +675,7 @@ static void cohort_work(struct feed_cohort *cohort, bool may_read_late)
 static void on_round_read(struct kv_request *request, enum err_code code)
 {
     struct feeds *feeds = container_of(request, struct feeds, round.request);
-    read_finish(&feeds->round, code);
+    feed_read_finish(&feeds->round, code);
     feeds->wake(feeds->context);
 }
 
@@ -747,7 +711,7 @@ static void finish_round(struct feeds *feeds, int64_t now_ms)
                 group_follow_round(group, feeds->newest.revision);
         }
     }
-    read_release(&feeds->round);
+    feed_read_release(&feeds->round);
 }
 
 static void start_round(struct feeds *feeds, int64_t now_ms)
@@ -762,7 +726,8 @@ static void start_round(struct feeds *feeds, int64_t now_ms)
         feeds->periodic_begun = feeds->rounds_begun;
         feeds->next_period_ms = now_ms + FEED_PROGRESS_MS;
     }
-    read_submit(feeds, &feeds->round, (struct feed_query){.only_checks = true}, on_round_read);
+    feed_read_submit(feeds->kv, &feeds->round, (struct feed_query){.only_checks = true},
+                     on_round_read);
 }
 
 /* A round waits while this member makes progress, however far behind, so subscribers are told to

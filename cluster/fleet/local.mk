@@ -1,6 +1,7 @@
 # fleet: the members' side of client mounts
 libcluster_a_SOURCES += cluster/fleet/feeds.c cluster/fleet/feeds.h \
 	cluster/fleet/admitted_lists.c cluster/fleet/admitted_lists.h \
+	cluster/fleet/feed_read.c cluster/fleet/feed_read.h \
 	cluster/fleet/range_follower.c cluster/fleet/range_follower.h
 libcluster_a_SOURCES += \
 	cluster/fleet/report_metrics.c cluster/fleet/report_metrics.h \
