@@ -9,6 +9,10 @@
 # ENCRYPTED=yes encrypts both. BASELINE=PROGRAM puts another build of concordfs in etcd's place. The last column is the
 # median of the ratios of the rounds; with many short rounds it shows a difference of a few percent on a noisy machine.
 #
+# The goals against etcd: that median is at least 1.5 in each row without a fixed rate, and after all default workloads
+# the members' peaks of resident memory add up to at most 0.3 of etcd's, and what remains to 0.25. Without ENCRYPTED,
+# only concordfs encrypts the traffic between members.
+#
 # Kubernetes' requests use random values, and ranges that differ each time. page-500 (the first page) and count read
 # 100,000 keys of 2 kB in 1,000 namespaces; pages-500 reads all their pages while 200 of them are written each second.
 # list-5000 reads 5,000 keys of 4 kB with ten versions on average, in 5 namespaces.
@@ -64,7 +68,14 @@ median_ratio() {
         awk '{ ratio[NR] = $1 } END { print (ratio[int((NR + 1) / 2)] + ratio[int(NR / 2) + 1]) / 2 }'
 }
 
-measure() { # NAME KIND CLIENTS TOTAL [OPTION..]
+report_goal() { # NAME RATIO least|most BOUND
+    [ -z "${BASELINE:-}" ] || return 0
+    awk -v name="$1" -v ratio="$2" -v kind="$3" -v bound="$4" 'BEGIN {
+        is_met = kind == "least" ? ratio >= bound : ratio <= bound
+        printf "  goal: %s at %s %s times: %s (%.3f)\n", name, kind, bound, is_met ? "met" : "missed", ratio }'
+}
+
+compare() { # NAME KIND CLIENTS TOTAL [OPTION..]
     rm -f "$work/ours.rounds" "$work/etcd.rounds"
     local sides=(ours etcd) side
     for _ in $(seq "$rounds"); do
@@ -74,6 +85,11 @@ measure() { # NAME KIND CLIENTS TOTAL [OPTION..]
     echo "$1 $(best "$work/ours.rounds") $(best "$work/etcd.rounds") $(median_ratio)" | awk '{
         printf "%-14s %8d/s %8d/s %5.2f times | p99 %8.2f %8.2f ms | cpu %6.1f %6.1f us, %4.2f times | median %5.2f\n",
             $1, $2, $5, $2 / $5, $3, $6, $4, $7, $4 / $7, $8 }'
+}
+
+measure() { # NAME KIND CLIENTS TOTAL [OPTION..]
+    compare "$@"
+    report_goal "$1" "$(median_ratio)" least 1.5
 }
 
 # A single client is faster at the leader, so both sides must be measured at the same role.
@@ -90,7 +106,7 @@ single() { # NAME IS_LEADER
 steady() {
     local limit
     limit=$(round etcd put 64 "$total" | cut -d ' ' -f 1)
-    measure "$1" put 64 "$total" --rate $((limit * 7 / 10))
+    compare "$1" put 64 "$total" --rate $((limit * 7 / 10))
 }
 
 # Sets took to the milliseconds from the start of member a to its answer.
@@ -125,20 +141,21 @@ million() {
     done
 }
 
-# The goal is for all default workloads, and against etcd.
+memory_ratio() { # FIELD
+    echo "$(figure_of ours status "$1") $(figure_of etcd status "$1")" | awk '{ printf "%.3f\n", $1 / $2 }'
+}
+
 report_memory() {
     local side
     for side in ours etcd; do
-        echo "$side $(figure_of $side status VmRSS) $(figure_of $side status RssAnon)"
-    done | awk -v has_goal="$has_goal" '
-        { kib[$1] = $2; printf "%s: resident %d MiB, of which %d are no mapped files\n", $1, $2 / 1024, $3 / 1024 }
-        END {
-            ratio = kib["ours"] / kib["etcd"]
-            printf "memory: %.3f times\n", ratio
-            if (has_goal)
-                printf "  goal: memory at most 0.25 times: %s (%.3f)\n",
-                    ratio <= 0.25 ? "met" : sprintf("missed by a factor of %.2f", ratio / 0.25), ratio
-        }'
+        echo "$side: resident $(($(figure_of $side status VmRSS) / 1024)) MiB," \
+            "of which $(($(figure_of $side status RssAnon) / 1024)) are no mapped files;" \
+            "peak $(($(figure_of $side status VmHWM) / 1024)) MiB"
+    done
+    echo "memory: $(memory_ratio VmRSS) times; peak $(memory_ratio VmHWM) times"
+    [ -n "$runs_all" ] || return 0
+    report_goal memory "$(memory_ratio VmRSS)" most 0.25
+    report_goal "peak memory" "$(memory_ratio VmHWM)" most 0.3
 }
 
 pods=(--random --prefix /registry/pods/ --namespaces 1000 --keys 100000 --val-size 2000)
@@ -205,8 +222,8 @@ if [ -n "${BASELINE:-}" ]; then
 fi
 start_both
 age_store "$program" "$(data a)" || exit 1 # only our side
-has_goal=
-[ $# -gt 0 ] || [ -n "${BASELINE:-}" ] || has_goal=yes
+runs_all=
+[ $# -gt 0 ] || runs_all=yes
 [ $# -gt 0 ] || set -- put-1 put-1-follower put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000 \
     put-4k put-100k list-5000 page-500 count pages-500
 echo "ours, then $("${BASELINE:-$ETCD}" --version | head -n 1); $(nproc) cores; best of $rounds rounds"
