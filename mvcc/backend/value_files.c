@@ -503,6 +503,42 @@ enum err_code value_files_read(struct value_files *files, const struct value_poi
     return code;
 }
 
+bool value_run_add(struct value_run *run, const struct value_pointer *pointer, uint8_t *to)
+{
+    if (run->count) {
+        const struct value_pointer *last = &run->pointers[run->count - 1];
+        bool follows = pointer->file == last->file && pointer->offset == last->offset + last->size;
+        if (!follows || run->count == VALUE_RUN_COUNT_MAX)
+            return false;
+    }
+    run->pointers[run->count] = *pointer;
+    run->places[run->count++] = to;
+    return true;
+}
+
+bool value_files_read_run(struct value_files *files, struct value_run *run)
+{
+    struct iovec parts[VALUE_RUN_COUNT_MAX];
+    const struct value_pointer *pointers = run->pointers;
+    size_t count = run->count, size = 0;
+    if (!count)
+        return true;
+    run->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        parts[i] = (struct iovec){run->places[i], pointers[i].size};
+        size += pointers[i].size;
+    }
+    struct open_file *file = take_file(files, pointers[0].file, O_RDONLY);
+    if (!file)
+        return false;
+    bool is_intact =
+        preadv(file->fd, parts, (int)count, (off_t)pointers[0].offset) == (ssize_t)size;
+    give_file(files, file);
+    for (size_t i = 0; is_intact && i < count; i++)
+        is_intact = crc32c(0, bytes_of(run->places[i], pointers[i].size)) == pointers[i].crc;
+    return is_intact;
+}
+
 /* ---- deleting ---- */
 
 void value_files_hold(struct value_files *files, struct value_hold *hold,

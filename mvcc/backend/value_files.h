@@ -64,6 +64,21 @@ enum err_code value_files_sync(struct value_files *files, struct err *err) MUST_
 enum err_code value_files_read(struct value_files *files, const struct value_pointer *pointer,
                                uint8_t *to, struct err *err) MUST_USE;
 
+#define VALUE_RUN_COUNT_MAX 32
+
+/* Values that follow each other in one file, and where to read them to. Zeroed, it is empty. */
+struct value_run {
+    size_t count;
+    struct value_pointer pointers[VALUE_RUN_COUNT_MAX];
+    uint8_t *places[VALUE_RUN_COUNT_MAX];
+};
+
+/* Returns false, and adds nothing, if run is full or the value does not follow its last one. */
+bool value_run_add(struct value_run *run, const struct value_pointer *pointer, uint8_t *to);
+/* Reads the values with one system call, verifies each, and empties run. Returns false after any
+ * failure; value_files_read then finds the cause. */
+bool value_files_read_run(struct value_files *files, struct value_run *run) MUST_USE;
+
 /* Keeps files from being deleted if they are retired after it was taken. */
 struct value_hold {
     struct list link;

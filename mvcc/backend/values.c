@@ -302,6 +302,44 @@ static struct backend_iterator *iterator_new(struct backend *backend,
     return &self->iterator;
 }
 
+/* ---- runs: the iterator's hold keeps their files ---- */
+
+static bool is_on_pointer(const struct backend_iterator *iterator, struct value_pointer *ret)
+{
+    if (iterator->ops != &iterator_ops)
+        return false;
+    const struct backend_iterator *rows = iterator_of(iterator)->rows;
+    return values_decode_pointer(rows->ops->key(rows), rows->ops->value(rows), ret);
+}
+
+static bool copy_value(const struct backend_iterator *iterator, uint8_t *to, size_t size)
+{
+    struct bytes value = iterator->ops->value(iterator);
+    if (value.size != size || iterator->ops->status(iterator, NULL))
+        return false;
+    if (size)
+        memcpy(to, value.data, size);
+    return true;
+}
+
+bool values_add_to_run(struct backend_iterator *iterator, struct value_run *run, uint8_t *to,
+                       size_t size)
+{
+    struct value_pointer pointer;
+    if (!is_on_pointer(iterator, &pointer))
+        return copy_value(iterator, to, size);
+    if (pointer.size != size)
+        return false;
+    if (value_run_add(run, &pointer, to))
+        return true;
+    return values_end_run(iterator, run) && value_run_add(run, &pointer, to);
+}
+
+bool values_end_run(struct backend_iterator *iterator, struct value_run *run)
+{
+    return !run->count || value_files_read_run(iterator_of(iterator)->values->files, run);
+}
+
 /* ---- writing; the caller has write_lock ---- */
 
 static bool belongs_in_file(const struct backend_op *op, bool is_enabled)

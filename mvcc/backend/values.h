@@ -68,6 +68,16 @@ enum err_code values_get(struct backend *backend, const struct backend_snapshot 
 /* Returns true if values_get is the better way to read this row. */
 bool values_may_hold(const struct backend *backend, struct bytes key);
 
+struct value_run; /* value_files.h */
+
+/* Reads the value under a valid iterator of any backend into to. A value in a file waits in run, to
+ * be read together with its neighbours: to is filled only after values_end_run. Both return false
+ * if a value is unreadable or has another size. No value of run may be used then; values_get
+ * reports the cause, and notes the damage. */
+bool values_add_to_run(struct backend_iterator *iterator, struct value_run *run, uint8_t *to,
+                       size_t size) MUST_USE;
+bool values_end_run(struct backend_iterator *iterator, struct value_run *run) MUST_USE;
+
 /* Reads all rows of any backend, and thus verifies their checksums. CORRUPT, IO. */
 enum err_code values_verify(struct backend *backend, struct err *err) MUST_USE;
 

@@ -2,10 +2,13 @@
 
 #include <stdlib.h>
 
+#include "mvcc/backend/value_files.h"
+#include "mvcc/backend/values.h"
+#include "proto/base/check.h"
 #include "proto/base/limits.h"
 
 #define NEAR_ROWS 6                 /* so many steps cost less than a look-up */
-#define STEPPED_SIZE_MAX (16 * KIB) /* an iterator copies a value once more */
+#define STEPPED_SIZE_MAX (16 * KIB) /* beside a larger value, a look-up costs little */
 
 static int request_compare(const void *left, const void *right)
 {
@@ -20,53 +23,83 @@ static bool is_near(const struct head *before, const struct head *head)
 }
 
 /* Returns true if iterator reaches row within a few steps. */
-static bool step_to(struct view_iterator *iterator, struct bytes row)
+static bool step_to(struct backend_iterator *iterator, struct bytes row)
 {
-    for (int step = 0; view_iterator_valid(iterator); step++) {
-        int order = bytes_compare(view_iterator_key(iterator), row);
+    for (int step = 0; iterator->ops->valid(iterator); step++) {
+        int order = bytes_compare(iterator->ops->key(iterator), row);
         if (order >= 0 || step == NEAR_ROWS)
             return order == 0;
-        view_iterator_next(iterator);
+        iterator->ops->next(iterator);
     }
     return false;
 }
 
-/* Returns false if the value is missing or unreadable. A look-up then reports why. */
-static bool read_stepping(struct view_iterator *iterator, const struct value_request *request,
-                          bool follows, struct arena *arena)
+/* follows: iterator is on a row shortly before that of head. */
+static bool move_to(struct backend_iterator *iterator, const struct head *head, bool follows)
 {
     uint8_t encoded[VALUE_ROW_SIZE];
-    struct bytes row = index_value_row(encoded, request->head->place);
-    if (!follows || !step_to(iterator, row)) {
-        view_iterator_seek(iterator, row);
-        if (!step_to(iterator, row))
+    struct bytes row = index_value_row(encoded, head->place);
+    if (follows && step_to(iterator, row))
+        return true;
+    iterator->ops->seek(iterator, row);
+    return step_to(iterator, row);
+}
+
+/* Returns false if a value is missing or unreadable. A look-up then reports why. */
+static bool read_stepping(struct backend_iterator *iterator, const struct value_request *requests,
+                          size_t count, struct arena *arena)
+{
+    struct value_run run = {0};
+    for (size_t i = 0; i < count; i++) {
+        const struct head *head = requests[i].head;
+        if (!move_to(iterator, head, i > 0))
             return false;
+        uint8_t *to = arena_alloc(arena, head->size);
+        if (!values_add_to_run(iterator, &run, to, head->size))
+            return false;
+        *requests[i].value = bytes_of(to, head->size);
     }
-    struct bytes value = view_iterator_value(iterator);
-    if (value.size != request->head->size || view_iterator_status(iterator, NULL))
-        return false;
-    *request->value = arena_copy(arena, value);
-    return true;
+    return values_end_run(iterator, &run);
+}
+
+static enum err_code look_up(const struct view *view, const struct value_request *requests,
+                             size_t count, struct arena *arena, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < count && !code; i++)
+        code = index_stored(view, requests[i].head, arena, requests[i].value, err);
+    return code;
+}
+
+/* Counts the first request, and those after it that are each near the one before. */
+static size_t count_near(const struct value_request *requests, size_t count)
+{
+    size_t near = 1;
+    while (near < count && is_near(requests[near - 1].head, requests[near].head))
+        near++;
+    return near;
 }
 
 enum err_code value_reader_run(const struct view *view, struct value_request *requests,
                                size_t count, struct arena *arena, struct err *err)
 {
-    struct view_iterator *iterator = NULL;
+    struct backend_iterator *iterator = NULL;
     enum err_code code = ERR_OK;
-    bool follows = false; /* the iterator is on a row shortly before this one */
+    CHECK(!view->batch);
     if (count)
         qsort(requests, count, sizeof *requests, request_compare);
-    for (size_t i = 0; i < count && !code; i++) {
-        const struct value_request *request = &requests[i];
-        bool leads = i + 1 < count && is_near(request->head, request[1].head);
-        if (leads && !iterator)
-            iterator = view_iterator_new(view);
-        bool is_read = (follows || leads) && read_stepping(iterator, request, follows, arena);
-        if (!is_read)
-            code = index_stored(view, request->head, arena, request->value, err);
-        follows = is_read && leads;
+    while (count && !code) {
+        size_t near = count_near(requests, count);
+        if (near > 1 && !iterator)
+            iterator = view->backend->ops->iterator_new(view->backend, view->snapshot);
+        if (near > 1 && read_stepping(iterator, requests, near, arena))
+            code = view_spend(view, VIEW_SEEK_STEPS + near, err);
+        else
+            code = look_up(view, requests, near, arena, err);
+        requests += near;
+        count -= near;
     }
-    view_iterator_free(iterator);
+    if (iterator)
+        iterator->ops->free(iterator);
     return code;
 }

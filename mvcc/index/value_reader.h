@@ -13,7 +13,7 @@ struct value_request {
     struct bytes *value;     /* gets the value */
 };
 
-/* Reorders requests. The values are in arena. */
+/* Reorders requests. The values are in arena. view has no batch. */
 enum err_code value_reader_run(const struct view *view, struct value_request *requests,
                                size_t count, struct arena *arena, struct err *err) MUST_USE;
 

@@ -117,7 +117,27 @@ static bool is_value(struct bytes found, unsigned number, size_t size)
     return is_equal;
 }
 
-/* Reads a row in all three ways. */
+/* Reads every stride-th row in runs. Returns false if that fails. */
+static bool read_in_runs(struct backend *backend, const struct backend_snapshot *snapshot,
+                         unsigned first, unsigned end, unsigned stride, size_t size)
+{
+    struct backend_iterator *rows = backend->ops->iterator_new(backend, snapshot);
+    struct value_run run = {0};
+    uint8_t *all = mem_xzalloc((end - first) * size + 1);
+    bool is_read = true;
+    for (unsigned number = first; is_read && number < end; number += stride) {
+        rows->ops->seek(rows, KEY(number));
+        is_read = values_add_to_run(rows, &run, all + (number - first) * size, size);
+    }
+    is_read = is_read && values_end_run(rows, &run);
+    for (unsigned number = first; is_read && number < end; number += stride)
+        assert_true(is_value(bytes_of(all + (number - first) * size, size), number, size));
+    rows->ops->free(rows);
+    free(all);
+    return is_read;
+}
+
+/* Reads a row in all four ways. */
 static void assert_row(struct backend *backend, const struct backend_snapshot *snapshot,
                        unsigned number, size_t size, enum err_code code)
 {
@@ -125,6 +145,7 @@ static void assert_row(struct backend *backend, const struct backend_snapshot *s
     struct arena arena = {0};
     struct bytes found = {0};
     buf_append_u8(&appended, 7);
+    assert_int_equal(read_in_runs(backend, snapshot, number, number + 1, 1, size), !code);
     assert_int_equal(backend->ops->get(backend, snapshot, KEY(number), &appended, NULL), code);
     assert_true(is_value(bytes_skip(buf_bytes(&appended), 1), number, code ? 0 : size));
     assert_int_equal(values_get(backend, snapshot, KEY(number), &arena, &found, NULL), code);
@@ -657,6 +678,23 @@ static void a_damaged_value_does_not_spread(void **state)
     free(folder);
 }
 
+static void each_value_of_a_run_is_verified(void **state)
+{
+    struct rig *rig = *state;
+    put_range(rig->backend, 0, 2, SIZE); /* in the tables */
+    values_enable(rig->backend);
+    put_range(rig->backend, 2, 50, SIZE);
+    put(rig->backend, 45, SIZE);
+    assert_true(read_in_runs(rig->backend, NULL, 0, 50, 1, SIZE));
+    assert_true(read_in_runs(rig->backend, NULL, 0, 50, 2, SIZE));
+    assert_false(read_in_runs(rig->backend, NULL, 0, 2, 1, SIZE - 1));
+    assert_false(read_in_runs(rig->backend, NULL, 2, 4, 1, SIZE - 1));
+    overwrite(path_of(rig->folder, 1), 3 * SIZE + 100); /* row 5 */
+    assert_false(read_in_runs(rig->backend, NULL, 0, 10, 1, SIZE));
+    assert_false(read_in_runs(rig->backend, NULL, 0, 50, 1, SIZE));
+    assert_true(read_in_runs(rig->backend, NULL, 6, 50, 1, SIZE));
+}
+
 #define WITH_BACKEND(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -670,6 +708,7 @@ int main(void)
         WITH_BACKEND(a_lost_file_is_found_without_a_read),
         WITH_BACKEND(migration_empties_the_tables),
         WITH_BACKEND(damage_costs_only_the_values_concerned),
+        WITH_BACKEND(each_value_of_a_run_is_verified),
         WITH_BACKEND(values_of_lost_rows_are_deleted_with_the_logs),
         WITH_BACKEND(descriptors_and_small_files_are_bounded),
         WITH_BACKEND(checkpoints_come_after_a_bounded_number_of_bytes),
