@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/hook/file_io.h"
+
 #define APPLIED RECEIVER_FOLDER "/applied"
 
 /* ---- callbacks of the mirror and the gate ---- */
@@ -41,10 +43,7 @@ static void begin_check(void *context, kv_rev revision)
 
 static int open_applied(const struct receiver *receiver, int flags)
 {
-    char *path = datadir_route(receiver->folder, APPLIED);
-    int fd = open(path, flags | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    free(path);
-    return fd;
+    return file_io_open(receiver->folder->anchor->route, APPLIED, flags);
 }
 
 static void load_applied(struct receiver *receiver)

@@ -8,6 +8,7 @@
 #include "fs/sync/export.h"
 
 #include "fs/sync/content_batch.h"
+#include "fs/tree/unfinished.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
 #include "proto/history.h"
@@ -206,8 +207,7 @@ static void add_file(struct exporter *self, struct bytes key, const char *path,
     mode_t mode = file->attr.st_mode;
     if (!file->has_key) {
         reject(self, "a device, pipe or socket", path);
-    } else if (file->meta.is_unfinished &&
-               meta_times_count(&file->meta, file->meta_mod_revision, file->mod_revision)) {
+    } else if (unfinished_is_marked(file)) {
         const struct file_entry *previous = file_set_find(self->files, path);
         if (previous && previous->kind != FILE_FOLDER)
             file_edits_put(&self->edits, previous);

@@ -129,10 +129,8 @@ enum err_code install_settle(struct installer *installer, struct manifest_record
 
 static bool is_in_scope(const struct scope *scope, const struct manifest_record *record)
 {
-    for (size_t i = 0; i < scope->count && record->installed.kind == TARGET_FOLDER; i++)
-        if (file_path_is_within(scope->paths[i].path, record->path))
-            return true;
-    return scope_contains(scope, record->path);
+    return record->installed.kind == TARGET_FOLDER ? scope_overlaps(scope, record->path)
+                                                   : scope_contains(scope, record->path);
 }
 
 /* An unreadable file counts as different. The repair then reports the error. */
