@@ -1,8 +1,7 @@
 #include "cluster/platform/running_syncs.h"
 
-#include <ctype.h>
-#include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,36 +9,39 @@
 
 #include "cluster/platform/client_folder.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc.h"
 
 void running_syncs_enter(const struct anchor *data)
 {
     (void)!fchdir(data->fd);
 }
 
-/* In these, process is a descriptor of its folder in /proc. */
-static bool runs_sync_command(int process)
+static bool runs_sync_command(pid_t process)
 {
     char words[PATH_MAX] = "";
-    int fd = openat(process, "cmdline", O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
+    int fd;
+    if (proc_open(process, "cmdline", O_RDONLY, &fd) != PROC_YES)
         return false;
     ssize_t size = read(fd, words, sizeof words - 2);
     close(fd);
     return size > 0 && strcmp(words + strlen(words) + 1, "sync") == 0;
 }
 
-/* Returns true if path is the same file for process, and describes it. */
-static bool is_shared(int process, const char *path, struct stat *ret)
+/* Returns true if the absolute path is the same file for process, and describes it. */
+static bool is_shared(pid_t process, const char *path, struct stat *ret)
 {
     struct stat theirs;
-    char *route = mem_xformat("root%s", path);
-    bool is_same = stat(path, ret) == 0 && fstatat(process, route, &theirs, 0) == 0 &&
+    int root;
+    if (proc_open(process, "root", O_PATH | O_DIRECTORY, &root) != PROC_YES)
+        return false;
+    bool is_same = stat(path, ret) == 0 &&
+                   fstatat(root, path + strspn(path, "/"), &theirs, AT_EMPTY_PATH) == 0 &&
                    ret->st_dev == theirs.st_dev && ret->st_ino == theirs.st_ino;
-    free(route);
+    close(root);
     return is_same;
 }
 
-static bool is_credible(int process, const char *data_path, const char *directory)
+static bool is_credible(pid_t process, const char *data_path, const char *directory)
 {
     struct stat data, files;
     return is_shared(process, data_path, &data) && is_shared(process, directory, &files) &&
@@ -54,13 +56,14 @@ static bool is_listed(const struct running_syncs *running, const char *data_path
     return false;
 }
 
-static void examine(int process, struct running_syncs *running)
+static void examine(void *context, pid_t process)
 {
-    char data_path[PATH_MAX] = "";
+    struct running_syncs *running = context;
+    char data_path[PATH_MAX];
     struct stat mark;
-    if (readlinkat(process, "cwd", data_path, sizeof data_path - 1) <= 0 ||
+    if (proc_read_link(process, "cwd", data_path, sizeof data_path) != PROC_YES ||
         !runs_sync_command(process) || is_listed(running, data_path) ||
-        fstatat(process, "cwd/" DATADIR_CLIENT_MARK, &mark, AT_SYMLINK_NOFOLLOW) != 0 ||
+        proc_attributes(process, "cwd/" DATADIR_CLIENT_MARK, &mark) != PROC_YES ||
         !S_ISREG(mark.st_mode))
         return;
     char *directory = client_folder_synced(data_path);
@@ -75,20 +78,8 @@ static void examine(int process, struct running_syncs *running)
 
 void running_syncs_read(struct running_syncs *ret)
 {
-    DIR *processes = opendir("/proc");
     *ret = (struct running_syncs){0};
-    if (!processes)
-        return;
-    for (const struct dirent *entry; (entry = readdir(processes));) {
-        if (!isdigit((unsigned char)entry->d_name[0]))
-            continue;
-        int process = openat(dirfd(processes), entry->d_name, O_PATH | O_DIRECTORY | O_CLOEXEC);
-        if (process < 0)
-            continue;
-        examine(process, ret);
-        close(process);
-    }
-    closedir(processes);
+    proc_each_process(examine, ret);
 }
 
 void running_syncs_release(struct running_syncs *running)
