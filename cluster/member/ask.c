@@ -393,7 +393,7 @@ static void join_done(struct node_ask *ask, enum err_code code)
     struct common *common = asks->common;
     list_remove(&work->link);
     if (code == ERR_DENIED)
-        trust_say_refused(asks->trust, work->origin, ask->err.text);
+        trust_say_refused(asks->trust, REFUSED_STRANGER, work->origin, ask->err.text);
     if (common_has_peers(common)) {
         struct join_answer joined = {.cluster_id = common->identity.cluster_id,
                                      .id = ask->id,

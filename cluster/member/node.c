@@ -150,7 +150,7 @@ raft_id node_id(const struct node *node) { return node->common.identity.member_i
 
 void node_say_refused(struct node *node, const char *address, const char *text)
 {
-    trust_say_refused(&node->trust, address, text);
+    trust_say_refused(&node->trust, REFUSED_STRANGER, address, text);
 }
 
 /* ---- the end ---- */

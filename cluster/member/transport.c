@@ -175,10 +175,11 @@ static enum err_code on_hello(void *context, raft_id from, uint64_t generation, 
     return forming_hello(transport->forming, from, generation, err);
 }
 
-static void on_stranger(void *context, const char *address, const char *text)
+static void on_stranger(void *context, const char *address, enum peer_refusal why, const char *text)
 {
     struct transport *transport = context;
-    trust_say_refused(transport->trust, address, text);
+    bool is_copy = why == PEER_REFUSED_CLONE || why == PEER_REFUSED_RECOVERED;
+    trust_say_refused(transport->trust, is_copy ? REFUSED_COPY : REFUSED_STRANGER, address, text);
 }
 
 static enum peer_refusal on_former(void *context, uint64_t cluster_id, struct bytes *ret_report)
@@ -193,7 +194,7 @@ static void refuse_other_user(struct transport *transport, const struct join_req
     static const char reason[] =
         "another user of this host needs an invitation: run \"concordfs member invite\" as the "
         "member's user, and give its output to --join here";
-    trust_say_refused(transport->asks->trust, request->origin, reason);
+    trust_say_refused(transport->asks->trust, REFUSED_STRANGER, request->origin, reason);
     peers_join_answer(transport->common->peers, request->member.id, NULL, PEER_REFUSED_JOIN,
                       reason);
 }

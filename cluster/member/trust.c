@@ -368,7 +368,8 @@ enum err_code trust_admits(const struct trust *trust, const struct ask_frame *as
 
 /* ---- refusals ---- */
 
-void trust_say_refused(struct trust *trust, const char *address, const char *text)
+void trust_say_refused(struct trust *trust, enum refused_party party, const char *address,
+                       const char *text)
 {
     int64_t now = common_now(trust->common);
     struct stranger *place = &trust->strangers[0];
@@ -378,7 +379,7 @@ void trust_say_refused(struct trust *trust, const char *address, const char *tex
     for (size_t i = 0; i < STRANGERS_MAX; i++) {
         struct stranger *one = &trust->strangers[i];
         bool is_same = one->said_ns && strncmp(one->host, parsed.host, sizeof one->host - 1) == 0;
-        if (is_same && now - one->said_ns < SAY_AGAIN_NS)
+        if (is_same && party <= one->party && now - one->said_ns < SAY_AGAIN_NS)
             return;
         if (is_same || one->said_ns < place->said_ns)
             place = one;
@@ -387,6 +388,7 @@ void trust_say_refused(struct trust *trust, const char *address, const char *tex
     }
     snprintf(place->host, sizeof place->host, "%.63s", parsed.host);
     place->said_ns = now;
+    place->party = party;
     common_notice(trust->common, KV_NOTICE_REFUSED, "a connection from %s was refused: %s", address,
                   text);
 }

@@ -23,6 +23,12 @@
 
 #define STRANGERS_MAX 8 /* hosts whose refusal is remembered, to be told once in a while */
 
+/* Who was refused, in order of importance. */
+enum refused_party {
+    REFUSED_STRANGER,
+    REFUSED_COPY, /* a clone of a member, or one that a recovery has replaced; it stops */
+};
+
 struct trust {
     struct common *common;
     const struct proposer *proposer; /* its level: from LEVEL_ACCESS on keys may stand in entries */
@@ -37,6 +43,7 @@ struct trust {
     struct stranger {
         char host[64];
         int64_t said_ns; /* 0: free */
+        enum refused_party party;
     } strangers[STRANGERS_MAX];
 };
 
@@ -61,8 +68,10 @@ void trust_expect(const struct trust *trust, raft_id id, const struct member_key
 /* For a start without a store: accepts the keys of the members that have joined since the log's
  * mark. Their addresses must be known (prober_take_logged_hints). */
 void trust_expect_logged(const struct trust *trust, const struct wal_recovery *log);
-/* Tells the operator that somebody was refused: once in ten minutes for each host. */
-void trust_say_refused(struct trust *trust, const char *address, const char *text);
+/* Tells the operator that somebody was refused: once in ten minutes for each host, and again if
+ * the party is more important. */
+void trust_say_refused(struct trust *trust, enum refused_party party, const char *address,
+                       const char *text);
 
 /* Whether a host may become a member, as the leader. Errors:
  *   DENIED   it has no invitation that is valid, and needs one: the text says how to get one

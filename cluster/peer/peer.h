@@ -115,7 +115,7 @@ struct peers_handler {
      * the call. Optional: such a connection is then refused. */
     void (*join)(void *context, const struct join_request *request);
     /* Somebody at that address was refused for what it proved, or did not, or as of another cluster. Repeated with each attempt. Optional. */
-    void (*stranger)(void *context, const char *address, const char *text);
+    void (*stranger)(void *context, const char *address, enum peer_refusal why, const char *text);
     /* A hello of another cluster. Returns RECOVERED if this cluster has replaced that one, and may set a report for the
      * refusal, borrowed until the next call; DOUBT if that is still being decided; else 0. Optional. */
     enum peer_refusal (*former)(void *context, uint64_t cluster_id, struct bytes *ret_report);

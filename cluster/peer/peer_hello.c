@@ -218,7 +218,7 @@ static void tell_stranger(const struct connection *connection, enum peer_refusal
     bool is_stranger = why == PEER_REFUSED_KEY || why == PEER_REFUSED_PLAIN || why == PEER_REFUSED_CLUSTER ||
                        why == PEER_REFUSED_RECOVERED || why == PEER_REFUSED_CLONE;
     if (is_stranger && options->handler.stranger)
-        options->handler.stranger(options->handler.context, net_address(options->net, connection->stream), text);
+        options->handler.stranger(options->handler.context, net_address(options->net, connection->stream), why, text);
 }
 
 static void incoming_hello(struct connection *connection, const struct frame_header *header,

@@ -101,10 +101,10 @@ static void on_refused(void *context, raft_id id, enum peer_refusal why, const c
     snprintf(member->refused_text, sizeof(member->refused_text), "%s", text);
 }
 
-static void on_stranger(void *context, const char *address, const char *text)
+static void on_stranger(void *context, const char *address, enum peer_refusal why, const char *text)
 {
     struct member *member = context;
-    assert_true(address[0] && text[0]);
+    assert_true(address[0] && why && text[0]);
     member->strangers++;
 }
 
