@@ -357,13 +357,14 @@ static uint64_t postponed_by_others(const struct image *image)
 }
 
 /* What is written to a removed file is never saved. */
-static bool fits(const struct image *image, uint64_t size, uint64_t written, uint64_t in_flight)
+static bool fits(const struct image *image, uint64_t size, uint64_t written, uint64_t in_flight,
+                 uint64_t reserve)
 {
     uint64_t old = image->staging.view.size, needed = size > old ? size : old;
     if (needed > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES))
         needed = (image->unsent + written < needed ? image->unsent + written : needed) + in_flight +
                  overhead_of(image, needed);
-    needed += postponed_by_others(image);
+    needed += reserve + postponed_by_others(image);
     /* A save that extends the file writes its record again, for the generation. */
     bool extends = size > (uint64_t)image->file.attr.st_size && !image_is_rewrite(image) &&
                    fs_status(image->handles->fs)->level >= LEVEL_GENERATIONS;
@@ -380,12 +381,17 @@ static uint64_t bytes_in_flight(const struct image *image)
 
 #define MEASURE_STEP_BYTES (256 * KIB)
 
-bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
+static void measure_disk_if_due(const struct image *image, uint64_t size, uint64_t written)
 {
     if (!image_is_dirty(image) || image_is_bare(image) ||
         (size - written) / MEASURE_STEP_BYTES != size / MEASURE_STEP_BYTES)
         fs_measure_disk(image->handles->fs);
-    return fits(image, size, written, bytes_in_flight(image));
+}
+
+bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
+{
+    measure_disk_if_due(image, size, written);
+    return fits(image, size, written, bytes_in_flight(image), 0);
 }
 
 /* ---- large files ---- */
@@ -439,15 +445,30 @@ static void await_upload(struct fs_op *op, struct image *image, op_step step)
     upload_await(&image->handles->uploads, &begin_preparing(op, image, step)->wait);
 }
 
+/* Returns the most that a running save takes beside its new bytes. Its version may be stored as one
+ * value, which the next save then stores again while it is still live. */
+static uint64_t reserve_for_save(const struct image *image)
+{
+    if (!save_is_running(&image->save) || !image->staging.is_frozen)
+        return 0;
+    uint64_t size = image->staging.frozen_view.size;
+    return LIST_BYTES + (size <= FILE_SIZE_WHOLE ? 2 * size : overhead_of(image, size));
+}
+
 bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint64_t written,
                       op_step step)
 {
-    if (!bytes_in_flight(image) || image_has_room(image, size, written))
+    uint64_t reserve = reserve_for_save(image);
+    bool is_saving = image->saving || reserve;
+    if (!is_saving && !bytes_in_flight(image))
         return false;
-    if (!image->saving && !fits(image, size, written, 0)) /* others may upload for a long time */
+    measure_disk_if_due(image, size, written);
+    if (fits(image, size, written, bytes_in_flight(image), reserve))
+        return false;
+    if (!is_saving && !fits(image, size, written, 0, 0)) /* others may upload for a long time */
         return false;
     op_keep_data(op);
-    if (image->saving)
+    if (is_saving)
         image_await(image, op, step);
     else
         await_upload(op, image, step);

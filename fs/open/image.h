@@ -228,8 +228,9 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
  * with so many more bytes written (fs_has_room). The disk is measured for the first change of a
  * save, and in steps during a large one. */
 bool image_has_room(const struct image *image, uint64_t size, uint64_t written);
-/* Waits while bytes in flight make image_has_room false: the store may count them already. True:
- * step follows; then call it again unless step has an error. */
+/* Call it before image_has_room. Waits while that depends on the result of a running save, or on
+ * bytes in flight, which the store may count already. True: step follows; then call it again unless
+ * step has an error. */
 bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint64_t written,
                       op_step step);
 /* Makes a begun staging ready for a change at offset: waits while too much of a long run is queued,

@@ -153,6 +153,51 @@ static void appends_that_cannot_be_saved_are_refused(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
+/* Holds the save of a first append, which is one value, and appends until a write waits for it. */
+static void append_during_save(const char *quota, size_t old_size, size_t first_size)
+{
+    void *state;
+    setup_files(&state);
+    struct sim_mount *mount = state;
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", quota);
+    kv_direct_other_put(&mount->direct, "/fill", letters(&chance, 500000));
+    struct sim_file file = begin(mount, O_WRONLY | O_APPEND, 0);
+    if (old_size)
+        write_both(mount, &file, 0, old_size);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    mount->direct.hold_writes = true;
+    write_both(mount, &file, model.size, first_size);
+    struct kernel_request append = {.kind = KERNEL_WRITE,
+                                    .node = file.node,
+                                    .pid = FIRST,
+                                    .has_handle = true,
+                                    .handle = file.handle,
+                                    .flags = O_WRONLY | O_APPEND,
+                                    .data = bytes_of(letters(&chance, 50000), 50000)};
+    int result = 0;
+    while (result == 0 && mount->direct.hold_writes) {
+        struct sim_call *call = sim_mount_send(mount, &append);
+        sim_mount_settle(mount);
+        mount->direct.hold_writes &= call->answered;
+        result = sim_mount_wait(mount, call);
+        if (result == 0)
+            buf_append(&model, append.data);
+    }
+    assert_true(result == 0 || result == -ENOSPC);
+    mount->direct.hold_writes = false;
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_saved(mount);
+    teardown_files(&state);
+}
+
+static void appends_accepted_during_a_save_are_saved(void **state)
+{
+    (void)state;
+    append_during_save("3500000", 1000, 900000); /* the value becomes chunks */
+    append_during_save("3500000", 0, 900000);
+    append_during_save("1400000", 1000, 300000); /* it stays one value */
+}
+
 static void a_page_costs_a_page(void **state)
 {
     struct sim_mount *mount = *state;
@@ -542,6 +587,7 @@ int main(void)
         WITH_FILES(pieces_that_have_expired_are_not_published),
         cmocka_unit_test(chunks_in_flight_count_once_in_the_quota),
         WITH_FILES(appends_that_cannot_be_saved_are_refused),
+        cmocka_unit_test(appends_accepted_during_a_save_are_saved),
         WITH_FILES(a_page_costs_a_page),
         WITH_FILES(a_reader_keeps_its_version_while_history_has_it),
         WITH_FILES(removed_files_stay_readable_after_a_compaction),
