@@ -83,10 +83,22 @@ bool share_take_memory(struct share *share, uint64_t size)
     return true;
 }
 
+/* Grows with max_file_size, so that a file can wait here until it is known to fit the quota. */
+static uint64_t disk_limit(const struct shares *shares)
+{
+    uint64_t wanted = fs_file_size_max(shares->fs) * (STAGED_BYTES_MAX / FILE_SIZE_MAX_DEFAULT);
+    if (wanted < STAGED_BYTES_MAX)
+        return STAGED_BYTES_MAX;
+    return wanted < SPILL_BYTES_MAX ? wanted : SPILL_BYTES_MAX;
+}
+
+static_assert(SPILL_BYTES_MAX / 2 >= FILE_SIZE_LIMIT, "one program can hold the largest file");
+
 static void measure_disk(struct shares *shares)
 {
     uint64_t max = shares->disk + spill_room(shares->spill, STAGED_DISK_KEPT);
-    shares->disk_max = max < STAGED_BYTES_MAX ? max : STAGED_BYTES_MAX;
+    uint64_t limit = disk_limit(shares);
+    shares->disk_max = max < limit ? max : limit;
     shares->disk_measured = shares->disk;
 }
 

@@ -15,8 +15,9 @@
 #include "proto/base/limits.h"
 
 #define SPILL_SLOT_SIZE ((size_t)PIECE_SIZE_MAX)
-/* addresses for 64 GiB; STAGED_BYTES_MAX ends before it, except for very many small contents */
+/* addresses for 64 GiB; shares end before it, except for very many small contents */
 #define SPILL_SLOTS_MAX 65536
+#define SPILL_BYTES_MAX (SPILL_SLOTS_MAX * PIECE_SIZE) /* in chunks of the usual size */
 
 struct spill;
 
