@@ -303,6 +303,8 @@ static void save_succeed(struct image *image)
     node->pending = false;
     bool is_mapped = node->inode.source == image && inode_has_pages(node);
     if (image_is_rewrite(image) && (is_mapped || image == node->open->coherent)) {
+        if (image != node->open->coherent)
+            users_continue_in_place(image);
         image_on_settled(image);
         image_enter(image, IMAGE_SHARED);       /* it is visible now, and its pages or its holders share it */
     }

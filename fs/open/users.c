@@ -235,6 +235,15 @@ void users_on_change(struct handle *handle, const struct fs_op *op)
 
 /* ---- closes ---- */
 
+void users_continue_in_place(const struct image *image)
+{
+    CHECK(image_is_rewrite(image));
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct users *users = &container_of(link, struct handle, of_image)->users;
+        users->continues_rewrite = users->count > 0;
+    }
+}
+
 static bool is_family(const struct handle *handle)
 {
     return handle->state == HANDLE_CREATOR || handle->state == HANDLE_RELATIVE;
@@ -246,8 +255,10 @@ static bool is_in_use(const struct handle *handle)
     const struct image *image = handle->image;
     LIST_FOR_EACH(link, &image->shown_by) {
         const struct handle *other = container_of(link, struct handle, of_image);
-        if (other->users.count && (other == handle || image_is_rewrite(image) ||
-                                   (image_is_new(image) && is_family(handle) && is_family(other))))
+        bool shares_rewrite = image_is_rewrite(image) ||
+                              (handle->users.continues_rewrite && other->users.continues_rewrite);
+        bool shares_creation = image_is_new(image) && is_family(handle) && is_family(other);
+        if (other->users.count && (other == handle || shares_rewrite || shares_creation))
             return true;
     }
     return false;

@@ -98,6 +98,7 @@ struct users {
     bool may_duplicate; /* the opener is no plain program (user_search.h) */
     bool has_left_unnoticed;  /* a user has, so RELEASE takes the place of its FLUSH */
     bool is_closer_killed;    /* the process of the last FLUSH */
+    bool continues_rewrite;   /* in place, together with the other such handles */
     uint64_t refused_at_open; /* descriptors of the opener (descriptors.h) */
     enum users_place place;
     /* No process with an id up to last_process has inherited the handle, until ids are reused. */
@@ -122,6 +123,9 @@ void users_on_change(struct handle *handle, const struct fs_op *op);
 /* ends_lock: the FLUSH op ends a lock, which saves the file in any case. */
 enum users_verdict users_on_flush(struct handle *handle, struct fs_op *op, bool ends_lock);
 enum users_verdict users_on_release(struct handle *handle);
+/* Notes that a save has made the mapped rewrite in image visible. Its handles still wait for the
+ * users of each other. */
+void users_continue_in_place(const struct image *image);
 void users_clear(struct users *users);
 /* Adds a user that an earlier daemon had. */
 void users_restore(struct users *users, pid_t process);
