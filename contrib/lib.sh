@@ -6,7 +6,7 @@
 #   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is; of A|B, the first
 #                  that apt knows. On other systems, names the packages
 #   debian_mirror  prints the address of the Debian mirror that apt uses here
-#   generate FOLDER  autoreconf, with its output in FOLDER
+#   generate FOLDER  autoreconf, with its output in FOLDER; skipped if GENERATED is the source folder
 #   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER
 #   compile WHAT TARGET  make in the current folder, with progress; ends the script if that fails
 
@@ -189,6 +189,7 @@ compile() { # WHAT TARGET
 
 generate() { # FOLDER
     mkdir -p "$1" && [ -w "$1" ] && [ -w "$top" ] || die "cannot write to $top and $1"
+    [ "${GENERATED-}" != "$top" ] || return 0
     ( cd "$top" && autoreconf -i ) >"$1/autoreconf.out" 2>&1 || {
         cat "$1/autoreconf.out" >&2
         die "autoreconf failed"

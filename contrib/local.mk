@@ -19,11 +19,12 @@ format:
 
 # lint-build and lint-flags are for contrib/lint, in the folder where it builds: every program there
 # is, and the flags that suit any C file. The several hundred tests are not linked: "make check" does that.
+# So they need no sanitizer, except for the simulators, which CI runs there.
 lint:
 	@$(SHELL) $(srcdir)/contrib/lint lint
 lint-build: all
-	@$(MAKE) $(EXTRA_PROGRAMS)
-	@$(MAKE) CCLD=: check-programs
+	@$(MAKE) $(EXTRA_PROGRAMS) tests/sim/simulate tests/sim/mirror/simulate
+	@$(MAKE) CCLD=: SAN_CFLAGS= check-programs
 lint-flags:
 	@echo $(DEFS) $(DEFAULT_INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) -std=c11 \
 	  $(FUSE_CFLAGS) $(UV_CFLAGS) $(PROTOBUF_C_CFLAGS) $(CMOCKA_CFLAGS)

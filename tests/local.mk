@@ -2,7 +2,7 @@
 # not link.
 noinst_HEADERS += tests/test.h
 dist_check_SCRIPTS += tests/isolate tests/timed
-EXTRA_DIST += tests/lib.sh
+EXTRA_DIST += tests/lib.sh tests/openssl.cnf
 dist_check_SCRIPTS += tests/test_lib.sh
 TESTS += tests/test_lib.sh
 
@@ -128,7 +128,10 @@ LONG_TESTS = \
 	tests/mount/60-backup.sh tests/script/reconnect tests/mount/10-cp.sh tests/script/addresses \
 	tests/script/voters tests/lossy/test_rig.sh tests/script/recovered-copy tests/script/guide-security \
 	tests/mount/86-no-quorum.sh tests/script/guide-monitoring tests/script/guide-distribute \
-	tests/mount/77-whole-files.sh tests/mount/85-remount.sh tests/mount/97-keeper.sh tests/mount/94-requests.sh
+	tests/mount/77-whole-files.sh tests/mount/85-remount.sh tests/mount/97-keeper.sh tests/mount/94-requests.sh \
+	tests/portable/static tests/script/harmless-refusals tests/script/history-undo tests/script/publish-guard \
+	tests/script/publish-join tests/script/restart tests/mount/92-client-jumps.sh tests/script/memory \
+	tests/script/history-safety tests/mount/92-client-scrub.sh
 UNIT_QUEUE = tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh contrib/test_lint.sh $(UNIT) $(FUZZ)
 .PHONY: check-programs list-busy-tests list-unit-tests list-other-tests
 check-programs: $(check_PROGRAMS) $(check_DATA)
