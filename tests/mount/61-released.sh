@@ -5,12 +5,13 @@
 [ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0"
 . "$(dirname "$0")/lib.sh"
 unset CONCORDFS_TEST_SMALL_SEGMENTS
-need_command xz getfattr
+need_command xz getfattr openssl
 
 list() { # FOLDER
     cd "$1" || exit 1
     find . -mindepth 1 -printf '%P|%y|%m|%U|%G|%s|%T@|%l\n' | LC_ALL=C sort
-    find . -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
+    # The output of sha256sum, which is several times slower.
+    find . -type f -print0 | LC_ALL=C sort -z | xargs -0 openssl sha256 -r | sed 's/ [*]/  /'
 }
 
 list_more() {

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 PATIENCE_S = 60
+UNLIMITED = 1 << 62
 PROCESSES = multiprocessing.get_context("fork")
 
 
@@ -28,35 +29,43 @@ class Loads:
         self.may_fail = may_fail  # changes do, with EIO or ETIMEDOUT
         self.longest_pause: Any = PROCESSES.Value("d", 0)
         self.is_over = PROCESSES.Event()
-        self.running: list[tuple[multiprocessing.process.BaseProcess, Any]] = []
+        self.running: list[tuple[multiprocessing.process.BaseProcess, Any, Any]] = []
         self.done: Any = None  # rounds of the load of this process
+        self.limit: Any = None  # it pauses after this many
 
     def start(self, load: Callable[..., None], *arguments: object) -> None:
         self.done = PROCESSES.RawValue("q", 0)
+        self.limit = PROCESSES.RawValue("q", UNLIMITED)
         process = PROCESSES.Process(target=load, name=load.__name__, args=(self, *arguments))
         process.start()
-        self.running.append((process, self.done))
+        self.running.append((process, self.done, self.limit))
 
     def rounds(self, rest_s: float = 0.005) -> Iterator[int]:
         parent = os.getppid()
         while not self.is_over.is_set() and os.getppid() == parent:
-            yield self.done.value + 1
-            self.done.value += 1
+            if self.done.value < self.limit.value:
+                yield self.done.value + 1
+                self.done.value += 1
             time.sleep(rest_s)
 
     def wait_for_progress(self) -> None:
-        for process, done in self.running:
-            goal = done.value + 2
+        """Waits for two more rounds of each load. Meanwhile, those that have done them pause."""
+        for _, done, limit in self.running:
+            limit.value = done.value + 2
+        for process, done, limit in self.running:
             wait_until(
-                f"{process.name} goes on", lambda: done.value >= goal or not process.is_alive()
+                f"{process.name} goes on",
+                lambda: done.value >= limit.value or not process.is_alive(),
             )
+        for _, _, limit in self.running:
+            limit.value = UNLIMITED
 
     def finish(self) -> int:
         """Returns the number of loads that have failed."""
         self.is_over.set()
         deadline = time.monotonic() + PATIENCE_S + 10
         failures = 0
-        for process, _ in self.running:
+        for process, _, _ in self.running:
             process.join(max(0, deadline - time.monotonic()))
             if process.exitcode != 0:
                 print(f"wrong: {process.name} has the status {process.exitcode}")

@@ -5,6 +5,7 @@ exists. Prints "HOST response STATUS BODY" and "HOST file CONTENT" whenever the 
 previous one. A failure is a result too.
 """
 
+import os
 import socket
 import sys
 import time
@@ -12,7 +13,7 @@ from pathlib import Path
 
 FIRST_ADDRESS = 5  # after three members and the publisher
 ROUNDS_MAX = 10000
-PAUSE_S = 0.05
+PAUSE_S = 0.05 if os.environ.get("FULL") else 0.2
 
 
 def request(address: str) -> str:

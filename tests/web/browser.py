@@ -23,6 +23,10 @@ FLAGS = [
     "--disable-dev-shm-usage",
     "--no-proxy-server",
     "--hide-scrollbars",
+    "--disable-smooth-scrolling",
+    # Chromium's own first tab and address bar are web pages too.
+    "--no-startup-window",
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton",
 ]
 
 

@@ -519,7 +519,8 @@ static void restores_pins_and_queries_match_the_noted_states(void **state)
 {
     static struct run run;
     const char *seeds = getenv("SEEDS");
-    for (uint64_t seed = 1; seed <= (seeds ? strtoull(seeds, NULL, 10) : 60); seed++) {
+    uint64_t count = seeds ? strtoull(seeds, NULL, 10) : test_repetitions(20, 60);
+    for (uint64_t seed = 1; seed <= count; seed++) {
         run = (struct run){.noted = 1};
         rand_init(&run.rand, seed);
         setup(state);

@@ -552,11 +552,12 @@ static void step(struct sim_mount *mount, const struct sim_file *file, size_t sc
 static void random_changes_with_faults_read_like_a_buffer(void **state)
 {
     struct sim_mount *mount = *state;
-    for (uint64_t seed = 1; seed <= 36; seed++) {
+    uint64_t each = test_repetitions(3, 12);
+    for (uint64_t seed = 1; seed <= 3 * each; seed++) {
         rand_init(&chance, seed);
         struct sim_file file = begin(mount, seed % 3 ? O_RDWR : O_RDWR | O_APPEND, 0);
         for (int i = 0; i < 250; i++)
-            step(mount, &file, seed <= 12 ? 1 : seed <= 24 ? 10 : 100);
+            step(mount, &file, seed <= each ? 1 : seed <= 2 * each ? 10 : 100);
         assert_int_equal(sim_fsync(mount, &file), 0);
         assert_int_equal(sim_close(mount, &file), 0);
         assert_saved(mount);
