@@ -90,6 +90,8 @@ void trial_finish_job(struct mirror *mirror, enum mirror_job kind)
     if (!code)
         return;
     err_wrap(&mirror->job_err, code, "%s", failure);
+    if (kind == JOB_RETURN && code == ERR_NO_SPACE)
+        mirror->fault = mirror->job_err;
     mirror_say(mirror, LOG_LEVEL_WARNING, mirror->job_err.text);
 }
 

@@ -81,6 +81,12 @@ enum err_code hook_retry(struct hook *hook, struct err *err) MUST_USE;
  * Errors: INVALID (there is no such command). */
 enum err_code hook_force(struct hook *hook, struct err *err) MUST_USE;
 
+/* Prepares a stop: probes end, and a run that fails is repeated after the next hook_open. With
+ * hurries, a run that has begun gets only a few seconds. hook may be NULL. */
+void hook_wind_down(struct hook *hook, bool hurries);
+/* Returns true while a run is due or under way; changed follows. hook may be NULL. */
+bool hook_has_run_pending(const struct hook *hook);
+
 /* Kills a running command, which runs again after the next hook_open. Call it first at a stop,
  * while the kv exists. Only the loop has to run until closed, which may be NULL and takes at most
  * a few seconds. No other callback runs any more. hook may be NULL: closed runs at once. */

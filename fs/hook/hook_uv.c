@@ -19,6 +19,7 @@
 #define BURST_MAX_MS 1000 /* a longer one is not waited for */
 #define RETRY_MS 100      /* after a failed update */
 #define CONFIRM_MS 1000
+#define HURRIED_TIMEOUT_MS 3000
 #define PROBE_TIMEOUT_DEFAULT_MS 10000
 
 enum stage { IDLE, UPDATING, SAVING_START, SETTLING, RUNNING, SAVING_END, PROBING };
@@ -55,8 +56,9 @@ struct hook {
     bool replaces;
     int save_error;
 
-    bool is_closing;
-    int open_count; /* of the timer, the runner and a save */
+    bool is_winding_down, is_closing;
+    bool is_hurried; /* the run that was about to start at hook_wind_down */
+    int open_count;  /* of the timer, the runner and a save */
     void (*closed)(void *context);
     void *closed_context;
 };
@@ -146,11 +148,15 @@ static void start_run(struct hook *hook, enum hook_command kind, struct buf *inp
                       .timeout_ms = is_probe ? hook->probe_timeout_ms : options->timeout_ms,
                       .is_quiet = is_probe},
         input);
+    if (hook->is_hurried)
+        runner_shorten(hook->runner, HURRIED_TIMEOUT_MS);
+    hook->is_hurried = false;
 }
 
 static bool has_probe(const struct hook *hook)
 {
-    return hook->options.probe && hook->ledger.result.outcome == HOOK_SUCCEEDED;
+    return hook->options.probe && !hook->is_winding_down &&
+           hook->ledger.result.outcome == HOOK_SUCCEEDED;
 }
 
 /* Starts the probe if it is due. */
@@ -351,9 +357,24 @@ static void end_probe(struct hook *hook, const struct hook_status *result)
     confirm(hook);
 }
 
+/* The service may be stopping too. Nothing is saved, so the stored run stays due. */
+static void discard_run(struct hook *hook, const struct hook_status *result)
+{
+    if (hook->stage == RUNNING) {
+        say(hook, LOG_LEVEL_WARNING, "on-change failed during the stop with exit status %d",
+            result->exit_status);
+        ledger_end_run(&hook->ledger, result);
+    }
+    confirm(hook);
+}
+
 static void on_run_ended(void *context, const struct hook_status *result)
 {
     struct hook *hook = context;
+    if (hook->is_winding_down && (hook->stage == PROBING || result->outcome == HOOK_FAILED)) {
+        discard_run(hook, result);
+        return;
+    }
     if (hook->stage == PROBING) {
         end_probe(hook, result);
         return;
@@ -437,6 +458,22 @@ enum err_code hook_force(struct hook *hook, struct err *err)
     if (hook->stage == IDLE)
         schedule(hook, 0);
     return ERR_OK;
+}
+
+void hook_wind_down(struct hook *hook, bool hurries)
+{
+    if (!hook)
+        return;
+    hook->is_winding_down = true;
+    hook->is_hurried = hurries && (hook->stage == SAVING_START || hook->stage == SETTLING);
+    if (hurries || hook->stage == PROBING)
+        runner_shorten(hook->runner, hook->stage == PROBING ? 0 : HURRIED_TIMEOUT_MS);
+}
+
+bool hook_has_run_pending(const struct hook *hook)
+{
+    return hook && !is_paused(hook) &&
+           (has_work(hook) || (hook->stage != IDLE && hook->stage != PROBING));
 }
 
 static void load(struct hook *hook)

@@ -39,6 +39,8 @@ struct run {
 struct runner *runner_new(const struct runner_options *options);
 /* Takes input, which may be NULL. */
 void runner_start(struct runner *runner, const struct run *run, struct buf *input);
+/* Lowers the time limit of the present run, if there is one. */
+void runner_shorten(struct runner *runner, int64_t timeout_ms);
 /* Kills the command, without a call of ended. closed runs later, after the runner was freed. */
 void runner_close(struct runner *runner, void (*closed)(void *context));
 

@@ -280,6 +280,14 @@ void runner_start(struct runner *runner, const struct run *run, struct buf *inpu
     uv_timer_start(&runner->timer, on_timer, 0, 0);
 }
 
+void runner_shorten(struct runner *runner, int64_t timeout_ms)
+{
+    if (timeout_ms < runner->run.timeout_ms)
+        runner->run.timeout_ms = timeout_ms;
+    if (timeout_ms < runner->options.survivor_timeout_ms)
+        runner->options.survivor_timeout_ms = timeout_ms;
+}
+
 /* ---- life ---- */
 
 static void await_survivor(struct runner *runner)

@@ -113,9 +113,16 @@ void client_core_send_report(struct client_core *self, const char *problem)
     struct host_report report = self->report;
     if (problem)
         snprintf(report.problem, sizeof report.problem, "%s", problem);
+    report.has_stopped = self->sent.has_stopped;
     self->sent = report;
     if (self->feeder && mirror_note_report(fed_mirror(self), &report))
         self->feeder->reconnect(self->feeder);
+    pass_report(self);
+}
+
+void client_core_say_goodbye(struct client_core *self)
+{
+    self->sent.has_stopped = true;
     pass_report(self);
 }
 

@@ -103,6 +103,9 @@ enum client_news client_core_update_report(struct client_core *self, const struc
 /* Sends that report. problem is the owner's, and may be NULL. */
 void client_core_send_report(struct client_core *self, const char *problem);
 
+/* Repeats the last report as that of a stopped host, which gives no verdict. */
+void client_core_say_goodbye(struct client_core *self);
+
 /* Completes the owner's part of status, and writes it. */
 void client_core_write_status(const struct client_core *self, struct client_status status,
                               const struct status_writer *to);

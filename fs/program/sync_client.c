@@ -12,8 +12,11 @@
 #include "fs/request/filesystem.h"
 #include "proto/base/mem.h"
 
+/* For the return at a stop. Kubernetes kills after 30 s, and systemd after 90 s. */
+#define LEAVE_TIMEOUT_MS 15000
+
 /* The order matters. */
-enum stage { FETCHING, INSTALLING_FIRST, INSTALLING, READY, STOPPING };
+enum stage { FETCHING, INSTALLING_FIRST, INSTALLING, READY, LEAVING, STOPPING };
 
 struct sync_client {
     struct client_core core;
@@ -22,6 +25,7 @@ struct sync_client {
     struct engine *engine; /* NULL: the prefix is not known yet, or it is stopping */
     bool was_busy;         /* the engine, in the last turn */
     bool is_closing_engine;
+    struct event_alarm leave_alarm;
     struct one_shot shot; /* for --once */
 };
 
@@ -56,20 +60,46 @@ static void stop(void *context, const struct err *why)
     event_loop_want_turn(self->core.events);
 }
 
+static void finish_leaving(struct sync_client *self);
+
+static void abandon_return(struct sync_client *self)
+{
+    say(self, LOG_LEVEL_WARNING,
+        "stopping before the confirmed files are applied; the service may need a reload");
+    finish_leaving(self);
+}
+
+static void on_leave_alarm(struct event_alarm *alarm)
+{
+    abandon_return(container_of(alarm, struct sync_client, leave_alarm));
+}
+
 static void request_stop(void *context)
 {
     struct sync_client *self = context;
     struct err err;
     bool is_awaited =
         self->core.arguments->is_once || (self->stage < READY && !self->core.daemon.foreground);
+    if (self->stage >= LEAVING)
+        return;
     err_set(&err, ERR_CANCELED, "stopped before the files were applied");
     stop(self, is_awaited ? &err : NULL);
+    if (!self->engine || !engine_leave(self->engine))
+        return;
+    self->stage = LEAVING;
+    self->leave_alarm.fire = on_leave_alarm;
+    event_alarm_set(self->core.events, &self->leave_alarm, LEAVE_TIMEOUT_MS);
+    client_core_say_goodbye(&self->core);
 }
 
 static void on_signal(void *context, int number)
 {
-    say(context, LOG_LEVEL_INFO, number == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
-    request_stop(context);
+    struct sync_client *self = context;
+    say(self, LOG_LEVEL_INFO, number == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
+    if (self->stage == LEAVING)
+        abandon_return(self);
+    else
+        request_stop(self);
 }
 
 static void on_engine_closed(void *context)
@@ -83,6 +113,7 @@ static void close_parts(struct sync_client *self)
 {
     struct engine *engine = self->engine;
     self->engine = NULL;
+    event_alarm_stop(&self->leave_alarm);
     self->is_closing_engine = engine != NULL;
     if (engine)
         engine_close(engine, on_engine_closed, self);
@@ -113,7 +144,7 @@ static void write_status(void *context, const struct status_writer *to)
 
 static enum err_code retry(struct sync_client *self, bool forces, struct err *err)
 {
-    if (!self->engine)
+    if (!self->engine || self->stage == LEAVING)
         return err_set(err, ERR_INVALID, "the sync client is starting or stopping");
     bool has_retried = gate_retry(self->core.receiver.gate);
     has_retried |= engine_retry(self->engine);
@@ -198,17 +229,16 @@ static void open_engine(struct sync_client *self)
                                              .context = self});
 }
 
-static bool awaits_source(const struct client_core *core)
-{
-    struct mirror_state shown;
-    mirror_state_get(core->shown, &shown);
-    return core->feeder && !shown.is_connected && !core->outage.code;
-}
-
 static void turn_engine(struct sync_client *self)
 {
     struct client_core *core = &self->core;
-    const struct mirror_state shown = client_core_state(core).mirror;
+    const struct gate_state gate = client_core_state(core);
+    const struct mirror_state shown = gate.mirror;
+    struct mirror_state own; /* without the side of received */
+    mirror_state_get(core->shown, &own);
+    bool awaits_source = core->feeder && !own.is_connected && !core->outage.code;
+    bool is_wanted = own.is_connected && gate.rejection.outcome != HOOK_FAILED;
+    bool lacks_space = shown.fault && shown.fault->code == ERR_NO_SPACE;
     struct feeder_identity identity = {0};
     if (self->stage == FETCHING && shown.has_copy) {
         self->stage = core->is_first ? INSTALLING_FIRST : INSTALLING;
@@ -228,7 +258,10 @@ static void turn_engine(struct sync_client *self)
                                        .fallback = shown.fallback,
                                        .scrubbed = shown.scrubbed,
                                        .oldest_stored = shown.oldest_stored,
-                                       .awaits_source = awaits_source(core),
+                                       .is_on_trial = own.is_on_trial,
+                                       .is_wanted = is_wanted,
+                                       .lacks_space = lacks_space,
+                                       .awaits_source = awaits_source,
                                        .name = name ? name : identity.name,
                                        .group = identity.group});
     hook_set_rollout(hook_of(self), shown.rollout, shown.test);
@@ -245,6 +278,15 @@ static void report(struct sync_client *self, const struct engine_state *state)
     gate.mirror.durable = state->installed.revision;
     gate.mirror.durable_through = state->installed.through;
     gate.mirror.oldest_stored = state->oldest_stored;
+    if (state->overflowed && gate.rejection.outcome != HOOK_FAILED) {
+        gate.rejected_cluster_id = state->installed.cluster_id;
+        gate.rejection = (struct hook_status){.outcome = HOOK_FAILED,
+                                              .command = HOOK_VET,
+                                              .exit_status = 1,
+                                              .first = state->overflowed,
+                                              .last = state->overflowed,
+                                              .message = "the disk became full during the rollout"};
+    }
     if (client_core_update_report(&self->core, &gate, hook_of(self)) == CLIENT_NO_NEWS)
         return;
     self->core.report.output_changed = state->output_changed;
@@ -297,6 +339,15 @@ static void follow_engine(struct sync_client *self)
     }
 }
 
+/* The last report names the files that stay, unless that would hide an earlier failure. */
+static void finish_leaving(struct sync_client *self)
+{
+    const struct engine_state state = engine_state_of(self);
+    if (state.is_withheld && self->core.report.hook.outcome != HOOK_FAILED)
+        report(self, &state);
+    stop(self, NULL);
+}
+
 static int64_t earlier(int64_t left_ns, int64_t right_ns)
 {
     return left_ns < right_ns ? left_ns : right_ns;
@@ -306,6 +357,11 @@ static int64_t turn_files(struct sync_client *self)
 {
     int64_t due_ns = INT64_MAX;
     turn_engine(self);
+    if (self->stage == LEAVING) {
+        if (engine_has_left(self->engine))
+            finish_leaving(self);
+        return due_ns;
+    }
     if (self->core.arguments->is_once && self->stage != FETCHING)
         due_ns = one_shot_turn(&self->shot, &self->core, self->engine);
     bool is_busy = !engine_may_check(self->engine);

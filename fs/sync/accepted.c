@@ -1,7 +1,7 @@
 /* A slot for each role, and one for the source. The numbers in their records are le64:
  *
  *     tree    = source digest, setup, host
- *     source  = cluster id, adopted, output_changed, fallback, oldest_stored
+ *     source  = cluster id, adopted, output_changed, fallback, oldest_stored, is_withheld
  */
 #include "fs/sync/accepted.h"
 
@@ -48,6 +48,7 @@ enum err_code accepted_open(struct accepted *self, const char *folder, struct er
     self->output_changed = (kv_rev)cursor_le64(&record);
     self->fallback = (kv_rev)cursor_le64(&record);
     self->oldest_stored = (kv_rev)cursor_le64(&record);
+    self->is_withheld = cursor_le64(&record) != 0;
     return ERR_OK;
 }
 
@@ -75,6 +76,7 @@ static struct stored_set encode_source(const struct accepted *self, struct buf *
     buf_append_le64(record, (uint64_t)self->output_changed);
     buf_append_le64(record, (uint64_t)self->fallback);
     buf_append_le64(record, (uint64_t)self->oldest_stored);
+    buf_append_le64(record, self->is_withheld);
     return (struct stored_set){self->source, buf_bytes(record)};
 }
 
@@ -122,6 +124,14 @@ const struct accepted_tree *accepted_find(const struct accepted *self,
     return NULL;
 }
 
+kv_rev accepted_return_revision(const struct accepted *self)
+{
+    const struct accepted_tree *confirmed = &self->trees[TREE_CONFIRMED];
+    bool is_usable = confirmed->origin.setup == self->trees[TREE_INSTALLED].origin.setup;
+    return is_usable && !accepted_has_files(self, TREE_INSTALLED, confirmed->files) ? self->fallback
+                                                                                    : 0;
+}
+
 void accepted_propose(struct accepted *self, const struct accepted_tree *tree)
 {
     assign(self, TREE_CANDIDATE, tree);
@@ -132,7 +142,7 @@ static void retire_installed(struct accepted *self, const struct tree_installati
 {
     const struct accepted_tree *installed = &self->trees[TREE_INSTALLED];
     assign(self, TREE_PREVIOUS, installed);
-    if (how->follows_success)
+    if (how->follows_success && !self->is_withheld)
         assign(self, TREE_APPLIED, installed);
     if (how->fallback != self->fallback)
         assign(self, TREE_CONFIRMED, how->fallback ? installed : &no_tree);
@@ -159,6 +169,7 @@ void accepted_note_installed(struct accepted *self, const struct accepted_tree *
     if (accepted_has_origin(self, TREE_CANDIDATE, &tree->origin))
         assign(self, TREE_CANDIDATE, &no_tree);
     self->history = how->history;
+    self->is_withheld = false;
     self->source = file_set_ref(source);
     file_set_unref(old_source);
 }

@@ -42,6 +42,7 @@ struct accepted {
     kv_rev output_changed; /* as in host_report */
     kv_rev fallback;       /* of TREE_CONFIRMED */
     kv_rev oldest_stored;  /* as of the last scrub; the owner sets it */
+    bool is_withheld;      /* the directory has TREE_CONFIRMED instead; the owner sets it */
     struct stored_sets stored;
 };
 
@@ -57,6 +58,9 @@ bool accepted_has_origin(const struct accepted *self, enum tree_role role,
                          const struct tree_origin *origin);
 bool accepted_has_files(const struct accepted *self, enum tree_role role,
                         const struct file_set *files);
+
+/* Returns the fallback if it has a tree, and installing that would change files; otherwise 0. */
+kv_rev accepted_return_revision(const struct accepted *self);
 
 /* Sets the candidate. Like the next function, it takes references of its own. */
 void accepted_propose(struct accepted *self, const struct accepted_tree *tree);

@@ -14,7 +14,11 @@
  *   E5  Whatever has caused a problem is repeated.
  *   E6  A start installs the accepted tree, and then renders it again: a template may have changed.
  *   E7  At a start, E2 and E6 wait up to ENGINE_PATIENCE_MS for the source. It may have newer
- * files, such as the fix that was also made by hand.
+ *       files, such as the fix that was also made by hand.
+ *   E8  As an exception to E1, unconfirmed files are withheld when the mirrors could not take them
+ *       back: after engine_leave, and once a disk has been full. The directory then has the
+ *       confirmed tree, for which space was reserved. After a start, this lasts until the source
+ *       confirms shown or the trial ends.
  *
  * Its files are in DATA/sync, apart from those of fs/hook. Loop thread only; it does not block.
  */
@@ -50,6 +54,10 @@ struct engine_options {
 
 /* It cannot fail: what goes wrong is a rejection or a problem. */
 struct engine *engine_open(const struct engine_options *options);
+/* Prepares a clean stop, by E8. Returns false if there is nothing to do. Otherwise go on with
+ * engine_turn until engine_has_left, which may take as long as --on-change. No verdict follows. */
+bool engine_leave(struct engine *engine);
+bool engine_has_left(const struct engine *engine);
 /* Kills running commands, and lets an installation end. Only the loop and the kvs have to run until
  * closed; the kvs may be stopping. No other callback but say runs any more. */
 void engine_close(struct engine *engine, void (*closed)(void *context), void *context);
@@ -67,6 +75,9 @@ struct engine_input {
     kv_time adopted; /* of its source */
     struct engine_position durable;
     kv_rev fallback, scrubbed, oldest_stored;
+    bool is_on_trial;         /* shown has unconfirmed files */
+    bool is_wanted;           /* the source has confirmed shown, and has nothing newer */
+    bool lacks_space;         /* a mirror */
     bool awaits_source;       /* it has neither confirmed shown, nor proved unreachable */
     const char *name, *group; /* of the host, for --render; they are copied, and may be NULL */
 };
@@ -93,6 +104,8 @@ struct engine_state {
     kv_rev oldest_stored;             /* that of the input, or less */
     bool is_settled;                  /* shown is installed or has a problem, and nothing runs */
     const struct err *problem;        /* why the directory is not as it should be, or NULL */
+    bool is_withheld;                 /* by E8; installed is then the confirmed revision */
+    kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
 };
 void engine_state_get(const struct engine *engine, struct engine_state *ret);

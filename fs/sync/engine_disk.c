@@ -44,6 +44,7 @@ void engine_disk_init(struct engine_disk *disk, const struct engine_options *opt
                                  .candidate_path = mem_xformat(CANDIDATE, options->data_path),
                                  .objects = objects_open(objects)};
     free(objects);
+    reserve_init(&disk->reserve, disk->folder, options->directory);
 }
 
 void engine_disk_release(struct engine_disk *disk)
@@ -56,6 +57,7 @@ void engine_disk_release(struct engine_disk *disk)
         installer_close(disk->installer);
     accepted_release(&disk->accepted);
     objects_close(disk->objects);
+    reserve_release(&disk->reserve);
     buf_release(&disk->pending);
     free(disk->folder);
     free(disk->source_route);
@@ -192,16 +194,27 @@ enum err_code engine_disk_inspect(struct engine_disk *disk, struct err *err)
 }
 
 /* A full data folder must not prevent a reload. The next collection saves again. */
+static void try_save(struct engine_disk *disk)
+{
+    struct err err;
+    if (accepted_save(&disk->accepted, &err) != ERR_OK)
+        add_line(disk, LOG_LEVEL_WARNING, err.text);
+}
+
 enum err_code engine_disk_note_installed(struct engine_disk *disk, struct err *err)
 {
     const struct engine_pass *pass = &disk->pass;
     accepted_note_installed(&disk->accepted, &pass->tree, pass->source, &pass->installation);
-    if (accepted_save(&disk->accepted, err) != ERR_OK)
+    try_save(disk);
+    kv_rev fallback = pass->installation.fallback;
+    if (fallback && fallback == accepted_return_revision(&disk->accepted) &&
+        reserve_take(&disk->reserve, pass->tree.files, disk->accepted.trees[TREE_CONFIRMED].files,
+                     err) != ERR_OK)
         add_line(disk, LOG_LEVEL_WARNING, err->text);
     return ERR_OK;
 }
 
-enum err_code engine_disk_install(struct engine_disk *disk, struct err *err)
+static enum err_code install_tree(struct engine_disk *disk, struct err *err)
 {
     enum err_code code = installer_install(disk->installer, disk->pass.tree.files, err);
     disk->is_complete = !code;
@@ -210,7 +223,22 @@ enum err_code engine_disk_install(struct engine_disk *disk, struct err *err)
     disk->edited = 0;
     buf_release(&disk->pending);
     installer_list_pending(disk->installer, &disk->pending);
-    return engine_disk_note_installed(disk, err);
+    return ERR_OK;
+}
+
+enum err_code engine_disk_install(struct engine_disk *disk, struct err *err)
+{
+    enum err_code code = install_tree(disk, err);
+    return code ? code : engine_disk_note_installed(disk, err);
+}
+
+/* It saves first, so that the start after a crash completes it. */
+enum err_code engine_disk_withhold(struct engine_disk *disk, struct err *err)
+{
+    reserve_remove(&disk->reserve);
+    disk->accepted.is_withheld = true;
+    try_save(disk);
+    return install_tree(disk, err);
 }
 
 /* ---- old data ---- */

@@ -3,6 +3,7 @@
  *
  *     DATA/sync/trees       accepted.h
  *     DATA/sync/objects     objects.h. Those that an export can restore are flushed late
+ *     DATA/sync/reserve     reserve.h
  *     DATA/sync/source      CONCORDFS_SOURCE, during a run
  *     DATA/sync/candidate   CONCORDFS_CANDIDATE, during a run
  *
@@ -14,6 +15,7 @@
 #include "fs/sync/accepted.h"
 #include "fs/sync/engine.h"
 #include "fs/sync/export.h"
+#include "fs/sync/reserve.h"
 
 enum engine_side { SIDE_RECEIVED, SIDE_SHOWN, SIDE_COUNT };
 
@@ -24,6 +26,7 @@ struct engine_disk {
     struct objects *objects;
     struct installer *installer; /* NULL until engine_disk_open has succeeded */
     struct accepted accepted;
+    struct reserve reserve;
     struct exporter *exporters[SIDE_COUNT]; /* each is NULL until it is needed */
     struct buf lines;                       /* for the log: a level, a text and a NUL each */
 
@@ -62,6 +65,7 @@ engine_step engine_disk_clean;          /* removes what the commands have seen *
 engine_step engine_disk_accept;         /* cleans, and makes the tree the candidate */
 engine_step engine_disk_install;        /* the tree, and notes that */
 engine_step engine_disk_note_installed; /* the tree */
+engine_step engine_disk_withhold;       /* installs the tree, which is the confirmed one */
 engine_step engine_disk_collect;        /* unused objects */
 engine_step engine_disk_scrub;          /* erases all that the mirrors no longer have */
 

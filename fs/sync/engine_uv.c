@@ -2,7 +2,8 @@
  *
  *     JUDGING     export received ─▶ make a tree ─▶ verdict
  *     FOLLOWING   export shown ─▶ [inspect] ─▶ find or make its tree ─▶ await the hook ─▶ install
- *     TIDYING     scrub, collect, or only clear the pending paths
+ *                 or, by E8: [inspect] ─▶ await the hook ─▶ install the confirmed tree
+ *     TIDYING     scrub, collect, or only clear the pending paths and the reserve
  *
  * The gate begins the first. engine_turn begins the others by comparing states, so there is no
  * event to lose. Any error ends the chain in fail. */
@@ -25,6 +26,7 @@
 #define PAUSE_MIN_MS 1000 /* before a problem is repeated; it doubles */
 #define PAUSE_MAX_MS 30000
 #define COLLECT_DELAY_MS 10000
+#define LEAVING_TIMEOUT_MS 1000 /* of --render and --check */
 #define NEVER INT64_MAX
 
 enum task { IDLE, JUDGING, FOLLOWING, TIDYING };
@@ -51,6 +53,16 @@ struct engine {
     int64_t pause_ms;
     int64_t patience_ms; /* when E7 ends; 0: it has */
     bool is_postponed;   /* the last FOLLOWING, by E7 */
+    bool is_leaving;
+
+    struct {
+        kv_rev fallback;        /* of the durable files of shown; 0: they are not on trial */
+        kv_rev overflowed;      /* as in engine_state */
+        kv_rev return_revision; /* these two are those of disk.accepted, after the last step */
+        bool is_withheld;
+        bool was_withholding; /* the last FOLLOWING */
+        bool has_returned;    /* the last installation was of the confirmed tree */
+    } trial;
 
     struct {
         enum task kind;
@@ -67,7 +79,7 @@ struct engine {
     struct {
         uv_work_t work;
         engine_step *step; /* may be NULL */
-        bool clears_pending;
+        bool clears_pending, removes_reserve;
         struct err err;
         enum err_code code;
     } job;
@@ -95,6 +107,42 @@ static void say(const struct engine *engine, enum log_level level, const char *l
     engine->options.say(engine->options.context, level, line);
 }
 
+/* ---- unconfirmed files (E8) ---- */
+
+static bool can_withhold(const struct engine *engine)
+{
+    return engine->trial.fallback && engine->trial.fallback == engine->trial.return_revision;
+}
+
+static bool must_withhold(const struct engine *engine)
+{
+    bool awaits_source = engine->trial.is_withheld && !engine->input.is_wanted;
+    return can_withhold(engine) &&
+           (engine->is_leaving || engine->trial.overflowed || awaits_source);
+}
+
+static void note_full_disk(struct engine *engine)
+{
+    if (can_withhold(engine))
+        engine->trial.overflowed = engine->input.durable.through;
+}
+
+static void update_trial(struct engine *engine)
+{
+    const struct engine_input *input = &engine->input;
+    if (!input->has_unsaved_change)
+        engine->trial.fallback = input->is_on_trial ? input->fallback : 0;
+    if (!can_withhold(engine) || input->durable.revision > engine->trial.overflowed)
+        engine->trial.overflowed = 0;
+    if (input->lacks_space)
+        note_full_disk(engine);
+}
+
+static bool has_obsolete_reserve(const struct engine *engine)
+{
+    return engine->disk.reserve.may_exist && !engine->trial.fallback;
+}
+
 /* ---- steps and commands ---- */
 
 static void fail(struct engine *engine, enum hook_command command, const struct err *why);
@@ -104,6 +152,8 @@ static void run_job(uv_work_t *work)
     struct engine *engine = work->data;
     if (engine->job.clears_pending)
         installer_clear_pending(engine->disk.installer);
+    if (engine->job.removes_reserve)
+        reserve_remove(&engine->disk.reserve);
     engine->job.code =
         engine->job.step ? engine->job.step(&engine->disk, &engine->job.err) : ERR_OK;
 }
@@ -114,6 +164,10 @@ static void on_job_done(uv_work_t *work, int status)
     (void)status;
     engine->awaited = AWAITS_NOTHING;
     engine_disk_log(&engine->disk);
+    const struct accepted *accepted = &engine->disk.accepted;
+    bool is_same_setup = accepted->trees[TREE_INSTALLED].origin.setup == engine->setup;
+    engine->trial.return_revision = is_same_setup ? accepted_return_revision(accepted) : 0;
+    engine->trial.is_withheld = accepted->is_withheld;
     if (engine->closed && engine->open_count && engine->job.step != engine_disk_export)
         release(engine);
     else if (engine->job.code)
@@ -129,6 +183,7 @@ static void start_step(struct engine *engine, engine_step *step, continuation *n
     engine->awaited = AWAITS_STEP;
     engine->next = next;
     engine->job.step = step;
+    engine->job.removes_reserve = has_obsolete_reserve(engine);
     engine->job.clears_pending = engine->reload.stage == PENDING_RECORDED;
     if (engine->job.clears_pending)
         engine->reload.stage = PENDING_NONE;
@@ -154,6 +209,8 @@ static void fail(struct engine *engine, enum hook_command command, const struct 
     *result = (struct hook_status){.outcome = HOOK_FAILED, .exit_status = 1, .command = command};
     cause_append(result->message, sizeof result->message, why->text);
     engine->task.code = why->code;
+    if (why->code == ERR_NO_SPACE)
+        note_full_disk(engine);
     start_step(engine, engine_disk_clean, end_task);
 }
 
@@ -189,6 +246,8 @@ static void start_command(struct engine *engine, struct run *run, continuation *
     run->launch.mountpoint = options->directory;
     run->launch.revision = engine->task.position.revision;
     run->timeout_ms = options->timeout_ms ? options->timeout_ms : HOOK_TIMEOUT_DEFAULT_MS;
+    if (engine->is_leaving)
+        run->timeout_ms = LEAVING_TIMEOUT_MS;
     run->is_quiet = engine->task.is_repeat;
     engine->awaited = AWAITS_COMMAND;
     engine->next = next;
@@ -288,15 +347,50 @@ static void await_hook(struct engine *engine)
 {
     struct engine_disk *disk = &engine->disk;
     disk->pass.installation.follows_success = engine->reload.has_succeeded;
-    if (disk->is_complete && !disk->edited &&
+    bool withholds = engine->trial.was_withholding;
+    if (disk->is_complete && !disk->edited && !withholds && !disk->accepted.is_withheld &&
         accepted_has_files(&disk->accepted, TREE_INSTALLED, disk->pass.tree.files)) {
         start_step(engine, engine_disk_note_installed, end_task);
     } else if (hook_needs_standstill(engine->reload.hook)) {
         engine->awaited = AWAITS_HOOK;
     } else {
         reload_pause(&engine->reload);
-        start_step(engine, engine_disk_install, on_installed);
+        engine->trial.has_returned =
+            accepted_has_files(&disk->accepted, TREE_CONFIRMED, disk->pass.tree.files);
+        start_step(engine, withholds ? engine_disk_withhold : engine_disk_install, on_installed);
     }
+}
+
+/* E2 cannot repair an edit, because shown lacks the source of the confirmed tree. */
+static void continue_withholding(struct engine *engine)
+{
+    if (!engine->disk.edited || engine->disk.pass.is_bare) {
+        await_hook(engine);
+    } else if (engine->patience_ms) {
+        engine->is_postponed = true;
+        end_task(engine);
+    } else {
+        fail(engine, HOOK_VET,
+             &(struct err){ERR_CONFLICT,
+                           "a local edit stays until the result of the rollout is known"});
+    }
+}
+
+static void withhold(struct engine *engine)
+{
+    struct engine_disk *disk = &engine->disk;
+    kv_rev revision = engine->trial.fallback;
+    engine->trial.was_withholding = true;
+    engine->task.position.revision = engine->task.position.through = revision;
+    engine_disk_set_tree(disk, file_set_ref(disk->accepted.trees[TREE_CONFIRMED].files));
+    if (disk->accepted.is_withheld) {
+        start_step(engine, engine_disk_inspect, continue_withholding);
+        return;
+    }
+    say(engine, LOG_LEVEL_NOTICE,
+        engine->is_leaving ? "returning to the confirmed files before the stop"
+                           : "returning to the confirmed files, because the disk is full");
+    await_hook(engine);
 }
 
 /* Applies E2, E6 and E7. An edit may be newer than the candidate, but does not delay a return. */
@@ -386,6 +480,10 @@ static void begin_export(struct engine *engine)
         start_step(engine, engine_disk_open, begin_export);
         return;
     }
+    if (engine->task.kind == FOLLOWING && must_withhold(engine)) {
+        withhold(engine);
+        return;
+    }
     if (!disk->exporters[side])
         disk->exporters[side] = export_new(
             &(struct export_options){.kv = side == SIDE_SHOWN ? options->shown : options->received,
@@ -418,6 +516,8 @@ static void describe_failure(const struct engine *engine, struct err *ret)
 static void end_judging(struct engine *engine)
 {
     struct err why;
+    if (engine->is_leaving)
+        return;
     if (engine->task.code && !engine->task.is_repeat) {
         describe_failure(engine, &why);
         say(engine, LOG_LEVEL_WARNING, why.text);
@@ -440,10 +540,13 @@ static void end_following(struct engine *engine)
     if (engine->is_postponed)
         return;
     if (!engine->task.code) {
-        engine->is_current = true;
+        engine->state.is_withheld = engine->trial.was_withholding;
+        engine->is_current = !engine->state.is_withheld;
         engine->problem = (struct err){0};
         engine->pause_ms = PAUSE_MIN_MS;
-        engine->state.output_changed = engine->disk.accepted.output_changed;
+        engine->state.output_changed = engine->state.is_withheld
+                                           ? engine->task.position.revision
+                                           : engine->disk.accepted.output_changed;
         set_position(engine, &engine->task.position);
         return;
     }
@@ -514,25 +617,28 @@ void engine_check(struct engine *engine, kv_rev revision, bool is_repeat)
     begin_export(engine);
 }
 
-static bool has_shown_changed(const struct engine *engine)
+/* Returns true if the directory should have other files than at the last FOLLOWING. */
+static bool has_goal_changed(const struct engine *engine)
 {
-    return engine->input.change_count != engine->followed_count;
+    return engine->input.change_count != engine->followed_count ||
+           must_withhold(engine) != engine->trial.was_withholding;
 }
 
 static void begin_following(struct engine *engine)
 {
-    bool is_change = has_shown_changed(engine);
+    bool is_change = has_goal_changed(engine);
     begin_task(engine, FOLLOWING);
     engine->task.is_repeat = engine->problem.code && !is_change;
     engine->task.refreshes = engine->wants_refresh;
-    engine->task.inspects = !is_change || !engine->disk.is_complete || engine->options.render;
+    engine->task.inspects = !is_change || engine->trial.is_withheld || !engine->disk.is_complete ||
+                            engine->options.render;
     engine->task.leaves_garbage = is_change;
     engine->is_current &= !is_change;
     if (engine->task.inspects)
         engine->inspect_ms = now_ms(engine) + ENGINE_INSPECT_MS;
     if (now_ms(engine) >= engine->patience_ms || (is_change && engine->is_postponed))
         engine->patience_ms = 0;
-    engine->wants_refresh = engine->is_postponed = false;
+    engine->wants_refresh = engine->is_postponed = engine->trial.was_withholding = false;
     engine->followed_count = engine->input.change_count;
     begin_export(engine);
 }
@@ -556,23 +662,33 @@ static void on_timer(uv_timer_t *timer)
     wake(timer->data);
 }
 
+/* The installed files were on trial, and are to be withheld or replaced. */
+static bool is_return_due(const struct engine *engine)
+{
+    return engine->trial.return_revision && has_goal_changed(engine) &&
+           (can_withhold(engine) || !engine->trial.fallback);
+}
+
 static void begin_due_task(struct engine *engine)
 {
     const struct engine_input *input = &engine->input;
     int64_t now = now_ms(engine);
-    bool may_follow = input->has_copy && !input->has_unsaved_change;
+    bool may_follow = input->has_copy && (!input->has_unsaved_change || must_withhold(engine));
     int64_t repeat_ms = engine->is_postponed ? engine->patience_ms : engine->inspect_ms;
-    int64_t follow_ms = !may_follow ? NEVER : has_shown_changed(engine) ? now : repeat_ms;
+    int64_t follow_ms = !may_follow ? NEVER : has_goal_changed(engine) ? now : repeat_ms;
     bool needs_scrub =
         engine->state.oldest_stored < input->scrubbed && input->scrubbed <= input->oldest_stored;
-    if (now >= follow_ms) {
+    if (engine->is_leaving) {
+        if (may_follow && is_return_due(engine))
+            begin_following(engine);
+    } else if (now >= follow_ms) {
         begin_following(engine);
     } else if (needs_scrub && may_follow && engine->is_current && now >= engine->scrub_ms) {
         begin_scrub(engine);
     } else if (now >= engine->collect_ms) {
         engine->collect_ms = NEVER;
         begin_tidying(engine, engine_disk_collect);
-    } else if (engine->reload.stage == PENDING_RECORDED) {
+    } else if (engine->reload.stage == PENDING_RECORDED || has_obsolete_reserve(engine)) {
         begin_tidying(engine, NULL);
     } else {
         int64_t due_ms = follow_ms < engine->collect_ms ? follow_ms : engine->collect_ms;
@@ -595,11 +711,12 @@ void engine_turn(struct engine *engine, const struct engine_input *input)
     if (engine->closed)
         return;
     engine->input = *input;
+    update_trial(engine);
     if (!input->awaits_source)
         engine->patience_ms = 0;
     if (engine->awaited == AWAITS_HOOK)
         await_hook(engine);
-    if (engine->is_current && engine->task.kind != FOLLOWING && !has_shown_changed(engine))
+    if (engine->is_current && engine->task.kind != FOLLOWING && !has_goal_changed(engine))
         set_position(engine, &input->durable);
     if (engine->task.kind != IDLE)
         return;
@@ -618,6 +735,30 @@ bool engine_may_check(const struct engine *engine)
     bool is_saving = engine->input.has_unsaved_change && !engine->input.is_broken;
     return engine->task.kind == IDLE && !engine->closed && !is_saving &&
            !hook_needs_standstill(engine->reload.hook);
+}
+
+static bool is_reloading_return(const struct engine *engine)
+{
+    return engine->trial.has_returned && hook_has_run_pending(engine->reload.hook);
+}
+
+bool engine_leave(struct engine *engine)
+{
+    bool may_install =
+        engine->task.kind == FOLLOWING && (engine->trial.fallback || engine->trial.return_revision);
+    engine->is_leaving = true;
+    bool needs_standstill = may_install || is_return_due(engine);
+    if (!needs_standstill && !is_reloading_return(engine))
+        return false;
+    runner_shorten(engine->runner, 0);
+    hook_wind_down(engine->reload.hook, needs_standstill);
+    return true;
+}
+
+bool engine_has_left(const struct engine *engine)
+{
+    CHECK(engine->is_leaving);
+    return engine->task.kind == IDLE && !is_return_due(engine) && !is_reloading_return(engine);
 }
 
 bool engine_retry(struct engine *engine)
@@ -646,8 +787,9 @@ void engine_state_get(const struct engine *engine, struct engine_state *ret)
     *ret = engine->state;
     if (engine->input.oldest_stored < ret->oldest_stored)
         ret->oldest_stored = engine->input.oldest_stored;
+    ret->overflowed = ret->is_withheld ? engine->trial.overflowed : 0;
     ret->problem = engine->problem.code ? &engine->problem : NULL;
-    ret->is_settled = engine->task.kind == IDLE && !has_shown_changed(engine) &&
+    ret->is_settled = engine->task.kind == IDLE && !has_goal_changed(engine) &&
                       !engine->is_postponed &&
                       (ret->problem || engine->reload.stage != PENDING_NEW);
 }

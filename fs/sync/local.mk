@@ -28,4 +28,5 @@ libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/
 # the engine
 libfs_a_SOURCES += \
 	fs/sync/accepted.c fs/sync/accepted.h fs/sync/engine.h fs/sync/engine_uv.c \
-	fs/sync/engine_disk.c fs/sync/engine_disk.h fs/sync/reload.c fs/sync/reload.h
+	fs/sync/engine_disk.c fs/sync/engine_disk.h fs/sync/reload.c fs/sync/reload.h \
+	fs/sync/reserve.c fs/sync/reserve.h

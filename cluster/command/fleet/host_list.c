@@ -55,7 +55,7 @@ static void format_report(const struct host_report *report, struct buf *row)
         buf_append_format(&row[REVISION], "%" PRId64, report->revision);
     survey_format_name(report->version, &row[RELEASE]);
     if (result->is_running)
-        buf_append_format(&row[RESULT], "running");
+        buf_append_format(&row[RESULT], report->has_stopped ? "stopped" : "running");
     else if (result->outcome == HOOK_FAILED)
         buf_append_format(&row[RESULT], "exit=%d", result->exit_status);
     else if (result->outcome == HOOK_SUCCEEDED)

@@ -172,7 +172,8 @@ static const char *cause_of(const struct survey_host *host)
     if (problem[0])
         return strstr(problem, "concordfs host adopt") ? "diverged" : NULL;
     const struct host_report *report = &host->presence.entry->report;
-    return report->hook.is_running || report->rejection.is_running ? "running" : NULL;
+    bool is_running = report->hook.is_running || report->rejection.is_running;
+    return is_running && !report->has_stopped ? "running" : NULL;
 }
 
 static json_t *host_of(const struct survey *survey, const struct survey_host *host)
