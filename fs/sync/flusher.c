@@ -14,7 +14,8 @@ static int flush_single(int fd)
     return fsync(fd) == 0 || errno == EINVAL ? 0 : errno;
 }
 
-bool flusher_supports_syncfs(int fd)
+/* Returns false where syncfs is forbidden or has no effect. */
+static bool supports_syncfs(int fd)
 {
     struct statfs about;
     bool is_permitted = syncfs(-1) != 0 && errno == EBADF;
@@ -30,7 +31,7 @@ int flusher_add(struct flusher *flusher, int fd)
         return errno;
     if (flusher->has_filesystem && flusher->device == about.st_dev)
         return 0;
-    if (!flusher_supports_syncfs(fd))
+    if (!supports_syncfs(fd))
         return flush_single(fd);
     int error = flusher_finish(flusher);
     if (error)

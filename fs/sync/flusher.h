@@ -24,7 +24,4 @@ int flusher_add_folder(struct flusher *flusher, int at, const char *name) MUST_U
 /* Makes all added files durable, and releases the flusher. */
 int flusher_finish(struct flusher *flusher) MUST_USE;
 
-/* Returns false where syncfs is forbidden or has no effect. */
-bool flusher_supports_syncfs(int fd);
-
 #endif

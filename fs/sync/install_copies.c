@@ -9,6 +9,7 @@
 
 #include "fs/hook/file_io.h"
 #include "fs/sync/flusher.h"
+#include "fs/sync/folder_visit.h"
 #include "proto/base/anchor.h"
 #include "proto/base/hash.h"
 
@@ -49,7 +50,7 @@ static int compare_ages(const void *left, const void *right)
 static int prune(int folder, size_t kept_max)
 {
     struct buf listed = {0};
-    int error = target_list(folder, ".", list_copy, &listed);
+    int error = folder_visit(folder, ".", list_copy, &listed);
     struct listed_copy *copies = (void *)listed.data;
     size_t count = listed.size / sizeof *copies;
     uint64_t size = 0;

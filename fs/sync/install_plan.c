@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/sync/folder_visit.h"
+
 /* Without privileges, the installer could neither compare a file nor fill a folder whose mode
  * excludes its owner. */
 static struct file_version wanted_version(const struct installer *installer,
@@ -266,7 +268,7 @@ static enum err_code vet_emptying(struct installer *installer, const struct inst
     enum err_code code = ERR_OK;
     int folder, error = target_folder(target, bytes_of_text(step->path), &folder);
     if (!error)
-        error = target_list(folder, ".", require_removal, &emptying);
+        error = folder_visit(folder, ".", require_removal, &emptying);
     if (error != ENOTEMPTY)
         code = target_error(target, error, "list", step->path, err);
     else if (step->action == INSTALL_REMOVE)

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "fs/sync/flusher.h"
+#include "fs/sync/folder_visit.h"
 #include "fs/sync/objects.h"
 #include "proto/base/hash.h"
 #include "proto/base/libc.h"
@@ -177,32 +178,6 @@ int target_hidden(struct target *target, struct bytes folder, int *ret_fd)
     return error;
 }
 
-int target_list(int at, const char *name, int (*visit)(void *context, int folder, const char *name),
-                void *context)
-{
-    int fd = openat(at, name, O_RDONLY | FOLDER_FLAGS);
-    if (fd < 0)
-        return errno;
-    DIR *listing = fdopendir(fd);
-    if (!listing) {
-        close(fd);
-        return ENOMEM;
-    }
-    int error = 0;
-    while (!error) {
-        errno = 0;
-        const struct dirent *entry = readdir(listing);
-        if (!entry) {
-            error = errno;
-            break;
-        }
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            error = visit(context, fd, entry->d_name);
-    }
-    closedir(listing);
-    return error;
-}
-
 /* Another user may have given the hidden name to a folder with foreign files. */
 static int remove_reserved(void *context, int folder, const char *name)
 {
@@ -218,7 +193,7 @@ int target_remove_hidden(struct target *target, struct bytes folder)
     close_folder(&target->hidden);
     int parent, error = target_folder(target, folder, &parent);
     if (!error)
-        error = target_list(parent, target->hidden_name, remove_reserved, NULL);
+        error = folder_visit(parent, target->hidden_name, remove_reserved, NULL);
     if (!error && unlinkat(parent, target->hidden_name, AT_REMOVEDIR) != 0)
         error = errno;
     bool is_foreign = error == ENOTDIR || error == ELOOP || error == ENOTEMPTY;

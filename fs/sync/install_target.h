@@ -78,10 +78,6 @@ int target_digest(struct target *target, const char *path, struct target_file *f
 int target_open_file(struct target *target, const char *path, int flags, int *ret_fd) MUST_USE;
 int target_read_link(struct target *target, const char *path, struct buf *ret) MUST_USE;
 
-/* Calls visit for each entry of the subfolder name of at, until it returns an errno. */
-int target_list(int at, const char *name, int (*visit)(void *context, int folder, const char *name),
-                void *context) MUST_USE;
-
 /* Turns an errno into "cannot VERB PATH", and 0 into OK. ESTALE stands for a concurrent change. */
 enum err_code target_error(const struct target *target, int error, const char *verb,
                            const char *path, struct err *err) MUST_USE;

@@ -15,7 +15,7 @@ libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state
 	fs/sync/install_attributes.c fs/sync/install_attributes.h \
 	fs/sync/install_commit.c fs/sync/install_commit.h \
 	fs/sync/install_copies.c fs/sync/install_copies.h \
-	fs/sync/flusher.c fs/sync/flusher.h \
+	fs/sync/flusher.c fs/sync/flusher.h fs/sync/folder_visit.c fs/sync/folder_visit.h \
 	fs/sync/install_manifest.c fs/sync/install_manifest.h \
 	fs/sync/install_plan.c fs/sync/install_plan.h \
 	fs/sync/install_recovery.c fs/sync/install_recovery.h \

@@ -2,7 +2,6 @@
  * read verifies the digest. An intact object is never written again, because it may be durable. */
 #include "fs/sync/objects.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -13,13 +12,12 @@
 
 #include "fs/hook/file_io.h"
 #include "fs/sync/flusher.h"
+#include "fs/sync/folder_visit.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
 #define READ_SIZE ((size_t)32 * KIB)
-/* For more objects the whole filesystem is flushed, which also waits for the data of others. */
-#define SINGLE_FLUSHES_MAX 128
 
 struct object_name {
     char text[2 * FILE_DIGEST_SIZE + 1];
@@ -268,26 +266,14 @@ enum err_code objects_add_file(struct objects *objects, int fd, struct file_entr
 
 /* ---- flushing ---- */
 
-/* Returns ENOSYS where syncfs is forbidden or has no effect. */
-static int flush_filesystem(const char *path)
+static int flush_object(struct flusher *flusher, const char *path, const struct file_digest *digest)
 {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = ENOSYS;
+    int fd = file_io_open(path, name_of(digest).text, O_RDONLY);
     if (fd < 0)
-        return errno;
-    if (flusher_supports_syncfs(fd))
-        error = syncfs(fd) != 0 ? errno : 0;
+        return errno == ENOENT ? 0 : errno; /* it may have been collected */
+    int error = flusher_add(flusher, fd);
     close(fd);
     return error;
-}
-
-static int flush_each(const char *path, const struct file_digest *digests, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        int error = file_io_flush(path, name_of(&digests[i]).text);
-        if (error && error != ENOENT) /* it may have been collected */
-            return error;
-    }
-    return 0;
 }
 
 enum err_code objects_flush(struct objects *objects, struct err *err)
@@ -296,9 +282,12 @@ enum err_code objects_flush(struct objects *objects, struct err *err)
     size_t count = objects->unflushed.size / sizeof *digests;
     if (!count)
         return ERR_OK;
-    int error = count > SINGLE_FLUSHES_MAX ? flush_filesystem(objects->path) : ENOSYS;
-    if (error == ENOSYS)
-        error = flush_each(objects->path, digests, count);
+    struct flusher flusher = {0};
+    int error = 0;
+    for (size_t i = 0; i < count && !error; i++)
+        error = flush_object(&flusher, objects->path, &digests[i]);
+    int finished = flusher_finish(&flusher);
+    error = error ? error : finished;
     if (!error)
         error = file_io_flush(objects->path, ".");
     if (!error && !objects->is_folder_durable)
@@ -337,30 +326,30 @@ static struct buf list_used(struct file_set *const *sets, size_t count)
     return used;
 }
 
-static int remove_unused(const struct objects *objects, DIR *folder, struct bytes used)
+struct collection {
+    struct buf used;
+    int error; /* of the first removal that has failed */
+};
+
+static int remove_unused(void *context, int folder, const char *name)
 {
-    for (int error = 0;;) {
-        errno = 0;
-        const struct dirent *item = readdir(folder);
-        if (!item)
-            return errno ? errno : error;
-        if (item->d_name[0] == '.' || bsearch(item->d_name, used.data, used.size / FILE_DIGEST_SIZE,
-                                              FILE_DIGEST_SIZE, compare_name_with_digest))
-            continue;
-        int result = remove_file(objects, item->d_name);
-        error = error ? error : result;
-    }
+    struct collection *collection = context;
+    const struct buf *used = &collection->used;
+    bool is_kept = name[0] == '.' || bsearch(name, used->data, used->size / FILE_DIGEST_SIZE,
+                                             FILE_DIGEST_SIZE, compare_name_with_digest);
+    if (!is_kept && unlinkat(folder, name, 0) != 0 && !collection->error)
+        collection->error = errno;
+    return 0;
 }
 
 enum err_code objects_collect(struct objects *objects, struct file_set *const *sets, size_t count,
                               struct err *err)
 {
-    DIR *folder = opendir(objects->path);
-    if (!folder)
-        return errno == ENOENT ? ERR_OK : write_result(objects, errno, err);
-    struct buf used = list_used(sets, count);
-    int error = remove_unused(objects, folder, buf_bytes(&used));
-    buf_release(&used);
-    closedir(folder);
+    struct collection collection = {.used = list_used(sets, count)};
+    int error = folder_visit(AT_FDCWD, objects->path, remove_unused, &collection);
+    buf_release(&collection.used);
+    if (error == ENOENT)
+        return ERR_OK;
+    error = error ? error : collection.error;
     return write_result(objects, error ? error : file_io_flush(objects->path, "."), err);
 }

@@ -1,6 +1,5 @@
 #include "fs/sync/work_folder.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -8,38 +7,17 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fs/sync/folder_visit.h"
 #include "proto/base/link_target.h"
 #include "proto/base/mem.h"
 
 #define OPEN_FLAGS (O_NOFOLLOW | O_CLOEXEC)
 #define MODE_BITS 0777
 
-static DIR *open_listing(int parent, const char *name)
-{
-    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | OPEN_FLAGS);
-    DIR *listing = fd < 0 ? NULL : fdopendir(fd);
-    if (fd >= 0 && !listing)
-        close(fd);
-    return listing;
-}
-
-/* Returns NULL at the end, where errno is 0 unless the listing is incomplete. */
-static const char *next_name(DIR *listing)
-{
-    for (;;) {
-        errno = 0;
-        const struct dirent *entry = readdir(listing);
-        if (!entry)
-            return NULL;
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            return entry->d_name;
-    }
-}
-
 /* ---- removing ---- */
 
 /* Returns 0 or an errno. A mount point that a command has left is busy, and so is not entered. */
-static int remove_tree(int parent, const char *name)
+static int remove_tree(void *context, int parent, const char *name)
 {
     if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
         return 0;
@@ -48,19 +26,13 @@ static int remove_tree(int parent, const char *name)
     if (errno != ENOTEMPTY && errno != EEXIST)
         return errno;
     (void)!fchmodat(parent, name, S_IRWXU, 0);
-    DIR *listing = open_listing(parent, name);
-    if (!listing)
-        return errno;
-    int error = 0;
-    for (const char *inner; !error && (inner = next_name(listing)) != NULL;)
-        error = remove_tree(dirfd(listing), inner);
-    closedir(listing);
+    int error = folder_visit(parent, name, remove_tree, context);
     return error || unlinkat(parent, name, AT_REMOVEDIR) == 0 ? error : errno;
 }
 
 enum err_code work_folder_remove(const char *path, struct err *err)
 {
-    int error = remove_tree(AT_FDCWD, path);
+    int error = remove_tree(NULL, AT_FDCWD, path);
     return error ? err_set_errno(err, error, "cannot remove \"%s\"", path) : ERR_OK;
 }
 
@@ -247,23 +219,27 @@ static enum err_code read_entry(struct output *output, int parent, const char *n
     return ERR_OK;
 }
 
-/* path is the folder's in the set, and empty for the root. */
+struct output_folder {
+    struct output *output;
+    const char *path; /* in the set; empty for the root */
+    enum err_code code;
+};
+
+static int visit_entry(void *context, int parent, const char *name)
+{
+    struct output_folder *folder = context;
+    char *path = mem_xformat("%s%s%s", folder->path, folder->path[0] ? "/" : "", name);
+    folder->code = read_entry(folder->output, parent, name, path);
+    free(path);
+    return folder->code ? ECANCELED : 0;
+}
+
 static enum err_code read_folder(struct output *output, int parent, const char *name,
                                  const char *path)
 {
-    DIR *listing = open_listing(parent, name);
-    if (!listing)
-        return fail_to_read(output, path);
-    enum err_code code = ERR_OK;
-    for (const char *inner; !code && (inner = next_name(listing)) != NULL;) {
-        char *inner_path = mem_xformat("%s%s%s", path, path[0] ? "/" : "", inner);
-        code = read_entry(output, dirfd(listing), inner, inner_path);
-        free(inner_path);
-    }
-    if (!code && errno)
-        code = fail_to_read(output, path);
-    closedir(listing);
-    return code;
+    struct output_folder folder = {output, path, ERR_OK};
+    errno = folder_visit(parent, name, visit_entry, &folder);
+    return errno && !folder.code ? fail_to_read(output, path) : folder.code;
 }
 
 enum err_code work_folder_read(const char *path, struct objects *objects, struct file_set **ret,

@@ -1,0 +1,12 @@
+/* Lists a local folder, but no link to one. Blocking; any thread. */
+#ifndef FS_SYNC_FOLDER_VISIT_H
+#define FS_SYNC_FOLDER_VISIT_H
+
+#include "proto/base/err.h"
+
+/* Calls visit for each entry of the subfolder name of at, until it returns an errno. Returns 0 or
+ * an errno. */
+int folder_visit(int at, const char *name,
+                 int (*visit)(void *context, int folder, const char *name), void *context) MUST_USE;
+
+#endif
