@@ -14,6 +14,8 @@
 
 /* For the return at a stop. Kubernetes kills after 30 s, and systemd after 90 s. */
 #define LEAVE_TIMEOUT_MS 15000
+/* Wrappers such as timeout(1) deliver one request as two signals. */
+#define DUPLICATE_SIGNAL_MS 500
 
 /* The order matters. */
 enum stage { FETCHING, INSTALLING_FIRST, INSTALLING, READY, LEAVING, STOPPING };
@@ -26,6 +28,7 @@ struct sync_client {
     bool was_busy;         /* the engine, in the last turn */
     bool is_closing_engine;
     struct event_alarm leave_alarm;
+    int64_t leaving_since_ms;
     struct one_shot shot; /* for --once */
 };
 
@@ -87,6 +90,7 @@ static void request_stop(void *context)
     if (!self->engine || !engine_leave(self->engine))
         return;
     self->stage = LEAVING;
+    self->leaving_since_ms = fs_now_ms();
     self->leave_alarm.fire = on_leave_alarm;
     event_alarm_set(self->core.events, &self->leave_alarm, LEAVE_TIMEOUT_MS);
     client_core_say_goodbye(&self->core);
@@ -96,7 +100,7 @@ static void on_signal(void *context, int number)
 {
     struct sync_client *self = context;
     say(self, LOG_LEVEL_INFO, number == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
-    if (self->stage == LEAVING)
+    if (self->stage == LEAVING && fs_now_ms() - self->leaving_since_ms > DUPLICATE_SIGNAL_MS)
         abandon_return(self);
     else
         request_stop(self);
