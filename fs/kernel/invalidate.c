@@ -140,7 +140,7 @@ static void walk_from(struct fs *fs, const struct kv_changed *changed, size_t to
         own_value_changed(fs, node, changed->changes);
 }
 
-static void walk_changed(struct fs *fs, const struct kv_changed *changed)
+void invalidate_changed(struct fs *fs, const struct kv_changed *changed)
 {
     size_t top = top_of(fs, changed);
     if (top && fs->loop->name_changed)
@@ -164,7 +164,7 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
     }
     fs->changed_revision = changed->revision;
     if (bytes_starts_with(changed->key, fs->layout.prefix))
-        walk_changed(fs, changed);
+        invalidate_changed(fs, changed);
 }
 
 /* The place of a key, as far as it is known here. */

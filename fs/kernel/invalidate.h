@@ -11,5 +11,7 @@ void invalidate_start(struct fs *fs);
 void invalidate_stop(struct fs *fs);
 /* Frees what an observer held. */
 void invalidate_release(struct fs *fs);
+/* Notifies the kernel of a change below the mount's prefix, as if another host had made it. */
+void invalidate_changed(struct fs *fs, const struct kv_changed *changed);
 
 #endif

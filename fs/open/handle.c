@@ -307,11 +307,13 @@ bool handle_await_commits(struct fs_op *op, struct node *node, op_step step)
     return false;
 }
 
-void handle_on_removed(struct node *node, struct bytes key)
+static void mark_removed(struct node *node, struct bytes key, const struct image *finder)
 {
     LIST_FOR_EACH(link, &node->open->images) {
         struct image *image = container_of(link, struct image, of_file);
         if (image->node != node && !bytes_equal(buf_bytes(&image->place), key))
+            continue;
+        if (finder && image != finder && image_is_apart(image))
             continue;
         image->removed = true;
         record_touch(&image->record);
@@ -320,6 +322,10 @@ void handle_on_removed(struct node *node, struct bytes key)
     }
     image_update_all_pins(node);
 }
+
+void handle_on_removed(struct node *node, struct bytes key) { mark_removed(node, key, NULL); }
+
+void handle_on_found_removed(struct image *image) { mark_removed(image->node, buf_bytes(&image->place), image); }
 
 /* The rewrite of a removed file is never saved. So the other handles of its process show it now, as a scratch file needs,
  * unless they have been reading an earlier version. */

@@ -70,6 +70,8 @@ bool handle_await_commits(struct fs_op *op, struct node *node, op_step step);
 /* The file of node has been removed from key, or replaced by a rename: handles keep their content, and show
  * st_nlink 0; what they write stays here. */
 void handle_on_removed(struct node *node, struct bytes key);
+/* The same when the save of image finds the file gone. Other rewrites decide at their own saves (recreate.h). */
+void handle_on_found_removed(struct image *image);
 /* Answers an op whose txn has taken the name of node, which may be NULL. An open file goes on under another hard link, or is
  * removed. */
 void handle_answer_unlinked(struct fs_op *op, struct node *node);

@@ -6,6 +6,7 @@
 #include "fs/open/inode.h"
 #include "fs/open/mark.h"
 #include "fs/open/permits.h"
+#include "fs/open/recreate.h"
 #include "fs/open/save_times.h"
 #include "fs/open/states.h"
 #include "fs/open/turns.h"
@@ -124,6 +125,7 @@ void save_go(struct image *image)
     else if (save->scope == SAVE_NAME)
         save->task.author = image->author;
     arena_clear(&save->task.arena);
+    save->recreation = NULL;
     save->task.tries = save->tries = 0;
     save->basis = image->node->pending ? SAVE_ON_NOTHING : SAVE_ON_VERSION;
     save->until_ms = fs_now_ms() + image->handles->fs->options.timeo_ms;
@@ -280,6 +282,8 @@ static void save_succeed(struct image *image)
     struct fs *fs = image->handles->fs;
     const struct kv_item *item = tree_item(&save->task, save->read_index);
     CHECK(item);
+    if (save_recreates(save))
+        recreate_on_committed(image);
     save_leave_readers(image);
     if (save->puts_content)
         note_own(node, save->basis == SAVE_ON_VERSION ? save->newest.mod_revision : 0,
@@ -355,7 +359,7 @@ static void save_end_removed(struct image *image, bool is_lock_lost)
 {
     if (is_lock_lost)
         image->merge = MERGE_NEVER;
-    handle_on_removed(image->node, save_key(image));
+    handle_on_found_removed(image);
     attempt_close(&image->attempt);
     staging_thaw(&image->staging);
     save_keep(image, ERR_NOT_FOUND, idle_outcome(image));
@@ -371,7 +375,7 @@ static void save_on_fence_checked(struct fs_task *task, enum err_code code)
 
 /* Writing to a removed file is no error. But the next holder of a lost lock may have removed it, as SQLite does with its
  * log, and then the writer must not take its changes for durable. */
-static void save_on_removed(struct image *image)
+void save_on_removed(struct image *image)
 {
     struct fs_task *task = &image->save.task;
     const struct node *node = image->node;
@@ -462,7 +466,7 @@ static void save_on_seen(struct fs_task *task, enum err_code code)
     struct image *image = image_of(task);
     if (code == ERR_NOT_FOUND) {
         if (!save_awaits_move(image, buf_bytes(&image->place)))
-            save_on_removed(image);
+            recreate_on_missing(image);
         return;
     }
     if (code != ERR_OK) {
@@ -514,7 +518,7 @@ static void save_on_happened(struct image *image)
 }
 
 /* What was written since joins the list. */
-static void save_on_never(struct image *image)
+void save_on_never(struct image *image)
 {
     attempt_close(&image->attempt);
     staging_thaw(&image->staging);
@@ -651,6 +655,8 @@ static void save_look_now(struct image *image)
     struct save *save = &image->save;
     struct node *node = image->node;
     save_enter(save, SAVE_LOOKING);
+    if (save_recreates(save))
+        save->basis = SAVE_ON_VERSION;
     if (save->basis == SAVE_ON_NOTHING)
         task_look_key(&save->task, save_key(image), node->step == STEP_OWN_VALUE, save_on_name_seen);
     else

@@ -20,7 +20,8 @@
  * on the kind of change:
  *
  *   file deleted            the image remains for its handles only; the content is kept as a
- *                           conflict. If its lock was lost, this and later saves fail
+ *                           conflict. If its lock was lost, this and later saves fail. After a
+ *                           rollback, a rewrite creates the file again (recreate.h)
  *   truncate and rewrite    replaces any version entirely: the last close wins
  *   bare O_TRUNC            never removes what was saved after it
  *   appends                 are replayed on the latest version, so no line is lost
@@ -89,6 +90,7 @@ struct save {
 
     struct fs_file newest;         /* what the txn is based on */
     kv_rev folder_create_revision; /* of a new name whose folder another host has renamed */
+    struct recreation *recreation; /* NULL unless a rewrite has found its file gone */
     bool finishes;                 /* image.should_finish, when the changes were frozen */
     bool puts_content, puts_meta;
     struct rope content;     /* of the new version */
@@ -119,6 +121,11 @@ static inline bool save_is_running(const struct save *save)
     return save->state != SAVE_IDLE;
 }
 
+static inline bool save_recreates(const struct save *save)
+{
+    return save->basis == SAVE_ON_NOTHING && save->recreation;
+}
+
 /* Returns true while the save runs that the last close of image, or its orphans, have begun. */
 bool save_is_closing(const struct image *image);
 enum successor_kind save_successor(const struct image *image, const struct fs_file *newest);
@@ -142,7 +149,7 @@ void image_wake(struct image *image);
 /* Like image_await, but an interrupt ends op with EINTR. */
 void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 
-/* ---- for turns.c, save_content.c, save_merge.c and save_txn.c ---- */
+/* ---- for recreate.c, turns.c, save_content.c, save_merge.c and save_txn.c ---- */
 
 /* Returns true if the frozen changes in place may be replayed on the version in save->newest.
  * Output becomes an append for that. */
@@ -159,6 +166,10 @@ void save_build(struct image *image);
 void save_build_truncation(struct image *image);
 /* Ends the save of a bare truncation that a later save has made void. */
 void save_yield(struct image *image);
+/* Ends the save of a file that stays removed. */
+void save_on_removed(struct image *image);
+/* Closes an attempt that has left nothing, so that its changes are saved again. */
+void save_on_never(struct image *image);
 struct tree;
 /* Adds the compares and operations that publish what save_build has made. */
 void save_fill_txn(struct image *image, struct tree *tree);

@@ -1,6 +1,7 @@
 /* The transaction of a save: its compares, its content and its metadata record. See save.h. */
 #include "fs/open/handles.h"
 #include "fs/open/mark.h"
+#include "fs/open/recreate.h"
 #include "fs/open/save_times.h"
 #include "fs/tree/unfinished.h"
 
@@ -84,7 +85,10 @@ void save_fill_txn(struct image *image, struct tree *tree)
     struct bytes key = save_key(image);
     save_make_meta(image);
     if (save->basis == SAVE_ON_NOTHING) {
-        save_compare_folder(image, tree, key);
+        if (save_recreates(save))
+            recreate_fill_txn(image, tree);
+        else
+            save_compare_folder(image, tree, key);
         tree_absent(tree, key);
     } else if (save->basis == SAVE_ON_LIFE || !save->puts_content) {
         tree_compare(tree, key, BYTES_EMPTY, KV_COMPARE_CREATE, KV_EQUAL,

@@ -6,7 +6,7 @@
 #include "proto/base/mutant.h"
 #include "proto/job.h"
 
-#define UNDO_MESSAGE "rollback of revision %" PRId64 ": "
+#define UNDO_MESSAGE ROLLBACK_MESSAGE "%" PRId64 ": "
 
 /* ---- requests ---- */
 

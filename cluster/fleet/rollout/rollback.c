@@ -5,6 +5,7 @@
 
 #include "proto/base/mutant.h"
 #include "proto/history_edit.h"
+#include "proto/rollout_edits.h"
 
 #define DIFFERENCES_MAX 128 /* of a page */
 #define MATCHES_MAX 4096    /* the leader matches each of them with all patterns, on its loop */
@@ -84,7 +85,7 @@ struct history_change rollback_change(struct rollback *rollback)
 
 void rollback_format_message(const struct rollback *rollback, struct buf *ret)
 {
-    buf_append_format(ret, "rollback of revision %" PRId64, rollback->published);
+    buf_append_format(ret, ROLLBACK_MESSAGE "%" PRId64, rollback->published);
 }
 
 void rollback_reset(struct rollback *rollback)
