@@ -89,18 +89,18 @@ const struct rollout_result *rollout_unconfirmed_failure(const struct rollout_re
 
 enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes)
 {
-    static const enum rollout_phase of_wait[] = {
-        [ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
-        [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
-        [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS,
-        [ROLLOUT_WAIT_SPACE] = ROLLOUT_PHASE_UNDOING,
-        [ROLLOUT_WAIT_TESTS] = ROLLOUT_PHASE_RUNNING,
-        [ROLLOUT_WAIT_OUTAGE] = ROLLOUT_PHASE_RUNNING,
-        [ROLLOUT_WAIT_LOST] = ROLLOUT_PHASE_BLOCKED,
-        [ROLLOUT_WAIT_DELAY] = ROLLOUT_PHASE_BLOCKED,
-        [ROLLOUT_WAIT_JOB] = ROLLOUT_PHASE_UNDOING,
-        [ROLLOUT_WAIT_NEW_FILE] = ROLLOUT_PHASE_RUNNING,
-        [ROLLOUT_WAIT_REPLACEMENT] = ROLLOUT_PHASE_BLOCKED};
+    static const enum rollout_phase of_wait[] = {[ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
+                                                 [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS,
+                                                 [ROLLOUT_WAIT_SPACE] = ROLLOUT_PHASE_UNDOING,
+                                                 [ROLLOUT_WAIT_TESTS] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_OUTAGE] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_LOST] = ROLLOUT_PHASE_BLOCKED,
+                                                 [ROLLOUT_WAIT_DELAY] = ROLLOUT_PHASE_BLOCKED,
+                                                 [ROLLOUT_WAIT_JOB] = ROLLOUT_PHASE_UNDOING,
+                                                 [ROLLOUT_WAIT_NEW_FILE] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_REPLACEMENT] = ROLLOUT_PHASE_BLOCKED,
+                                                 [ROLLOUT_WAIT_VANISHED] = ROLLOUT_PHASE_UNTESTED};
     if (record->state == ROLLOUT_RUNNING)
         return of_wait[record->progress.wait];
     if (record->state != ROLLOUT_IDLE)
@@ -117,7 +117,7 @@ const char *rollout_phase_name(enum rollout_phase phase)
         [ROLLOUT_PHASE_RUNNING] = "running",     [ROLLOUT_PHASE_BAKING] = "baking",
         [ROLLOUT_PHASE_NO_HOSTS] = "no_hosts",   [ROLLOUT_PHASE_UNDOING] = "undoing",
         [ROLLOUT_PHASE_FAILED] = "failed",       [ROLLOUT_PHASE_BLOCKED] = "blocked",
-        [ROLLOUT_PHASE_ENDED] = "ended"};
+        [ROLLOUT_PHASE_UNTESTED] = "untested",   [ROLLOUT_PHASE_ENDED] = "ended"};
     return names[phase];
 }
 

@@ -133,6 +133,7 @@ enum rollout_wait {
     /* The target has an unfinished file (meta.h), whose key is in cause. */
     ROLLOUT_WAIT_NEW_FILE,    /* for a limited time */
     ROLLOUT_WAIT_REPLACEMENT, /* of a confirmed file; without a limit */
+    ROLLOUT_WAIT_VANISHED,    /* it has no effect on connected hosts; see rollout_record.untested */
 };
 
 /* At most a second old. Only hosts that count are included. */
@@ -254,6 +255,9 @@ struct rollout_record {
     /* Hosts that restarted or failed attempts since the last result have admitted, and that have
      * left without a verdict. */
     uint32_t departed;
+    /* RUNNING: the last attempt that has reached ROLLOUT_WAIT_VANISHED, with those hosts in cause;
+     * or target is 0. It outlasts restarts, or heartbeats would hide it from waits. */
+    struct rollout_result untested;
     struct rollout_repeats repeats;
     struct rollout_losses losses;
 };
@@ -283,8 +287,9 @@ enum rollout_phase {
     ROLLOUT_PHASE_BAKING,
     ROLLOUT_PHASE_NO_HOSTS,
     ROLLOUT_PHASE_UNDOING,
-    ROLLOUT_PHASE_FAILED,  /* the folder keeps changes that have failed */
-    ROLLOUT_PHASE_BLOCKED, /* by lost hosts, a delay, or an unfinished replacement */
+    ROLLOUT_PHASE_FAILED,   /* the folder keeps changes that have failed */
+    ROLLOUT_PHASE_BLOCKED,  /* by lost hosts, a delay, or an unfinished replacement */
+    ROLLOUT_PHASE_UNTESTED, /* it is held only for hosts that have vanished */
     ROLLOUT_PHASE_ENDED,
 };
 

@@ -4,7 +4,7 @@
 #include "proto/flat_pb.h"
 #include "proto/schema/rollout.pb-c.h"
 
-enum { FIELD_STEPS = 1, FIELD_RESULTS = 14, FIELD_LOSSES = 24 };
+enum { FIELD_STEPS = 1, FIELD_RESULTS = 14, FIELD_LOSSES = 24, FIELD_UNTESTED = 46 };
 
 #define NUMBER_SIZE sizeof(uint64_t)
 #define HOSTS_SIZE_MAX (ROLLOUT_HOSTS_MAX * NUMBER_SIZE)
@@ -29,7 +29,7 @@ static void put_step(const struct rollout_step *step, struct buf *ret)
     put_message(&message.base, FIELD_STEPS, ret);
 }
 
-static void put_result(const struct rollout_result *result, struct buf *ret)
+static void put_result(const struct rollout_result *result, uint32_t field, struct buf *ret)
 {
     Rollout__Result message = ROLLOUT__RESULT__INIT;
     message.is_withdrawn = result->outcome == ROLLOUT_WITHDRAWN;
@@ -48,7 +48,7 @@ static void put_result(const struct rollout_result *result, struct buf *ret)
     message.departed = result->departed;
     message.outer_size = result->outer_size;
     message.cause = flat_text(result->cause);
-    put_message(&message.base, FIELD_RESULTS, ret);
+    put_message(&message.base, field, ret);
 }
 
 static void encode_change(const struct rollout_change *change, struct buf *ret)
@@ -151,7 +151,9 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     for (size_t i = 0; i < record->policy.step_count; i++)
         put_step(&record->policy.steps[i], ret);
     for (size_t i = 0; i < record->result_count; i++)
-        put_result(&record->results[i], ret);
+        put_result(&record->results[i], FIELD_RESULTS, ret);
+    if (record->untested.target)
+        put_result(&record->untested, FIELD_UNTESTED, ret);
     for (size_t i = 0; i < record->losses.count; i++)
         put_loss(&record->losses.attempts[i], ret);
     buf_release(&repeated);
@@ -223,7 +225,7 @@ static bool get_progress(struct bytes from, struct rollout_progress *ret)
                                      .excused = narrow(message.excused),
                                      .unaffected = narrow(message.unaffected),
                                      .outer_size = narrow(message.outer_size)};
-    if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_REPLACEMENT)
+    if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_VANISHED)
         ret->wait = (enum rollout_wait)message.exact_wait;
     return ret->baked >= 0 &&
            flat_copy_text(message.failed_hosts, ret->failed_hosts, sizeof ret->failed_hosts) &&
@@ -287,6 +289,7 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
     ret->losses.outer_size = narrow(message->lost_outer_size);
     return ret->returned >= 0 && ret->repeats.until >= 0 &&
            get_change(message_bytes(message->repeat_last), &ret->repeats.last) &&
+           get_result(message_bytes(message->untested), &ret->untested) &&
            get_hosts(message->canaries, &ret->losses.canaries) &&
            flat_copy_text(message->lost_hosts, ret->losses.lost_hosts,
                           sizeof ret->losses.lost_hosts);

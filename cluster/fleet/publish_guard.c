@@ -320,6 +320,8 @@ static struct bytes reduce_rollout(const struct publish_guard *guard, struct byt
     for (size_t i = 0; i < record->result_count; i++)
         if (!has_only_own_hosts(guard, folder, record->results[i].outer_size))
             hide(record->results[i].cause, sizeof record->results[i].cause);
+    if (!has_only_own_hosts(guard, folder, record->untested.outer_size))
+        hide(record->untested.cause, sizeof record->untested.cause);
     if (!has_only_own_hosts(guard, folder, record->losses.outer_size))
         hide(record->losses.lost_hosts, sizeof record->losses.lost_hosts);
     rollout_record_encode(record, &value);

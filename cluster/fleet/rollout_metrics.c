@@ -55,6 +55,12 @@ static size_t get_confirmed(const struct rollout_view *view, struct sample *ret)
     return 1;
 }
 
+static size_t get_untested(const struct rollout_view *view, struct sample *ret)
+{
+    ret->value = (double)view->record.untested.target;
+    return 1;
+}
+
 static size_t get_totals(const struct rollout_view *view, struct sample *ret)
 {
     ret[0] = (struct sample){"confirmed", (double)view->record.confirmed_total};
@@ -89,6 +95,8 @@ static const struct metric {
      METRIC_GAUGE, get_lost},
     {"concordfs_rollout_confirmed_revision", NULL, "The last confirmed revision of the folder.",
      METRIC_GAUGE, get_confirmed},
+    {"concordfs_rollout_untested_revision", NULL,
+     "The last revision that is held only for absent hosts; 0: none.", METRIC_GAUGE, get_untested},
     {"concordfs_rollout_results_total", "result", "Rollouts that have ended.", METRIC_COUNTER,
      get_totals},
     {"concordfs_rollout_last_failure_timestamp_seconds", NULL,

@@ -40,7 +40,8 @@ struct roster_host roster_view_host(const struct roster_view *view,
                                 .group = record->group,
                                 .prefix = record->prefix,
                                 .presence = presence,
-                                .seen = record->seen};
+                                .seen = record->seen,
+                                .is_ephemeral = record->is_ephemeral};
 }
 
 static struct roster_host unreported_mount(const struct report_source *member, struct bytes prefix)

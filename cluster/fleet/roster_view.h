@@ -17,6 +17,7 @@ struct roster_host {
     struct bytes prefix;
     struct presence presence;
     kv_time seen; /* as in its record */
+    bool is_ephemeral;
 };
 
 struct roster_view {

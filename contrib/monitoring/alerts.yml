@@ -178,8 +178,9 @@ groups:
       - alert: ConcordfsRolloutStuck
         expr: |
           max by (job, folder)
-            (concordfs_rollout_state{job="concordfs", state!~"confirmed|baking|ended"}) == 1
+            (concordfs_rollout_state{job="concordfs", state!~"confirmed|baking|untested|ended"}) == 1
           unless on (job, folder) changes(concordfs_rollout_confirmed_revision[5m]) > 0
+          unless on (job, folder) changes(concordfs_rollout_untested_revision[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

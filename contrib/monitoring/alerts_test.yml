@@ -370,6 +370,12 @@ tests:
         values: 1x51
       - series: concordfs_rollout_confirmed_revision{job="concordfs", folder="/busy/"}
         values: 7+1x51
+      - series: concordfs_rollout_state{job="concordfs", folder="/held/", state="untested"}
+        values: 1x51
+      - series: concordfs_rollout_state{job="concordfs", folder="/beats/", state="running"}
+        values: 1x51
+      - series: concordfs_rollout_untested_revision{job="concordfs", folder="/beats/"}
+        values: 7+1x51
     alert_rule_test:
       - {alertname: ConcordfsRolloutStuck, eval_time: 20m}
       - alertname: ConcordfsRolloutStuck

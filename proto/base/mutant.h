@@ -205,6 +205,7 @@
     /* fair tests */ \
     X(ROLLOUT_TRIES_BROKEN, "a host that fails on the confirmed files is tried like any other") \
     X(ROLLOUT_COUNTS_UNAFFECTED, "a host whose output is unchanged approves a step") \
+    X(ROLLOUT_IGNORES_VANISHED, "a change that affects only vanished hosts is confirmed") \
     X(ROLLOUT_COUNTS_RETURN, "a return is taken for an effect of the next attempt") \
     X(ROLLOUT_SKIPS_ROUND_TRIP, "a host succeeds without an answer after the bake") \
     X(ROLLOUT_BLAMES_STOPPED, "a host that has stopped cleanly fails the rollout") \

@@ -239,7 +239,7 @@ static kv_rev find_successor(struct host_wait *wait)
     for (size_t i = 0; successors && i < wait->result.staged_count; i++) {
         const struct staged_change *change = &wait->result.staged[i];
         /* After a compaction it is unknown, and the rollout's result stands. */
-        if (change->state != STAGED_DECIDED || change->result.target <= change->revision ||
+        if (!staged_change_has_result(change) || change->result.target <= change->revision ||
             publish_successors_update(successors, true, &(struct err){0}) != ERR_OK)
             continue;
         kv_rev later = publish_successors_find(successors, change->view.folder);
@@ -276,7 +276,8 @@ static enum verdict_outcome await_others(struct host_wait *wait)
     wanted.revision = result->revision;
     wanted.settled = settled;
     for (size_t i = 0; i < result->staged_count; i++)
-        if (staged_change_has_outcome(&result->staged[i], ROLLOUT_CONFIRMED))
+        if (staged_change_has_outcome(&result->staged[i], ROLLOUT_CONFIRMED) ||
+            result->staged[i].state == STAGED_UNTESTED)
             settled[wanted.settled_count++] = (struct survey_settled){
                 result->staged[i].view.folder, result->staged[i].result.target};
     result->hosts = await_hosts(wait, &wanted, wait->options.ignores_absent);

@@ -72,7 +72,8 @@ enum err_code publish_policy_change(struct invocation *invocation,
     rollout_folder_of_scope(&change->scope, &folder);
     if (policy->options.given.is_once)
         code = rollout_set(invocation, buf_bytes(&folder), &policy->options, &view, err);
-    bool has_own_policy = policy->options.given.is_once && !code;
+    /* The removal of an earlier publish's policy would promote its untested change. */
+    bool has_own_policy = policy->options.given.is_once && !code && !view.record.base;
     if (!code)
         code = invocation_change(invocation, change, &response, err);
     if (!code)

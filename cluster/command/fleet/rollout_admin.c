@@ -151,7 +151,18 @@ static enum err_code check_list(struct invocation *invocation, struct bytes fold
                                 const struct rollout_list *list, struct err *err)
 {
     const struct bytes *other = rollout_list_find(list, folder);
-    if (other && options->given.is_once)
+    bool is_taken = other && options->given.is_once;
+    if (is_taken && bytes_equal(*other, folder)) {
+        /* The policy of an earlier publish stays as long as its change is unconfirmed. */
+        struct rollout_view view;
+        enum err_code code = rollout_view_read(&invocation->client, folder, &view, err);
+        if (code)
+            return code;
+        bool is_left_over =
+            view.record.untested.target || rollout_view_phase(&view) == ROLLOUT_PHASE_FAILED;
+        is_taken = !view.record.policy.is_once || !is_left_over;
+    }
+    if (is_taken)
         return err_set(err, ERR_INVALID,
                        "\"%s\" has a policy already, which its changes follow; omit --steps, "
                        "--bake and --max-failures",
@@ -336,6 +347,8 @@ static enum err_code try_set(struct invocation *invocation, struct bytes folder,
     require_unchanged(&txn, ROLLOUT_FOLDERS_KEY, BYTES_EMPTY, list->mod_revision);
     if (view->record.state == ROLLOUT_ENDED)
         start_afresh(view, list, &txn);
+    else if (options->given.is_once)
+        view->record.policy = default_policy;
     merge_options(options, &view->record.policy);
     return commit(&invocation->client, view, &txn, err);
 }

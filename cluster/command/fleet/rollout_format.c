@@ -98,11 +98,25 @@ static void format_wait(const struct rollout_record *record, kv_time now, struct
     }
 }
 
+void rollout_format_untested(const struct rollout_result *untested, struct buf *ret)
+{
+    rollout_format_revisions(untested->first, untested->target, ret);
+    buf_append_format(ret, ": untested; no effect on %" PRIu32 " host%s, and held for the others",
+                      untested->unaffected, untested->unaffected == 1 ? "" : "s");
+    format_text(" until one tests it (", untested->cause, ")", ret);
+    buf_append_format(ret, "; use \"concordfs host revoke\" for hosts that are gone, or "
+                           "\"concordfs rollout promote\"");
+}
+
 void rollout_format_progress(const struct rollout_record *record, kv_time now, struct buf *ret)
 {
     const struct rollout_progress *progress = &record->progress;
     size_t count = record->policy.step_count;
     CHECK(rollout_has_target(record));
+    if (rollout_phase_of(record, false) == ROLLOUT_PHASE_UNTESTED) {
+        rollout_format_untested(&record->untested, ret);
+        return;
+    }
     rollout_format_revisions(record->first, record->target, ret);
     if (record->state == ROLLOUT_UNDOING) {
         buf_append_format(ret, ": failed in step %" PRIu32 ", and %s", record->step + 1,
@@ -273,7 +287,8 @@ static void json_progress(const struct rollout_record *record, kv_time now, stru
                                         [ROLLOUT_WAIT_DELAY] = "delay",
                                         [ROLLOUT_WAIT_JOB] = "job",
                                         [ROLLOUT_WAIT_NEW_FILE] = "new_file",
-                                        [ROLLOUT_WAIT_REPLACEMENT] = "replacement"};
+                                        [ROLLOUT_WAIT_REPLACEMENT] = "replacement",
+                                        [ROLLOUT_WAIT_VANISHED] = "absent_hosts"};
     const struct rollout_progress *progress = &record->progress;
     struct rollout_result so_far = rollout_result_so_far(record);
     struct buf line = {0};

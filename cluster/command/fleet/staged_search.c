@@ -50,7 +50,8 @@ static bool is_followed(const struct host_wait_options *options, const struct st
         return options->folder != NULL;
     if (staged_change_has_outcome(change, ROLLOUT_UNDONE))
         return change->result.undo != change->revision;
-    return change->state == STAGED_PENDING || staged_change_has_outcome(change, ROLLOUT_FAILED) ||
+    return change->state == STAGED_PENDING || change->state == STAGED_UNTESTED ||
+           staged_change_has_outcome(change, ROLLOUT_FAILED) ||
            staged_change_has_outcome(change, ROLLOUT_WITHDRAWN);
 }
 

@@ -113,6 +113,9 @@ void wait_format_staged(const struct staged_change *change, struct buf *ret)
         wait_format_progress(change, ret);
         buf_append_u8(ret, '\n');
         rollout_format_hosts(&change->view.record.progress, ret);
+    } else if (change->state == STAGED_UNTESTED) {
+        rollout_format_untested(&change->result, ret);
+        buf_append_u8(ret, '\n');
     } else if (change->state == STAGED_FORGOTTEN) {
         buf_append_format(ret,
                           "revision %" PRId64 ": only the last %d results are kept; \"concordfs "
@@ -171,7 +174,7 @@ static struct verdict_counts count_staged(const struct wait_result *result)
     struct verdict_counts sum = {0};
     for (size_t i = 0; i < result->staged_count; i++) {
         const struct staged_change *change = &result->staged[i];
-        struct rollout_result rollout = change->state == STAGED_DECIDED
+        struct rollout_result rollout = staged_change_has_result(change)
                                             ? change->result
                                             : rollout_result_so_far(&change->view.record);
         sum.concerned += rollout.concerned + rollout.unaffected;
@@ -187,6 +190,8 @@ static void json_staged(const struct staged_change *change, struct buf *ret)
 {
     buf_append_format(ret, "{\"revision\":%" PRId64, change->revision);
     describe_json_text("prefix", change->view.folder, ret);
+    if (change->state == STAGED_UNTESTED)
+        describe_json_text("held_for", bytes_of_text(change->result.cause), ret);
     buf_append_format(ret, ",\"result\":%s", change->state == STAGED_DECIDED ? "" : "null");
     if (change->state == STAGED_DECIDED)
         rollout_format_result_json(&change->result, ret);

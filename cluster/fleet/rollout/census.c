@@ -143,18 +143,19 @@ static enum role examine_absent(struct census *census, struct census_entry *entr
 {
     const struct roster_view *roster = census->input->roster;
     const struct presence *presence = &entry->host->presence;
+    enum role absent = presence->has_left || entry->host->is_ephemeral ? ROLE_LEFT : ROLE_VANISHED;
     entry->reason = "absent";
     if (census_has_stopped(census->input, entry->host)) {
         census->may_reboot |= is_recent(census, presence->seen_ms, STEPS_REBOOT_MS) &&
                               host_report_result(&presence->entry->report)->outcome != HOOK_FAILED;
-        return ROLE_ABSENT;
+        return absent;
     }
     if (!census->input->has_safeguards && has_failed_state(census->input, presence))
         return ROLE_BROKEN_BY_CHANGE;
     census->is_in_doubt |= presence->seen_ms > roster->now_ms - STANDING_RECONNECT_MS ||
                            presence_is_in_doubt(presence, roster->members, roster->now_ms);
     census->awaits_outage |= is_recent(census, outage_of(census, entry), OUTAGE_PATIENCE_MS);
-    return ROLE_ABSENT;
+    return absent;
 }
 
 /* After a return, the confirmed files have a revision above base. Only a test tells that a failure

@@ -12,8 +12,9 @@ enum role {
     ROLE_BROKEN_BY_CHANGE, /* it fails on an unconfirmed state, or has done so */
     ROLE_AHEAD,            /* it has one */
     ROLE_READY,
-    ROLE_FAILING, /* on the confirmed state */
-    ROLE_ABSENT,
+    ROLE_FAILING,   /* on the confirmed state */
+    ROLE_LEFT,      /* absent, and not expected back: it has said goodbye, or is ephemeral */
+    ROLE_VANISHED,  /* any other absent host */
     ROLE_CONTESTED, /* two policies concern it */
     /* admitted */
     ROLE_PENDING,

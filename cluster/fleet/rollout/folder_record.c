@@ -116,6 +116,7 @@ void folder_enter_idle(struct work *work)
     record->progress = (struct rollout_progress){0};
     record->cause[0] = '\0';
     record->is_aborted = false;
+    record->untested = (struct rollout_result){0};
     delete_admitted(work);
 }
 
@@ -173,6 +174,7 @@ void folder_start_attempt(struct work *work)
 void folder_start_undo(struct work *work, const char *cause)
 {
     work->record.state = ROLLOUT_UNDOING;
+    work->record.untested = (struct rollout_result){0};
     (void)snprintf(work->record.cause, sizeof work->record.cause, "%s", cause);
     delete_admitted(work);
     folder_write_record(work);

@@ -181,8 +181,8 @@ static bool wants_later_changes(const struct work *work, const struct roster_vie
         phase == ROLLOUT_PHASE_BLOCKED || work->record.progress.wait == ROLLOUT_WAIT_NEW_FILE;
     if (is_held && (work->edits.last > work->record.target || !extent_has_edits(change)))
         return true;
-    return phase == ROLLOUT_PHASE_NO_HOSTS || change->kind == EXTENT_SCRATCH ||
-           is_target_lost(work, roster);
+    return phase == ROLLOUT_PHASE_NO_HOSTS || phase == ROLLOUT_PHASE_UNTESTED ||
+           change->kind == EXTENT_SCRATCH || is_target_lost(work, roster);
 }
 
 /* Returns true if it has ended the turn. */
@@ -193,8 +193,10 @@ static bool try_later_changes(struct work *work, const struct roster_view *roste
         return false;
     }
     enum readiness readiness = folder_examine_waiting(work);
+    /* An untested attempt may never end, so nothing can wait behind it. */
+    bool is_untested = work->record.progress.wait == ROLLOUT_WAIT_VANISHED;
     bool takes = readiness == READINESS_READY ||
-                 (readiness == READINESS_SCRATCH && is_target_lost(work, roster));
+                 (readiness == READINESS_SCRATCH && (is_untested || is_target_lost(work, roster)));
     if (takes)
         restart(work);
     return takes || readiness == READINESS_UNKNOWN;
@@ -230,15 +232,31 @@ static void decide(struct work *work, const struct steps_input *input, struct st
     }
 }
 
+/* Once a host tests the change, waits follow its result again. */
+static void note_untested(struct rollout_record *record, const struct steps_decision *decision)
+{
+    const struct rollout_progress *progress = &record->progress;
+    bool has_new_host = record->untested.target == record->target && progress->concerned;
+    if (progress->wait == ROLLOUT_WAIT_VANISHED) {
+        record->untested = rollout_result_so_far(record);
+        memcpy(record->untested.cause, decision->cause, sizeof decision->cause);
+    } else if (has_new_host || progress->applied || progress->failed) {
+        record->untested = (struct rollout_result){0};
+    }
+}
+
 static void follow_decision(struct work *work, const struct steps_input *input,
                             const struct steps_decision *decision)
 {
     struct rollout_record *record = &work->record;
-    bool has_advanced = decision->step != record->step;
+    bool has_advanced =
+        decision->step != record->step || (decision->progress.wait == ROLLOUT_WAIT_VANISHED &&
+                                           record->untested.target != record->target);
     bool admits = decision->verdict == STEPS_CONTINUE && decision->is_admitted_changed &&
                   decision->hosts.size;
     bool spreads = admits || decision->verdict == STEPS_CONFIRM;
     record->progress = decision->progress;
+    note_untested(record, decision);
     if (decision->verdict == STEPS_CONTINUE && try_later_changes(work, input->roster))
         return;
     if (spreads && !exclude_withdrawal(work))

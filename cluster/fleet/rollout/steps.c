@@ -74,11 +74,13 @@ static enum rigor rigor_of(const struct roster_host *host)
                                                : RIGOR_NONE;
 }
 
-#define RANK_COUNT (2 * RIGOR_COUNT)
+#define RANK_COUNT (3 * RIGOR_COUNT)
 
+/* A sync client may render the files, and the success of a mount says nothing about that. */
 static unsigned rank_of(const struct census *census, const struct roster_host *host)
 {
-    return 2 * rigor_of(host) + !census_takes_tests(census->input, host);
+    bool is_mount = !host->presence.entry->report.output_changed;
+    return 3 * rigor_of(host) + is_mount + !census_takes_tests(census->input, host);
 }
 
 /* A failure may be older than the test. The host may have recovered since, or still show a failed
@@ -174,10 +176,10 @@ static bool has_no_effect(const struct census *census, struct pool pool)
         return false;
     for (size_t i = 0; i < census->count; i++) {
         const struct census_entry *entry = &census->entries[i];
-        bool is_out_of_reach =
-            entry->role == ROLE_CONTESTED ||
-            (entry->role == ROLE_ABSENT && !may_return && !has_just_left(census, entry->host)) ||
-            (entry->role == ROLE_UNABLE && entry->host->presence.is_connected);
+        bool is_absent = entry->role == ROLE_LEFT || entry->role == ROLE_VANISHED;
+        bool is_out_of_reach = entry->role == ROLE_CONTESTED ||
+                               (is_absent && !may_return && !has_just_left(census, entry->host)) ||
+                               (entry->role == ROLE_UNABLE && entry->host->presence.is_connected);
         if (is_in_pool(entry, pool) && entry->role != ROLE_UNAFFECTED && !is_out_of_reach)
             return false;
     }
@@ -315,6 +317,20 @@ static void seek_success(struct turn *turn, struct pool pool)
         turn->decision->progress.wait = ROLLOUT_WAIT_HOSTS;
 }
 
+/* The effect on a vanished host is unknown, and a confirmation would reach them all together. */
+static void confirm_or_hold(struct turn *turn)
+{
+    const struct census *census = &turn->census;
+    if (!census->roles[ROLE_VANISHED] || MUTANT(ROLLOUT_IGNORES_VANISHED)) {
+        turn->decision->verdict = STEPS_CONFIRM;
+        return;
+    }
+    turn->decision->progress.wait =
+        census->input->has_safeguards ? ROLLOUT_WAIT_VANISHED : ROLLOUT_WAIT_HOSTS;
+    census_name_hosts(census, ROLE_BIT(ROLE_VANISHED), turn->decision->cause);
+    turn->clock->test_ms = census->input->roster->now_ms; /* their time for S6 has not begun */
+}
+
 /* Returns true if all that the step admits have a result, and one has succeeded. */
 static bool run_step(struct turn *turn)
 {
@@ -337,7 +353,7 @@ static bool run_step(struct turn *turn)
     if (count_roles(census, ROLE_DEPARTED, ROLE_DEPARTED, pool))
         turn->decision->verdict = STEPS_RESTART;
     else if (has_no_effect(census, pool))
-        turn->decision->verdict = STEPS_CONFIRM;
+        confirm_or_hold(turn);
     else
         seek_success(turn, pool);
     return false;
@@ -424,9 +440,9 @@ static void describe(const struct turn *turn, struct rollout_progress *ret)
     census_name_hosts(census, ROLE_BIT(ROLE_FAILED), ret->failed_hosts);
     census_name_hosts(census, ROLE_BIT(ROLE_PENDING), ret->late_hosts);
     census_name_hosts(census,
-                      ROLE_BIT(ROLE_FAILING) | ROLE_BIT(ROLE_ABSENT) | ROLE_BIT(ROLE_CONTESTED) |
-                          ROLE_BIT(ROLE_FAILED_AGAIN) | ROLE_BIT(ROLE_DEPARTED) |
-                          ROLE_BIT(ROLE_UNABLE),
+                      ROLE_BIT(ROLE_FAILING) | ROLE_BIT(ROLE_LEFT) | ROLE_BIT(ROLE_VANISHED) |
+                          ROLE_BIT(ROLE_CONTESTED) | ROLE_BIT(ROLE_FAILED_AGAIN) |
+                          ROLE_BIT(ROLE_DEPARTED) | ROLE_BIT(ROLE_UNABLE),
                       ret->excused_hosts);
 }
 

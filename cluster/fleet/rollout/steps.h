@@ -35,9 +35,11 @@
  *
  *   S11 A host whose output the target leaves unchanged is unaffected. It neither succeeds nor
  *       fails, and another takes its place. A step that adds only such hosts has no bake. If all
- *       connected hosts are unaffected, the change is confirmed. Hosts that have just left are
- *       first awaited for up to STEPS_PATIENCE_MS.
+ *       connected hosts are unaffected, those that have just left are awaited for up to
+ *       STEPS_PATIENCE_MS. The change is then confirmed if each absent host has said goodbye or is
+ *       ephemeral. Otherwise the attempt stays open, and returning hosts go through its steps.
  *   S12 A host that runs only once is neither admitted nor awaited.
+ *   S13 Among equals (S1), sync clients are admitted before mounts.
  *
  * Pure.
  */
@@ -91,7 +93,7 @@ struct steps_decision {
     uint32_t step;
     struct rollout_progress progress;
     uint32_t departed;             /* admitted hosts that have left without a verdict (S8) */
-    char cause[ROLLOUT_TEXT_SIZE]; /* FAIL */
+    char cause[ROLLOUT_TEXT_SIZE]; /* FAIL; or the hosts of ROLLOUT_WAIT_VANISHED */
     bool is_admitted_changed; /* CONTINUE: hosts and test are to be stored as rollout_admitted */
     struct buf hosts;
     uint64_t test;

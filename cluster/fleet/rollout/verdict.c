@@ -237,15 +237,15 @@ void verdict_judge_staged(struct staged_change *change)
 {
     const struct rollout_record *record = &change->view.record;
     const struct rollout_result *result = rollout_result_of(record, change->revision);
-    if (result)
-        change->result = *result;
+    change->result = result ? *result : record->untested;
     if (result)
         change->state = STAGED_DECIDED;
     else if (change->revision <= change->view.create_revision)
         change->state = STAGED_NEVER;
     else if (change->revision > record->confirmed &&
              change->revision <= verdict_last_unconfirmed(&change->view))
-        change->state = STAGED_PENDING;
+        change->state =
+            change->revision <= record->untested.target ? STAGED_UNTESTED : STAGED_PENDING;
     else
         change->state =
             has_dropped_failure(record, change->revision) ? STAGED_FORGOTTEN : STAGED_NEVER;

@@ -99,11 +99,17 @@ struct staged_change {
     enum {
         STAGED_NEVER, /* hosts get it at once: it is an undo, or was made without a policy */
         STAGED_PENDING,
+        STAGED_UNTESTED, /* unconfirmed, but all connected hosts have the right output */
         STAGED_DECIDED,
         STAGED_FORGOTTEN, /* the record has dropped its result, and failures */
     } state;
-    struct rollout_result result; /* DECIDED */
+    struct rollout_result result; /* DECIDED; UNTESTED: without an outcome */
 };
+
+static inline bool staged_change_has_result(const struct staged_change *change)
+{
+    return change->state == STAGED_DECIDED || change->state == STAGED_UNTESTED;
+}
 
 static inline bool staged_change_has_outcome(const struct staged_change *change,
                                              enum rollout_outcome outcome)

@@ -75,6 +75,8 @@ void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_
     CHECK(machine->state == MACHINE_RUNNING);
     if (!is_clean || machine->connected_ms == NEVER) /* no member learns that it was clean */
         promises_note_accident(machine);
+    else if (machine->unused)
+        promises_note_goodbye(machine);
     daemon_halt(machine->daemon, is_clean);
     machine->state = MACHINE_OFF;
     machine->boot_ms = machine->site->now_ms + duration_ms;

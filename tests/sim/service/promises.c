@@ -42,7 +42,7 @@ struct host_history {
     const struct attempt *attempt; /* whose files it has loaded; NULL: confirmed ones */
     const struct attempt *killer;  /* that its service has died of, or will */
     bool may_be_lost;
-    int64_t reloaded_ms, accident_ms, unfit_ms;
+    int64_t reloaded_ms, accident_ms, unfit_ms, goodbye_ms;
 };
 
 struct observations {
@@ -140,13 +140,21 @@ static void check_passed_step(struct site *site, const struct attempt *attempt)
     }
 }
 
+/* The leader may not know yet of a host that is just enrolling. */
+static bool has_vanished(const struct machine *machine)
+{
+    bool is_new = !machine->contact_ms && machine->site->now_ms - machine->boot_ms <= SECONDS(1);
+    return machine->state != MACHINE_UNENROLLED && machine->connected_ms == NEVER && !is_new &&
+           history_of(machine)->goodbye_ms < later(machine->contact_ms, 1);
+}
+
 static void check_no_effect(struct site *site, const struct attempt *attempt)
 {
     bool has_effect = has_proven_host(site, attempt);
     site->totals[SITE_WITHOUT_EFFECT]++;
     FOR_EACH_MACHINE(machine, site)
-        has_effect |=
-            has_bit(attempt->affected, machine->number) && history_of(machine)->attempt == attempt;
+        has_effect |= has_bit(attempt->affected, machine->number) &&
+                      (history_of(machine)->attempt == attempt || has_vanished(machine));
     promises_require(site, !has_effect, "P1: a change with an effect was confirmed untested");
 }
 
@@ -363,8 +371,9 @@ static unsigned read_rollout(struct site *site)
     return bits;
 }
 
-/* No rollout can detect a lockout that hits only absent hosts, nor a firewall that spares the first
- * step. No correction reaches those hosts, so an operator adapts their network. */
+/* A lockout of absent hosts goes undetected if another host has succeeded, or if they have said
+ * goodbye (check_no_effect). So does a firewall that spares the first step. No correction reaches
+ * those hosts, so an operator adapts their network. */
 static void lift_lockouts(struct site *site)
 {
     for (size_t i = 0; i < FILE_COUNT; i++) {
@@ -485,6 +494,11 @@ void promises_note_reload(struct machine *machine, struct files files)
 void promises_note_accident(struct machine *machine)
 {
     history_of(machine)->accident_ms = machine->site->now_ms;
+}
+
+void promises_note_goodbye(struct machine *machine)
+{
+    history_of(machine)->goodbye_ms = machine->site->now_ms;
 }
 
 void promises_note_retry(struct site *site)

@@ -209,6 +209,7 @@ void promises_note_write(struct site *site, enum origin origin, unsigned job, un
 void promises_note_reload(struct machine *machine, struct files files);
 /* machine has crashed, was cut off, or has got a defect. */
 void promises_note_accident(struct machine *machine);
+void promises_note_goodbye(struct machine *machine);
 void promises_note_retry(struct site *site);
 void promises_tick(struct site *site);
 /* Returns true if a host that had an unconfirmed change has not recovered since. */

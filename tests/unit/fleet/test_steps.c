@@ -673,6 +673,7 @@ static void a_change_without_effect_needs_no_bake_and_one_test(void **state)
     fleet->record.policy.bake_ms = 1000;
     fleet->record.policy.steps[0] = (struct rollout_step){ROLLOUT_STEP_GROUP, 1, "canary"};
     fleet->hosts[0].group = fleet->hosts[HOSTS - 1].group = "canary";
+    fleet->hosts[HOSTS - 1].presence.has_left = true;
     stop(fleet, HOSTS - 1);
     answer(fleet, 0);
     assert_int_equal(show_no_effect(fleet, 0, HOOK_SUCCEEDED), 1);
@@ -684,6 +685,49 @@ static void a_change_without_effect_needs_no_bake_and_one_test(void **state)
     }
     assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
     assert_int_equal(fleet->decision.progress.unaffected, HOSTS - 1);
+}
+
+static void hold_for_two_hosts(struct fleet *fleet)
+{
+    answer(fleet, 0);
+    for (size_t i = HOSTS - 2; i < HOSTS; i++) {
+        disconnect(fleet, i);
+        fleet->entries[i].report.tested = 0;
+    }
+    for (size_t i = 0; i < HOSTS - 2; i++)
+        show_no_effect(fleet, i, HOOK_SUCCEEDED);
+    fleet->now_ms += STEPS_TEST_MS + 1;
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_VANISHED);
+}
+
+static void vanished_hosts_test_a_change_one_by_one(void **state)
+{
+    struct fleet *fleet = *state;
+    hold_for_two_hosts(fleet);
+    for (size_t i = HOSTS - 2; i < HOSTS; i++) {
+        fleet->hosts[i].presence.is_connected = true;
+        fleet->entries[i].connected_ms = fleet->now_ms;
+    }
+    assert_int_equal(decide(fleet), (1U << (HOSTS - 2)) - 1);
+    assert_int_equal(answer(fleet, 0), (1U << (HOSTS - 1)) - 1);
+}
+
+static void no_change_is_held_for_ephemeral_hosts(void **state)
+{
+    struct fleet *fleet = *state;
+    hold_for_two_hosts(fleet);
+    fleet->hosts[HOSTS - 1].is_ephemeral = fleet->hosts[HOSTS - 2].is_ephemeral = true;
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+static void a_sync_client_precedes_a_mount(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->entries[2].report.output_changed = BASE;
+    assert_int_equal(answer(fleet, 0), 4);
 }
 
 static void a_sync_client_that_cannot_install_is_not_replaced(void **state)
@@ -756,6 +800,9 @@ int main(void)
         WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
         WITH_SAFEGUARDS(only_a_lasting_problem_is_a_failure),
         WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
+        WITH_SAFEGUARDS(vanished_hosts_test_a_change_one_by_one),
+        WITH_SAFEGUARDS(no_change_is_held_for_ephemeral_hosts),
+        WITH_SAFEGUARDS(a_sync_client_precedes_a_mount),
         WITH_SAFEGUARDS(an_unaffected_host_is_replaced_and_never_blamed),
         WITH_SAFEGUARDS(a_change_without_effect_needs_no_bake_and_one_test),
         WITH_SAFEGUARDS(a_sync_client_that_cannot_install_is_not_replaced),
