@@ -156,6 +156,23 @@ static bool strike(struct site *site, enum event event, struct writer *writer)
     return true;
 }
 
+/* All hosts that use a file vanish before it changes. Independent events rarely do that. */
+static void change_during_partition(struct site *site)
+{
+    size_t file = (size_t)draw(site, FILE_COUNT);
+    int64_t change_ms = site->now_ms + SECONDS(45);
+    site_trace(site, "the users of file %zu are cut off", file);
+    FOR_EACH_MACHINE(machine, site) {
+        if (machine->state != MACHINE_RUNNING || machine->unused >> file & 1)
+            continue;
+        machine->cut_until_ms = change_ms + draw(site, EVENTS_MS);
+        promises_note_accident(machine);
+    }
+    while (site->now_ms < change_ms)
+        tick(site);
+    writer_change_file(site, site->writers, file, (enum harm)draw(site, HARM_COUNT));
+}
+
 /* Each run leaves out about half of the kinds, so that the others meet more often. */
 static void run_events(struct site *site)
 {
@@ -318,6 +335,8 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     promises_require(site, reaches(site, are_all_serving, RECOVERY_MAX_MS),
                      "a host does not start");
 
+    if (has_renderers && draw(site, 4) == 0)
+        change_during_partition(site);
     run_events(site);
     finish(site);
 

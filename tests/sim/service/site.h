@@ -188,6 +188,7 @@ struct files folder_files_at(struct store *store, kv_rev revision);
 void writers_init(struct site *site);
 void writers_tick(struct site *site);
 void writer_change(struct site *site, struct writer *writer, enum harm harm);
+void writer_change_file(struct site *site, struct writer *writer, size_t file, enum harm harm);
 void writer_repeat(struct site *site, struct writer *writer);
 void writer_revert(struct site *site, struct writer *writer);
 /* Publishes a new, good version of each file. */

@@ -147,6 +147,13 @@ void writer_change(struct site *site, struct writer *writer, enum harm harm)
     writer_repeat(site, writer);
 }
 
+void writer_change_file(struct site *site, struct writer *writer, size_t file, enum harm harm)
+{
+    writer->change = (struct files){0};
+    writer->change.versions[file] = new_version(site, harm);
+    writer_repeat(site, writer);
+}
+
 void writer_repeat(struct site *site, struct writer *writer)
 {
     begin_job(site, writer, writer->change);
