@@ -41,7 +41,7 @@ bool folder_end_attempt(struct work *work)
     losses_add(&work->record.losses, &input);
     if (input.admitted.hosts.size)
         work->record.returned = rollout_reserved_revision(&work->record);
-    return may_have_shown;
+    return may_have_shown || work->folder->clock.has_revoked;
 }
 
 static void restart(struct work *work)

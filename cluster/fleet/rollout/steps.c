@@ -475,8 +475,11 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock,
     ret->departed = (uint32_t)census->roles[ROLE_DEPARTED];
     ret->test = clock->test;
     ret->is_admitted_changed = turn.added || ret->test != input->admitted.test;
-    if (ret->is_admitted_changed)
+    if (ret->is_admitted_changed) {
         list_admitted(census, &ret->hosts);
+        clock->has_revoked |=
+            ret->hosts.size < input->admitted.hosts.size + turn.added * ROLLOUT_ADMISSION_SIZE;
+    }
     if (ret->verdict == STEPS_FAIL)
         census_name_hosts(census,
                           ROLE_BIT(census->roles[ROLE_FAILED] ? ROLE_FAILED : ROLE_FAILED_AGAIN),
