@@ -7,6 +7,7 @@
 
 #include "cluster/api/gateway/json.h"
 #include "cluster/client/kv_fields.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/base64.h"
 #include "proto/base/wire.h"
@@ -48,9 +49,9 @@ static void print_base64(struct bytes bytes)
 
 void print_json_header(const struct client_header *header)
 {
-    printf("\"header\":{\"cluster_id\":%" PRIu64 ",\"member_id\":%" PRIu64 ",\"revision\":%" PRId64
-           ",\"raft_term\":%" PRIu64 "}",
-           header->cluster_id, header->member_id, header->revision, header->raft_term);
+    pack_print(pack("{s{so so sI so}}", "header", "cluster_id", pack_unsigned(header->cluster_id),
+                    "member_id", pack_unsigned(header->member_id), "revision", (long long)header->revision,
+                    "raft_term", pack_unsigned(header->raft_term)), PACK_MEMBERS);
 }
 
 static void print_base64_field(const char *name, struct bytes bytes)

@@ -50,7 +50,7 @@ libcluster_a_SOURCES += \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
-	cluster/command/describe_json.c cluster/command/describe_json.h \
+	cluster/command/pack_jansson.c cluster/command/pack.h \
 	cluster/command/rollout_view.c cluster/command/rollout_view.h \
 	cluster/command/scrub.c cluster/command/scrub.h \
 	cluster/command/scrub_output.c cluster/command/scrub_output.h \

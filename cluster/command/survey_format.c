@@ -4,10 +4,8 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "cluster/command/describe_json.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
-#include "proto/json_text.h"
 
 struct survey_lag survey_lag_of(const struct survey *survey, const struct survey_host *host)
 {
@@ -116,93 +114,4 @@ void survey_format_silent_members(const struct survey *survey, struct buf *ret)
         survey_format_name(member->name, ret);
         buf_append_format(ret, " does not respond; its reports are missing\n");
     }
-}
-
-/* ---- JSON ---- */
-
-static void json_string(struct bytes text, struct buf *ret)
-{
-    struct buf quoted = {0};
-    json_text_append(text, &quoted);
-    terminal_escape(buf_bytes(&quoted), TERMINAL_JSON, ret);
-    buf_release(&quoted);
-}
-
-/* An empty text is null. */
-static void json_text(const char *name, const char *text, struct buf *ret)
-{
-    buf_append_format(ret, ",\"%s\":%s", name, *text ? "" : "null");
-    if (*text)
-        json_string(bytes_of_text(text), ret);
-}
-
-static void json_report(const struct host_report *report, struct buf *ret)
-{
-    static const char *const results[] = {
-        [HOOK_NONE] = "", [HOOK_SUCCEEDED] = "succeeded", [HOOK_FAILED] = "failed"};
-    const struct hook_status *hook = host_report_result(report);
-    describe_json_number("revision", report->cluster_id, report->revision, ret);
-    describe_json_number("output_changed", report->output_changed, report->output_changed, ret);
-    json_text("version", report->version, ret);
-    json_text("result", results[hook->outcome], ret);
-    describe_json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
-    json_text("message", hook->message, ret);
-    json_text("failed_command",
-              hook->outcome == HOOK_FAILED ? hook_command_word(hook->command) : "", ret);
-    buf_append_format(ret, ",\"running\":%s", hook->is_running ? "true" : "false");
-}
-
-void survey_format_json_host(const struct survey *survey, const struct survey_host *host,
-                             struct buf *ret)
-{
-    const struct presence *presence = &host->presence;
-    struct survey_lag lag = survey_lag_of(survey, host);
-    kv_time seen = survey_last_seen(survey, host);
-    char id[MEMBER_KEY_TEXT_SIZE];
-    char invitation[2 * sizeof(uint64_t) + 1] = "";
-    survey_format_id(host, id);
-    if (!host->member_id)
-        (void)snprintf(invitation, sizeof invitation, "%016" PRIx64, host->record.invitation);
-    buf_append_format(ret, "{\"name\":");
-    json_string(bytes_of_text(host->record.name), ret);
-    json_text("id", id, ret);
-    json_text("group", host->record.group, ret);
-    buf_append_format(ret, ",\"prefix\":");
-    json_string(host->prefix->key, ret);
-    json_text("mountpoint", host->record.mountpoint, ret);
-    json_text("address", survey_address_of(host), ret);
-    json_text("invitation", invitation, ret);
-    describe_json_number("enrolled", host->record.enrolled, host->record.enrolled / NS_PER_S, ret);
-    json_text("state", host->is_ignored ? "ignored" : standing_name(host->standing), ret);
-    buf_append_format(ret, ",\"connected\":%s", presence->is_connected ? "true" : "false");
-    buf_append_format(ret, ",\"ephemeral\":%s,\"once\":%s",
-                      host->record.is_ephemeral ? "true" : "false",
-                      presence->is_one_shot ? "true" : "false");
-    json_text("member", presence->member ? presence->member->name : "", ret);
-    describe_json_number("last_seen", seen, seen / NS_PER_S, ret);
-    describe_json_number("lag_changes", lag.is_known, (int64_t)lag.changes, ret);
-    describe_json_number("lag_seconds", lag.is_known, lag.seconds, ret);
-    json_report(presence->entry ? &presence->entry->report : &(struct host_report){0}, ret);
-    json_text("problem", presence_problem(presence), ret);
-    describe_json_number("later_revision", host->later_revision, host->later_revision, ret);
-    buf_append_u8(ret, '}');
-}
-
-void survey_format_json_fields(const struct survey *survey, struct buf *ret)
-{
-    const char *separator = "";
-    buf_append_format(ret, "\"hosts\":[");
-    for (size_t i = 0; i < survey->host_count; i++) {
-        buf_append_format(ret, "%s", i ? "," : "");
-        survey_format_json_host(survey, &survey->hosts[i], ret);
-    }
-    buf_append_format(ret, "],\"silent_members\":[");
-    for (size_t i = 0; i < survey->members.source_count; i++) {
-        if (!report_source_is_silent(&survey->members.sources[i], survey->view.now_ms))
-            continue;
-        buf_append_format(ret, "%s", separator);
-        json_string(bytes_of_text(survey->members.sources[i].name), ret);
-        separator = ",";
-    }
-    buf_append_u8(ret, ']');
 }

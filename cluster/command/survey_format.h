@@ -1,4 +1,4 @@
-/* Text and JSON about the hosts of a survey. Text from hosts is always escaped. */
+/* Text about the hosts of a survey. Text from hosts is always escaped. */
 #ifndef CLUSTER_COMMAND_SURVEY_FORMAT_H
 #define CLUSTER_COMMAND_SURVEY_FORMAT_H
 
@@ -28,9 +28,5 @@ void survey_format_id(const struct survey_host *host, char ret[MEMBER_KEY_TEXT_S
 void survey_format_reason(const struct survey_host *host, struct buf *ret);
 /* Appends a line for each member whose hosts are not known. */
 void survey_format_silent_members(const struct survey *survey, struct buf *ret);
-void survey_format_json_host(const struct survey *survey, const struct survey_host *host,
-                             struct buf *ret);
-/* Appends the fields "hosts" and "silent_members" of a JSON object. */
-void survey_format_json_fields(const struct survey *survey, struct buf *ret);
 
 #endif

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "cluster/command/backup_save.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/terminal.h"
 #include "cluster/membership/member_key.h"
 #include "cluster/serve/restoring.h"
@@ -77,11 +78,12 @@ static void print_summary(const struct archive_summary *summary, bool is_json)
         strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
     hex_format(bytes_of(summary->digest, ARCHIVE_DIGEST_SIZE), digest);
     if (is_json)
-        printf("{\"revision\":%" PRId64 ",\"compacted\":%" PRId64
-               ",\"changed\":\"%s\",\"bytes\":%" PRIu64 ",\"checksum\":\"%s\",\"files\":%" PRIu64
-               ",\"keys\":%" PRIu64 "}\n",
-               summary->state.revision, summary->state.floor, when, summary->size, digest,
-               summary->counts.files, summary->counts.keys);
+        pack_print(pack("{sI sI ss so ss so so}", "revision", (long long)summary->state.revision,
+                        "compacted", (long long)summary->state.floor, "changed", when, "bytes",
+                        pack_unsigned(summary->size), "checksum", digest, "files",
+                        pack_unsigned(summary->counts.files), "keys",
+                        pack_unsigned(summary->counts.keys)),
+                   PACK_LINE);
     else
         printf("revision: %" PRId64 "\ncompacted: %" PRId64 "\nchanged: %s\nbytes: %" PRIu64
                "\nchecksum: %s\n",

@@ -7,6 +7,7 @@
 #include "cluster/command/ambiguity.h"
 #include "cluster/command/child.h"
 #include "cluster/command/history/path_slips.h"
+#include "cluster/command/pack.h"
 #include "cluster/platform/path.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
@@ -369,8 +370,9 @@ static int report(struct publish_command *command)
     struct err err = {0};
     publish_warnings_print(invocation, &command->plan);
     if (invocation->is_json)
-        printf("{\"revision\":%" PRId64 ",\"changed\":%s,\"dry_run\":%s,\"changes\":[", revision,
-               command->revision ? "true" : "false", command->is_dry_run ? "true" : "false");
+        pack_print(pack("{sI sb sb s[]}", "revision", (long long)revision, "changed",
+                        command->revision != 0, "dry_run", command->is_dry_run, "changes"),
+                   PACK_OPEN_LIST);
     enum err_code code = print_changes(command, &err);
     if (code)
         return cmd_fail_reading("publish", code, &err);

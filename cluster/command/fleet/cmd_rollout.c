@@ -1,6 +1,7 @@
 /* concordfs rollout: sets the policies of folders, and shows and steers their rollouts. */
 #include <inttypes.h>
 
+#include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/path_slips.h"
@@ -72,27 +73,30 @@ static void format_files(struct invocation *invocation, const struct rollout_vie
 {
     struct staged_files files;
     staged_files_read(&invocation->client, view, revision, &files);
-    if (invocation->is_json)
-        staged_files_format_json(&files, name, ret);
-    else
-        staged_files_format(&files, name, ret);
+    staged_files_format(&files, name, ret);
+    staged_files_release(&files);
+}
+
+/* As format_files, for a JSON object. */
+static void add_files(struct invocation *invocation, const struct rollout_view *view,
+                      kv_rev revision, const char *name, struct json_t *object)
+{
+    struct staged_files files;
+    staged_files_read(&invocation->client, view, revision, &files);
+    pack_add(object, "{so?}", name, staged_files_json(&files));
     staged_files_release(&files);
 }
 
 /* promoted is the view before a promotion, or NULL. */
 static void print_json(struct invocation *invocation, const struct rollout_view *view,
-                       const struct rollout_view *promoted, const char *after)
+                       const struct rollout_view *promoted, enum pack_part part)
 {
-    struct buf json = {0};
-    rollout_format_json(view, bytes_of_text(rollout_path(invocation, view->folder)),
-                        clock_wall_ns(clock_system()), &json);
-    json.size--; /* the closing brace */
-    format_files(invocation, view, view->revision, "unconfirmed", &json);
+    struct json_t *json = fleet_json_rollout(
+        view, bytes_of_text(rollout_path(invocation, view->folder)), clock_wall_ns(clock_system()));
+    add_files(invocation, view, view->revision, "unconfirmed", json);
     if (promoted)
-        format_files(invocation, promoted, view->record.confirmed, "promoted", &json);
-    buf_append_u8(&json, '}');
-    output_json(&json);
-    (void)fputs(after, stdout);
+        add_files(invocation, promoted, view->record.confirmed, "promoted", json);
+    pack_print(json, part);
 }
 
 static void print_policy(struct invocation *invocation, const struct rollout_view *view)
@@ -165,7 +169,7 @@ static int set(struct rollout_command *command)
     if (code)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
-        print_json(invocation, &view, NULL, "\n");
+        print_json(invocation, &view, NULL, PACK_LINE);
     else
         print_policy(invocation, &view);
     return CMD_OK;
@@ -182,7 +186,7 @@ static enum err_code print_folder(struct rollout_command *command, struct bytes 
     if ((*count)++)
         putchar(invocation->is_json ? ',' : '\n');
     if (invocation->is_json)
-        print_json(invocation, &view, NULL, "");
+        print_json(invocation, &view, NULL, PACK_VALUE);
     else
         print_status(invocation, &view);
     return ERR_OK;
@@ -228,7 +232,7 @@ static int submit(struct rollout_command *command, enum rollout_request request)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
         print_json(invocation, &order.after,
-                   request == ROLLOUT_REQUEST_PROMOTE ? &order.before : NULL, "\n");
+                   request == ROLLOUT_REQUEST_PROMOTE ? &order.before : NULL, PACK_LINE);
     else
         print_order(invocation, &order);
     const struct rollout_record *after = &order.after.record;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cluster/command/cmd.h"
+#include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/survey_format.h"
 
@@ -134,9 +135,7 @@ static void print_hosts(const struct survey *survey, const struct host_list_opti
 {
     struct buf text = {0}, warnings = {0};
     if (options->is_json) {
-        buf_append_format(&text, "{\"revision\":%" PRId64 ",", survey->options.revision);
-        survey_format_json_fields(survey, &text);
-        buf_append_format(&text, "}\n");
+        pack_format(fleet_json_hosts(survey), PACK_LINE, &text);
     } else {
         format_table(survey, options->is_long, &text);
         survey_format_silent_members(survey, &warnings);

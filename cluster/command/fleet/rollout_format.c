@@ -2,24 +2,19 @@
 
 #include <inttypes.h>
 
-#include "cluster/command/describe_json.h"
-#include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
-#include "proto/json_text.h"
 
 #define EXACT_SECONDS_MAX 600
 
 /* The leader's clock may differ from this one, but the bake never has more than its length left. */
-static int64_t bake_left_s(const struct rollout_record *record, kv_time now)
+int64_t rollout_bake_left_s(const struct rollout_record *record, kv_time now)
 {
     int64_t left_ms = (record->progress.baked - now) / NS_PER_MS;
     left_ms = left_ms < record->policy.bake_ms ? left_ms : record->policy.bake_ms;
     return left_ms > 0 ? (left_ms + 999) / 1000 : 0;
 }
-
-/* ---- text ---- */
 
 static void format_text(const char *before, const char *text, const char *after, struct buf *ret)
 {
@@ -59,7 +54,7 @@ void rollout_format_revisions(kv_rev first, kv_rev last, struct buf *ret)
 static void format_wait(const struct rollout_record *record, kv_time now, struct buf *ret)
 {
     const struct rollout_progress *progress = &record->progress;
-    int64_t left_s = bake_left_s(record, now);
+    int64_t left_s = rollout_bake_left_s(record, now);
     int64_t late = (int64_t)progress->admitted - progress->applied - progress->failed;
     if (progress->wait == ROLLOUT_WAIT_HOSTS) {
         buf_append_format(ret, "; waiting for a host to connect");
@@ -224,126 +219,4 @@ void rollout_format_state(const struct rollout_view *view, kv_time now, struct b
         buf_append_format(ret, ": waiting for the next rollout\n");
     }
     rollout_format_lost(record, ret);
-}
-
-/* ---- JSON ---- */
-
-/* An empty text is null. */
-static void json_text(const char *name, const char *text, struct buf *ret)
-{
-    if (text[0])
-        describe_json_text(name, bytes_of_text(text), ret);
-    else
-        buf_append_format(ret, ",\"%s\":null", name);
-}
-
-/* Appends the fields that a result and the progress have in common. */
-static void json_rollout(const struct rollout_result *rollout, struct buf *ret)
-{
-    buf_append_format(ret,
-                      "\"first\":%" PRId64 ",\"target\":%" PRId64 ",\"step\":%" PRIu64
-                      ",\"concerned\":%" PRIu32 ",\"admitted\":%" PRIu32 ",\"applied\":%" PRIu32
-                      ",\"failed\":%" PRIu32 ",\"not_counted\":%" PRIu32,
-                      rollout->first, rollout->target, (uint64_t)rollout->step + 1,
-                      rollout->concerned, rollout->admitted, rollout->applied, rollout->failed,
-                      rollout->excused);
-    buf_append_format(ret, ",\"unaffected\":%" PRIu32, rollout->unaffected);
-    json_text("cause", rollout->cause, ret);
-}
-
-/* Appends line as the last field of an object, and releases it. */
-static void json_finish(struct buf *line, struct buf *ret)
-{
-    describe_json_text("summary", buf_bytes(line), ret);
-    buf_append_u8(ret, '}');
-    buf_release(line);
-}
-
-void rollout_format_result_json(const struct rollout_result *result, struct buf *ret)
-{
-    static const char *const outcomes[] = {[ROLLOUT_CONFIRMED] = "confirmed",
-                                           [ROLLOUT_PROMOTED] = "promoted",
-                                           [ROLLOUT_UNDONE] = "undone",
-                                           [ROLLOUT_FAILED] = "failed",
-                                           [ROLLOUT_WITHDRAWN] = "withdrawn"};
-    struct buf line = {0};
-    buf_append_format(ret, "{\"outcome\":\"%s\",", outcomes[result->outcome]);
-    json_rollout(result, ret);
-    describe_json_number("undo", result->undo != 0, result->undo, ret);
-    describe_json_time("time", result->time, ret);
-    rollout_format_result(result, &line);
-    json_finish(&line, ret);
-}
-
-static void json_progress(const struct rollout_record *record, kv_time now, struct buf *ret)
-{
-    static const char *const waits[] = {[ROLLOUT_WAIT_RESULTS] = "results",
-                                        [ROLLOUT_WAIT_BAKE] = "bake",
-                                        [ROLLOUT_WAIT_HOSTS] = "hosts",
-                                        [ROLLOUT_WAIT_SPACE] = "space",
-                                        [ROLLOUT_WAIT_TESTS] = "tests",
-                                        [ROLLOUT_WAIT_OUTAGE] = "outage",
-                                        [ROLLOUT_WAIT_LOST] = "lost_hosts",
-                                        [ROLLOUT_WAIT_DELAY] = "delay",
-                                        [ROLLOUT_WAIT_JOB] = "job",
-                                        [ROLLOUT_WAIT_NEW_FILE] = "new_file",
-                                        [ROLLOUT_WAIT_REPLACEMENT] = "replacement",
-                                        [ROLLOUT_WAIT_VANISHED] = "absent_hosts"};
-    const struct rollout_progress *progress = &record->progress;
-    struct rollout_result so_far = rollout_result_so_far(record);
-    struct buf line = {0};
-    buf_append_u8(ret, '{');
-    json_rollout(&so_far, ret);
-    buf_append_format(ret, ",\"waits_for\":\"%s\",\"bake_left_seconds\":%" PRId64,
-                      waits[progress->wait],
-                      progress->wait == ROLLOUT_WAIT_BAKE ? bake_left_s(record, now) : 0);
-    json_text("failed_hosts", progress->failed_hosts, ret);
-    json_text("late_hosts", progress->late_hosts, ret);
-    json_text("not_counted_hosts", progress->excused_hosts, ret);
-    rollout_format_progress(record, now, &line);
-    json_finish(&line, ret);
-}
-
-static void json_policy(const struct rollout_policy *policy, struct buf *ret)
-{
-    struct buf text = {0};
-    buf_append_format(ret, "{\"steps\":[");
-    for (size_t i = 0; i < policy->step_count; i++) {
-        buf_append_format(ret, "%s", i ? "," : "");
-        policy_format_step(&policy->steps[i], &text);
-        json_text_append(buf_bytes(&text), ret);
-        buf_clear(&text);
-    }
-    buf_append_format(ret, "],\"bake_ms\":%" PRId64 ",\"max_failures\":%" PRIu32 ",\"once\":%s",
-                      policy->bake_ms, policy->max_failures, policy->is_once ? "true" : "false");
-    buf_append_format(ret, ",\"max_failures_percent\":%" PRIu32, policy->max_failures_percent);
-    policy_format(policy, &text);
-    json_finish(&text, ret);
-}
-
-void rollout_format_json(const struct rollout_view *view, struct bytes path, kv_time now,
-                         struct buf *ret)
-{
-    const struct rollout_record *record = &view->record;
-    buf_append_format(ret, "{\"state\":\"%s\"", rollout_phase_name(rollout_view_phase(view)));
-    describe_json_text("path", path, ret);
-    describe_json_text("prefix", view->folder, ret);
-    buf_append_format(ret, ",\"policy\":%s", record->state == ROLLOUT_ENDED ? "null" : "");
-    if (record->state != ROLLOUT_ENDED)
-        json_policy(&record->policy, ret);
-    describe_json_number("confirmed", record->confirmed != 0, record->confirmed, ret);
-    describe_json_number("waiting_first", view->waiting_first != 0, view->waiting_first, ret);
-    describe_json_number("waiting_last", view->waiting_last != 0, view->waiting_last, ret);
-    buf_append_format(ret, ",\"lost\":%" PRIu32, record->losses.lost);
-    json_text("lost_hosts", record->losses.lost_hosts, ret);
-    buf_append_format(ret, ",\"rollout\":%s", rollout_has_target(record) ? "" : "null");
-    if (rollout_has_target(record))
-        json_progress(record, now, ret);
-    buf_append_format(ret, ",\"results\":[");
-    for (size_t i = 0; i < record->result_count; i++) {
-        buf_append_format(ret, "%s", i ? "," : "");
-        rollout_format_result_json(&record->results[i], ret);
-    }
-    buf_append_format(ret, "],\"confirmed_total\":%" PRIu64 ",\"failed_total\":%" PRIu64 "}",
-                      record->confirmed_total, record->failed_total);
 }

@@ -1,5 +1,4 @@
-/* Text and JSON about rollouts. Everything appends to a buffer. Text from hosts is escaped. Pure.
- */
+/* Text about rollouts. Everything appends to a buffer. Text from hosts is escaped. Pure. */
 #ifndef CLUSTER_COMMAND_FLEET_ROLLOUT_FORMAT_H
 #define CLUSTER_COMMAND_FLEET_ROLLOUT_FORMAT_H
 
@@ -21,9 +20,7 @@ void rollout_format_state(const struct rollout_view *view, kv_time now, struct b
 /* Appends a line that names the lost hosts, if there are any. */
 void rollout_format_lost(const struct rollout_record *record, struct buf *ret);
 
-void rollout_format_result_json(const struct rollout_result *result, struct buf *ret);
-/* Appends one object. path is the folder as the user knows it. */
-void rollout_format_json(const struct rollout_view *view, struct bytes path, kv_time now,
-                         struct buf *ret);
+/* Returns the rest of the current bake, rounded up. */
+int64_t rollout_bake_left_s(const struct rollout_record *record, kv_time now);
 
 #endif

@@ -1,6 +1,7 @@
 #include "cluster/command/fleet/staged_files.h"
 
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/history_json.h"
 #include "cluster/command/terminal.h"
 
 #define NAMED_MAX 8      /* files of one author */
@@ -138,17 +139,15 @@ void staged_files_format(const struct staged_files *files, const char *heading, 
     arena_release(&arena);
 }
 
-void staged_files_format_json(const struct staged_files *files, const char *name, struct buf *ret)
+struct json_t *staged_files_json(const struct staged_files *files)
 {
-    buf_append_format(ret, ",\"%s\":%s", name, files->err.code ? "null" : "[");
-    for (size_t i = 0; i < files->changes.count; i++) {
-        buf_append_format(ret, "%s{\"change\":\"%s\"", i ? "," : "",
-                          describe_kind(files->changes.items[i].kind));
-        describe_json_text("name", name_of(files, i), ret);
+    struct json_t *list = files->err.code ? NULL : pack("[]");
+    for (size_t i = 0; list && i < files->changes.count; i++) {
+        struct json_t *file = pack("{ss so}", "change", describe_kind(files->changes.items[i].kind),
+                                   "name", pack_bytes(name_of(files, i)));
         if (files->notes[i])
-            describe_author_json(files->notes[i], ret);
-        buf_append_u8(ret, '}');
+            history_json_add_author(file, files->notes[i]);
+        pack_element(list, file);
     }
-    if (!files->err.code)
-        buf_append_u8(ret, ']');
+    return list;
 }

@@ -21,8 +21,8 @@ void staged_files_read(struct client *client, const struct rollout_view *view, k
                        struct staged_files *ret);
 /* Appends a line for each author, with its first files, under heading. Without files: nothing. */
 void staged_files_format(const struct staged_files *files, const char *heading, struct buf *ret);
-/* Appends ,"name":[...] with all files, or null if they are unknown. */
-void staged_files_format_json(const struct staged_files *files, const char *name, struct buf *ret);
+/* Returns an array (pack.h) of all files, or NULL if they are unknown. */
+struct json_t *staged_files_json(const struct staged_files *files);
 void staged_files_release(struct staged_files *files);
 
 #endif

@@ -2,15 +2,12 @@
 
 #include <inttypes.h>
 
-#include "cluster/command/describe_json.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/platform/clock.h"
 
 #define REASONS_MAX 5 /* lines for each standing */
 #define NAMES_MAX 10  /* on each line */
-
-/* ---- text ---- */
 
 void wait_format_summary(const struct verdict_counts *counts, struct buf *ret)
 {
@@ -128,100 +125,4 @@ void wait_format_staged(const struct staged_change *change, struct buf *ret)
     if (staged_change_has_outcome(change, ROLLOUT_FAILED))
         buf_append_format(ret, "the change stays in the folder, and the next rollout includes it; "
                                "see \"concordfs rollout status\"\n");
-}
-
-/* ---- JSON ---- */
-
-/* Appends the beginning of an object, up to the comma after the counts. */
-static void json_counts(kv_rev revision, enum verdict_outcome outcome,
-                        const struct verdict_counts *counts, struct buf *ret)
-{
-    static const char *const outcomes[] = {[VERDICT_LATE] = "late",
-                                           [VERDICT_APPLIED] = "applied",
-                                           [VERDICT_FAILED] = "failed",
-                                           [VERDICT_EXCUSED] = "failed",
-                                           [VERDICT_SUPERSEDED] = "superseded",
-                                           [VERDICT_NO_HOSTS] = "no_hosts"};
-    const size_t *hosts = counts->by_standing;
-    buf_append_format(ret,
-                      "{\"revision\":%" PRId64 ",\"outcome\":\"%s\",\"concerned\":%zu,"
-                      "\"applied\":%zu,\"failed\":%zu,\"late\":%zu,\"absent\":%zu,\"ignored\":%zu,"
-                      "\"superseded\":%zu,",
-                      revision, outcomes[outcome], counts->concerned, hosts[STANDING_APPLIED],
-                      hosts[STANDING_FAILED], hosts[STANDING_LATE] + hosts[STANDING_HELD],
-                      hosts[STANDING_ABSENT], counts->ignored, hosts[STANDING_SUPERSEDED]);
-}
-
-static void json_hosts(const struct survey *survey, struct buf *ret)
-{
-    json_counts(survey->options.revision, survey->verdict.outcome, &survey->verdict.counts, ret);
-    survey_format_json_fields(survey, ret);
-    buf_append_u8(ret, '}');
-}
-
-void wait_format_json_member(const char *name, const struct survey *survey, struct buf *ret)
-{
-    if (!survey || !survey->verdict.counts.concerned)
-        return;
-    buf_append_format(ret, ",\"%s\":", name);
-    json_hosts(survey, ret);
-}
-
-static struct verdict_counts count_staged(const struct wait_result *result)
-{
-    enum standing success =
-        result->outcome == VERDICT_SUPERSEDED ? STANDING_SUPERSEDED : STANDING_APPLIED;
-    struct verdict_counts sum = {0};
-    for (size_t i = 0; i < result->staged_count; i++) {
-        const struct staged_change *change = &result->staged[i];
-        struct rollout_result rollout = staged_change_has_result(change)
-                                            ? change->result
-                                            : rollout_result_so_far(&change->view.record);
-        sum.concerned += rollout.concerned + rollout.unaffected;
-        sum.by_standing[success] += rollout.applied + rollout.unaffected;
-        sum.by_standing[STANDING_FAILED] += rollout.failed;
-        sum.by_standing[STANDING_LATE] += rollout.concerned - rollout.applied - rollout.failed;
-        sum.ignored += rollout.excused;
-    }
-    return sum;
-}
-
-static void json_staged(const struct staged_change *change, struct buf *ret)
-{
-    buf_append_format(ret, "{\"revision\":%" PRId64, change->revision);
-    describe_json_text("prefix", change->view.folder, ret);
-    if (change->state == STAGED_UNTESTED)
-        describe_json_text("held_for", bytes_of_text(change->result.cause), ret);
-    buf_append_format(ret, ",\"result\":%s", change->state == STAGED_DECIDED ? "" : "null");
-    if (change->state == STAGED_DECIDED)
-        rollout_format_result_json(&change->result, ret);
-    buf_append_u8(ret, '}');
-}
-
-void wait_format_json(const struct host_wait *wait, struct buf *ret)
-{
-    const struct wait_result *result = &wait->result;
-    if (!result->staged_count) {
-        json_hosts(result->hosts, ret);
-        return;
-    }
-    struct verdict_counts counts = count_staged(result);
-    const struct survey_host *failed = (const void *)result->failed.data;
-    size_t failed_count =
-        counts.by_standing[STANDING_FAILED] ? result->failed.size / sizeof *failed : 0;
-    json_counts(result->revision, result->outcome, &counts, ret);
-    buf_append_format(ret, "\"hosts\":[");
-    for (size_t i = 0; i < failed_count; i++) {
-        buf_append_format(ret, "%s", i ? "," : "");
-        survey_format_json_host(wait->survey, &failed[i], ret);
-    }
-    buf_append_format(ret, "],\"silent_members\":[],\"rollouts\":[");
-    for (size_t i = 0; i < result->staged_count; i++) {
-        buf_append_format(ret, "%s", i ? "," : "");
-        json_staged(&result->staged[i], ret);
-    }
-    buf_append_u8(ret, ']');
-    wait_format_json_member("rollback", result->rollback, ret);
-    wait_format_json_member("other_hosts", result->hosts, ret);
-    buf_append_u8(ret, '}');
 }

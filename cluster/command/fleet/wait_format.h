@@ -1,4 +1,4 @@
-/* Text and JSON about a wait. Everything appends to a buffer. Text from hosts is escaped. */
+/* Text about a wait. Everything appends to a buffer. Text from hosts is escaped. */
 #ifndef CLUSTER_COMMAND_FLEET_WAIT_FORMAT_H
 #define CLUSTER_COMMAND_FLEET_WAIT_FORMAT_H
 
@@ -13,10 +13,5 @@ void wait_format_details(const struct survey *survey, struct buf *ret);
 void wait_format_progress(const struct staged_change *change, struct buf *ret);
 /* Appends whole lines about what has become of change. */
 void wait_format_staged(const struct staged_change *change, struct buf *ret);
-
-/* Appends the result as one object. It must have hosts or staged changes. */
-void wait_format_json(const struct host_wait *wait, struct buf *ret);
-/* Appends ,"name":{...}, unless survey is NULL or concerns no host. */
-void wait_format_json_member(const char *name, const struct survey *survey, struct buf *ret);
 
 #endif

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "cluster/command/cmd.h"
+#include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/fleet/wait_format.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/terminal.h"
@@ -47,13 +48,13 @@ static void print_json(const struct host_wait *wait, const struct wait_heading *
     struct buf json = {0};
     if (!wait->is_json)
         return;
-    if (heading)
-        buf_append_format(&json, ",\"%s\":", heading->json_name);
-    wait_format_json(wait, &json);
-    if (heading)
-        wait_format_json_member("rollback", wait->result.rollback, &json);
-    else
-        buf_append_u8(&json, '\n');
+    struct json_t *result = fleet_json_wait(wait);
+    if (heading) {
+        buf_append_u8(&json, ',');
+        result = pack("{so so*}", heading->json_name, result, "rollback",
+                      fleet_json_concerned(wait->result.rollback));
+    }
+    pack_format(result, heading ? PACK_MEMBERS : PACK_LINE, &json);
     print(wait, &json, TERMINAL_JSON);
 }
 

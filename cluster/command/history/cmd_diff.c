@@ -9,6 +9,7 @@
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/patch.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/terminal.h"
 
 /* With --exit-code, 1 means a difference. So a failure has the status that diff(1) gives it. */
@@ -60,7 +61,8 @@ static void open_json(struct diff_command *command, kv_rev from, kv_rev to)
 {
     if (!command->invocation.is_json || command->json != JSON_CLOSED)
         return;
-    printf("{\"from\":%" PRId64 ",\"to\":%" PRId64 ",\"changes\":[", from, to);
+    pack_print(pack("{sI sI s[]}", "from", (long long)from, "to", (long long)to, "changes"),
+               PACK_OPEN_LIST);
     command->json = JSON_EMPTY;
 }
 

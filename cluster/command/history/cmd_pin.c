@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "cluster/command/ambiguity.h"
+#include "cluster/command/history/history_json.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
@@ -48,21 +49,6 @@ static const struct option_row options[] = {
 
 /* ---- output ---- */
 
-static void print_json(const struct invocation *invocation, const struct history_pin *pin)
-{
-    struct buf json = {0};
-    buf_append_format(&json, "{\"revision\":%" PRId64, pin->source);
-    describe_json_text("name", pin->name, &json);
-    describe_path_json("path", &invocation->location, pin->scope.key, &json);
-    describe_json_text("key", pin->scope.key, &json);
-    describe_json_time("time", pin->time, &json);
-    describe_json_time("created", pin->created, &json);
-    if (rollout_pin_revision(pin->name))
-        buf_append(&json, BYTES_LITERAL(",\"rollout\":true"));
-    buf_append_u8(&json, '}');
-    output_json(&json);
-}
-
 /* Escapes also in a pipe, where a tab or a newline would break the table. */
 static void print_column(struct bytes text)
 {
@@ -90,7 +76,7 @@ static void print_outcome(struct invocation *invocation, const char *verb,
                           const struct history_pin *pin)
 {
     if (invocation->is_json) {
-        print_json(invocation, pin);
+        pack_print(history_json_pin(&invocation->location, pin), PACK_VALUE);
         putchar('\n');
         return;
     }
@@ -123,7 +109,7 @@ static int list_pins(struct invocation *invocation)
     putchar('[');
     for (size_t i = 0; i < result.count; i++) {
         fputs(i ? "," : "", stdout);
-        print_json(invocation, &result.pins[i]);
+        pack_print(history_json_pin(&invocation->location, &result.pins[i]), PACK_VALUE);
     }
     puts("]");
     return CMD_OK;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/history/path_slips.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/change_log.h"
 #include "cluster/command/history/commands.h"
@@ -246,16 +247,14 @@ static void print_text(struct restore_command *command)
 static void print_json(struct restore_command *command)
 {
     struct invocation *invocation = &command->invocation;
-    struct buf json = {0};
-    buf_append_format(&json, "{\"source\":%" PRId64 ",\"dry_run\":%s", command->when.source,
-                      command->is_dry_run ? "true" : "false");
-    describe_json_text("path", bytes_of_text(invocation_path(invocation)), &json);
-    if (command->revision) {
-        buf_append_format(&json, ",\"revision\":%" PRId64, command->revision);
-        describe_json_text("undo", buf_bytes(&command->undo), &json);
-    }
-    buf_append(&json, BYTES_LITERAL(",\"changes\":["));
-    output_json(&json);
+    struct json_t *json =
+        pack("{sI sb so}", "source", (long long)command->when.source, "dry_run",
+             command->is_dry_run, "path", pack_bytes(bytes_of_text(invocation_path(invocation))));
+    if (command->revision)
+        pack_add(json, "{sI so}", "revision", (long long)command->revision, "undo",
+                 pack_bytes(buf_bytes(&command->undo)));
+    pack_add(json, "{s[]}", "changes");
+    pack_print(json, PACK_OPEN_LIST);
     for (size_t i = 0; i < command->changes.count; i++)
         output_change_json(invocation, &command->changes.items[i], NULL, i == 0);
     puts("]}");

@@ -3,9 +3,8 @@
 #include <stdio.h>
 
 #include "cluster/command/history/commands.h"
-#include "cluster/command/history/describe.h"
 #include "cluster/command/history/operands.h"
-#include "cluster/command/history/output.h"
+#include "cluster/command/pack.h"
 
 static const char help[] =
     "usage: concordfs revision [OPTION..] TIME [PATH]\n"
@@ -65,11 +64,9 @@ static int run(struct invocation *invocation)
         printf("%" PRId64 "\n", when.revision);
         return CMD_OK;
     }
-    struct buf json = {0};
-    buf_append_format(&json, "{\"revision\":%" PRId64, when.revision);
-    describe_json_time("time", when.time, &json);
-    buf_append(&json, BYTES_LITERAL("}\n"));
-    output_json(&json);
+    pack_print(pack("{sI so?}", "revision", (long long)when.revision, "time",
+                    pack_time_if(when.time, when.time)),
+               PACK_LINE);
     return CMD_OK;
 }
 

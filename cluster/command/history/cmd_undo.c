@@ -6,6 +6,7 @@
 
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/history_json.h"
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/path_slips.h"
@@ -225,19 +226,8 @@ static void print_json(struct undo_command *command, struct bytes again)
 {
     struct invocation *invocation = &command->invocation;
     const struct undo *undo = &command->undo;
-    struct buf json = {0};
-    buf_append_format(&json, "{\"command\":{\"first_revision\":%" PRId64 ",\"revision\":%" PRId64,
-                      undo->first, undo->last);
-    describe_json_time("time", undo->time, &json);
-    describe_author_json(&undo->note, &json);
-    buf_append_format(&json, "},\"dry_run\":%s", command->is_dry_run ? "true" : "false");
-    if (undo->revision) {
-        buf_append_format(&json, ",\"revision\":%" PRId64, undo->revision);
-        describe_json_text("undo", again, &json);
-    }
-    notice_obstacles_json(invocation, undo, &json);
-    buf_append(&json, BYTES_LITERAL(",\"changes\":["));
-    output_json(&json);
+    pack_print(history_json_undo(&invocation->location, undo, command->is_dry_run, again),
+               PACK_OPEN_LIST);
     for (size_t i = 0; i < undo->changes.count && !undo->overlap_count; i++)
         output_change_json(invocation, &undo->changes.items[i], NULL, i == 0);
     puts("]}");

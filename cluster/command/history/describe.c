@@ -44,9 +44,7 @@ unsigned describe_mode(const struct history_state *state)
     return state->meta.type == META_DIRECTORY ? 0755 : 0644;
 }
 
-/* Returns the name of a user or group, or else its number, until the next call. Lookups may use
- * the network, so they are cached. */
-static const char *account_name(uint32_t id, bool is_group)
+const char *describe_account(uint32_t id, bool is_group)
 {
     static struct {
         uint32_t id;
@@ -66,12 +64,21 @@ static const char *account_name(uint32_t id, bool is_group)
     return name;
 }
 
-static struct bytes program_of(const struct author *author)
+struct bytes describe_program(const struct author *author)
 {
     return bytes_of(author->program, strnlen(author->program, sizeof(author->program)));
 }
 
-/* ---- text ---- */
+const char *describe_take_aspect(unsigned *aspects)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(aspect_names); i++) {
+        if (*aspects & aspect_names[i].aspect) {
+            *aspects &= ~aspect_names[i].aspect;
+            return aspect_names[i].name;
+        }
+    }
+    return NULL;
+}
 
 static void append_type(const struct meta *meta, struct buf *ret)
 {
@@ -86,8 +93,8 @@ void describe_owner(const struct meta *meta, struct buf *ret)
         buf_append(ret, BYTES_LITERAL("default"));
         return;
     }
-    buf_append_format(ret, "%s:", account_name(meta->uid, false));
-    buf_append(ret, bytes_of_text(account_name(meta->gid, true)));
+    buf_append_format(ret, "%s:", describe_account(meta->uid, false));
+    buf_append(ret, bytes_of_text(describe_account(meta->gid, true)));
 }
 
 /* Appends the names that one has and other lacks. If changed is set, it also marks other values. */
@@ -189,17 +196,17 @@ void describe_author(const struct note *note, struct buf *ret)
     else if (rollout_is_author(author))
         buf_append(ret, BYTES_LITERAL("leader"));
     else
-        buf_append(ret,
-                   bytes_of_text(author->has_uid ? account_name(author->uid, false) : "unknown"));
+        buf_append(
+            ret, bytes_of_text(author->has_uid ? describe_account(author->uid, false) : "unknown"));
     buf_append_u8(ret, '@');
     buf_append(ret, note->host);
     if (author->has_login_uid && !(author->has_uid && author->uid == author->login_uid))
-        buf_append_format(ret, " (login %s)", account_name(author->login_uid, false));
+        buf_append_format(ret, " (login %s)", describe_account(author->login_uid, false));
     if (note->publisher.size)
         buf_append_format(ret, "  credential %016" PRIx64, note->publisher_id);
     if (note->api_user.size || author->program[0]) {
         buf_append(ret, BYTES_LITERAL("  "));
-        buf_append(ret, note->api_user.size ? BYTES_LITERAL("etcd API") : program_of(author));
+        buf_append(ret, note->api_user.size ? BYTES_LITERAL("etcd API") : describe_program(author));
     }
 }
 
@@ -228,80 +235,4 @@ void describe_action(const struct note *note, struct buf *ret)
         buf_append_format(ret, "undid the command of revision %" PRId64, note->source);
     else if (note->action == HISTORY_PUBLISH)
         buf_append(ret, BYTES_LITERAL("published"));
-}
-
-/* ---- JSON ---- */
-
-void describe_path_json(const char *name, const struct location *location, struct bytes key,
-                        struct buf *ret)
-{
-    struct buf path = {0};
-    location_append_path(location, key, &path);
-    describe_json_text(name, buf_bytes(&path), ret);
-    buf_release(&path);
-}
-
-static void append_json_state(const char *name, const struct history_state *state, struct buf *ret)
-{
-    const struct meta *meta = &state->meta;
-    if (!state->exists) {
-        buf_append_format(ret, ",\"%s\":null", name);
-        return;
-    }
-    buf_append_format(ret, ",\"%s\":{\"type\":\"%s\"", name, describe_type(meta->type));
-    if (meta->type != META_DIRECTORY)
-        buf_append_format(ret, ",\"size\":%" PRIu64, state->size);
-    if (meta->has_mode)
-        buf_append_format(ret, ",\"mode\":\"%04" PRIo32 "\"", meta->mode);
-    if (meta->has_owner)
-        buf_append_format(ret, ",\"uid\":%" PRIu32 ",\"gid\":%" PRIu32, meta->uid, meta->gid);
-    if (meta->has_mtime)
-        describe_json_instant("mtime", meta->mtime, ret);
-    buf_append_u8(ret, '}');
-}
-
-void describe_change_json(const struct location *location, const struct file_change *change,
-                          struct buf *ret)
-{
-    const struct history_difference *difference = &change->difference;
-    const char *separator = "";
-    buf_append_format(ret, "\"change\":\"%s\"", describe_kind(change->kind));
-    describe_path_json("path", location, difference->key, ret);
-    describe_json_text("key", difference->key, ret);
-    if (change->from.size)
-        describe_path_json("from", location, change->from, ret);
-    buf_append(ret, BYTES_LITERAL(",\"aspects\":["));
-    for (size_t i = 0; i < ARRAY_COUNT(aspect_names); i++) {
-        if (difference->aspects & aspect_names[i].aspect) {
-            buf_append_format(ret, "%s\"%s\"", separator, aspect_names[i].name);
-            separator = ",";
-        }
-    }
-    buf_append_u8(ret, ']');
-    append_json_state("before", &difference->before, ret);
-    append_json_state("after", &difference->after, ret);
-}
-
-void describe_author_json(const struct note *note, struct buf *ret)
-{
-    const struct author *author = &note->author;
-    if (note->host.size)
-        describe_json_text("host", note->host, ret);
-    if (author->has_uid) {
-        buf_append_format(ret, ",\"uid\":%" PRIu32, author->uid);
-        describe_json_text("user", bytes_of_text(account_name(author->uid, false)), ret);
-    }
-    if (author->has_login_uid) {
-        buf_append_format(ret, ",\"login_uid\":%" PRIu32, author->login_uid);
-        describe_json_text("login_user", bytes_of_text(account_name(author->login_uid, false)),
-                           ret);
-    }
-    if (author->program[0])
-        describe_json_text("program", program_of(author), ret);
-    if (note->api_user.size)
-        describe_json_text("api_user", note->api_user, ret);
-    if (note->publisher.size) {
-        describe_json_text("credential", note->publisher, ret);
-        buf_append_format(ret, ",\"credential_id\":\"%016" PRIx64 "\"", note->publisher_id);
-    }
 }

@@ -1,9 +1,8 @@
-/* Descriptions of changes and authors, as text and as JSON. Everything appends to a buffer, and
+/* Descriptions of changes and authors, as text. Everything appends to a buffer, and
  * escapes nothing for a terminal. User and group names are those of this host. */
 #ifndef CLUSTER_COMMAND_HISTORY_DESCRIBE_H
 #define CLUSTER_COMMAND_HISTORY_DESCRIBE_H
 
-#include "cluster/command/describe_json.h"
 #include "cluster/command/location.h"
 #include "cluster/command/history/reader.h"
 
@@ -13,6 +12,12 @@ const char *describe_kind(enum change_kind kind);
 const char *describe_type(enum meta_type type);
 /* Returns the permission bits, or the default of a mount. */
 unsigned describe_mode(const struct history_state *state);
+/* Returns the name of a user or group, or else its number, until the next call. Lookups may use
+ * the network, so they are cached. */
+const char *describe_account(uint32_t id, bool is_group);
+struct bytes describe_program(const struct author *author);
+/* Removes the first aspect that has a name, and returns the name; NULL if there is none. */
+const char *describe_take_aspect(unsigned *aspects);
 
 /* Appends the given aspects of a difference, except content and existence, separated by commas:
  * "mode 0644 -> 0600, owner root:root -> www:www". */
@@ -32,14 +37,5 @@ bool describe_author_matches(const struct note *note, const char *words);
 void describe_owner(const struct meta *meta, struct buf *ret);
 /* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */
 void describe_action(const struct note *note, struct buf *ret);
-
-/* Appends the path of key as describe_json_text does. */
-void describe_path_json(const char *name, const struct location *location, struct bytes key,
-                        struct buf *ret);
-/* Appends the members of an object, without braces. */
-void describe_change_json(const struct location *location, const struct file_change *change,
-                          struct buf *ret);
-/* Appends the members that note has, each after a comma. */
-void describe_author_json(const struct note *note, struct buf *ret);
 
 #endif

@@ -6,6 +6,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/command_rule.c cluster/command/history/command_rule.h \
 	cluster/command/history/job_search.c cluster/command/history/job_search.h \
 	cluster/command/history/command_summary.c cluster/command/history/command_summary.h \
+	cluster/command/history/history_json_jansson.c cluster/command/history/history_json.h \
 	cluster/command/history/describe.c cluster/command/history/describe.h \
 	cluster/command/history/diff_stat.c cluster/command/history/diff_stat.h \
 	cluster/command/history/hunks.c cluster/command/history/hunks.h \

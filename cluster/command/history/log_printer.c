@@ -4,6 +4,7 @@
 
 #include "cluster/command/history/command_summary.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/history_json.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/patch.h"
 #include "cluster/command/terminal.h"
@@ -85,43 +86,22 @@ static void print_changes(const struct log_printer *printer, const struct log_en
 
 /* ---- JSON ---- */
 
-static void append_command_json(const struct log_printer *printer,
-                                const struct command_entry *command, struct buf *ret)
-{
-    struct buf summary = {0};
-    for (size_t i = 0; i < command->revision_count; i++)
-        buf_append_format(ret, "%s%" PRId64, i ? "," : ",\"revisions\":[", command->revisions[i]);
-    buf_append_u8(ret, ']');
-    append_summary(printer, &command->net, &summary);
-    describe_json_text("summary", buf_bytes(&summary), ret);
-    if (command->is_partial)
-        buf_append(ret, BYTES_LITERAL(",\"partial\":true"));
-    buf_release(&summary);
-}
-
 static void print_heading_json(const struct log_printer *printer,
                                const struct command_entry *command)
 {
-    const struct log_entry *entry = &command->net;
-    const struct note *note = &entry->note;
-    struct buf json = {0};
-    buf_append_format(&json, "{\"revision\":%" PRId64, entry->revision);
-    describe_json_time("time", entry->time, &json);
-    describe_author_json(note, &json);
-    if (note->action == HISTORY_RESTORE)
-        buf_append_format(&json, ",\"restored_revision\":%" PRId64, note->source);
-    if (note->action == HISTORY_RESTORE && note->pin.size)
-        describe_json_text("restored_pin", note->pin, &json);
-    if (note->action == HISTORY_UNDO)
-        buf_append_format(&json, ",\"undone_revision\":%" PRId64, note->source);
-    if (note->action == HISTORY_PUBLISH)
-        buf_append(&json, BYTES_LITERAL(",\"published\":true"));
-    if (note->message.size)
-        describe_json_text("message", note->message, &json);
-    if (printer->unit == LOG_OF_COMMANDS)
-        append_command_json(printer, command, &json);
-    buf_append(&json, BYTES_LITERAL(",\"changes\":["));
-    output_json(&json);
+    struct json_t *json = history_json_entry(&command->net);
+    if (printer->unit == LOG_OF_COMMANDS) {
+        struct json_t *revisions = pack("[]");
+        struct buf summary = {0};
+        for (size_t i = 0; i < command->revision_count; i++)
+            pack_element(revisions, pack("I", (long long)command->revisions[i]));
+        append_summary(printer, &command->net, &summary);
+        pack_add(json, "{so so}", "revisions", revisions, "summary", pack_take(&summary));
+        if (command->is_partial)
+            pack_add(json, "{sb}", "partial", true);
+    }
+    pack_add(json, "{s[]}", "changes");
+    pack_print(json, PACK_OPEN_LIST);
 }
 
 /* ---- both ---- */

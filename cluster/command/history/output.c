@@ -1,5 +1,6 @@
 #include "cluster/command/history/output.h"
 
+#include "cluster/command/history/history_json.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/describe.h"
 
@@ -71,20 +72,10 @@ void output_patch(const struct invocation *invocation, struct bytes patch)
     }
 }
 
-void output_json(struct buf *json)
-{
-    terminal_write(stdout, buf_bytes(json), TERMINAL_JSON);
-    buf_release(json);
-}
-
 void output_change_json(const struct invocation *invocation, const struct file_change *change,
                         const struct buf *patch, bool is_first)
 {
-    struct buf json = {0};
-    buf_append(&json, bytes_of_text(is_first ? "{" : ",{"));
-    describe_change_json(&invocation->location, change, &json);
-    if (patch)
-        describe_json_text("patch", buf_bytes(patch), &json);
-    buf_append_u8(&json, '}');
-    output_json(&json);
+    if (!is_first)
+        putchar(',');
+    pack_print(history_json_change(&invocation->location, change, patch), PACK_VALUE);
 }

@@ -23,7 +23,5 @@ void output_patch(const struct invocation *invocation, struct bytes patch);
 /* Prints change as a JSON object, after a comma unless is_first. patch may be NULL. */
 void output_change_json(const struct invocation *invocation, const struct file_change *change,
                         const struct buf *patch, bool is_first);
-/* Prints a part of a JSON text, and empties json. */
-void output_json(struct buf *json);
 
 #endif

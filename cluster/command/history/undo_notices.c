@@ -23,19 +23,14 @@ void notice_obstacles(const struct invocation *invocation, const struct change_l
 
 /* Appends the revision and author of the change that overlaps, if that is known. */
 static void append_cause(const struct undo *undo, const struct history_difference *found,
-                         bool is_json, struct buf *ret)
+                         struct buf *ret)
 {
     struct history_point cause = {0};
     struct arena arena = {0};
     struct note note;
-    if (history_is_overlap(found->obstacle))
-        undo_find_cause(undo, found, &cause);
+    undo_find_cause(undo, found, &cause);
     bool has_note = cause.note.size && note_decode(cause.note, &arena, &note);
-    if (cause.revision && is_json) {
-        buf_append_format(ret, ",\"revision\":%" PRId64, cause.revision);
-        if (has_note)
-            describe_author_json(&note, ret);
-    } else if (cause.revision) {
+    if (cause.revision) {
         buf_append_format(ret, ": revision %" PRId64 " (", cause.revision);
         describe_author(has_note ? &note : NULL, ret);
         buf_append_u8(ret, ')');
@@ -51,25 +46,11 @@ void notice_overlaps(const struct invocation *invocation, const struct undo *und
         if (!history_is_overlap(found->obstacle))
             continue;
         buf_assign(&text, bytes_of_text(undo_obstacle_text(found->obstacle)));
-        append_cause(undo, found, false, &text);
+        append_cause(undo, found, &text);
         buf_append_u8(&text, '\0');
         invocation_warn(invocation, found->key, (const char *)text.data);
     }
     buf_release(&text);
-}
-
-void notice_obstacles_json(const struct invocation *invocation, const struct undo *undo,
-                           struct buf *ret)
-{
-    const struct change_list *obstacles = &undo->obstacles;
-    for (size_t i = 0; i < obstacles->count; i++) {
-        const struct history_difference *found = &obstacles->items[i].difference;
-        buf_append_format(ret, "%s{\"reason\":\"%s\"", i ? "," : ",\"obstacles\":[",
-                          undo_obstacle_name(found->obstacle));
-        describe_path_json("path", &invocation->location, found->key, ret);
-        append_cause(undo, found, true, ret);
-        buf_append_format(ret, "}%s", i + 1 == obstacles->count ? "]" : "");
-    }
 }
 
 /* Returns the mount point if a command without a path would not find it; otherwise NULL. */

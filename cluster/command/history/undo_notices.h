@@ -9,9 +9,6 @@
 void notice_obstacles(const struct invocation *invocation, const struct change_list *obstacles);
 /* Names each overlap, with the revision and author of the other change. */
 void notice_overlaps(const struct invocation *invocation, const struct undo *undo);
-/* Appends a comma and the JSON member "obstacles", unless there are none. */
-void notice_obstacles_json(const struct invocation *invocation, const struct undo *undo,
-                           struct buf *ret);
 /* Says so if revision is in the middle of a command's changes of the invocation's path. */
 void notice_middle_of_command(struct invocation *invocation, kv_rev revision);
 /* Appends the command line that undoes revisions in paths, or without paths in the whole mount. It

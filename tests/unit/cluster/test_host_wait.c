@@ -1,4 +1,5 @@
 /* The output of a wait for many hosts, whose reports have any text. */
+#include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/fleet/wait_format.h"
 #include "cluster/command/survey.h"
 #include "tests/test.h"
@@ -50,10 +51,26 @@ static void json_stays_valid(void **state)
 {
     struct buf text = {0};
     (void)state;
-    wait_format_json(&(struct host_wait){.result.hosts = &survey}, &text);
+    pack_format(fleet_json_wait(&(struct host_wait){.result.hosts = &survey}), PACK_VALUE, &text);
     buf_append_u8(&text, 0);
     assert_non_null(
         strstr((const char *)text.data, "\"message\":\"a\\\"\\\\\\u000a\\u001b\\ufffd\","));
+    buf_release(&text);
+}
+
+static void json_holds_any_bytes_and_numbers(void **state)
+{
+    struct buf text = {0};
+    struct bytes odd = BYTES_LITERAL("\0\n\x7f\xff");
+    (void)state;
+    pack_format(pack("{so so s[oo] s[]}", "a", pack_bytes(odd), "b", pack_escaped(odd), "c",
+                     pack_unsigned(UINT64_MAX), pack_number_if(true, INT64_MIN), "d"),
+                PACK_OPEN_LIST, &text);
+    buf_append_u8(&text, 0);
+    assert_string_equal((const char *)text.data,
+                        "{\"a\":\"\\u0000\\u000a\x7f\\ufffd\",\"a_base64\":\"AAp//w==\","
+                        "\"b\":\"\\u0000\\u000a\\u007f\\ufffd\","
+                        "\"c\":[18446744073709551615,-9223372036854775808],\"d\":[");
     buf_release(&text);
 }
 
@@ -67,7 +84,7 @@ static void a_policy_lists_its_failed_hosts(void **state)
     (void)state;
     wait.result.outcome = verdict_of_staged(&change, 1);
     buf_append(&wait.result.failed, bytes_of(&hosts[1], sizeof *hosts));
-    wait_format_json(&wait, &text);
+    pack_format(fleet_json_wait(&wait), PACK_VALUE, &text);
     buf_append_u8(&text, 0);
     assert_non_null(strstr((const char *)text.data, "\"outcome\":\"failed\""));
     assert_non_null(strstr((const char *)text.data, "\"hosts\":[{\"name\":\"h1\""));
@@ -80,6 +97,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(details_are_grouped_bounded_and_escaped),
         cmocka_unit_test(json_stays_valid),
+        cmocka_unit_test(json_holds_any_bytes_and_numbers),
         cmocka_unit_test(a_policy_lists_its_failed_hosts),
     };
     return cmocka_run_group_tests(tests, set_up, NULL);
