@@ -197,12 +197,20 @@ struct rollout_hosts {
 
 bool rollout_hosts_contain(const struct rollout_hosts *hosts, uint64_t number);
 
+/* These numbers are stored. */
+enum rollout_loss_kind {
+    ROLLOUT_LOSS_HARM,
+    ROLLOUT_LOSS_STOPS,       /* all its hosts have stopped cleanly */
+    ROLLOUT_LOSS_LAST_RESORT, /* those that have not were failing before */
+    ROLLOUT_LOSS_KIND_COUNT
+};
+
 /* An attempt that has ended before its last step, and its hosts that have not recovered since. */
 struct rollout_loss {
     kv_rev target;
     struct rollout_change change;
     struct rollout_hosts hosts; /* 1 or more */
-    bool has_only_stops;        /* all its hosts have stopped cleanly */
+    enum rollout_loss_kind kind;
 };
 
 /* cluster/fleet/rollout/losses.h has the rules. */

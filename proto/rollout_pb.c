@@ -83,7 +83,7 @@ static void put_loss(const struct rollout_loss *loss, struct buf *ret)
     message.target = loss->target;
     message.change = message_field(buf_bytes(&change));
     message.hosts = encode_hosts(&loss->hosts, hosts);
-    message.has_only_stops = loss->has_only_stops;
+    message.kind = loss->kind;
     put_message(&message.base, FIELD_LOSSES, ret);
     buf_release(&change);
 }
@@ -262,10 +262,9 @@ static bool get_hosts(ProtobufCBinaryData from, struct rollout_hosts *ret)
 static bool get_loss(struct bytes from, struct rollout_loss *ret)
 {
     Rollout__Loss message = ROLLOUT__LOSS__INIT;
-    if (!flat_decode(from, &message.base))
+    if (!flat_decode(from, &message.base) || message.kind >= ROLLOUT_LOSS_KIND_COUNT)
         return false;
-    *ret =
-        (struct rollout_loss){.target = message.target, .has_only_stops = message.has_only_stops};
+    *ret = (struct rollout_loss){.target = message.target, .kind = message.kind};
     return ret->target > 0 && get_hosts(message.hosts, &ret->hosts) && ret->hosts.count &&
            get_change(message_bytes(message.change), &ret->change);
 }

@@ -92,7 +92,8 @@ enum losses_demand losses_mark(struct census *census)
         if (!has_candidate(census, loss))
             continue;
         relevant++;
-        if (!loss->has_only_stops && extent_contains(census->input->extent, &loss->change)) {
+        if (loss->kind == ROLLOUT_LOSS_HARM &&
+            extent_contains(census->input->extent, &loss->change)) {
             repeated++;
             mark_candidates(census, loss);
         }
@@ -150,21 +151,27 @@ void losses_add(struct rollout_losses *losses, const struct steps_input *input)
 {
     const struct rollout_record *record = input->record;
     struct bytes admitted = input->admitted.hosts;
-    struct rollout_hosts hosts[CONDITION_COUNT] = {0};
+    struct rollout_hosts hosts[CONDITION_COUNT] = {0}, last_resorts = {0};
     CHECK(input->has_safeguards && rollout_has_target(record));
     for (size_t at = 0; at < admitted.size; at += ROLLOUT_ADMISSION_SIZE) {
         uint64_t number = rollout_host_number(bytes_skip(admitted, at));
+        enum condition condition = condition_of(input, number);
+        bool may_have_shown = condition != CONDITION_UNAFFECTED && condition != CONDITION_REJECTED;
         if (rollout_admitted_find(&input->admitted, number) == ROLLOUT_ADMITTED)
-            add_host(&hosts[condition_of(input, number)], number);
+            add_host(&hosts[condition], number);
+        else if (may_have_shown && !rollout_losses_contain(losses, number))
+            add_host(&last_resorts, number);
     }
     add_hosts(&losses->canaries, &hosts[CONDITION_REJECTED]);
     add_hosts(&losses->canaries, &hosts[CONDITION_HARMED]);
 
     struct rollout_loss loss = {.target = record->target, .hosts = hosts[CONDITION_HARMED]};
     add_hosts(&loss.hosts, &hosts[CONDITION_UNCERTAIN]);
-    loss.has_only_stops = !loss.hosts.count;
-    if (loss.has_only_stops)
+    if (!loss.hosts.count) {
+        loss.kind = last_resorts.count ? ROLLOUT_LOSS_LAST_RESORT : ROLLOUT_LOSS_STOPS;
         loss.hosts = hosts[CONDITION_STOPPED];
+    }
+    add_hosts(&loss.hosts, &last_resorts);
     if (!loss.hosts.count || record->step + 1 >= record->policy.step_count)
         return;
     if (input->extent->is_complete)
@@ -180,7 +187,7 @@ void losses_retry(struct rollout_losses *losses)
 void losses_confirm(struct rollout_losses *losses)
 {
     for (size_t i = 0; i < losses->count; i++)
-        if (losses->attempts[i].has_only_stops)
+        if (losses->attempts[i].kind == ROLLOUT_LOSS_STOPS)
             losses->attempts[i].hosts.count = 0;
     losses->canaries.count = 0;
     losses->retries = 0;
@@ -256,7 +263,7 @@ void losses_review(struct rollout_losses *losses, const struct steps_input *inpu
         remove_recovered(&losses->attempts[i], input);
     remove_empty_losses(losses);
     for (size_t i = 0; i < losses->count; i++)
-        if (!losses->attempts[i].has_only_stops || losses->count >= BLOCKING_LOSSES)
+        if (losses->attempts[i].kind == ROLLOUT_LOSS_HARM || losses->count >= BLOCKING_LOSSES)
             list_lost(&losses->attempts[i], &lost);
     losses->lost = (uint32_t)lost.count;
     losses->outer_size = census_outer_size(&lost);

@@ -10,6 +10,8 @@
  *       there are two losses. Only hosts that can be admitted to the target count for this.
  *   L4  A loss whose hosts have all stopped cleanly counts only towards those two, and only until
  *       the next confirmation.
+ *   L5  A host that was failing before may only have been starting, so it is listed too. A loss of
+ *       such hosts also counts only towards those two.
  *
  * Pure.
  */

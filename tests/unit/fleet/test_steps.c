@@ -566,6 +566,21 @@ static void after_two_losses_a_lost_host_must_succeed(void **state)
     assert_int_equal(answer(fleet, 0), 0x3f);
 }
 
+static void a_failing_host_that_was_tried_counts_towards_two_losses(void **state)
+{
+    struct fleet *fleet = *state;
+    kv_rev base = fleet->record.base;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, base, HOOK_FAILED);
+    lose(fleet, 0);
+    for (size_t i = 1; i < HOSTS; i++)
+        report(fleet, i, base, HOOK_SUCCEEDED);
+    begin(fleet, 1, 0);
+    lose(fleet, 1);
+    begin(fleet, 2, 0);
+    assert_int_equal(answer(fleet, 0), 1);
+}
+
 static void a_host_that_has_recovered_is_first_again(void **state)
 {
     struct fleet *fleet = *state;
@@ -795,6 +810,7 @@ int main(void)
         WITH_SAFEGUARDS(a_host_that_is_cut_off_blocks_only_its_change),
         WITH_SAFEGUARDS(repeats_reach_only_the_lost_host),
         WITH_SAFEGUARDS(after_two_losses_a_lost_host_must_succeed),
+        WITH_SAFEGUARDS(a_failing_host_that_was_tried_counts_towards_two_losses),
         WITH_SAFEGUARDS(a_host_that_has_recovered_is_first_again),
         WITH_SAFEGUARDS(a_percentage_is_of_the_admitted_hosts),
         WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
