@@ -12,10 +12,18 @@ tests_unit_cluster_test_host_wait_LDADD = $(CLUSTER_LDADD)
 
 EXTRA_PROGRAMS += tests/bench/bench_fleet
 tests_bench_bench_fleet_SOURCES = tests/bench/bench_fleet.c tests/bench/bench.c tests/bench/bench.h
+tests_bench_bench_fleet_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=tls_context_new_member,--wrap=tls_context_free
 tests_bench_bench_fleet_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(NET_LIBS) -lpthread
 EXTRA_DIST += tests/bench/bench_fleet.sh
 
 # Changes and rollouts to many hosts: "make bench-fleet FEEDS=1000 MOUNTS=50". Needs what tests/etcd needs.
 .PHONY: bench-fleet
+# A baseline gets the same generator, built with its own client code.
+CLEANFILES += tests/bench/bench_fleet_baseline
 bench-fleet: concordfs tests/bench/bench_fleet
+	@test -z '$(BASELINE)' || { cd '$(BASELINE)' && \
+	    $(CC) $(CFLAGS) -D_GNU_SOURCE -I. -I"$$(sed -n 's/^top_srcdir = //p' Makefile)" \
+	    '$(abs_top_srcdir)'/tests/bench/bench_fleet.c '$(abs_top_srcdir)'/tests/bench/bench.c \
+	    $(tests_bench_bench_fleet_LDFLAGS) $(tests_bench_bench_fleet_LDADD) \
+	    -o '$(abs_top_builddir)'/tests/bench/bench_fleet_baseline; }
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_fleet.sh

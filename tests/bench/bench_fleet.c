@@ -185,6 +185,7 @@ struct host {
     struct list waiting; /* for a link */
     char name[FLEET_NAME_SIZE];
     struct key_secret key;
+    struct tls_context *contexts[2]; /* by is_server */
     bool is_welcomed;
     struct feed_position position;
     struct feed_point next;
@@ -277,6 +278,30 @@ static struct host_invitation invitation;
 static LIST_HEAD(waiting_hosts);
 static uv_idle_t opener;
 
+/* A real host keeps its link, and so builds its TLS contexts only once. They cost as much as a
+ * handshake, so here they outlive the links (ld --wrap). */
+static struct host *opening_host;
+
+__typeof__(tls_context_new_member) real_context_new __asm__("__real_tls_context_new_member");
+__typeof__(tls_context_new_member) reuse_context __asm__("__wrap_tls_context_new_member");
+__typeof__(tls_context_free) keep_context __asm__("__wrap_tls_context_free");
+
+enum err_code reuse_context(struct tls_context **ret, const struct tls_member *member,
+                            bool is_server, void (*say)(void *context, const char *line),
+                            void *say_context, struct err *err)
+{
+    struct tls_context **kept = &opening_host->contexts[is_server];
+    enum err_code code =
+        *kept ? ERR_OK : real_context_new(kept, member, is_server, say, say_context, err);
+    *ret = *kept;
+    return code;
+}
+
+void keep_context(struct tls_context *context)
+{
+    (void)context;
+}
+
 static void on_idle(uv_idle_t *idle);
 
 static void host_queue(struct host *host)
@@ -311,6 +336,7 @@ static void on_idle(uv_idle_t *idle)
         .begin = on_begin, .feed = on_feed, .lost = on_lost, .welcomed = on_welcomed};
     for (int i = 0; i < OPENS_AT_ONCE && !list_is_empty(&waiting_hosts); i++) {
         struct host *host = container_of(list_pop_front(&waiting_hosts), struct host, waiting);
+        opening_host = host;
         host->link = member_link_new(&(struct member_link_options){.loop = loop,
                                                                    .invitation = &invitation,
                                                                    .key = host->key,

@@ -6,7 +6,7 @@
 # then rollouts, and then the loss of members. Everything is encrypted. contrib/doc/performance.md
 # has the method. Needs root, and what tests/etcd needs. BENCH_DIR chooses the disk, BENCH_ROUNDS
 # the number of changes beside etcd (21; 0: none). BENCH_VERBOSE=1 shows why connections end.
-# BASELINE=FOLDER first measures the concordfs and tests/bench/bench_fleet of another build folder.
+# BASELINE=FOLDER first measures the concordfs and the client code of another build folder.
 # The goals are for 10,000 hosts, and against release 0.4.
 # shellcheck disable=SC2317 source=tests/etcd/lib.sh
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}} ENCRYPTED=yes
@@ -75,7 +75,7 @@ compare_with_baseline() {
 if [ -n "${BASELINE-}" ]; then
     echo "the baseline, then ours"
     env -u BASELINE CONCORDFS="$BASELINE/concordfs" BENCH_RESULTS="$work/baseline" \
-        BENCH_GENERATOR="$BASELINE/tests/bench/bench_fleet" ETCD="$ETCD" ETCDCTL="$ETCDCTL" \
+        BENCH_GENERATOR="${generator}_baseline" ETCD="$ETCD" ETCDCTL="$ETCDCTL" \
         bash "$SRCDIR/tests/bench/bench_fleet.sh" || exit 1
 fi
 
