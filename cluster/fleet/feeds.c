@@ -432,47 +432,51 @@ static struct blob *progress_new(const struct feed_cohort *cohort, uint64_t barr
     return message;
 }
 
-/* Counts a periodic message. Returns true if the subscriber can do without it. A host on trial
- * cannot: it waits to hear from a member after its reload. */
-static bool try_skip(struct feed_subscriber *subscriber, struct blob *message)
+/* Returns true if the subscriber does without the periodic message that has this hash. A host on
+ * trial cannot: it waits to hear from a member after its reload. */
+static bool try_skip(struct feed_subscriber *subscriber, uint64_t hash)
 {
-    uint64_t hash = hash_bytes(0, blob_bytes(message));
-    subscriber->repeats = hash == subscriber->progress_hash ? subscriber->repeats + 1 : 0;
-    subscriber->progress_hash = hash;
-    return !subscriber->cohort->trial.reserved &&
-           subscriber->repeats % (subscriber->skips + 1) != 0;
+    if (hash != subscriber->progress_hash || subscriber->cohort->trial.reserved ||
+        subscriber->repeats >= subscriber->skips)
+        return false;
+    subscriber->repeats++;
+    subscriber->progress_round = subscriber->cohort->group->feeds->rounds_done;
+    return true;
 }
 
 static void send_progress(struct feed_cohort *cohort)
 {
     const struct feeds *feeds = cohort->group->feeds;
-    struct blob *shared = NULL;
     if (cohort->periodic_round < feeds->periodic_done) {
         cohort->periodic_round = feeds->periodic_done;
         LIST_FOR_EACH(link, &cohort->subscribers)
             expect_progress(subscriber_of(link));
     }
+    if (list_is_empty(&cohort->expecting))
+        return;
+    struct blob *shared = progress_new(cohort, 0);
+    uint64_t hash = hash_bytes(0, blob_bytes(shared));
     LIST_HEAD(waiting);
     list_splice_back(&waiting, &cohort->expecting);
     for (struct list *link; (link = list_pop_front(&waiting));) {
         struct feed_subscriber *subscriber = container_of(link, struct feed_subscriber, expecting);
         bool has_barrier = subscriber->barrier && subscriber->barrier_round <= feeds->rounds_done;
-        bool is_due = has_barrier || subscriber->progress_round < feeds->periodic_done;
+        bool is_due = has_barrier || (subscriber->progress_round < feeds->periodic_done &&
+                                      !try_skip(subscriber, hash));
         if (!is_due || !subscriber->is_ready(subscriber)) {
             if (subscriber->barrier)
                 expect_progress(subscriber);
             continue;
         }
-        if (!has_barrier && !shared)
-            shared = progress_new(cohort, 0);
         struct blob *message =
             has_barrier ? progress_new(cohort, subscriber->barrier) : blob_ref(shared);
         subscriber->progress_round = feeds->rounds_done;
         subscriber->barrier = has_barrier ? 0 : subscriber->barrier;
         if (subscriber->barrier)
             expect_progress(subscriber);
-        if (has_barrier || !try_skip(subscriber, message))
-            subscriber->send(subscriber, message);
+        subscriber->progress_hash = hash;
+        subscriber->repeats = 0;
+        subscriber->send(subscriber, message);
         blob_unref(message);
     }
     blob_unref(shared);

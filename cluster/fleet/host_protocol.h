@@ -15,7 +15,8 @@
  *     any other status     try another member
  *
  * A member with many hosts makes further streams quiet, if their hosts accept that. Without news it
- * then skips HOST_QUIET_SKIPS messages in a row, and the host's timeout is longer by as much.
+ * then skips HOST_QUIET_SKIPS messages in a row, and the host's timeout is longer by as much. Its
+ * keepalive may be later by as much, too: it waits for the member's next message.
  *
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
  * it. Pure.

@@ -11,6 +11,7 @@
 
 #define SILENCE_S (5 * HOST_KEEPALIVE_MS / 1000)
 #define QUIET_SILENCE_S (SILENCE_S + HOST_QUIET_SKIPS * HOST_KEEPALIVE_MS / 1000)
+#define QUIET_KEEPALIVE_MAX_MS (HOST_REQUEST_KEEPALIVE_MS + HOST_QUIET_SKIPS * HOST_KEEPALIVE_MS)
 #define CONNECT_S 4
 #define CONNECT_STEP_S 3 /* more after each failed round: members may be slow, not dead */
 #define CONNECT_STEPS_MAX 9
@@ -53,7 +54,7 @@ struct member_link {
     /* Of the current connection. */
     enum cluster_attempt attempt;
     struct host_request pending;
-    bool is_send_scheduled, is_suspended;
+    bool is_send_scheduled, is_suspended, is_quiet;
 };
 
 static void set_directory(struct member_link *link, const struct fleet_directory *directory)
@@ -112,7 +113,8 @@ static void on_send(void *context)
     link->pending = (struct host_request){0};
     link->is_send_scheduled = false;
     link->sent_ms = grpc_link_now_ms(link->grpc);
-    grpc_link_set_alarm(link->grpc, HOST_REQUEST_KEEPALIVE_MS);
+    grpc_link_set_alarm(link->grpc,
+                        link->is_quiet ? QUIET_KEEPALIVE_MAX_MS : HOST_REQUEST_KEEPALIVE_MS);
     grpc_link_send(link->grpc, buf_bytes(&message));
     buf_release(&message);
 }
@@ -127,6 +129,14 @@ static struct host_request *next_request(struct member_link *link)
     return &link->pending;
 }
 
+/* A member writes to its quiet streams in bursts. Keepalives that follow those arrive together, and
+ * do not wake it one by one. */
+static void reply_with_keepalive(struct member_link *link)
+{
+    if (link->is_quiet && grpc_link_now_ms(link->grpc) - link->sent_ms >= HOST_REQUEST_KEEPALIVE_MS)
+        (void)next_request(link);
+}
+
 /* ---- receiving ---- */
 
 static void take_welcome(struct member_link *link, const struct host_response *response)
@@ -139,7 +149,8 @@ static void take_welcome(struct member_link *link, const struct host_response *r
         link->reason.code = ERR_OK;
         memset(link->invited_keys, 0, sizeof link->invited_keys);
         grpc_link_establish(link->grpc);
-        grpc_link_set_timeout(link->grpc, response->is_quiet ? QUIET_SILENCE_S : SILENCE_S);
+        link->is_quiet = response->is_quiet;
+        grpc_link_set_timeout(link->grpc, link->is_quiet ? QUIET_SILENCE_S : SILENCE_S);
     }
     if (!fleet_directory_parse(response->directory, &directory))
         return;
@@ -192,6 +203,7 @@ static void on_message(void *context, struct bytes message)
                 &(struct err){ERR_OUTDATED, "the member has an older version of concordfs"}, NULL);
         return;
     }
+    reply_with_keepalive(link);
     if (response.group[0] || response.directory.size)
         take_welcome(link, &response);
     if (grpc_link_is_connected(link->grpc) && response.waiting.size)
@@ -268,7 +280,7 @@ static void on_connected(void *context, const struct member_key *key)
         grpc_link_fail(link->grpc, is_retired ? &retired_key : &wrong_key, NULL);
         return;
     }
-    link->is_send_scheduled = link->is_suspended = false;
+    link->is_send_scheduled = link->is_suspended = link->is_quiet = false;
     link->retried = 0;
     link->attempt = CLUSTER_REACHED;
     *next_request(link) = (struct host_request){
