@@ -189,6 +189,22 @@ void raftlog_compact(struct raftlog *log, raft_index index)
         drop_front(log);
 }
 
+static bool exceeds_bounds(const struct raftlog *log)
+{
+    return log->count > log->keep_entries || log->bytes > log->keep_bytes;
+}
+
+void raftlog_trim(struct raftlog *log, const struct raft_status *status, raft_index index)
+{
+    for (size_t i = 0; i < status->progress_count; i++)
+        if (status->progress[i].match < index)
+            index = status->progress[i].match;
+    if (log->hold_above && log->hold_above < index)
+        index = log->hold_above;
+    while (log->count && raftlog_first(log) <= index && exceeds_bounds(log))
+        drop_front(log);
+}
+
 void raftlog_forget(struct raftlog *log, raft_index index)
 {
     while (log->count && raftlog_first(log) <= index)

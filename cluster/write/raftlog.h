@@ -55,6 +55,9 @@ static inline void raftlog_set_alone(struct raftlog *log, bool is_alone)
 /* Drops entries from the front so that no more than the bounds stay at or below index. Nothing happens
  * when index is below the first. */
 void raftlog_compact(struct raftlog *log, raft_index index);
+/* Between two compactions, lets new entries displace those up to index, which a durable mark covers. The newest
+ * ones stay, within the same bounds, and so does what a transfer or, on a leader, any member lacks. */
+void raftlog_trim(struct raftlog *log, const struct raft_status *status, raft_index index);
 /* Drops all entries up to index, which a durable mark covers, even if another member needs them. */
 void raftlog_forget(struct raftlog *log, raft_index index);
 

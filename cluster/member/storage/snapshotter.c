@@ -229,6 +229,16 @@ static int64_t next_look_ns(const struct snapshotter *snapshotter, bool has_grow
     return !is_wanted ? snapshotter->idle_due_ns : has_grown ? 0 : snapshotter->due_ns;
 }
 
+static void trim_log(struct snapshotter *snapshotter)
+{
+    struct common *common = snapshotter->common;
+    struct raft_status status;
+    if (snapshotter->writer->installing || transfer_needs_log(snapshotter->transfer))
+        return;
+    raft_status(common->raft, &status);
+    raftlog_trim(&common->raftlog, &status, snapshotter->released);
+}
+
 static bool end(void *part)
 {
     struct snapshotter *snapshotter = part;
@@ -246,6 +256,7 @@ static bool end(void *part)
         snapshotter->gives_back = now >= snapshotter->give_back_due_ns;
         if (snapshotter->gives_back)
             snapshotter->give_back_due_ns = now + SNAPSHOTTER_IDLE_PERIOD_NS;
+        trim_log(snapshotter);
         snapshotter->checked_bytes = common->raftlog.bytes;
         snapshotter->checked_applied = store_applied(common->store);
         snapshotter->idle_due_ns = now + SNAPSHOTTER_IDLE_PERIOD_NS;

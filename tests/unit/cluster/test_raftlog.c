@@ -97,6 +97,29 @@ static void compaction_is_bounded_by_bytes_too(void **state)
     raftlog_release(&log);
 }
 
+static void new_entries_displace_those_that_nobody_lacks(void **state)
+{
+    (void)state;
+    struct raftlog log;
+    struct raft_status follower = {0}, leader = {.progress_count = 2, .progress = {{.match = 40}, {.match = 2}}};
+    raftlog_init(&log, 0, 0, &(struct hard_state){0}, &alone);
+    append_range(&log, 1, 40, 1, MIB);
+    raftlog_trim(&log, &leader, 30);
+    assert_int_equal(raftlog_first(&log), 3);
+    raftlog_hold(&log, 4);
+    raftlog_trim(&log, &follower, 30);
+    assert_int_equal(raftlog_first(&log), 5);
+    raftlog_hold(&log, 0);
+    raftlog_trim(&log, &follower, 6);
+    assert_int_equal(raftlog_first(&log), 7);
+    raftlog_trim(&log, &follower, 30);
+    assert_int_equal(log.bytes, RAFTLOG_KEEP_BYTES);
+    log.keep_entries = 20;
+    raftlog_trim(&log, &follower, 30);
+    assert_int_equal(raftlog_first(&log), 21);
+    raftlog_release(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -104,6 +127,7 @@ int main(void)
         cmocka_unit_test(a_lower_index_cuts_off_the_rest),
         cmocka_unit_test(compaction_keeps_what_slow_members_need),
         cmocka_unit_test(compaction_is_bounded_by_bytes_too),
+        cmocka_unit_test(new_entries_displace_those_that_nobody_lacks),
         cmocka_unit_test(what_is_being_sent_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
