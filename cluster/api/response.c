@@ -4,6 +4,9 @@
 
 #include "proto/base/wire.h"
 
+#define CACHE_LINE_SIZE 64
+#define PREFETCH_SIZE_MAX 4096
+
 /* ---- keys and values ---- */
 
 size_t item_size(const struct kv_item *item)
@@ -215,6 +218,14 @@ static void op_open(struct response_writer *writer, struct out *out,
     body_open(writer, out, result);
 }
 
+/* The values of a range lie in the order of their revisions, which the CPU cannot predict. Without
+ * inlining, gcc may drop the call as one that has no effect. */
+__attribute__((always_inline)) static inline void prefetch(struct bytes value)
+{
+    for (size_t at = 0; at < value.size && at < PREFETCH_SIZE_MAX; at += CACHE_LINE_SIZE)
+        __builtin_prefetch(value.data + at, 0, 2);
+}
+
 /* Returns false at the end. */
 static bool piece_write(struct response_writer *writer, struct out *out)
 {
@@ -228,6 +239,8 @@ static bool piece_write(struct response_writer *writer, struct out *out)
                       writer->header.size;
         body_open(writer, out, result);
     } else if (writer->items_left) {
+        if (out->to && writer->items_left > 1)
+            prefetch(writer->items[1].value);
         out_item(out, writer->items_field, writer->items++);
         writer->items_left--;
     } else if (writer->tail) {
