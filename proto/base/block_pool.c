@@ -2,7 +2,10 @@
 
 #include <pthread.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "proto/base/mem.h"
 
@@ -35,12 +38,23 @@ void block_pool_give(void *block)
         free(block);
 }
 
+/* Frees block and returns its whole pages to the system. malloc would keep them in the heap of the
+ * thread that took the block, where other threads cannot use them. */
+static void discard(uint8_t *block)
+{
+    size_t page_size = (size_t)sysconf(_SC_PAGESIZE), size = (size_t)BLOCK_POOL_BLOCK_SIZE;
+    size_t head = page_size - (uintptr_t)block % page_size;
+    if (head < size)
+        (void)madvise(block + head, (size - head) / page_size * page_size, MADV_DONTNEED);
+    free(block);
+}
+
 size_t block_pool_tick(void)
 {
     pthread_mutex_lock(&lock);
     is_ticking = true;
     for (; unused; unused--)
-        free(blocks[--count]);
+        discard(blocks[--count]);
     size_t kept = unused = count;
     pthread_mutex_unlock(&lock);
     return kept * BLOCK_POOL_BLOCK_SIZE;

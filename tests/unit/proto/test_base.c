@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include <errno.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "proto/base/arena.h"
@@ -369,6 +370,24 @@ static void large_arenas_keep_their_memory_for_a_moment(void **state)
     assert_int_equal(block_pool_tick(), 0);
 }
 
+static void unused_blocks_return_their_pages(void **state)
+{
+    (void)state;
+    size_t page_size = (size_t)sysconf(_SC_PAGESIZE);
+    if (4 * page_size > BLOCK_POOL_BLOCK_SIZE)
+        skip();
+    uint8_t *block = memset(block_pool_take(), 1, BLOCK_POOL_BLOCK_SIZE);
+    void *above = block_pool_take(); /* keeps the heap from shrinking */
+    uint8_t *page = block + 2 * page_size - (uintptr_t)block % page_size;
+    unsigned char residence = 0;
+    block_pool_tick();
+    block_pool_give(block);
+    block_pool_tick();
+    assert_int_equal(block_pool_tick(), 0);
+    assert_true(mincore(page, page_size, &residence) != 0 || !(residence & 1));
+    free(above);
+}
+
 static void test_backoff_doubles_up_to_its_maximum(void **state)
 {
     (void)state;
@@ -391,6 +410,7 @@ int main(void)
         cmocka_unit_test(errors_have_a_row_each),
         cmocka_unit_test(errors_wrap_and_cut),
         cmocka_unit_test(large_arenas_keep_their_memory_for_a_moment),
+        cmocka_unit_test(unused_blocks_return_their_pages),
         cmocka_unit_test(crc32c_of_known_strings),
         cmocka_unit_test(crc32c_ways_agree_and_chain),
         cmocka_unit_test(varints_round_trip_and_refuse),
