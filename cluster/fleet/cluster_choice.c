@@ -21,10 +21,19 @@ bool cluster_choice_note(struct cluster_choice *choice, enum cluster_attempt att
     if (++round->attempts < address_count)
         return false;
     bool falls_back = round->declined && !round->reached && !choice->is_final;
+    choice->is_held_back = round->declined && round->reached;
     if (falls_back) {
         choice->restores++;
         *address = round->declined_address;
     }
     *round = (struct cluster_round){0};
     return falls_back;
+}
+
+void cluster_choice_explain(const struct cluster_choice *choice, struct err *failure)
+{
+    if (choice->is_held_back && !choice->is_final && failure->code != ERR_DENIED)
+        (void)err_wrap(failure, failure->code,
+                       "to use the restored cluster, stop all members of the original, or run "
+                       "\"concordfs host adopt\"");
 }

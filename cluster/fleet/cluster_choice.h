@@ -34,6 +34,7 @@ enum cluster_attempt {
 struct cluster_choice {
     uint64_t restores; /* that are accepted */
     bool is_final;     /* set by the caller when a member serves it */
+    bool is_held_back; /* in the last round, a member has declined and another one was reached */
     struct cluster_round {
         size_t attempts, reached, declined;
         size_t declined_address;
@@ -49,5 +50,7 @@ static inline uint64_t cluster_choice_rank_max(const struct cluster_choice *choi
  * on, and then sets *address to that of a member that has declined. */
 bool cluster_choice_note(struct cluster_choice *choice, enum cluster_attempt attempt,
                          size_t address_count, size_t *address);
+/* Adds the remedy to the caller's failure, if a member of the original keeps it from a copy. */
+void cluster_choice_explain(const struct cluster_choice *choice, struct err *failure);
 
 #endif

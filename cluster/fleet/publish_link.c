@@ -176,8 +176,11 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
             link->address = (link->address + 1) % count;
         until_ms = deadline_earlier(until_ms, deadline_after_ms(PUBLISH_FAILOVER_MS));
         bool is_hopeless = !link->has_met_member || (!falls_back && !deadline_left_ms(until_ms));
-        if ((failures >= count && is_hopeless) || (link->is_interrupted && link->is_interrupted()))
+        if ((failures >= count && is_hopeless) ||
+            (link->is_interrupted && link->is_interrupted())) {
+            cluster_choice_explain(&link->choice, err);
             return err_wrap(err, ERR_NO_LEADER, "no member of the credential is available");
+        }
         if (failures % count == 0)
             (void)poll(NULL, 0, ROUND_PAUSE_MS);
     }

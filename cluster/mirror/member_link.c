@@ -325,11 +325,12 @@ static void on_lost(void *context, struct grpc_loss *loss)
         pick_first_address(link, address);
     else if (try_fall_back(link))
         loss->is_last = false;
-    const struct err *why = explain(link, loss, address);
+    struct err why = *explain(link, loss, address);
+    cluster_choice_explain(&link->choice, &why);
     if (!link->withdrawn)
-        link->events->lost(link->context, why, loss->is_last);
+        link->events->lost(link->context, &why, loss->is_last);
     else if (++link->withdrawal_attempts == WITHDRAWAL_ATTEMPTS_MAX)
-        link->withdrawn(link->context, why);
+        link->withdrawn(link->context, &why);
 }
 
 static void release(void *context)
