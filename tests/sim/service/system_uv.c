@@ -153,6 +153,14 @@ static void free_runner(void *object)
     runner.closed(runner.options.context);
 }
 
+/* Only the stop of a sync client calls it, which is not simulated. */
+void runner_shorten(struct runner *runner, int64_t timeout_ms)
+{
+    (void)runner;
+    (void)timeout_ms;
+    CHECK(false);
+}
+
 void runner_close(struct runner *runner, void (*closed)(void *context))
 {
     runner->closed = closed;
