@@ -3,15 +3,18 @@
 #include "proto/gaps.h"
 
 #define IGNORED_RECHECK_MS 30000 /* a host with a wider prefix may have enrolled */
+#define SAVED_REMOVAL_MS 3000 /* a new file appears only after its writer has paused for a second  \
+                               */
 
 /* A file that was just removed may be about to be replaced. */
 static bool is_in_gap(const struct work *work, const struct extent *waiting)
 {
     struct rollout_folder *folder = work->folder;
     folder_observe(work, &folder->removals, waiting->removals);
+    int64_t gap_ms = work->edits.last == work->edits.last_command ? GAP_MS : SAVED_REMOVAL_MS;
     bool has_recent_removal = waiting->removals &&
-                              folder_age_ms(work, &folder->removals) < GAP_MS &&
-                              folder_age_ms(work, &folder->last_edit) < GAP_MS;
+                              folder_age_ms(work, &folder->removals) < gap_ms &&
+                              folder_age_ms(work, &folder->last_edit) < gap_ms;
     return has_recent_removal || waiting->fragment == EXTENT_FRAGMENT_REPLACEMENT;
 }
 
