@@ -243,8 +243,10 @@ static void check_missing_undo(const struct site *site)
 
 static bool is_fit(const struct machine *machine)
 {
+    bool rejects_confirmed =
+        machine->has_check && has_bit(machine_harms(machine, machine->site->confirmed), HARM_TYPO);
     return machine->state == MACHINE_RUNNING && !machine->defect && machine->dies_ms == NEVER &&
-           machine->site->now_ms - machine->contact_ms <= SECONDS(1);
+           !rejects_confirmed && machine->site->now_ms - machine->contact_ms <= SECONDS(1);
 }
 
 static void check_failure(struct site *site, const struct attempt *attempt)
