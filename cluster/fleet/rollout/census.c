@@ -166,8 +166,7 @@ static bool fails_on_confirmed(const struct census *census, struct census_entry 
     const struct host_report *report = &entry->host->presence.entry->report;
     bool was_tested =
         census_takes_tests(census->input, entry->host) && report->tested > (uint64_t)record->target;
-    bool rejects_return = record->returned && report->rejection.outcome == HOOK_FAILED &&
-                          report->rejection.last >= record->returned;
+    bool rejects_return = record->returned && report->rejection.outcome == HOOK_FAILED;
     if (was_tested && (rejects_return || report->hook.outcome == HOOK_FAILED)) {
         entry->failure = rejects_return ? &report->rejection : &report->hook;
         return true;

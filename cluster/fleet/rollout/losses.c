@@ -198,11 +198,15 @@ void losses_confirm(struct rollout_losses *losses)
 
 enum recovery { RECOVERY_PENDING, RECOVERY_DONE, RECOVERY_FAILING, RECOVERY_UNREACHABLE };
 
+static bool has_answered(const struct steps_input *input, const struct host_report *report)
+{
+    return report->tested && report->tested == input->admitted.test;
+}
+
 /* A host that the target has cut off looks connected for a while, with an earlier report. */
 static bool is_past_target(const struct steps_input *input, const struct rollout_loss *loss,
                            const struct host_report *report)
 {
-    bool has_answered = report->tested && report->tested == input->admitted.test;
     bool has_rejected =
         report->rejection.outcome == HOOK_FAILED && report->rejection.last >= loss->target &&
         report->revision < report->rejection.first && report->rejection.first <= loss->target;
@@ -210,7 +214,7 @@ static bool is_past_target(const struct steps_input *input, const struct rollout
     bool has_skipped =
         input->record->confirmed > loss->target && report->through >= input->record->confirmed;
     return report->cluster_id == input->roster->cluster_id &&
-           (has_answered || has_rejected || has_later_files || has_skipped);
+           (has_answered(input, report) || has_rejected || has_later_files || has_skipped);
 }
 
 static enum recovery recovery_of(const struct steps_input *input, const struct rollout_loss *loss,
@@ -220,7 +224,10 @@ static enum recovery recovery_of(const struct steps_input *input, const struct r
         return RECOVERY_UNREACHABLE;
     const struct host_report *report = &host->presence.entry->report;
     bool has_result = report->hook.outcome == HOOK_NONE || report->hook.last >= report->revision;
-    if (report->hook.outcome == HOOK_FAILED)
+    /* A test reports a failed check only if the probe has passed. */
+    bool is_serving = report->has_probe && has_answered(input, report) &&
+                      hook_command_rejects(report->hook.command);
+    if (report->hook.outcome == HOOK_FAILED && !is_serving)
         return report->hook.last > loss->target ? RECOVERY_FAILING : RECOVERY_PENDING;
     bool is_on_trial =
         rollout_admitted_find(&input->admitted, host->number) && !census_is_unaffected(input, host);

@@ -581,6 +581,26 @@ static void a_failing_host_that_was_tried_counts_towards_two_losses(void **state
     assert_int_equal(answer(fleet, 0), 1);
 }
 
+static void a_lost_host_recovers_by_its_probe_despite_a_broken_check(void **state)
+{
+    struct fleet *fleet = *state;
+    lose(fleet, 0);
+    begin(fleet, 2, 0);
+    fleet->entries[0].report.has_probe = true;
+    fleet->entries[0].report.hook.command = HOOK_CHECK;
+    assert_int_equal(answer(fleet, 0), 2);
+    assert_int_equal(fleet->record.losses.count, 0);
+}
+
+static void a_host_that_rejects_an_earlier_return_is_failing(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.returned = BASE + 2;
+    fleet->entries[0].report.rejection = (struct hook_status){
+        .outcome = HOOK_FAILED, .command = HOOK_CHECK, .first = BASE + 1, .last = BASE + 1};
+    assert_int_equal(answer(fleet, 0), 2);
+}
+
 static void a_host_that_has_recovered_is_first_again(void **state)
 {
     struct fleet *fleet = *state;
@@ -810,6 +830,8 @@ int main(void)
         WITH_SAFEGUARDS(a_host_that_is_cut_off_blocks_only_its_change),
         WITH_SAFEGUARDS(repeats_reach_only_the_lost_host),
         WITH_SAFEGUARDS(after_two_losses_a_lost_host_must_succeed),
+        WITH_SAFEGUARDS(a_lost_host_recovers_by_its_probe_despite_a_broken_check),
+        WITH_SAFEGUARDS(a_host_that_rejects_an_earlier_return_is_failing),
         WITH_SAFEGUARDS(a_failing_host_that_was_tried_counts_towards_two_losses),
         WITH_SAFEGUARDS(a_host_that_has_recovered_is_first_again),
         WITH_SAFEGUARDS(a_percentage_is_of_the_admitted_hosts),
