@@ -3,8 +3,7 @@
 #include "proto/gaps.h"
 
 #define IGNORED_RECHECK_MS 30000 /* a host with a wider prefix may have enrolled */
-#define SAVED_REMOVAL_MS 3000 /* a new file appears only after its writer has paused for a second  \
-                               */
+#define SAVED_REMOVAL_MS 3000    /* a new file appears only after a pause of one second */
 
 /* A file that was just removed may be about to be replaced. */
 static bool is_in_gap(const struct work *work, const struct extent *waiting)
