@@ -160,7 +160,8 @@ static bool is_discardable(const struct fs_op *op)
 
 static bool has_new_access(const struct node *node)
 {
-    return node->told.changed_ms && fs_now_ms() - node->told.changed_ms < ACCESS_CHANGE_MS;
+    return node->told.changed_ms && !node->told.is_access_stored &&
+           fs_now_ms() - node->told.changed_ms < ACCESS_CHANGE_MS;
 }
 
 /* Applies N1. Returns true if the response has to be discarded. */

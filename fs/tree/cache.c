@@ -165,8 +165,10 @@ static void keep_acl(struct blob **place, struct bytes acl)
 void cache_told(struct node *node, const struct fs_file *file)
 {
     if (node->told.known &&
-        (access_differs(&node->told.attr, &file->attr) || acl_differs(node, file)))
+        (access_differs(&node->told.attr, &file->attr) || acl_differs(node, file))) {
         node->told.changed_ms = fs_now_ms();
+        node->told.is_access_stored = false;
+    }
     record_touch(&node->record);
     node->told.known = true;
     node->told.may_be_renumbered = false;
@@ -207,6 +209,8 @@ void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr)
     if (node->kind != NODE_LIVE || op->task.fs->protect_size(op, node, attr))
         return;
     enum kernel_kind kind = op->request.kind;
+    if (kind == KERNEL_SETATTR || node->told.is_access_stored)
+        node->told.is_access_stored = !access_differs(&node->told.attr, attr);
     bool is_first = (kind == KERNEL_LOOKUP || kind == KERNEL_CREATE) && node->lookups == 1;
     if (is_first || kind == KERNEL_SETATTR)
         node->inode.is_size_certain = true;

@@ -127,6 +127,7 @@ struct node {
         bool has_own_value;     /* a directory that becomes a file when its last name goes */
         bool is_linked;         /* it has, or had, hard links */
         int64_t changed_ms;     /* when owner, group or mode were last found to be others; 0: never */
+        bool is_access_stored;  /* since then, by a response to SETATTR, which the kernel never discards */
         uint64_t request;       /* fs->requests at the last answer that entered it */
     } told;
 

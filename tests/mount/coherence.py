@@ -34,8 +34,8 @@ def error_of(call: Callable[[], object]) -> int | None:
 
 def mapped_rewrite(path: str, copy: str) -> None:
     """Bystanders see the old file, and take nothing from a rewrite through a map."""
-    for look in ('ls -l "$1"', 'chmod 640 "$1"', 'touch -a "$1"', 'cp "$1" "$2" && cat "$2"',
-                 'tail -c 4 "$1"', 'stat -c %s "$1"'):
+    for look in ('ls -l "$1"', 'chmod 640 "$1"', 'stat -c %s "$1"', 'touch -a "$1"',
+                 'cp "$1" "$2" && cat "$2"', 'tail -c 4 "$1"', 'stat -c %s "$1"'):
         Path(path).write_bytes(b"old\n")
         fd = os.open(path, os.O_RDWR | os.O_TRUNC)
         os.ftruncate(fd, SIZE)
