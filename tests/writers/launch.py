@@ -106,6 +106,8 @@ class Launch:
                 os.read(self.wakeup, 4096)
             if self.reports in ready:
                 event, line = os.read(self.reports, 4096).decode().split()
+                if self.is_killed and event == "pause":  # zsh may handle HUP one command late
+                    continue
                 yield event, self.steps[int(line)]
                 if not self.is_killed:
                     os.write(self.resume, b"\n")
