@@ -182,11 +182,13 @@ static void note_opener_keeps(struct users *users, int number)
 }
 
 /* During a redirection, a shell keeps its standard output in a new descriptor with a high number.
- * That one does not show where the file is. */
+ * That one does not show where the file is. After the first close, a low number does not either:
+ * it may be the target of another redirection. */
 static void guess_opener_keeps(struct users *users, uint64_t added)
 {
     uint64_t named = added & (descriptors_bit(SHELL_DESCRIPTOR_MAX + 1) - 1);
-    if (users->place == PLACE_UNDECIDED && (named || !added))
+    bool is_first = users->opener == OPENER_HAS_NOT_CLOSED;
+    if (users->place == PLACE_UNDECIDED && (named ? is_first : !added))
         users->place = named ? PLACE_NEW_DESCRIPTOR : PLACE_OLD_DESCRIPTOR;
     note_opener_keeps(users, named ? __builtin_ctzll(named) : STDOUT_FILENO);
 }
