@@ -42,7 +42,17 @@ static void partial_answer(struct fs_op *op)
 
 static void partial_absent(struct fs_op *op)
 {
-    op_answer_errno(op, op->request.kind == KERNEL_RMDIR ? 0 : ENOENT);
+    struct nodes *nodes = &op->task.fs->nodes;
+    struct node *node = node_find(nodes, op->node, NODE_LIVE, STEP_PARTIAL, op->raw, 0);
+    if (op->request.kind == KERNEL_RMDIR) {
+        if (node)
+            node_remove(nodes, node);
+        op_answer_errno(op, 0);
+    } else if (node && node->is_kept) {
+        partial_answer(op);
+    } else {
+        op_answer_errno(op, ENOENT);
+    }
 }
 
 static void partial_present(struct fs_op *op)

@@ -4,8 +4,8 @@
 
 #include "fs/tree/op.h"
 
-/* LOOKUP and RMDIR of op->raw below op->node, spelled as STEP_PARTIAL. It goes with its last name, so that
- * an RMDIR finds it gone, which is success, or still there: ENOTEMPTY. */
+/* LOOKUP and RMDIR of op->raw below op->node, spelled as STEP_PARTIAL. Listings lose it with its last name. But
+ * if this mount removed a name from it, LOOKUP finds it until RMDIR, which the kernel sends only after a LOOKUP. */
 void partial_start(struct fs_op *op);
 
 #endif

@@ -105,6 +105,7 @@ struct node {
     uint32_t open_directories;      /* handles from OPENDIR */
     bool has_ended;                 /* another host removed its file, and the watches on it were told (invalidate.c) */
     bool is_unconfirmed;            /* a directory: the kernel got its attributes without a barrier (barrier.h) */
+    bool is_kept;                   /* a "x%+": this mount removed a name below it (partial.h) */
     int control;
 
     /* life */

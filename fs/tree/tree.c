@@ -238,7 +238,8 @@ void tree_keep_parent(struct tree *tree, struct node *parent)
 
 void tree_parent_kept(struct fs_task *task, struct node *parent)
 {
-    parent = tree_directory(parent);
+    for (; parent->step == STEP_PARTIAL; parent = parent->parent)
+        parent->is_kept = true;
     if (!has_no_record(task->fs, parent) && parent->told.directory_mod_revision == 0)
         parent->told.directory_create_revision = parent->told.directory_mod_revision = task->kv.revision;
 }

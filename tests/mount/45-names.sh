@@ -55,6 +55,14 @@ is "a save under an escaped name" "$(value /keys/a%00b)" new
 mkdir "$mnt/keys/folder"
 echo own >"$mnt/keys/folder/%@"
 is "a new value of a folder" "$(value /keys/folder)" own
+
+# The parts of a long component are folders until they are removed, also after the kernel's names have expired.
+part=$(printf '%0253d' 0 | tr 0 1)%+
+concordfs put "/keys/$(printf '%0600d' 0 | tr 0 1)" long >/dev/null
+rm "$mnt/keys/$part/$part/"*
+sleep 1.2
+silent "removal of emptied parts" rmdir "$mnt/keys/$part/$part" "$mnt/keys/$part"
+[ ! -e "$mnt/keys/$part" ] || wrong "a removed part is still there"
 silent "removal of escaped names" rm -r "$mnt/keys"
 is "what is left" "$(concordfs get --prefix /keys --keys-only)" ""
 finish
