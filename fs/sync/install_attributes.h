@@ -16,6 +16,13 @@ struct file_owner {
     gid_t gid;
 };
 
+#define FILE_OWNER_DEFAULT ((struct file_owner){UID_DEFAULT, GID_DEFAULT})
+
+static inline bool file_owner_equal(struct file_owner left, struct file_owner right)
+{
+    return left.uid == right.uid && left.gid == right.gid;
+}
+
 /* Of this process. Root in a container may lack both. */
 struct privileges {
     bool overrides_modes, changes_owners;

@@ -14,6 +14,7 @@
 #include "proto/base/hash.h"
 
 #define NAMED_PATH_SIZE_MAX 200
+#define LINK_SUFFIX ".link"
 
 enum copy_kind { COPY_ORIGINAL, COPY_ADOPTED, COPY_EDIT, COPY_NONE };
 
@@ -25,7 +26,17 @@ struct listed_copy {
     char name[NAME_MAX + 1];
     int64_t time_ns;
     uint64_t size;
+    size_t path_size; /* of the part of name that is the path */
+    bool is_last;     /* of that path */
 };
+
+static size_t measure_path(const char *name)
+{
+    const char *end = strrchr(name, '.');
+    if (end && strcmp(end, LINK_SUFFIX) == 0)
+        end = memrchr(name, '.', (size_t)(end - name));
+    return end ? (size_t)(end - name) : strlen(name);
+}
 
 static int list_copy(void *context, int folder, const char *name)
 {
@@ -34,7 +45,8 @@ static int list_copy(void *context, int folder, const char *name)
         return errno;
     struct listed_copy copy = {.time_ns = (int64_t)about.st_mtim.tv_sec * 1000000000 +
                                           about.st_mtim.tv_nsec,
-                               .size = (uint64_t)about.st_size};
+                               .size = (uint64_t)about.st_size,
+                               .path_size = measure_path(name)};
     snprintf(copy.name, sizeof copy.name, "%s", name);
     if (!S_ISDIR(about.st_mode))
         buf_append(context, bytes_of(&copy, sizeof copy));
@@ -47,6 +59,26 @@ static int compare_ages(const void *left, const void *right)
     return (first->time_ns < second->time_ns) - (first->time_ns > second->time_ns);
 }
 
+static int compare_paths(const struct listed_copy *first, const struct listed_copy *second)
+{
+    return bytes_compare(bytes_of(first->name, first->path_size),
+                         bytes_of(second->name, second->path_size));
+}
+
+static int compare_paths_and_ages(const void *left, const void *right)
+{
+    int order = compare_paths(left, right);
+    return order ? order : compare_ages(left, right);
+}
+
+static void mark_last_copies(struct listed_copy *copies, size_t count)
+{
+    qsort(copies, count, sizeof *copies, compare_paths_and_ages);
+    for (size_t i = 0; i < count; i++)
+        copies[i].is_last = i == 0 || compare_paths(&copies[i - 1], &copies[i]) != 0;
+}
+
+/* Keeps the newest kept_max copies, and the last one of each path; with 0, none. */
 static int prune(int folder, size_t kept_max)
 {
     struct buf listed = {0};
@@ -54,11 +86,13 @@ static int prune(int folder, size_t kept_max)
     struct listed_copy *copies = (void *)listed.data;
     size_t count = listed.size / sizeof *copies;
     uint64_t size = 0;
-    if (count)
+    if (count && kept_max) {
+        mark_last_copies(copies, count);
         qsort(copies, count, sizeof *copies, compare_ages);
+    }
     for (size_t i = 0; i < count && !error; i++) {
         size += copies[i].size;
-        bool is_kept = i < kept_max && size <= COPIES_EDITS_SIZE_MAX;
+        bool is_kept = copies[i].is_last || (i < kept_max && size <= COPIES_EDITS_SIZE_MAX);
         if (!is_kept && unlinkat(folder, copies[i].name, 0) != 0)
             error = errno;
     }
@@ -112,7 +146,7 @@ static char *name_copy(const struct install_step *step)
     size_t cut = path.size > NAMED_PATH_SIZE_MAX ? path.size - NAMED_PATH_SIZE_MAX : 0;
     char *name = mem_xformat("%s.%016" PRIx64 "%s", step->path + cut,
                              hash_bytes(get_le64(found->digest.bytes), path),
-                             found->kind == TARGET_LINK ? ".link" : "");
+                             found->kind == TARGET_LINK ? LINK_SUFFIX : "");
     for (char *slash = strchr(name, '/'); slash; slash = strchr(slash, '/'))
         *slash = '%';
     return name;

@@ -2,7 +2,7 @@
  *
  *     originals/   files that were taken over; kept for ever
  *     adopted/     those that had the published content already; a scrub erases them
- *     edits/       local edits; the newest ones are kept, and all of the last repair
+ *     edits/       local edits; the newest ones are kept, and the last one of each path
  *
  * A name consists of the path, with '%' for '/', and a hash of path and content. So a repeated
  * attempt or edit adds no file. The copy of a link is a file that contains its target.

@@ -3,7 +3,13 @@
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
 
-enum { FLAG_UNSETTLED = 1, FLAG_PENDING = 2, FLAG_IGNORES_MODE = 4, FLAGS_ALL = 7 };
+enum {
+    FLAG_UNSETTLED = 1,
+    FLAG_PENDING = 2,
+    FLAG_IGNORES_MODE = 4,
+    FLAG_LOCAL_OWNER = 8,
+    FLAGS_ALL = 15
+};
 
 void sync_manifest_init(struct sync_manifest *manifest, const char *folder, const char *directory)
 {
@@ -51,6 +57,7 @@ struct manifest_record *sync_manifest_edit(struct sync_manifest *manifest, const
         record = mem_xzalloc(sizeof *record + size);
         memcpy(record->path, path, size);
         record->mode_limit = 0777;
+        record->local_owner = FILE_OWNER_DEFAULT;
         list_init(&record->in_unsaved);
         list_init(&record->in_pending);
         hash_table_insert(&manifest->records, &record->by_path, hash_bytes(0, bytes_of_text(path)));
@@ -186,15 +193,21 @@ static struct file_version decode_version(struct cursor *from)
 static void encode_record(const struct manifest_record *record, struct buf *to)
 {
     bool is_settled = record->progress == PROGRESS_SETTLED;
+    bool has_owner = !file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
     append_text(to, record->path);
     buf_append_u8(to, (uint8_t)record->ownership);
     buf_append_u8(to, (is_settled ? 0 : FLAG_UNSETTLED) |
                           (list_is_empty(&record->in_pending) ? 0 : FLAG_PENDING) |
-                          (record->ignores_mode ? FLAG_IGNORES_MODE : 0));
+                          (record->ignores_mode ? FLAG_IGNORES_MODE : 0) |
+                          (has_owner ? FLAG_LOCAL_OWNER : 0));
     buf_append_varint(to, record->mode_limit);
     encode_version(&record->installed, to);
     if (!is_settled)
         encode_version(&record->intended, to);
+    if (has_owner) {
+        buf_append_le32(to, record->local_owner.uid);
+        buf_append_le32(to, record->local_owner.gid);
+    }
 }
 
 static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
@@ -206,6 +219,11 @@ static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
     struct file_version installed = decode_version(from);
     struct file_version intended =
         flags & FLAG_UNSETTLED ? decode_version(from) : FILE_VERSION_ABSENT;
+    struct file_owner local_owner = FILE_OWNER_DEFAULT;
+    if (flags & FLAG_LOCAL_OWNER) {
+        local_owner.uid = cursor_le32(from);
+        local_owner.gid = cursor_le32(from);
+    }
     if (from->failed || flags > FLAGS_ALL || mode_limit > 0777 ||
         !is_consistent(ownership, &installed) || !file_path_is_valid(bytes_of_text(path)))
         return false;
@@ -216,6 +234,7 @@ static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
     record->progress = flags & FLAG_UNSETTLED ? PROGRESS_UNKNOWN : PROGRESS_SETTLED;
     record->intended = intended;
     record->mode_limit = (uint32_t)mode_limit;
+    record->local_owner = local_owner;
     record->ignores_mode = flags & FLAG_IGNORES_MODE;
     return true;
 }
@@ -248,7 +267,8 @@ static bool decode_header(struct sync_manifest *manifest, struct cursor *from)
 static bool is_empty(const struct manifest_record *record)
 {
     return record->ownership == OWNERSHIP_NONE && record->progress == PROGRESS_SETTLED &&
-           list_is_empty(&record->in_pending);
+           list_is_empty(&record->in_pending) && record->mode_limit == 0777 &&
+           file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
 }
 
 static void mark_all_saved(struct sync_manifest *manifest)

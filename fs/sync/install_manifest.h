@@ -3,12 +3,15 @@
  * Invariant: before a path changes, a record with its old and new version is durable. So after a
  * crash, the content of a file shows whether the installer wrote it.
  *
+ * The local mode limit and owner of a path outlast its file, which an undo may bring back.
+ *
  * Each frame of the file has the header, and the records that differ from the frames before it.
  */
 #ifndef FS_SYNC_INSTALL_MANIFEST_H
 #define FS_SYNC_INSTALL_MANIFEST_H
 
 #include "fs/sync/frame_log.h"
+#include "fs/sync/install_attributes.h"
 #include "fs/sync/install_target.h"
 #include "fs/sync/scope.h"
 #include "proto/base/hash_table.h"
@@ -33,6 +36,7 @@ struct manifest_record {
     struct file_version installed; /* absent unless shared or owned */
     struct file_version intended;  /* unless settled */
     uint32_t mode_limit;           /* the mode of the file that was taken over */
+    struct file_owner local_owner; /* of its last file, where a new one would get another */
     bool ignores_mode;             /* its filesystem stores none */
     /* Not stored: */
     bool needs_repair;

@@ -197,14 +197,38 @@ static uint32_t choose_mode_limit(const struct install_step *step,
                                   const struct manifest_record *record)
 {
     const struct file_version *found = &step->found.version;
-    uint32_t limit = record && record->ownership != OWNERSHIP_NONE ? record->mode_limit : 0777;
+    uint32_t limit = record ? record->mode_limit : 0777;
     if (found->kind != TARGET_REGULAR)
         return limit;
-    if (!record || step->origin == ORIGIN_FOREIGN)
+    if (!record || record->ownership == OWNERSHIP_NONE)
+        return 0777 & found->mode;
+    if (step->origin == ORIGIN_FOREIGN)
         return limit & found->mode;
     bool has_consent = step->entry && found->mode == step->entry->mode &&
                        file_version_same_content(found, &record->installed);
     return has_consent ? limit | found->mode : limit;
+}
+
+/* Returns the group that a new file in folder gets. */
+static gid_t find_default_group(int folder)
+{
+    struct stat about;
+    return fstat(folder, &about) == 0 && (about.st_mode & S_ISGID) ? about.st_gid : getegid();
+}
+
+static struct file_owner find_local_owner(struct installer *installer,
+                                          const struct install_step *step,
+                                          const struct manifest_record *record)
+{
+    const struct target_file *found = &step->found;
+    int folder;
+    if (!file_version_has_content(&found->version) ||
+        target_folder(&installer->target, step->base, &folder) != 0)
+        return record ? record->local_owner : FILE_OWNER_DEFAULT;
+    bool has_uid = installer->owner.uid == UID_DEFAULT && found->uid != geteuid();
+    bool has_gid = installer->owner.gid == GID_DEFAULT && found->gid != find_default_group(folder);
+    return (struct file_owner){has_uid ? found->uid : UID_DEFAULT,
+                               has_gid ? found->gid : GID_DEFAULT};
 }
 
 /* new_parent is the topmost folder above the step that does not exist yet, or NULL. */
@@ -225,6 +249,7 @@ static enum err_code plan_step(struct installer *installer, struct install_step 
     step->wanted = wanted_version(installer, step->entry, step->mode_limit);
     step->owner = installer->owner;
     step->base = new_parent ? new_parent->base : target_path_parent(bytes_of_text(step->path));
+    step->local_owner = find_local_owner(installer, step, record);
 
     const char *conflict = decide(installer, step, record);
     if (conflict)
@@ -284,14 +309,16 @@ static enum err_code vet_emptying(struct installer *installer, const struct inst
 
 /* ---- permissions ---- */
 
+static bool is_in_place(const struct install_step *step)
+{
+    return step->action == INSTALL_OVERWRITE || step->action == INSTALL_ADJUST;
+}
+
 /* Returns true if a new file in folder can get owner. */
 static bool can_set_owner(const struct installer *installer, int folder, struct file_owner owner)
 {
-    struct stat about;
-    if (privileges_allow_owner(installer->privileges, owner))
-        return true;
-    return fstat(folder, &about) == 0 && (about.st_mode & S_ISGID) &&
-           file_owner_matches(owner, geteuid(), about.st_gid);
+    return privileges_allow_owner(installer->privileges, owner) ||
+           file_owner_matches(owner, geteuid(), find_default_group(folder));
 }
 
 static enum err_code choose_owner(const struct installer *installer, struct install_step *step,
@@ -300,14 +327,17 @@ static enum err_code choose_owner(const struct installer *installer, struct inst
     if (!can_set_owner(installer, folder, step->owner))
         return refuse(installer, step, ERR_DENIED, "cannot get the owner of -o owner=; run as root",
                       err);
-    if (step->found.version.kind == TARGET_ABSENT || step->action == INSTALL_CONVERT)
+    bool is_new = step->found.version.kind == TARGET_ABSENT || step->action == INSTALL_CONVERT;
+    if (is_new && step->wanted.kind == TARGET_FOLDER)
         return ERR_OK;
-    struct file_owner kept = {step->owner.uid == UID_DEFAULT ? step->found.uid : step->owner.uid,
-                              step->owner.gid == GID_DEFAULT ? step->found.gid : step->owner.gid};
+    struct file_owner old =
+        is_new ? step->local_owner : (struct file_owner){step->found.uid, step->found.gid};
+    struct file_owner kept = {step->owner.uid == UID_DEFAULT ? old.uid : step->owner.uid,
+                              step->owner.gid == GID_DEFAULT ? old.gid : step->owner.gid};
     /* An owned file that root has saved must not block its own repair. */
-    if (step->action != INSTALL_REPLACE || can_set_owner(installer, folder, kept))
+    if (is_in_place(step) || can_set_owner(installer, folder, kept))
         step->owner = kept;
-    else if (step->origin == ORIGIN_FOREIGN)
+    else if (!is_new && step->origin == ORIGIN_FOREIGN)
         return refuse(
             installer, step, ERR_DENIED,
             "cannot keep its owner and group; run as root, or set them with -o owner=", err);
@@ -320,8 +350,7 @@ static enum err_code vet_permissions(struct installer *installer, struct install
     if (step->found.is_immutable)
         return refuse(installer, step, ERR_DENIED, "is immutable or append-only; see chattr(1)",
                       err);
-    bool is_in_place = step->action == INSTALL_OVERWRITE || step->action == INSTALL_ADJUST;
-    const char *written = is_in_place ? target_path_name(step->path) : ".";
+    const char *written = is_in_place(step) ? target_path_name(step->path) : ".";
     int folder, error = target_folder(&installer->target, step->base, &folder);
     /* Other errors come from filters of system calls. */
     if (!error && faccessat(folder, written, W_OK, AT_EACCESS) != 0 &&

@@ -30,7 +30,8 @@ struct install_step {
     struct target_file found;
     struct file_version wanted;
     struct file_owner owner;
-    uint32_t mode_limit;
+    uint32_t mode_limit; /* these two as in manifest_record */
+    struct file_owner local_owner;
     struct bytes base;              /* the nearest folder above it that exists */
     struct manifest_record *record; /* of a change, once that is recorded */
 };

@@ -209,6 +209,7 @@ static void record_intent(struct sync_manifest *manifest, struct install_step *s
     step->record->progress = PROGRESS_UNTOUCHED;
     step->record->intended = step->wanted;
     step->record->mode_limit = step->mode_limit;
+    step->record->local_owner = step->local_owner;
     step->record->needs_repair = false;
 }
 
@@ -223,6 +224,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
     if (record)
         record->needs_repair = false;
     if (record && record->ownership == ownership && record->mode_limit == step->mode_limit &&
+        file_owner_equal(record->local_owner, step->local_owner) &&
         manifest_record_matches(record, &step->found.version))
         return false;
     if (ownership == OWNERSHIP_NONE && step->origin != ORIGIN_FOREIGN && step->found.is_mount_point)
@@ -230,6 +232,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
                       "is a mount point, and is not removed");
     record = sync_manifest_edit(manifest, step->path);
     record->mode_limit = step->mode_limit;
+    record->local_owner = step->local_owner;
     sync_manifest_set(manifest, record, ownership,
                       ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : step->found.version);
     return true;

@@ -14,6 +14,7 @@ static void check_copy(const struct sync_manifest *manifest, const struct sync_m
         CHECK(file_path_is_valid(bytes_of_text(record->path)));
         CHECK(twin && twin->ownership == record->ownership && twin->progress == record->progress);
         CHECK(twin->mode_limit == record->mode_limit);
+        CHECK(file_owner_equal(twin->local_owner, record->local_owner));
         CHECK(manifest_record_matches(twin, &record->installed));
         CHECK(file_version_same_content(&twin->intended, &record->intended));
         CHECK(list_is_empty(&twin->in_pending) == list_is_empty(&record->in_pending));

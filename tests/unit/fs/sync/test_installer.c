@@ -126,9 +126,10 @@ static void test_local_edits(void **state)
     restart();
     assert_string_equal(take_pending(), " a b c ");
     assert_int_equal(installer_status_get(fixture.installer).local_edits, 3);
-    shell("[ $(cat data/edits/*) = 2 ] && printf last >dir/a && cd data/edits && touch $(seq 150)");
+    shell("[ $(cat data/edits/*) = 2 ] && printf last >dir/a && cd data/edits && "
+          "touch -d yesterday a.* only.0 && touch $(seq -f a.%g 150)");
     assert_installs("", "");
-    shell("[ $(ls data/edits | wc -l) = 100 ] && grep -q last data/edits/a.*");
+    shell("cd data/edits && [ $(ls a.* | wc -l) = 100 ] && grep -q last a.* && [ -e only.0 ]");
     assert_ok(installer_scrub(fixture.installer, NULL));
     shell("rmdir data/edits && grep -q old data/originals/a.*");
 }
@@ -185,6 +186,23 @@ static void test_chmod_raises_mode_limit(void **state)
     assert_installs("a=1:755", "a=1:755");
     restart();
     assert_installs("a=2:777", "a=2:755");
+}
+
+static void test_deleted_file_returns_as_it_was(void **state)
+{
+    (void)state;
+    bool is_root = geteuid() == 0;
+    shell("printf 0 >dir/a && chmod 600 dir/a");
+    assert_installs("a=1 b=1 c=1", "a=1:600 b=1 c=1");
+    if (is_root)
+        shell("chown 7:8 dir/a && chgrp 9 dir/b");
+    assert_installs("b/", "b/");
+    take_pending();
+    restart();
+    assert_null(sync_manifest_find(&fixture.installer->manifest, "c"));
+    assert_installs("a=1 b=1 c=1", "a=1:600 b=1 c=1");
+    if (is_root)
+        shell("[ \"$(stat -c %u:%g dir/* | xargs)\" = '7:8 0:9 0:0' ]");
 }
 
 static void test_replaced_directory(void **state)
@@ -333,6 +351,7 @@ int main(void)
         TEST(test_replaced_directory),
         TEST(test_takeover_of_equal_file),
         TEST(test_chmod_raises_mode_limit),
+        TEST(test_deleted_file_returns_as_it_was),
         TEST(test_two_installers),
         TEST(test_costs),
         TEST(test_owners_and_labels),
