@@ -450,6 +450,13 @@ void mirror_adopt(struct mirror *mirror)
     mirror->adopts_next = true;
 }
 
+uint64_t mirror_request_barrier(struct mirror *mirror)
+{
+    uint64_t barrier = mirror->intake.barrier_sent + 1;
+    intake_request_barrier(mirror);
+    return barrier;
+}
+
 void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
 {
     *ret = (struct mirror_state){.has_copy = mirror->current != NULL,
@@ -458,6 +465,7 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
                                  .confirmed = mirror->confirmed,
                                  .rollout = mirror->intake.rollout,
                                  .test = mirror->intake.test,
+                                 .barrier = mirror->intake.barrier_passed,
                                  .is_connected = mirror->intake.is_confirmed,
                                  .is_on_trial = trial_is_running(mirror),
                                  .change_count = mirror->change_count,

@@ -73,6 +73,9 @@ struct kv *mirror_kv(struct mirror *mirror);
 int64_t mirror_turn(struct mirror *mirror);
 /* While it is held, the copy does not change. Changes wait in the stream. */
 void mirror_hold(struct mirror *mirror, bool is_held);
+/* Requests a barrier of the stream, if there is one. The copy was current after this call when
+ * mirror_state.barrier has reached the result. */
+uint64_t mirror_request_barrier(struct mirror *mirror);
 /* Ends requests and watches with CLOSING, and makes the copy durable. Turn until it is idle. */
 void mirror_stop(struct mirror *mirror);
 bool mirror_is_idle(const struct mirror *mirror);
@@ -89,6 +92,7 @@ struct mirror_state {
     kv_rev oldest_stored;      /* its files have nothing that ended before this revision */
     kv_rev rollout;            /* as in the last feed_source */
     uint64_t test;             /* as in the last PROGRESS */
+    uint64_t barrier;          /* the last one that has passed */
     bool is_connected;         /* the current stream has confirmed it */
     bool is_on_trial;          /* the copy has unconfirmed files of a rollout */
     uint64_t change_count;     /* grows whenever the files may have changed */

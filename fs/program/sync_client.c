@@ -14,11 +14,14 @@
 
 /* For the return at a stop. Kubernetes kills after 30 s, and systemd after 90 s. */
 #define LEAVE_TIMEOUT_MS 15000
+/* For the source's response before that. */
+#define REFRESH_TIMEOUT_MS 2000
 /* Wrappers such as timeout(1) deliver one request as two signals. */
 #define DUPLICATE_SIGNAL_MS 500
 
-/* The order matters. */
-enum stage { FETCHING, INSTALLING_FIRST, INSTALLING, READY, LEAVING, STOPPING };
+/* The order matters. REFRESHING: a stop waits for a barrier, because files on trial may have been
+ * confirmed since the source's last message, and must then stay. */
+enum stage { FETCHING, INSTALLING_FIRST, INSTALLING, READY, REFRESHING, LEAVING, STOPPING };
 
 struct sync_client {
     struct client_core core;
@@ -29,6 +32,7 @@ struct sync_client {
     bool is_closing_engine;
     struct event_alarm leave_alarm;
     int64_t leaving_since_ms;
+    uint64_t barrier;     /* REFRESHING */
     struct one_shot shot; /* for --once */
 };
 
@@ -77,23 +81,50 @@ static void on_leave_alarm(struct event_alarm *alarm)
     abandon_return(container_of(alarm, struct sync_client, leave_alarm));
 }
 
+static void begin_leaving(struct sync_client *self)
+{
+    stop(self, NULL);
+    if (!self->engine || !engine_leave(self->engine))
+        return;
+    self->stage = LEAVING;
+    self->leave_alarm.fire = on_leave_alarm;
+    event_alarm_set(self->core.events, &self->leave_alarm, LEAVE_TIMEOUT_MS);
+    client_core_say_goodbye(&self->core);
+}
+
+static void on_refresh_alarm(struct event_alarm *alarm)
+{
+    struct sync_client *self = container_of(alarm, struct sync_client, leave_alarm);
+    if (self->stage == REFRESHING)
+        begin_leaving(self);
+}
+
+static bool awaits_refresh(const struct sync_client *self)
+{
+    struct mirror_state shown;
+    mirror_state_get(self->core.shown, &shown);
+    return shown.is_on_trial && shown.is_connected && shown.barrier < self->barrier;
+}
+
 static void request_stop(void *context)
 {
     struct sync_client *self = context;
     struct err err;
     bool is_awaited =
         self->core.arguments->is_once || (self->stage < READY && !self->core.daemon.foreground);
-    if (self->stage >= LEAVING)
+    if (self->stage >= REFRESHING)
         return;
     err_set(&err, ERR_CANCELED, "stopped before the files were applied");
     stop(self, is_awaited ? &err : NULL);
-    if (!self->engine || !engine_leave(self->engine))
-        return;
-    self->stage = LEAVING;
     self->leaving_since_ms = fs_now_ms();
-    self->leave_alarm.fire = on_leave_alarm;
-    event_alarm_set(self->core.events, &self->leave_alarm, LEAVE_TIMEOUT_MS);
-    client_core_say_goodbye(&self->core);
+    self->barrier = self->engine ? mirror_request_barrier(self->core.shown) : 0;
+    if (!awaits_refresh(self)) {
+        begin_leaving(self);
+        return;
+    }
+    self->stage = REFRESHING;
+    self->leave_alarm.fire = on_refresh_alarm;
+    event_alarm_set(self->core.events, &self->leave_alarm, REFRESH_TIMEOUT_MS);
 }
 
 static void on_signal(void *context, int number)
@@ -224,6 +255,7 @@ static void open_engine(struct sync_client *self)
                                              .on_change = options->on_change,
                                              .probe = options->probe,
                                              .check_uses_candidate = options->check_uses_candidate,
+                                             .is_once = core->arguments->is_once,
                                              .timeout_ms = options->on_change_timeout_ms,
                                              .grace_ms = options->probe_grace_ms,
                                              .loop = event_loop_uv(core->events),
@@ -361,6 +393,10 @@ static int64_t turn_files(struct sync_client *self)
 {
     int64_t due_ns = INT64_MAX;
     turn_engine(self);
+    if (self->stage == REFRESHING && !awaits_refresh(self))
+        begin_leaving(self);
+    if (self->stage == STOPPING)
+        return due_ns;
     if (self->stage == LEAVING) {
         if (engine_has_left(self->engine))
             finish_leaving(self);
@@ -374,7 +410,7 @@ static int64_t turn_files(struct sync_client *self)
     self->was_busy = is_busy;
     bool may_check = !is_busy && !self->shot.has_verdict;
     due_ns = earlier(due_ns, receiver_turn_gate(&self->core.receiver, may_check));
-    if (self->stage != FETCHING)
+    if (self->stage != FETCHING && self->stage != REFRESHING)
         follow_engine(self);
     return due_ns;
 }

@@ -16,9 +16,9 @@
  *   E7  At a start, E2 and E6 wait up to ENGINE_PATIENCE_MS for the source. It may have newer
  *       files, such as the fix that was also made by hand.
  *   E8  As an exception to E1, unconfirmed files are withheld when the mirrors could not take them
- *       back: after engine_leave, and once a disk has been full. The directory then has the
- *       confirmed tree, for which space was reserved. After a start, this lasts until the source
- *       confirms shown or the trial ends.
+ *       back: after engine_leave, with is_once, and once a disk has been full. The directory then
+ *       has the confirmed tree, for which space was reserved. After a start, this lasts until the
+ *       source confirms shown or the trial ends.
  *
  * Its files are in DATA/sync, apart from those of fs/hook. Loop thread only; it does not block.
  */
@@ -42,6 +42,7 @@ struct engine_options {
     const struct scope *scope;
     const char *render, *check, *on_change, *probe; /* each may be NULL */
     bool check_uses_candidate;
+    bool is_once;                 /* the daemon ends when it has heard from the source */
     int64_t timeout_ms, grace_ms; /* as in hook_options */
     struct uv_loop_s *loop;
     /* Requests engine_turn. The state of the engine or of its hook may have changed. */

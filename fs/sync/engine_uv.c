@@ -117,8 +117,9 @@ static bool can_withhold(const struct engine *engine)
 static bool must_withhold(const struct engine *engine)
 {
     bool awaits_source = engine->trial.is_withheld && !engine->input.is_wanted;
-    return can_withhold(engine) &&
-           (engine->is_leaving || engine->trial.overflowed || awaits_source);
+    bool will_stop =
+        engine->is_leaving || (engine->options.is_once && !engine->input.awaits_source);
+    return can_withhold(engine) && (will_stop || engine->trial.overflowed || awaits_source);
 }
 
 static void note_full_disk(struct engine *engine)
@@ -287,6 +288,18 @@ static bool needs_check(const struct engine *engine, const struct file_set *file
            (engine->task.is_test || is_repair || !(is_unchanged || is_undo));
 }
 
+/* Returns true if files is empty after a change of the options, and would delete installed ones. */
+static bool is_emptied_by_options(const struct engine *engine, const struct file_set *files)
+{
+    const struct accepted_tree *installed = &engine->disk.accepted.trees[TREE_INSTALLED];
+    if (file_set_count(files) || installed->origin.setup == engine->setup)
+        return false;
+    for (size_t i = 0; i < file_set_count(installed->files); i++)
+        if (scope_contains(engine->options.scope, file_set_at(installed->files, i)->path))
+            return true;
+    return false;
+}
+
 static void vet_tree(struct engine *engine)
 {
     struct engine_pass *pass = &engine->disk.pass;
@@ -297,6 +310,12 @@ static void vet_tree(struct engine *engine)
         return;
     }
     engine_disk_set_tree(&engine->disk, selected);
+    if (is_emptied_by_options(engine, selected)) {
+        fail(engine, HOOK_VET,
+             &(struct err){ERR_CONFLICT, "the new options select no file, so the old files stay; "
+                                         "correct -o prefix= or the PATHs"});
+        return;
+    }
     pass->needs_check = needs_check(engine, selected);
     start_step(engine, engine_disk_vet, pass->needs_check ? run_check : accept_tree);
 }
@@ -388,8 +407,9 @@ static void withhold(struct engine *engine)
         return;
     }
     say(engine, LOG_LEVEL_NOTICE,
-        engine->is_leaving ? "returning to the confirmed files before the stop"
-                           : "returning to the confirmed files, because the disk is full");
+        engine->trial.overflowed && !engine->is_leaving
+            ? "returning to the confirmed files, because the disk is full"
+            : "returning to the confirmed files before the stop");
     await_hook(engine);
 }
 
@@ -800,6 +820,7 @@ void engine_state_get(const struct engine *engine, struct engine_state *ret)
 static uint64_t hash_setup(const struct engine_options *options)
 {
     uint64_t hash = hash_text(hash_text(0, options->directory), options->render);
+    hash = hash_bytes(hash, options->layout.prefix);
     for (size_t i = 0; options->scope && i < options->scope->count; i++)
         hash += hash_text(options->scope->paths[i].is_folder, options->scope->paths[i].path);
     return hash | 1;
