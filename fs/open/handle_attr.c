@@ -287,6 +287,8 @@ static int take_change(struct fs_op *op, struct image *image, const struct stat 
         return error;
     request->set = change.sets_mode ? request->set | KERNEL_SET_MODE : request->set & ~(unsigned)KERNEL_SET_MODE;
     request->attr.st_mode = change.mode;
+    if (!change.sets_uid && !change.sets_gid)
+        request->set &= ~(unsigned)(KERNEL_SET_UID | KERNEL_SET_GID);
     if (request->uid != 0 && request->uid == now->st_uid) {
         staged->is_owners = true;
         staged->owner = request->uid;

@@ -104,7 +104,14 @@ int permits_change(const struct fs_op *op, const struct stat *now, struct access
                                   .sets_times = set & (KERNEL_SET_MTIME | KERNEL_SET_ATIME),
                                   .touches = set & (KERNEL_SET_MTIME_NOW | KERNEL_SET_ATIME_NOW),
                                   .acl = blob_bytes(op->node->told.acl)};
-    return op->task.is_replay ? 0 : access_change(&caller, now, ret);
+    int error = op->task.is_replay ? 0 : access_change(&caller, now, ret);
+    bool keeps_owner =
+        (!ret->sets_uid || ret->uid == now->st_uid) && (!ret->sets_gid || ret->gid == now->st_gid);
+    /* sed -i and cp -a would give an owner to a file that has none. */
+    enum meta_type type = S_ISDIR(now->st_mode) ? META_DIRECTORY : META_FILE;
+    if (keeps_owner && tree_is_mount_user(&op->task.fs->layout, type, request->uid, now->st_gid))
+        ret->sets_uid = ret->sets_gid = false;
+    return error;
 }
 
 int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret,

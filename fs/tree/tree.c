@@ -283,9 +283,7 @@ const struct kv_item *tree_item(const struct fs_task *task, size_t index)
 
 /* ---- new files ---- */
 
-/* Returns true if an unprivileged user makes a file on that user's own mount. It gets no owner, so that it belongs to the
- * user of each mount: such users may have other ids on other hosts, and cannot change an owner. */
-static bool is_of_mount_user(const struct layout *layout, enum meta_type type, uid_t uid, gid_t gid)
+bool tree_is_mount_user(const struct layout *layout, enum meta_type type, uid_t uid, gid_t gid)
 {
     struct layout_defaults defaults = layout_defaults(layout, type);
     return uid != 0 && uid == defaults.uid && gid == defaults.gid && uid == geteuid();
@@ -306,7 +304,7 @@ void tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type t
         acl_inherit(acl, &op->task.arena, ret);
     ret->has_mode = true;
     ret->mode = mode;
-    ret->has_owner = !is_of_mount_user(&op->task.fs->layout, type, op->request.uid, gid);
+    ret->has_owner = !tree_is_mount_user(&op->task.fs->layout, type, op->request.uid, gid);
     if (ret->has_owner) {
         ret->uid = op->request.uid;
         ret->gid = gid;

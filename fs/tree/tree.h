@@ -82,6 +82,10 @@ const struct kv_item *tree_item(const struct fs_task *task, size_t index);
 
 /* ---- what a new file or directory is ---- */
 
+/* Returns true if an unprivileged user makes a file on that user's own mount. It gets no owner, so
+ * that it belongs to the user of each mount: such users may have other ids on other hosts, and
+ * cannot change an owner. */
+bool tree_is_mount_user(const struct layout *layout, enum meta_type type, uid_t uid, gid_t gid);
 /* The record of a file made by this request: owner (the parent's group in a set-gid directory), mode
  * (within the umask, or the parent's default ACL), ACLs.
  * They are recorded even if they equal the mount's defaults, because other mounts may have other ones. */

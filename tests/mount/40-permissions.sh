@@ -53,4 +53,18 @@ both 0 'printf "#!/bin/sh\necho run\n" >run; chmod 755 run; ./run; chmod 644 run
 both 0 'test -w file && test -x open && ! test -x file && echo yes'
 both 1000 'test -r file || test -w open && echo only open'
 both 0 'rm -rf ./* && ls -A'
+
+# The files of a mount's own user belong to the user of the next mount too. The capabilities replace fusermount3.
+mount_as() { # UID
+    stop_mount
+    chown -R "$1" "$data"
+    MOUNT_ENV="setpriv --reuid $1 --regid $1 --clear-groups --inh-caps +sys_admin,+dac_override --ambient-caps +sys_admin,+dac_override"
+    start_mount -o allow_other
+}
+mkdir -m 777 "$mnt/team"
+mount_as 1234
+silent "an edit and a copy" setpriv --reuid 1234 --regid 1234 --clear-groups \
+    sh -ec "cd '$mnt/team'; mkdir d; echo a >d/f; sed -i s/a/b/ d/f; cp -a d copy; chown 1234 d"
+mount_as 4321
+is "their owners" "$(find "$mnt/team" -mindepth 1 -printf '%U:%G\n' | uniq -c | xargs)" "4 4321:4321"
 finish
