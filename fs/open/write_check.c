@@ -20,10 +20,22 @@ static bool depends_on_version(const struct fs_op *op)
            !image->staging.is_frozen && !save_is_running(&image->save);
 }
 
+/* A database learns of it from fsync, and may use its descriptor again under a new lock. */
+static bool is_fenced_output(const struct fs_op *op)
+{
+    struct fs *fs = op->task.fs;
+    const struct node *node = op->node;
+    bool is_output = handle_is_output(op->keep.file.handle) || op->request.flags & O_APPEND;
+    return is_output && !op->request.is_page &&
+           !fs->fence(fs, NULL, node, node->parent, node_name(node));
+}
+
 bool write_check_is_doomed(const struct fs_op *op)
 {
     const struct handle *handle = op->keep.file.handle;
     const struct image *image = handle->image;
+    if (is_fenced_output(op))
+        return true;
     if (!depends_on_version(op) || image->successor.base != image->file.mod_revision)
         return false;
     if (image->successor.kind != SUCCESSOR_EXTENDS)

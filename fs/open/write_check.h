@@ -15,7 +15,8 @@
  */
 bool write_check(struct fs_op *op, op_step step);
 /* Returns true if another host has changed the file, and the WRITE op cannot be merged with that
- * (save.h). It is then staged, and refused with ESTALE, so that the conflict has its data too. */
+ * (save.h), or if it is output to a file whose lock is lost (fs/lock/fence.h). It is then staged,
+ * and refused with ESTALE, so that the conflict has its data too. */
 bool write_check_is_doomed(const struct fs_op *op);
 
 #endif

@@ -2,6 +2,7 @@
 #include <sys/file.h>
 
 #include "fs/lock/table.h"
+#include "fs/open/conflict.h"
 #include "tests/unit/fs/files/fixture.h"
 
 static void set_alone(struct sim_mount *mount, bool is_alone)
@@ -104,6 +105,23 @@ static void a_lost_lock_overwrites_nothing(void **state)
     assert_value(mount, "/f", "theirs");
     assert_int_equal(lock(mount, &file, LOCK_EX), 0);
     assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void output_under_a_lost_lock_fails_at_its_write(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = open_file(mount), writer;
+    int64_t lease;
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, &lease), 1);
+    kv_direct_expire(&mount->direct, lease);
+    pass_time(mount);
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_TRUNC, SECOND, &writer), 0);
+    assert_int_equal(sim_write(mount, &writer, 0, "late"), -ESTALE);
+    (void)sim_close(mount, &writer);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(conflicts_count(mount->fs), 1);
 }
 
 static void a_lock_that_was_refused_does_not_stay_published(void **state)
@@ -248,6 +266,7 @@ int main(void)
         WITH_FILES(the_users_of_a_database_share_its_nodes),
         WITH_FILES(a_failed_upgrade_keeps_the_read_lock),
         WITH_FILES(a_lost_lock_overwrites_nothing),
+        WITH_FILES(output_under_a_lost_lock_fails_at_its_write),
         WITH_FILES(a_lock_that_was_refused_does_not_stay_published),
         WITH_FILES(a_new_file_without_space_cannot_be_locked),
         WITH_FILES(locks_are_published_when_a_second_member_comes),
