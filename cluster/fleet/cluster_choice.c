@@ -34,6 +34,6 @@ void cluster_choice_explain(const struct cluster_choice *choice, struct err *fai
 {
     if (choice->is_held_back && !choice->is_final && failure->code != ERR_DENIED)
         (void)err_wrap(failure, failure->code,
-                       "to use the restored cluster, stop all members of the original, or run "
-                       "\"concordfs host adopt\"");
+                       "to use the restored cluster, stop all members of the original; \"concordfs "
+                       "host adopt\" also works, but first gives all hosts the restored files");
 }
