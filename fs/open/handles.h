@@ -69,6 +69,8 @@ struct recent_move {
     bool exchange;
 };
 
+#define VACATED_NAMES 256
+
 struct handles {
     struct fs *fs;
     struct list images;         /* all, oldest first */
@@ -96,6 +98,10 @@ struct handles {
     struct conflicts *conflicts;                   /* conflict.c */
     struct recent_move recent_moves[RECENT_MOVES]; /* the oldest is at recent_next */
     uint32_t recent_next;
+    struct vacated_name {
+        uint64_t hash;
+        int64_t ms;
+    } vacated_names[VACATED_NAMES]; /* by hash (mark.h) */
     struct rand rand;  /* file ids */
     bool is_clock_off; /* far from the leader's, at the last save (save_times.h) */
 };

@@ -5,6 +5,7 @@
 
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
+#include "fs/open/mark.h"
 #include "fs/open/rewrite.h"
 #include "fs/open/states.h"
 #include "fs/staging/fetch.h"
@@ -578,6 +579,8 @@ void image_on_staged(struct image *image)
 {
     image->touched = image_now();
     image_schedule(image);
+    if (mark_is_name_overdue(image) && !image->removed)
+        image_save_name(image, NULL, NULL);
 }
 
 void image_schedule(struct image *image)

@@ -67,6 +67,13 @@ enum image_merge {
     MERGE_NEVER,  /* none, not even for a rewrite: their lock is gone */
 };
 
+/* What a new file is to the one that had its name (mark.h). */
+enum image_replacement {
+    REPLACEMENT_NONE,
+    REPLACEMENT_RUNNING,
+    REPLACEMENT_INTERRUPTED, /* by the death of a user, and not changed since */
+};
+
 /* What is known of a newer version than that of the image (write_check.h). */
 struct successor {
     enum successor_kind kind;
@@ -102,6 +109,8 @@ struct image {
     bool is_interrupted;      /* by the death of a user, and not changed since (users.h) */
     struct orphans orphans;
     struct caller maker; /* of a pending name */
+    enum image_replacement replacement;
+    int64_t replacing_ms; /* when that began */
 
     /* what is written over it */
     struct staging staging;

@@ -6,7 +6,10 @@
 #include "fs/open/permits.h"
 #include "fs/tree/unfinished.h"
 #include "proto/acl.h"
+#include "proto/base/hash.h"
 #include "proto/xattr.h"
+
+#define VACATED_MS 10000
 
 bool mark_applies(struct fs *fs, int flags)
 {
@@ -16,7 +19,8 @@ bool mark_applies(struct fs *fs, int flags)
 
 bool mark_awaits_close(const struct image *image)
 {
-    return image_is_new(image) && !image->refused && unfinished_is_marked(&image->file);
+    return image_is_new(image) && !image->refused && unfinished_is_marked(&image->file) &&
+           image->replacement != REPLACEMENT_INTERRUPTED;
 }
 
 static bool may_write(const struct image *image, const struct fs_op *op)
@@ -30,6 +34,8 @@ static bool may_write(const struct image *image, const struct fs_op *op)
 void mark_request_removal(struct image *image, const struct fs_op *op)
 {
     if (!unfinished_is_marked(&image->file) || !(image->writers || may_write(image, op)))
+        return;
+    if (image->replacement == REPLACEMENT_INTERRUPTED && op->request.kind == KERNEL_FLUSH)
         return;
     if (!image->author.has_uid)
         image_note_author(image, caller_of(op), IMAGE_ACT_NONE, false);
@@ -54,7 +60,8 @@ bool mark_needs_save(const struct image *image)
 /* The image may have been closed since the save began, with more to save. */
 bool mark_stays(const struct image *image)
 {
-    bool is_creators = image_is_new(image) || image->should_finish;
+    bool is_creators = image_is_new(image) || image->should_finish ||
+                       image->replacement == REPLACEMENT_INTERRUPTED;
     bool finishes = image->save.scope == SAVE_ALL && image->save.finishes;
     return is_creators && !finishes && unfinished_is_marked(&image->save.newest);
 }
@@ -63,4 +70,29 @@ void mark_on_saved(struct image *image)
 {
     if (image->save.finishes)
         image->should_finish = image->file.meta.is_unfinished = false;
+}
+
+/* ---- replacements ---- */
+
+void mark_note_vacated(struct fs *fs, struct bytes key)
+{
+    uint64_t hash = hash_bytes(0, key);
+    fs->handles->vacated_names[hash % VACATED_NAMES] = (struct vacated_name){hash, fs_now_ms()};
+}
+
+void mark_on_created(struct image *image)
+{
+    uint64_t hash = hash_bytes(0, buf_bytes(&image->place));
+    const struct vacated_name *name = &image->handles->vacated_names[hash % VACATED_NAMES];
+    if (name->hash != hash || fs_now_ms() - name->ms > VACATED_MS ||
+        !unfinished_is_marked(&image->file))
+        return;
+    image->replacement = REPLACEMENT_RUNNING;
+    image->replacing_ms = fs_now_ms();
+}
+
+bool mark_is_name_overdue(const struct image *image)
+{
+    return image->replacement != REPLACEMENT_NONE && image->node->pending &&
+           fs_now_ms() - image->replacing_ms >= NEW_PAUSE_MS;
 }

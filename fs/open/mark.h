@@ -7,6 +7,10 @@
  * Every other save removes the mark for good. The last close does so together with the remaining
  * content, and needs a revision of its own only if nothing else is left to save.
  *
+ * A new file is a replacement if this mount has just removed its name, as in `rm f; COMMAND >f`.
+ * Hosts must get neither the removal alone nor half of the output. So its name is committed even if
+ * the writer never pauses, and the mark stays if the writer is killed.
+ *
  * Loop thread only.
  */
 #ifndef FS_OPEN_MARK_H
@@ -32,5 +36,14 @@ bool mark_needs_save(const struct image *image);
 bool mark_stays(const struct image *image);
 /* Notes that the frozen changes are saved. */
 void mark_on_saved(struct image *image);
+
+/* ---- replacements ---- */
+
+/* Notes that the file at key is being removed or renamed. Only recent ones are remembered. */
+void mark_note_vacated(struct fs *fs, struct bytes key);
+/* Finds out whether the file that was just created with image is a replacement. */
+void mark_on_created(struct image *image);
+/* Returns true if image is a replacement whose name other hosts should have by now. */
+bool mark_is_name_overdue(const struct image *image);
 
 #endif

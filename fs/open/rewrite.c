@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "fs/open/coherence.h"
+#include "fs/open/conflict.h"
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
 #include "fs/open/states.h"
@@ -209,6 +210,16 @@ void rewrite_on_page_read(struct handle *handle)
         image_unref(image);
     }
     image_update_all_pins(handle->node);
+}
+
+void rewrite_on_replaced(const struct fs_op *op, const struct node *node)
+{
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = image_at(link);
+        if (image_is_apart(image) && image_is_written(image) && !save_is_running(&image->save) &&
+            !node_has_links(node) && rewrite_has_relative(image, callers_process(op)))
+            conflict_keep_refused(image, ERR_NOT_FOUND);
+    }
 }
 
 /* ---- long rewrites ---- */

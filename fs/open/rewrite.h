@@ -29,6 +29,9 @@ struct image *rewrite_of_relative(const struct fs_op *op);
 void rewrite_on_opened(const struct fs_op *op, struct handle *handle);
 /* Makes the saved rewrite of handle an ordinary image, because its pages are about to be shared. */
 void rewrite_on_page_read(struct handle *handle);
+/* The RENAME op has replaced the file of node. Keeps the output of a rewrite as a conflict if the
+ * caller is its relative: a filter such as sed -i has read the old version instead. */
+void rewrite_on_replaced(const struct fs_op *op, const struct node *node);
 
 /* ---- long rewrites ---- */
 

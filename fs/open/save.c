@@ -843,8 +843,10 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
 
 void image_save_name(struct image *image, struct fs_op *op, op_step step)
 {
-    op->step = step;
-    op_park(op, &image->save.waiting, save_cancel);
+    if (op) {
+        op->step = step;
+        op_park(op, &image->save.waiting, save_cancel);
+    }
     if (save_is_running(&image->save))
         turns_hurry(image);
     else

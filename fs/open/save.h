@@ -134,7 +134,7 @@ enum successor_kind save_successor(const struct image *image, const struct fs_fi
  * with the outcome, later, or at once when nothing is to be saved. With op, it also finishes the
  * file (mark.h). */
 void image_save(struct image *image, struct fs_op *op, op_step step);
-/* Makes a pending name, empty, for everyone. */
+/* Makes a pending name, empty, for everyone. op may be NULL. */
 void image_save_name(struct image *image, struct fs_op *op, op_step step);
 /* Publishes what is left after a RELEASE. Later LOOKUPs wait for it. */
 void image_save_released(struct image *image);

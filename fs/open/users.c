@@ -209,6 +209,8 @@ void users_on_change(struct handle *handle, const struct fs_op *op)
     handle_note_use(handle);
     handle->changed = true;
     handle->image->is_interrupted = false;
+    if (handle->image->replacement == REPLACEMENT_INTERRUPTED)
+        handle->image->replacement = REPLACEMENT_RUNNING;
     handle->image->written_handles +=
         request->kind == KERNEL_WRITE && users->writers == WRITERS_NONE;
     if (request->is_page) {
@@ -265,11 +267,20 @@ static bool is_in_use(const struct handle *handle)
 }
 
 /* Each exit of a program with threads can be in doubt (killed.h), so that does not count. */
+static bool is_killed(const struct fs_op *op)
+{
+    struct process_door *door = op->task.fs->handles->processes;
+    return op->request.pid > 0 && door->is_killed(door, op->request.pid) == PROC_YES;
+}
+
 static bool is_killed_in_rewrite(const struct handle *handle, const struct fs_op *op)
 {
-    struct process_door *door = handle->image->handles->processes;
-    return op->request.pid > 0 && image_is_unfinished(handle->image) &&
-           door->is_killed(door, op->request.pid) == PROC_YES;
+    return image_is_unfinished(handle->image) && is_killed(op);
+}
+
+static bool is_killed_in_replacement(const struct image *image, const struct fs_op *op)
+{
+    return image->replacement == REPLACEMENT_RUNNING && mark_awaits_close(image) && is_killed(op);
 }
 
 /* `exec 9>FILE; flock 9; echo $$ >&9`: the lock has ended the rewrite, and the file stays open. */
@@ -305,8 +316,8 @@ static enum users_verdict flush_whole(struct handle *handle, struct fs_op *op, p
 {
     struct users *users = &handle->users;
     enum closer closer = user_search_closer(handle, op, process);
-    users->is_closer_killed =
-        closer == CLOSER_EXITS && !is_leftover(handle, process) && is_killed_in_rewrite(handle, op);
+    bool is_exit_of_user = closer == CLOSER_EXITS && !is_leftover(handle, process);
+    users->is_closer_killed = is_exit_of_user && is_killed_in_rewrite(handle, op);
     if (closer != CLOSER_STAYS) {
         user_search_review(handle->image);
         user_search_descendants(handle, process);
@@ -318,6 +329,9 @@ static enum users_verdict flush_whole(struct handle *handle, struct fs_op *op, p
     bool is_last = !is_in_use(handle);
     if (users->is_closer_killed && was_essential(handle, op, process))
         handle->image->is_interrupted = true;
+    if (is_exit_of_user && is_killed_in_replacement(handle->image, op) &&
+        was_essential(handle, op, process))
+        handle->image->replacement = REPLACEMENT_INTERRUPTED;
     /* The signal that has ended the process may still be pending, and must not end the wait. */
     if (closer == CLOSER_EXITS && fs_status(op->task.fs)->has_quorum)
         op->ignores_signals = true;

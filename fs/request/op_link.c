@@ -8,6 +8,7 @@
 #include "fs/open/handle.h"
 #include "fs/open/handles.h"
 #include "fs/open/image.h"
+#include "fs/open/mark.h"
 #include "fs/open/permits.h"
 #include "fs/request/make.h"
 #include "fs/tree/cache.h"
@@ -72,6 +73,7 @@ static void unlink_on_looked_up(struct fs_op *op, enum err_code code)
     if (!op->task.file.has_key || !(op->task.fs->capabilities & KV_CAN_SYSTEM))
         tree_delete_meta(&tree, key);
     tree_keep_parent(&tree, op->node);
+    mark_note_vacated(op->task.fs, key);
     op_submit_tree(op, &tree, unlink_on_committed);
 }
 

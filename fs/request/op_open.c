@@ -391,6 +391,7 @@ void op_created(struct fs_op *op, struct node *node, struct bytes key)
     struct handle *handle = open_found(op, node, key);
     if (handle) {
         image_enter(handle->image, IMAGE_PROVISIONAL);
+        mark_on_created(handle->image);
         handle->image->author = op->task.author; /* of a close that only removes the mark */
         handle_enter(handle, HANDLE_CREATOR);
         users_begin(handle);
@@ -450,6 +451,7 @@ static void create_pending(struct fs_op *op)
     node->pending = true;
     struct image *image = image_share(fs->handles, node, &op->task.file, key, 0);
     image_enter(image, IMAGE_PROVISIONAL);
+    mark_on_created(image);
     op->node->name_made = image_now();
     image->maker = caller_of(op);
     struct handle *handle = handle_new(node, image, op->request.flags, &image->maker);

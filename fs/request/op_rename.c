@@ -8,7 +8,9 @@
 #include <unistd.h>
 
 #include "fs/open/handle.h"
+#include "fs/open/mark.h"
 #include "fs/open/permits.h"
+#include "fs/open/rewrite.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/tree.h"
 #include "proto/base/libc.h"
@@ -234,6 +236,7 @@ static void rename_commit(struct fs_op *op)
         .from = rename->from, .to = rename->to, .exchange = rename->exchange,
         .replace = !rename->exchange && !rename->no_replace,
         .value_only = !is_directory && !(rename->exchange && S_ISDIR(rename->target.attr.st_mode))});
+    mark_note_vacated(op->task.fs, rename->from);
     op->task.fs->renames++;
     op_submit_tree(op, &tree, rename_on_committed);
 }
@@ -255,6 +258,8 @@ static void rename_done(struct fs_op *op)
     cache_told_moved(source, op->task.kv.revision);
     if (op->task.fs->moved_revision < op->task.kv.revision)
         op->task.fs->moved_revision = op->task.kv.revision;
+    if (target && !rename->exchange)
+        rewrite_on_replaced(op, target);
     handle_answer_unlinked(op, rename->exchange ? NULL : target);
 }
 

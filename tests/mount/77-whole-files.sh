@@ -42,6 +42,13 @@ for script in 'echo start; echo fatal >/dev/stderr; echo end' 'sleep 30 & echo a
     is "the versions of $script" $(($(cat "$mnt/.fs/revision") - before)) 1
 done
 
+# sed reads the version before the rewrite, and replaces the file.
+echo yesterday >"$mnt/report"
+# shellcheck disable=SC2016
+bash -c 'exec >"$1"; echo today; sed -i s/to/no/ "$1"; true' - "$mnt/report"
+has_report_conflict() { [ "$(cat "$mnt"/.fs/conflicts/*report)" = today ]; }
+until_true "output that its own sed -i has replaced is a conflict" has_report_conflict
+
 # A service times out: its shell gets TERM, and its worker KILL.
 echo old >"$mnt/output"
 # shellcheck disable=SC2016
