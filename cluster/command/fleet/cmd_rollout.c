@@ -50,7 +50,7 @@ struct rollout_command {
 static const struct option_row options[] = {
     {OPTION_GROUP(struct rollout_command, policy, struct policy_options, policy_option_rows),
      .actions = "set"},
-    {"force", 0, NULL, "also promote a change that has failed",
+    {"force", 0, NULL, "also promote a failed change, or an unfinished file",
      OPTION_FLAG(struct rollout_command, is_forced), .actions = "promote", .since = 4},
     {OPTION_JOIN(struct rollout_command, invocation.join), .actions = "status"},
     {OPTION_JSON(struct rollout_command, invocation.is_json)},

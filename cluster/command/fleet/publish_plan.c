@@ -468,6 +468,7 @@ static enum err_code compare_entry(struct planner *planner, const struct source_
     else if (is_kept && after->meta.type == META_FILE)
         copy_execute_bit(planner, entry, difference->key, &after->meta);
     difference->aspects = history_attribute_aspects(before, after);
+    after->meta.is_unfinished = false; /* the mark is of the old content */
     if (!code && is_kept && !difference->is_directory)
         code = compare_content(planner, entry, difference);
     if (!planner->plan->preserves && (difference->aspects & HISTORY_CONTENT))

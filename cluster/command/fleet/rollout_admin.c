@@ -5,9 +5,11 @@
 
 #include "cluster/client/patience.h"
 #include "cluster/command/fleet/policy_text.h"
+#include "cluster/command/fleet/staged_files.h"
 #include "cluster/command/survey.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/fleet_txn.h"
+#include "cluster/fleet/rollout/extent.h"
 #include "proto/base/units.h"
 #include "proto/level.h"
 
@@ -401,6 +403,25 @@ static enum err_code check_promotion(const struct rollout_view *view, struct err
                    failure->target);
 }
 
+/* The files count, and not the record: the leader may not have examined them yet. */
+static enum err_code check_finished(struct client *client, const struct rollout_view *view,
+                                    struct err *err)
+{
+    struct staged_files files;
+    enum err_code code = ERR_OK;
+    staged_files_read(client, view, view->revision, &files);
+    for (size_t i = 0; i < files.changes.count && !code; i++) {
+        const struct history_difference *difference = &files.changes.items[i].difference;
+        if (extent_fragment_of(difference) == EXTENT_FRAGMENT_REPLACEMENT)
+            code = err_set(err, ERR_INVALID,
+                           "\"%.*s\" is unfinished, and would replace a whole file on all hosts; "
+                           "wait for its writer, write it again, or add --force",
+                           (int)difference->key.size, (const char *)difference->key.data);
+    }
+    staged_files_release(&files);
+    return code;
+}
+
 static bool has_something_to_retry(const struct rollout_view *view)
 {
     enum rollout_phase phase = rollout_view_phase(view);
@@ -430,7 +451,8 @@ static enum err_code try_request(struct invocation *invocation, struct bytes fol
     if (view->record.request != ROLLOUT_REQUEST_NONE)
         return busy(err);
     if (order->request == ROLLOUT_REQUEST_PROMOTE && !order->may_promote &&
-        (code = check_promotion(view, err)))
+        ((code = check_promotion(view, err)) ||
+         (code = check_finished(&invocation->client, view, err))))
         return code;
     if (is_unset && !order->may_promote) {
         if (base)

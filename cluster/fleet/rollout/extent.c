@@ -37,7 +37,7 @@ static uint64_t hash_of_result(const struct history_difference *difference)
     return difference->after.exists ? hash : 0;
 }
 
-static enum extent_fragment fragment_of(const struct history_difference *difference)
+enum extent_fragment extent_fragment_of(const struct history_difference *difference)
 {
     const struct history_state *before = &difference->before, *after = &difference->after;
     if (!after->meta.is_unfinished || before->meta.is_unfinished)
@@ -60,7 +60,7 @@ static enum extent_kind add_file(struct extent *extent, const struct history_dif
         buf_append(has_lease ? &extent->leased : &extent->edited, bytes_of(&file, sizeof file));
     if (before->size && !after->exists && !has_lease)
         extent->removals += file.sample.path;
-    enum extent_fragment fragment = fragment_of(difference);
+    enum extent_fragment fragment = extent_fragment_of(difference);
     if (fragment > extent->fragment) {
         extent->fragment = fragment;
         buf_assign(&extent->fragment_key, difference->key);

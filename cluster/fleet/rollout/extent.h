@@ -22,6 +22,9 @@ enum extent_fragment {
     EXTENT_FRAGMENT_REPLACEMENT, /* of a nonempty file */
 };
 
+struct history_difference;
+enum extent_fragment extent_fragment_of(const struct history_difference *difference);
+
 /* Zeroed memory has no differences yet. */
 struct extent {
     enum extent_kind kind;
