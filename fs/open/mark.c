@@ -80,12 +80,22 @@ void mark_note_vacated(struct fs *fs, struct bytes key)
     fs->handles->vacated_names[hash % VACATED_NAMES] = (struct vacated_name){hash, fs_now_ms()};
 }
 
+/* Returns true if key, or a folder above it, was vacated recently. */
+static bool was_vacated(const struct handles *handles, struct bytes key)
+{
+    for (; key.size; key = task_folder_of(key)) {
+        uint64_t hash = hash_bytes(0, key);
+        const struct vacated_name *name = &handles->vacated_names[hash % VACATED_NAMES];
+        if (name->hash == hash && fs_now_ms() - name->ms <= VACATED_MS)
+            return true;
+    }
+    return false;
+}
+
 void mark_on_created(struct image *image)
 {
-    uint64_t hash = hash_bytes(0, buf_bytes(&image->place));
-    const struct vacated_name *name = &image->handles->vacated_names[hash % VACATED_NAMES];
-    if (name->hash != hash || fs_now_ms() - name->ms > VACATED_MS ||
-        !unfinished_is_marked(&image->file))
+    if (!unfinished_is_marked(&image->file) ||
+        !was_vacated(image->handles, buf_bytes(&image->place)))
         return;
     image->replacement = REPLACEMENT_RUNNING;
     image->replacing_ms = fs_now_ms();

@@ -39,7 +39,8 @@ void mark_on_saved(struct image *image);
 
 /* ---- replacements ---- */
 
-/* Notes that the file at key is being removed or renamed. Only recent ones are remembered. */
+/* Notes that the file or folder at key is being removed or renamed. Only recent ones are
+ * remembered. */
 void mark_note_vacated(struct fs *fs, struct bytes key);
 /* Finds out whether the file that was just created with image is a replacement. */
 void mark_on_created(struct image *image);

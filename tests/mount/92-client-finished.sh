@@ -55,6 +55,17 @@ is "runs afterwards" "$(runs)" "closed closed put put"
 exec 4>&-
 kill "$watcher"
 
+# The output of a killed writer stays unfinished if it replaces a file, here with its folder.
+mkdir "$mnt/gen"
+echo whole >"$mnt/gen/out"
+mv "$mnt/gen" "$mnt/gen.old"
+mkdir "$mnt/gen"
+# shellcheck disable=SC2016
+ends 137 sh -c 'exec >"$1"; echo half; kill -9 $$' - "$mnt/gen/out"
+until_true "the status names it" grep -q '^unfinished: .*/gen/out' "$mnt/.fs/status"
+ends 0 sync "$mnt/gen/out"
+is "unfinished files after a sync" "$(grep -c '^unfinished: .*/gen/out' "$mnt/.fs/status")" 0
+
 # No name changes in client_folders.
 setting=.concordfs/config/client_folders
 mkdir -p "$mnt/top/my db/empty" "$mnt/top/my db2"
