@@ -102,8 +102,8 @@ struct handles {
         uint64_t hash;
         int64_t ms;
     } vacated_names[VACATED_NAMES]; /* by hash (mark.h) */
-    struct rand rand;  /* file ids */
-    bool is_clock_off; /* far from the leader's, at the last save (save_times.h) */
+    struct rand rand;               /* file ids */
+    bool is_clock_off;              /* far from the leader's, at the last save (save_times.h) */
 };
 
 /* How a handle came to be. */

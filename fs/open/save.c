@@ -715,10 +715,17 @@ static void save_fail(struct image *image, enum err_code code)
           image->conflict_kept);
 }
 
+/* Returns true if the image was closed while only its name was being saved. Whatever has become of that, the content
+ * needs its own attempt, or a conflict. */
+static bool has_untried_content(const struct image *image)
+{
+    return image->save.scope == SAVE_NAME && image->closed && needs_save(image);
+}
+
 /* What was written or asked for while the save ran. False: nothing, it is over. */
 static bool save_goes_on(struct image *image, enum err_code code)
 {
-    bool wanted = !list_is_empty(&image->save.queued) ||
+    bool wanted = !list_is_empty(&image->save.queued) || has_untried_content(image) ||
                   ((image->closed || mark_needs_save(image) || (image_is_apart(image) && !users_of_image(image))) &&
                    code == ERR_OK);
     if (!wanted || !needs_save(image))
@@ -746,7 +753,7 @@ static void save_finish(struct image *image, enum err_code code)
     edit_release(&save->edit);
     if (image->staging.is_frozen && save->scope == SAVE_ALL)
         save_fail(image, code);
-    if (code != ERR_OK && image->closed && list_is_empty(&save->queued))
+    if (code != ERR_OK && image->closed && list_is_empty(&save->queued) && !has_untried_content(image))
         image_abandon(image);
     orphans_on_saved(image, code);
     image_update_all_pins(node);

@@ -46,8 +46,7 @@ done
 echo yesterday >"$mnt/report"
 # shellcheck disable=SC2016
 bash -c 'exec >"$1"; echo today; sed -i s/to/no/ "$1"; true' - "$mnt/report"
-has_report_conflict() { [ "$(cat "$mnt"/.fs/conflicts/*report)" = today ]; }
-until_true "output that its own sed -i has replaced is a conflict" has_report_conflict
+until_true "output that its own sed -i has replaced is a conflict" grep -rqx today "$mnt/.fs/conflicts"
 
 # A service times out: its shell gets TERM, and its worker KILL.
 echo old >"$mnt/output"

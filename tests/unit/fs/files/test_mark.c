@@ -1,4 +1,5 @@
 /* The mark of unfinished files (fs/open/mark.h), and their list (fs/tree/unfinished.h). */
+#include "fs/open/conflict.h"
 #include "fs/open/handles.h"
 #include "fs/tree/unfinished.h"
 #include "tests/unit/fs/files/fixture.h"
@@ -119,6 +120,29 @@ static void a_file_that_has_lost_writes_stays_unfinished_until_a_sync(void **sta
     assert_false(is_marked(mount));
 }
 
+static void a_replacement_that_never_pauses_gets_its_name(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    for (int fails = 0; fails < 2; fails++) {
+        struct sim_file file = create(mount, O_WRONLY | O_TRUNC, "a");
+        struct list *images = &mount->fs->handles->images;
+        container_of(images->previous, struct image, all)->replacing_ms -= NEW_PAUSE_MS;
+        mount->direct.hold_writes = fails;
+        assert_int_equal(sim_write(mount, &file, 1, "b"), 0);
+        sim_mount_settle(mount);
+        if (!fails)
+            assert_value(mount, "/f", "");
+        sim_release(mount, &file);
+        mount->direct.refuse_writes = fails ? ERR_NO_SPACE : ERR_OK;
+        mount->direct.hold_writes = false;
+        sim_mount_settle(mount);
+        assert_int_equal(conflicts_count(mount->fs), fails);
+        if (!fails)
+            assert_value(mount, "/f", "ab");
+    }
+}
+
 static void a_lower_level_has_no_mark(void **state)
 {
     struct sim_mount *mount = *state;
@@ -136,6 +160,7 @@ int main(void)
         WITH_FILES(a_put_finishes_and_a_reader_does_not),
         WITH_FILES(a_close_finishes_after_a_running_or_uncertain_save),
         WITH_FILES(a_file_that_has_lost_writes_stays_unfinished_until_a_sync),
+        WITH_FILES(a_replacement_that_never_pauses_gets_its_name),
         cmocka_unit_test_setup_teardown(a_lower_level_has_no_mark, setup, teardown_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
