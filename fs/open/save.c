@@ -220,40 +220,6 @@ static void note_own(struct node *node, kv_rev base, kv_rev made)
     node->open->own_last = made;
 }
 
-/* The file as the txn left it, in save->newest. */
-static void save_update_file(struct image *image, const struct kv_item *item)
-{
-    struct save *save = &image->save;
-    struct fs_file *file = &save->newest;
-    struct stat *attr = &file->attr;
-    struct timespec time = layout_timespec(item->mod_time);
-    if (save->puts_content) {
-        file->create_revision = item->create_revision;
-        file->mod_revision = file->origin = item->mod_revision;
-        file->generation = save->meta.generation ? save->meta.generation : file->origin;
-        file->has_key = true;
-        attr->st_size = (off_t)save->content.size;
-        attr->st_blocks = layout_blocks(save->content.size - (save->is_list ? rope_hole_bytes(&save->content) : 0));
-        attr->st_mtim = attr->st_atim = attr->st_ctim = time;
-    }
-    if (!save->puts_meta)
-        return;
-    file->meta = save->meta;
-    file->meta_mod_revision = save->task.kv.revision;
-    if (save->meta.has_mode)
-        attr->st_mode = (attr->st_mode & S_IFMT) | save->meta.mode;
-    if (save->meta.has_owner) {
-        attr->st_uid = save->meta.uid;
-        attr->st_gid = save->meta.gid;
-    }
-    if (save->meta.has_mtime)
-        attr->st_mtim = layout_timespec(save->meta.mtime);
-    if (save->meta.has_atime)
-        attr->st_atim = layout_timespec(save->meta.atime);
-    if (save->puts_content && save->meta.write_time)
-        attr->st_ctim = layout_timespec(save->meta.write_time);
-}
-
 /* The frozen list is saved, as save->content. What was kept apart from it, because that was not known, is
  * to be saved now. So is a correction of its times. */
 static void save_on_saved(struct image *image, bool has_correction)

@@ -173,6 +173,8 @@ void save_on_never(struct image *image);
 struct tree;
 /* Adds the compares and operations that publish what save_build has made. */
 void save_fill_txn(struct image *image, struct tree *tree);
+/* Makes save->newest the file that the transaction has left. item is its read of the key. */
+void save_update_file(struct image *image, const struct kv_item *item);
 /* Returns true if another host has renamed the file or a folder above it. */
 bool save_is_elsewhere(struct image *image);
 void save_submit(struct image *image);
