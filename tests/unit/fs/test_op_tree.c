@@ -571,6 +571,8 @@ static void test_what_a_listing_shows(void **state)
     found(mount, second, innermost.names[2]);
     assert_int_equal(take_away(mount, KERNEL_UNLINK, second, innermost.names[2]), 0);
     assert_int_equal(take_away(mount, KERNEL_RMDIR, first, inner.names[2]), 0);
+    assert_int_equal(found(mount, d, chunk), first);    /* the kernel looks before it removes */
+    assert_int_equal(take_away(mount, KERNEL_RMDIR, d, chunk), 0);
     assert_int_equal(missing(mount, d, chunk), ENOENT);
     listing_clear(&listing);
     listing_clear(&inner);
