@@ -8,6 +8,11 @@
  * The caller begins with rank 1. It accepts the next rank only after a round of all addresses in
  * which a member has declined and no other member was reached, and never after one has served it.
  *
+ * After "host adopt", the copy and the members of the original that still run all have rank 1. As
+ * for a host (feed.h), the latest adoption decides. A publisher has no stored time, so it surveys
+ * all addresses first. Its hello then names the latest time, and a member that knows only an
+ * earlier one ends the call with CLUSTER_CHOICE_REPLACED.
+ *
  * Pure.
  */
 #ifndef CLUSTER_FLEET_CLUSTER_CHOICE_H
@@ -19,13 +24,16 @@
 #define CLUSTER_CHOICE_DECLINED_TEXT                                                               \
     "this is a restored or recovered cluster; if it replaces the original, run \"concordfs host "  \
     "adopt\" on it"
+#define CLUSTER_CHOICE_REPLACED GRPC_FAILED_PRECONDITION
+#define CLUSTER_CHOICE_REPLACED_TEXT                                                               \
+    "\"concordfs host adopt\" has replaced this cluster by another one; stop this member"
 #define CLUSTER_CHOICE_WARNING "the original cluster is unreachable: " CLUSTER_CHOICE_DECLINED_TEXT
 
 /* Returns the rank of a cluster at revision, whose rank was 1 at the revision since. */
 uint64_t cluster_rank(kv_rev since, kv_rev revision);
 
 enum cluster_attempt {
-    CLUSTER_UNREACHED, /* nothing has proved the fleet key */
+    CLUSTER_UNREACHED, /* nothing has proved the fleet key, or its cluster was replaced */
     CLUSTER_REACHED,   /* a member has, and has not declined */
     CLUSTER_DECLINED,
 };

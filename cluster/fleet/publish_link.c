@@ -13,6 +13,7 @@
 #include "proto/publisher.h"
 
 #define DIAL_MS 4000
+#define SURVEY_MS 1500 /* every publish waits this long for a member that is silent */
 #define ROUND_PAUSE_MS 200
 
 struct link {
@@ -23,6 +24,7 @@ struct link {
     uint64_t token;
     bool has_met_member; /* one has proved the fleet key, and knows the call */
     struct cluster_choice choice;
+    kv_time adopted; /* the latest that the survey has found */
 
     /* Of the current connection. */
     enum cluster_attempt attempt;
@@ -57,6 +59,8 @@ static void on_ended(struct rpc_ask *call, enum grpc_status status, struct bytes
     link->status = status;
     if (status == CLUSTER_CHOICE_DECLINED)
         link->attempt = CLUSTER_DECLINED;
+    if (status == CLUSTER_CHOICE_REPLACED)
+        link->attempt = CLUSTER_UNREACHED;
     if (status == GRPC_PERMISSION_DENIED)
         err_set(&link->end, ERR_DENIED, "%.*s", size, why);
     else if (status == GRPC_UNIMPLEMENTED)
@@ -76,7 +80,7 @@ static void disconnect(struct link *link)
 }
 
 /* Sends and receives once. It moves *until_ms when something arrives. */
-static enum err_code turn(struct link *link, int64_t *until_ms, struct err *err)
+static enum err_code turn(struct link *link, int patience_ms, int64_t *until_ms, struct err *err)
 {
     struct buf bytes = {0};
     if (rpc_client_take(link->rpc, &bytes))
@@ -87,7 +91,7 @@ static enum err_code turn(struct link *link, int64_t *until_ms, struct err *err)
     if (bytes.size) {
         enum err_code parsed = rpc_client_receive(link->rpc, buf_bytes(&bytes), err);
         code = code ? code : parsed;
-        *until_ms = deadline_after_ms(PATIENCE_DEFAULT_MS);
+        *until_ms = deadline_after_ms(patience_ms);
     }
     buf_release(&bytes);
     if (!code && !deadline_left_ms(*until_ms))
@@ -100,7 +104,8 @@ static enum err_code exchange(struct link *link, const struct publish_request *r
                               struct err *err)
 {
     struct buf message = {0};
-    int64_t until_ms = deadline_after_ms(PATIENCE_DEFAULT_MS);
+    int patience_ms = request->is_survey ? SURVEY_MS : PATIENCE_DEFAULT_MS;
+    int64_t until_ms = deadline_after_ms(patience_ms);
     enum err_code code = ERR_OK;
     link->has_response = false;
     publish_request_encode(request, &message);
@@ -108,7 +113,7 @@ static enum err_code exchange(struct link *link, const struct publish_request *r
         rpc_client_send(link->rpc, &link->call, buf_bytes(&message), false);
     buf_release(&message);
     while (!code && !link->has_response && link->call.client)
-        code = turn(link, &until_ms, err);
+        code = turn(link, patience_ms, &until_ms, err);
     if (link->has_response)
         return ERR_OK;
     if (!link->call.client)
@@ -117,12 +122,12 @@ static enum err_code exchange(struct link *link, const struct publish_request *r
 }
 
 /* The secret is sent only to a member that has proved the fleet key. */
-static enum err_code dial(struct link *link, struct err *err)
+static enum err_code dial(struct link *link, int timeout_ms, struct err *err)
 {
     struct key_secret own;
     struct member_key key;
     key_draw(own.bytes, sizeof own.bytes);
-    struct channel_options options = {.own_key = &own, .dial_timeout_ms = DIAL_MS};
+    struct channel_options options = {.own_key = &own, .dial_timeout_ms = timeout_ms};
     if (channel_open(&link->channel, address_of(link), &options, err) != ERR_OK)
         return err->code = ERR_NO_LEADER;
     if (channel_peer_key(link->channel, &key) &&
@@ -134,23 +139,61 @@ static enum err_code dial(struct link *link, struct err *err)
                    address_of(link));
 }
 
-static enum err_code connect_member(struct link *link, struct err *err)
+static enum err_code send_hello(struct link *link, struct publish_request hello, struct err *err)
 {
-    struct publish_request hello = {.is_hello = true,
-                                    .rank_max = cluster_choice_rank_max(&link->choice)};
-    enum err_code code = dial(link, err);
-    link->attempt = code ? CLUSTER_UNREACHED : CLUSTER_REACHED;
-    if (code)
-        return code;
     link->rpc = rpc_client_new(address_of(link));
     link->call = (struct rpc_ask){.message = on_message, .ended = on_ended};
     link->status = GRPC_OK;
     rpc_client_call(link->rpc, &link->call, PUBLISH_CALL_PATH);
+    hello.is_hello = true;
     memcpy(hello.secret, link->credential.secret, sizeof hello.secret);
-    code = exchange(link, &hello, err);
+    return exchange(link, &hello, err);
+}
+
+static enum err_code connect_member(struct link *link, struct err *err)
+{
+    struct publish_request hello = {.rank_max = cluster_choice_rank_max(&link->choice),
+                                    .adopted_min = link->adopted};
+    enum err_code code = dial(link, DIAL_MS, err);
+    link->attempt = code ? CLUSTER_UNREACHED : CLUSTER_REACHED;
+    if (code)
+        return code;
+    code = send_hello(link, hello, err);
     link->has_met_member |= link->status != GRPC_UNIMPLEMENTED;
     link->choice.is_final |= code == ERR_OK;
     return code;
+}
+
+/* ---- the survey ---- */
+
+static bool was_interrupted(const struct link *link)
+{
+    return link->is_interrupted && link->is_interrupted();
+}
+
+static bool read_adoption(struct link *link, kv_time *ret)
+{
+    struct err ignored;
+    bool is_read = !dial(link, SURVEY_MS, &ignored) &&
+                   !send_hello(link, (struct publish_request){.is_survey = true}, &ignored) &&
+                   publish_survey_decode(buf_bytes(link->response), ret);
+    disconnect(link);
+    return is_read;
+}
+
+/* Moves to the next address that responds and has the latest adoption (cluster_choice.h). */
+static void survey(struct link *link)
+{
+    size_t count = link->credential.directory.address_count, first = link->address, best = count;
+    for (size_t i = 0; i < count && !was_interrupted(link); i++) {
+        kv_time adopted;
+        link->address = (first + i) % count;
+        if (read_adoption(link, &adopted) && (best == count || adopted > link->adopted)) {
+            best = link->address;
+            link->adopted = adopted;
+        }
+    }
+    link->address = best < count ? best : first;
 }
 
 /* ---- failover ---- */
@@ -176,8 +219,7 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
             link->address = (link->address + 1) % count;
         until_ms = deadline_earlier(until_ms, deadline_after_ms(PUBLISH_FAILOVER_MS));
         bool is_hopeless = !link->has_met_member || (!falls_back && !deadline_left_ms(until_ms));
-        if ((failures >= count && is_hopeless) ||
-            (link->is_interrupted && link->is_interrupted())) {
+        if ((failures >= count && is_hopeless) || was_interrupted(link)) {
             cluster_choice_explain(&link->choice, err);
             return err_wrap(err, ERR_NO_LEADER, "no member of the credential is available");
         }
@@ -239,6 +281,8 @@ enum err_code publish_link_open(struct client *client, const struct host_invitat
                           .address = rand_system_seed() % credential->directory.address_count,
                           .token = rand_system_seed() | 1,
                           .response = &client->in};
+    if (credential->directory.address_count > 1)
+        survey(link);
     return deliver(link, NULL, err);
 }
 

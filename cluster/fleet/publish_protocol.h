@@ -9,7 +9,11 @@
  *
  *     PERMISSION_DENIED    the cluster refuses the credential; other members would too
  *     OUT_OF_RANGE         its cluster is a restored copy (cluster_choice.h)
+ *     FAILED_PRECONDITION  its cluster was replaced (cluster_choice.h)
  *     any other status     repeat the request with another member
+ *
+ * A survey is a call that ends after its first response, which has the time of the last adoption.
+ * Releases up to 0.4 take it for an ordinary hello, so they report the time 0.
  *
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
  * it. Pure.
@@ -23,9 +27,11 @@
 #define PUBLISH_CALL_PATH "/concordfs.Hosts/Publish"
 
 struct publish_request {
-    bool is_hello; /* then only secret and rank_max count */
+    bool is_hello; /* then only the next four count */
     uint8_t secret[HOST_INVITATION_SECRET_SIZE];
     uint64_t rank_max; /* cluster_choice.h; 0: any */
+    kv_time adopted_min;
+    bool is_survey;
     struct socket_request request;
     uint64_t token; /* of a change (struct kv_publisher) */
     bool is_retry;  /* it was sent before, without a response */
@@ -38,5 +44,8 @@ bool publish_request_decode(struct bytes from, struct arena *arena,
 void publish_response_encode(const struct socket_response *response, struct buf *ret);
 bool publish_response_decode(struct bytes from, struct arena *arena,
                              struct socket_response *ret) MUST_USE;
+
+void publish_survey_encode(kv_time adopted, struct buf *ret);
+bool publish_survey_decode(struct bytes from, kv_time *ret_adopted) MUST_USE;
 
 #endif

@@ -17,6 +17,8 @@ void publish_request_encode(const struct publish_request *request, struct buf *r
     if (request->is_hello) {
         message.secret = flat_array(request->secret, sizeof request->secret);
         message.rank_max = request->rank_max;
+        message.adopted_min = request->adopted_min;
+        message.is_survey = request->is_survey;
     } else {
         socket_request_encode(&request->request, &frame);
         message.request = unframed(&frame);
@@ -36,6 +38,8 @@ bool publish_request_decode(struct bytes from, struct arena *arena, struct publi
         return false;
     *ret = (struct publish_request){.is_hello = message.has_secret,
                                     .rank_max = message.rank_max,
+                                    .adopted_min = message.adopted_min,
+                                    .is_survey = message.is_survey,
                                     .token = message.token,
                                     .is_retry = message.is_retry};
     if (ret->is_hello)
@@ -62,4 +66,19 @@ bool publish_response_decode(struct bytes from, struct arena *arena, struct sock
     struct err ignored;
     return flat_decode(from, &message.base) &&
            socket_response_decode(message_bytes(message.response), arena, ret, &ignored) == ERR_OK;
+}
+
+void publish_survey_encode(kv_time adopted, struct buf *ret)
+{
+    Concordfs__PublishResponse message = CONCORDFS__PUBLISH_RESPONSE__INIT;
+    message.adopted = adopted;
+    flat_encode(&message.base, ret);
+}
+
+bool publish_survey_decode(struct bytes from, kv_time *ret_adopted)
+{
+    Concordfs__PublishResponse message = CONCORDFS__PUBLISH_RESPONSE__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret_adopted = message.adopted;
+    return is_valid;
 }

@@ -413,6 +413,28 @@ static void serve(struct session *session)
         submit(session, &guard->main, on_changed);
 }
 
+/* A survey needs no quorum and no valid credential: a cluster that would refuse the publisher must
+ * still keep it from the one that was replaced. */
+static void take_hello(struct session *session, const struct publish_request *hello)
+{
+    const struct registry *registry = session->service->registry;
+    if (hello->is_survey) {
+        struct buf message = {0};
+        publish_survey_encode(registry_adopted(registry), &message);
+        rpc_send(session->call, buf_bytes(&message), NULL);
+        buf_release(&message);
+        session->state = SESSION_ENDED;
+        rpc_finish(session->call, GRPC_OK, NULL);
+    } else if (registry_adopted(registry) < hello->adopted_min) {
+        session_end(session, CLUSTER_CHOICE_REPLACED, CLUSTER_CHOICE_REPLACED_TEXT);
+    } else if (registry_declines(registry, hello->rank_max)) {
+        session_end(session, CLUSTER_CHOICE_DECLINED, CLUSTER_CHOICE_DECLINED_TEXT);
+    } else {
+        key_hash(bytes_of(hello->secret, sizeof hello->secret), session->hash);
+        read_record(session, PUBLISHER_PREFIX, on_authenticated);
+    }
+}
+
 static void on_message(struct rpc_call *call, struct bytes message)
 {
     struct session *session = *rpc_user(call);
@@ -428,16 +450,10 @@ static void on_message(struct rpc_call *call, struct bytes message)
         return;
     }
     session->state = SESSION_BUSY;
-    if (!request->is_hello) {
+    if (request->is_hello)
+        take_hello(session, request);
+    else
         serve(session);
-        return;
-    }
-    if (registry_declines(session->service->registry, request->rank_max)) {
-        session_end(session, CLUSTER_CHOICE_DECLINED, CLUSTER_CHOICE_DECLINED_TEXT);
-        return;
-    }
-    key_hash(bytes_of(request->secret, sizeof request->secret), session->hash);
-    read_record(session, PUBLISHER_PREFIX, on_authenticated);
 }
 
 static void on_half_closed(struct rpc_call *call)

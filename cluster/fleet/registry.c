@@ -297,6 +297,11 @@ bool registry_is_ready(const struct registry *registry)
     return registry->is_loaded && registry->told > 0;
 }
 
+kv_time registry_adopted(const struct registry *registry)
+{
+    return registry->adoptions.known;
+}
+
 bool registry_declines(const struct registry *registry, uint64_t rank_max)
 {
     struct kv_status status;

@@ -41,6 +41,8 @@ struct registry *registry_new(const struct registry_options *options);
 void registry_tick(struct registry *registry);
 /* Returns true if the state is loaded, and every later change will be reported. */
 bool registry_is_ready(const struct registry *registry);
+/* Returns feed_adoptions.known. */
+kv_time registry_adopted(const struct registry *registry);
 /* Returns true if a hello with rank_max is to be declined (cluster_choice.h). */
 bool registry_declines(const struct registry *registry, uint64_t rank_max);
 /* Returns true if all changes of hosts up to revision have been reported. Otherwise wake follows.
