@@ -364,8 +364,10 @@ enum err_code channel_open(struct channel **ret, const char *endpoint,
     } else {
         snprintf(text, sizeof(text), "%.*s", (int)strcspn(place, "/"), place);
         code = net_address_parse(text, &address, err);
+        int connect_ms = options->connect_timeout_ms;
         if (code == ERR_OK)
-            code = dial(endpoint, &address, until_ms, &fd, err);
+            code = dial(endpoint, &address, connect_ms ? deadline_after_ms(connect_ms) : until_ms,
+                        &fd, err);
     }
     if (code != ERR_OK)
         return code;

@@ -22,6 +22,7 @@ struct channel_options {
     /* Not NULL: both sides prove a key (key_tls.h), and the caller checks channel_peer_key. */
     const struct key_secret *own_key;
     int dial_timeout_ms;
+    int connect_timeout_ms; /* a shorter limit for TCP alone; 0: none */
 };
 
 /* endpoint: "HOST:PORT", which is encrypted if one of options' files or skips_verification is set;

@@ -36,6 +36,12 @@ int publisher_join(struct client *client, const char *command, const char *file,
         code = publish_link_open(client, &credential, signals_are_kept, &err);
     if (!code && publish_link_uses_copy(client))
         terminal_print_line(stderr, "concordfs %s: warning: " CLUSTER_CHOICE_WARNING, command);
+    if (!code && publish_link_replaced_member(client))
+        terminal_print_line(
+            stderr,
+            "concordfs %s: warning: \"%s\" serves a cluster that \"host adopt\" has "
+            "replaced; its hosts get no changes until you stop its members",
+            command, publish_link_replaced_member(client));
     return code ? cmd_fail_reading(command, code, &err) : CMD_OK;
 }
 

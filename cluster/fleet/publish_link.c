@@ -13,7 +13,9 @@
 #include "proto/publisher.h"
 
 #define DIAL_MS 4000
-#define SURVEY_MS 1500 /* every publish waits this long for a member that is silent */
+/* Every publish waits this long for a machine that is off. It covers one lost packet. A member that
+ * has accepted the connection gets DIAL_MS, because it may only be pausing. */
+#define SURVEY_CONNECT_MS 1200
 #define ROUND_PAUSE_MS 200
 
 struct link {
@@ -24,7 +26,8 @@ struct link {
     uint64_t token;
     bool has_met_member; /* one has proved the fleet key, and knows the call */
     struct cluster_choice choice;
-    kv_time adopted; /* the latest that the survey has found */
+    kv_time adopted;      /* the latest that the survey has found */
+    const char *replaced; /* an address at which it has found a replaced cluster, or NULL */
 
     /* Of the current connection. */
     enum cluster_attempt attempt;
@@ -104,7 +107,7 @@ static enum err_code exchange(struct link *link, const struct publish_request *r
                               struct err *err)
 {
     struct buf message = {0};
-    int patience_ms = request->is_survey ? SURVEY_MS : PATIENCE_DEFAULT_MS;
+    int patience_ms = request->is_survey ? DIAL_MS : PATIENCE_DEFAULT_MS;
     int64_t until_ms = deadline_after_ms(patience_ms);
     enum err_code code = ERR_OK;
     link->has_response = false;
@@ -122,12 +125,13 @@ static enum err_code exchange(struct link *link, const struct publish_request *r
 }
 
 /* The secret is sent only to a member that has proved the fleet key. */
-static enum err_code dial(struct link *link, int timeout_ms, struct err *err)
+static enum err_code dial(struct link *link, int connect_ms, struct err *err)
 {
     struct key_secret own;
     struct member_key key;
     key_draw(own.bytes, sizeof own.bytes);
-    struct channel_options options = {.own_key = &own, .dial_timeout_ms = timeout_ms};
+    struct channel_options options = {
+        .own_key = &own, .dial_timeout_ms = DIAL_MS, .connect_timeout_ms = connect_ms};
     if (channel_open(&link->channel, address_of(link), &options, err) != ERR_OK)
         return err->code = ERR_NO_LEADER;
     if (channel_peer_key(link->channel, &key) &&
@@ -171,10 +175,10 @@ static bool was_interrupted(const struct link *link)
     return link->is_interrupted && link->is_interrupted();
 }
 
-static bool read_adoption(struct link *link, kv_time *ret)
+static bool survey_member(struct link *link, struct publish_survey *ret)
 {
     struct err ignored;
-    bool is_read = !dial(link, SURVEY_MS, &ignored) &&
+    bool is_read = !dial(link, SURVEY_CONNECT_MS, &ignored) &&
                    !send_hello(link, (struct publish_request){.is_survey = true}, &ignored) &&
                    publish_survey_decode(buf_bytes(link->response), ret);
     disconnect(link);
@@ -184,16 +188,23 @@ static bool read_adoption(struct link *link, kv_time *ret)
 /* Moves to the next address that responds and has the latest adoption (cluster_choice.h). */
 static void survey(struct link *link)
 {
-    size_t count = link->credential.directory.address_count, first = link->address, best = count;
+    const struct fleet_directory *directory = &link->credential.directory;
+    struct publish_survey found[FLEET_ADDRESSES_MAX] = {0};
+    size_t count = directory->address_count, first = link->address, best = count;
     for (size_t i = 0; i < count && !was_interrupted(link); i++) {
-        kv_time adopted;
-        link->address = (first + i) % count;
-        if (read_adoption(link, &adopted) && (best == count || adopted > link->adopted)) {
-            best = link->address;
-            link->adopted = adopted;
+        size_t at = link->address = (first + i) % count;
+        if (survey_member(link, &found[at]) &&
+            (best == count || found[at].adopted > link->adopted)) {
+            best = at;
+            link->adopted = found[at].adopted;
         }
     }
     link->address = best < count ? best : first;
+    uint64_t chosen = found[link->address].cluster_id;
+    for (size_t i = 0; i < count; i++)
+        if (found[i].cluster_id && found[i].cluster_id != chosen &&
+            found[i].adopted < link->adopted)
+            link->replaced = directory->addresses[i];
 }
 
 /* ---- failover ---- */
@@ -203,6 +214,7 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
 {
     size_t count = link->credential.directory.address_count;
     int64_t until_ms = DEADLINE_NONE;
+    struct err of_reached = {0}; /* it names the member that keeps the publisher from a copy */
     for (size_t failures = 1;; failures++) {
         enum err_code code = link->channel ? ERR_OK : connect_member(link, err);
         if (!code && request) {
@@ -214,12 +226,16 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
         disconnect(link);
         if (code == ERR_DENIED)
             return code;
+        if (link->attempt == CLUSTER_REACHED)
+            of_reached = *err;
         bool falls_back = cluster_choice_note(&link->choice, link->attempt, count, &link->address);
         if (!falls_back)
             link->address = (link->address + 1) % count;
         until_ms = deadline_earlier(until_ms, deadline_after_ms(PUBLISH_FAILOVER_MS));
         bool is_hopeless = !link->has_met_member || (!falls_back && !deadline_left_ms(until_ms));
         if ((failures >= count && is_hopeless) || was_interrupted(link)) {
+            if (link->choice.is_held_back && of_reached.code)
+                *err = of_reached;
             cluster_choice_explain(&link->choice, err);
             return err_wrap(err, ERR_NO_LEADER, "no member of the credential is available");
         }
@@ -289,4 +305,9 @@ enum err_code publish_link_open(struct client *client, const struct host_invitat
 bool publish_link_uses_copy(const struct client *client)
 {
     return container_of(client->transport, struct link, transport)->choice.restores > 0;
+}
+
+const char *publish_link_replaced_member(const struct client *client)
+{
+    return container_of(client->transport, struct link, transport)->replaced;
 }

@@ -25,5 +25,7 @@ enum err_code publish_link_open(struct client *client, const struct host_invitat
                                 bool (*is_interrupted)(void), struct err *err) MUST_USE;
 /* Returns true if the open client has fallen back to a restored cluster (cluster_choice.h). */
 bool publish_link_uses_copy(const struct client *client);
+/* Returns an address at which a cluster still runs that "host adopt" has replaced, or NULL. */
+const char *publish_link_replaced_member(const struct client *client);
 
 #endif

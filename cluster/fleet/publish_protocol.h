@@ -12,8 +12,8 @@
  *     FAILED_PRECONDITION  its cluster was replaced (cluster_choice.h)
  *     any other status     repeat the request with another member
  *
- * A survey is a call that ends after its first response, which has the time of the last adoption.
- * Releases up to 0.4 take it for an ordinary hello, so they report the time 0.
+ * A survey is a call that ends after its first response, a publish_survey. Releases up to 0.4 take
+ * it for an ordinary hello, so they report zeros.
  *
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
  * it. Pure.
@@ -45,7 +45,12 @@ void publish_response_encode(const struct socket_response *response, struct buf 
 bool publish_response_decode(struct bytes from, struct arena *arena,
                              struct socket_response *ret) MUST_USE;
 
-void publish_survey_encode(kv_time adopted, struct buf *ret);
-bool publish_survey_decode(struct bytes from, kv_time *ret_adopted) MUST_USE;
+struct publish_survey {
+    kv_time adopted; /* feed_adoptions.known */
+    uint64_t cluster_id;
+};
+
+void publish_survey_encode(const struct publish_survey *survey, struct buf *ret);
+bool publish_survey_decode(struct bytes from, struct publish_survey *ret) MUST_USE;
 
 #endif

@@ -68,17 +68,18 @@ bool publish_response_decode(struct bytes from, struct arena *arena, struct sock
            socket_response_decode(message_bytes(message.response), arena, ret, &ignored) == ERR_OK;
 }
 
-void publish_survey_encode(kv_time adopted, struct buf *ret)
+void publish_survey_encode(const struct publish_survey *survey, struct buf *ret)
 {
     Concordfs__PublishResponse message = CONCORDFS__PUBLISH_RESPONSE__INIT;
-    message.adopted = adopted;
+    message.adopted = survey->adopted;
+    message.cluster_id = survey->cluster_id;
     flat_encode(&message.base, ret);
 }
 
-bool publish_survey_decode(struct bytes from, kv_time *ret_adopted)
+bool publish_survey_decode(struct bytes from, struct publish_survey *ret)
 {
     Concordfs__PublishResponse message = CONCORDFS__PUBLISH_RESPONSE__INIT;
     bool is_valid = flat_decode(from, &message.base);
-    *ret_adopted = message.adopted;
+    *ret = (struct publish_survey){message.adopted, message.cluster_id};
     return is_valid;
 }

@@ -419,8 +419,11 @@ static void take_hello(struct session *session, const struct publish_request *he
 {
     const struct registry *registry = session->service->registry;
     if (hello->is_survey) {
+        struct kv_status status;
         struct buf message = {0};
-        publish_survey_encode(registry_adopted(registry), &message);
+        kv_status_get(session->service->options->kv, &status);
+        struct publish_survey survey = {registry_adopted(registry), status.cluster_id};
+        publish_survey_encode(&survey, &message);
         rpc_send(session->call, buf_bytes(&message), NULL);
         buf_release(&message);
         session->state = SESSION_ENDED;

@@ -42,11 +42,12 @@ static void try_messages(struct bytes from, struct buf *again)
     }
     if (publish_response_decode(from, &arena, &response))
         CHECK(response.status.size <= from.size);
-    kv_time adopted, decoded;
-    if (publish_survey_decode(from, &adopted)) {
+    struct publish_survey survey, decoded;
+    if (publish_survey_decode(from, &survey)) {
         buf_clear(again);
-        publish_survey_encode(adopted, again);
-        CHECK(publish_survey_decode(buf_bytes(again), &decoded) && decoded == adopted);
+        publish_survey_encode(&survey, again);
+        CHECK(publish_survey_decode(buf_bytes(again), &decoded) &&
+              decoded.adopted == survey.adopted);
     }
     arena_release(&arena);
 }
