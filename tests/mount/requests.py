@@ -4,6 +4,7 @@ usage: requests.py WORK PLACE FOLDER MOUNT
 
 Runs the operations of PLACE in FOLDER, and reads the counter of MOUNT. Cached names and attributes
 expire with time, so a slow run sends more requests: an operation passes if one of its tries does.
+A count also depends on what the previous operation has left in the caches, so each try follows it.
 """
 
 import os
@@ -94,16 +95,19 @@ def main() -> int:
     if place == "prepare":
         prepare()
         return 0
-    counts, failures = [], 0
+    counts, failures, previous = [], 0, ""
     for name, expected in zip(OPERATIONS, COUNTS[place]):
         limit = expected + slack(place)
         for _ in range(TRIES):
             if (count := measure(name, mount)) <= limit:
                 break
+            if previous:
+                measure(previous, mount)
         else:
             print(f"wrong: {place}: {name} sends {count:.1f} requests a file, above {limit}")
             failures += 1
         counts.append(f"{name} {count:.1f}")
+        previous = name
     print(f"figure: requests a file, {place}: {'; '.join(counts)}")
     return 1 if failures else 0
 
