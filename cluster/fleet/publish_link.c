@@ -158,7 +158,7 @@ static enum err_code connect_member(struct link *link, struct err *err)
 {
     struct publish_request hello = {.rank_max = cluster_choice_rank_max(&link->choice),
                                     .adopted_min = link->adopted};
-    enum err_code code = dial(link, DIAL_MS, err);
+    enum err_code code = dial(link, 0, err);
     link->attempt = code ? CLUSTER_UNREACHED : CLUSTER_REACHED;
     if (code)
         return code;
