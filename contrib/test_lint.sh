@@ -78,21 +78,24 @@ wants 1 'renamed.c:5 new:3 new.py:3 new.py:3'
 git rm -qf new new.py
 
 # The analyzer can be limited to the files that were changed last; a move is no change. The other
-# checks of clang-tidy still see every new file.
+# checks of clang-tidy still see every new file, and so does shellcheck.
 commit
+printf "#!/bin/sh\\necho \$2\\n" >early.sh
+echo 'set -e' >library
+printf '#!/bin/sh\n. ./library\ncd /\n' >user.sh
 printf '#define TWICE(a) a * 2\n' >macro.c
 printf 'int _reserved;\n' >reserved.c
 commit
 plant last
-rm last last.py
+rm last.py
 commit
 git mv renamed.c again.c
 recent=1
-wants 1 'last.c:5 reserved.c:1 macro.c:1'
+wants 1 'last.c:5 reserved.c:1 macro.c:1 last:3 early.sh:2'
 echo 'int changed;' >>again.c
-wants 1 'again.c:5 reserved.c:1 macro.c:1'
+wants 1 'again.c:5 reserved.c:1 macro.c:1 last:3 early.sh:2'
 recent=
-git rm -qf again.c last.c macro.c reserved.c
+git rm -qf again.c last.c macro.c reserved.c last early.sh user.sh library
 wants 0 ''
 
 echo 'int  badly_formatted;' >new.h
