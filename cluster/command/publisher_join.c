@@ -25,6 +25,26 @@ static enum err_code load(const char *file, struct host_invitation *ret, struct 
     return code;
 }
 
+static void warn_of_other_clusters(const struct client *client, const char *command)
+{
+    const char *replaced = publish_link_other_cluster(client, true);
+    const char *copy = publish_link_other_cluster(client, false);
+    if (publish_link_uses_copy(client))
+        terminal_print_line(stderr, "concordfs %s: warning: " CLUSTER_CHOICE_WARNING, command);
+    else if (copy)
+        terminal_print_line(
+            stderr,
+            "concordfs %s: warning: \"%s\" serves a restored cluster, which gets no "
+            "changes while members of the original run",
+            command, copy);
+    if (replaced)
+        terminal_print_line(
+            stderr,
+            "concordfs %s: warning: \"%s\" serves a cluster that \"host adopt\" has "
+            "replaced; its hosts get no changes until you stop its members",
+            command, replaced);
+}
+
 int publisher_join(struct client *client, const char *command, const char *file, const char *data)
 {
     struct host_invitation credential;
@@ -34,14 +54,8 @@ int publisher_join(struct client *client, const char *command, const char *file,
     enum err_code code = load(file, &credential, &err);
     if (!code)
         code = publish_link_open(client, &credential, signals_are_kept, &err);
-    if (!code && publish_link_uses_copy(client))
-        terminal_print_line(stderr, "concordfs %s: warning: " CLUSTER_CHOICE_WARNING, command);
-    if (!code && publish_link_replaced_member(client))
-        terminal_print_line(
-            stderr,
-            "concordfs %s: warning: \"%s\" serves a cluster that \"host adopt\" has "
-            "replaced; its hosts get no changes until you stop its members",
-            command, publish_link_replaced_member(client));
+    if (!code)
+        warn_of_other_clusters(client, command);
     return code ? cmd_fail_reading(command, code, &err) : CMD_OK;
 }
 

@@ -33,7 +33,9 @@ bool cluster_choice_note(struct cluster_choice *choice, enum cluster_attempt att
 void cluster_choice_explain(const struct cluster_choice *choice, struct err *failure)
 {
     if (choice->is_held_back && !choice->is_final && failure->code != ERR_DENIED)
-        (void)err_wrap(failure, failure->code,
-                       "to use the restored cluster, stop all members of the original; \"concordfs "
-                       "host adopt\" also works, but first gives all hosts the restored files");
+        (void)err_wrap(
+            failure, failure->code,
+            "the original cluster responds; only if the restored one replaces it, stop "
+            "all members of the original (\"concordfs host adopt\" also works, but first "
+            "gives all hosts the restored files)");
 }

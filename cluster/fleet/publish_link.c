@@ -26,8 +26,8 @@ struct link {
     uint64_t token;
     bool has_met_member; /* one has proved the fleet key, and knows the call */
     struct cluster_choice choice;
-    kv_time adopted;      /* the latest that the survey has found */
-    const char *replaced; /* an address at which it has found a replaced cluster, or NULL */
+    struct publish_survey found[FLEET_ADDRESSES_MAX]; /* zeros for a member that has not told */
+    kv_time adopted;                                  /* the latest of them */
 
     /* Of the current connection. */
     enum cluster_attempt attempt;
@@ -188,9 +188,8 @@ static bool survey_member(struct link *link, struct publish_survey *ret)
 /* Moves to the next address that responds and has the latest adoption (cluster_choice.h). */
 static void survey(struct link *link)
 {
-    const struct fleet_directory *directory = &link->credential.directory;
-    struct publish_survey found[FLEET_ADDRESSES_MAX] = {0};
-    size_t count = directory->address_count, first = link->address, best = count;
+    struct publish_survey *found = link->found;
+    size_t count = link->credential.directory.address_count, first = link->address, best = count;
     for (size_t i = 0; i < count && !was_interrupted(link); i++) {
         size_t at = link->address = (first + i) % count;
         if (survey_member(link, &found[at]) &&
@@ -200,11 +199,6 @@ static void survey(struct link *link)
         }
     }
     link->address = best < count ? best : first;
-    uint64_t chosen = found[link->address].cluster_id;
-    for (size_t i = 0; i < count; i++)
-        if (found[i].cluster_id && found[i].cluster_id != chosen &&
-            found[i].adopted < link->adopted)
-            link->replaced = directory->addresses[i];
 }
 
 /* ---- failover ---- */
@@ -214,7 +208,7 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
 {
     size_t count = link->credential.directory.address_count;
     int64_t until_ms = DEADLINE_NONE;
-    struct err of_reached = {0}; /* it names the member that keeps the publisher from a copy */
+    struct err of_reached = {0}; /* it explains more than a failure to connect */
     for (size_t failures = 1;; failures++) {
         enum err_code code = link->channel ? ERR_OK : connect_member(link, err);
         if (!code && request) {
@@ -234,7 +228,7 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
         until_ms = deadline_earlier(until_ms, deadline_after_ms(PUBLISH_FAILOVER_MS));
         bool is_hopeless = !link->has_met_member || (!falls_back && !deadline_left_ms(until_ms));
         if ((failures >= count && is_hopeless) || was_interrupted(link)) {
-            if (link->choice.is_held_back && of_reached.code)
+            if (of_reached.code)
                 *err = of_reached;
             cluster_choice_explain(&link->choice, err);
             return err_wrap(err, ERR_NO_LEADER, "no member of the credential is available");
@@ -307,7 +301,15 @@ bool publish_link_uses_copy(const struct client *client)
     return container_of(client->transport, struct link, transport)->choice.restores > 0;
 }
 
-const char *publish_link_replaced_member(const struct client *client)
+const char *publish_link_other_cluster(const struct client *client, bool is_replaced)
 {
-    return container_of(client->transport, struct link, transport)->replaced;
+    const struct link *link = container_of(client->transport, struct link, transport);
+    uint64_t chosen = link->found[link->address].cluster_id;
+    for (size_t i = 0; chosen && i < link->credential.directory.address_count; i++) {
+        const struct publish_survey *other = &link->found[i];
+        if (other->cluster_id && other->cluster_id != chosen &&
+            (other->adopted < link->adopted) == is_replaced)
+            return link->credential.directory.addresses[i];
+    }
+    return NULL;
 }

@@ -25,7 +25,8 @@ enum err_code publish_link_open(struct client *client, const struct host_invitat
                                 bool (*is_interrupted)(void), struct err *err) MUST_USE;
 /* Returns true if the open client has fallen back to a restored cluster (cluster_choice.h). */
 bool publish_link_uses_copy(const struct client *client);
-/* Returns an address at which a cluster still runs that "host adopt" has replaced, or NULL. */
-const char *publish_link_replaced_member(const struct client *client);
+/* Returns an address at which another cluster than the chosen one has responded, or NULL: one that
+ * "host adopt" has replaced, or else a restored copy that is not adopted. */
+const char *publish_link_other_cluster(const struct client *client, bool is_replaced);
 
 #endif

@@ -140,6 +140,14 @@ static void respond(struct session *session)
 
 /* ---- kv requests ---- */
 
+static void end_as_unavailable(struct session *session, const struct err *err)
+{
+    struct kv_status status;
+    kv_status_get(session->service->options->kv, &status);
+    session_end(session, GRPC_UNAVAILABLE,
+                status.has_quorum ? err->text : "it has no quorum; start the other members");
+}
+
 /* Only results go on. After any other error, another member may do better. */
 static void on_done(struct session *session, enum err_code code)
 {
@@ -151,7 +159,7 @@ static void on_done(struct session *session, enum err_code code)
         err_set(err, code, "%s", err_text(code));
     err->code = code;
     if (code && err_kind(code) != ERR_KIND_RESULT)
-        session_end(session, GRPC_UNAVAILABLE, err->text);
+        end_as_unavailable(session, err);
     if (session->state != SESSION_ENDED)
         session->next(session, code);
     free_if_gone(session);

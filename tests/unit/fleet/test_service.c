@@ -362,7 +362,7 @@ static void a_copy_is_chosen_only_without_the_original(void **state)
     assert_false(cluster_choice_note(&choice, CLUSTER_REACHED, 2, &other)); /* without a quorum */
     struct err failure = {ERR_NO_LEADER, "timed out"};
     cluster_choice_explain(&choice, &failure);
-    assert_non_null(strstr(failure.text, "gives all hosts the restored files: timed out"));
+    assert_non_null(strstr(failure.text, "gives all hosts the restored files): timed out"));
     assert_false(cluster_choice_note(&choice, CLUSTER_DECLINED, 2, &copy));
     assert_true(cluster_choice_note(&choice, CLUSTER_UNREACHED, 2, &other));
     assert_int_equal(other, copy);
