@@ -1,5 +1,6 @@
 #!/bin/sh
 # Large files on three hosts: history, links, clients, conflicts, backups, limits.
+# shellcheck disable=SC2317  # until_true calls has_space
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/three.sh"
 form
@@ -37,7 +38,8 @@ is "the file after the conflict" "$(head -c 3 "$a/link")" won
 
 # The quota is a tenth of the disk, in whole GiB, and at least 2.
 quota=$(stat -f -c '%b %S' "$work" | awk '{ gib = int($1 * $2 / 10 / 2^30); printf "%.0f\n", (gib < 2 ? 2 : gib) * 2^30 }')
-until [ "$(($(stat -f -c '%b * %S' "$b")))" = "$quota" ]; do sleep 0.1; done
+# statfs would show less where the disk has less free space.
+until_true "the default quota" grep "^quota: .* of $quota bytes" "$b/.fs/status"
 
 truncate -s 1G "$a/sparse"
 is "the largest file" "$(stat -c %s "$b/sparse")" 1073741824
@@ -47,7 +49,8 @@ sleep 0.2       # a mount keeps the settings for 50 ms
 ends 1 dd if=/dev/zero of="$a/medium" bs=1M count=40
 grep -q 'error writing.*No space' "$work/err" || wrong "the write above the quota: $(cat "$work/err")"
 is "the file that was not replaced" "$(stat -c %s "$b/medium")" 1500000
-until [ "$(stat -f -c %a "$b")" -gt 3800 ]; do sleep 0.1; done      # the pieces of the refused file go
+has_space() { [ "$(stat -f -c %a "$b")" -gt 3800 ]; }
+until_true "the pieces of the refused file go" has_space
 silent "a file that fits without history" cp "$work/first" "$b/again"
 
 ends 0 at_c snapshot save "$work/backup"
