@@ -144,8 +144,7 @@ static void end_as_unavailable(struct session *session, const struct err *err)
 {
     struct kv_status status;
     kv_status_get(session->service->options->kv, &status);
-    session_end(session, GRPC_UNAVAILABLE,
-                status.has_quorum ? err->text : "it has no quorum; start the other members");
+    session_end(session, GRPC_UNAVAILABLE, status.has_quorum ? err->text : "it has no quorum");
 }
 
 /* Only results go on. After any other error, another member may do better. */

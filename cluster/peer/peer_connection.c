@@ -425,10 +425,11 @@ static void report_silent_stranger(const struct connection *connection)
     for (size_t i = 0; i < peers->count; i++)
         if (!member_key_is_set(&peers->table[i]->key) || member_key_equal(&peers->table[i]->key, &key))
             return;
-    handler->stranger(handler->context, net_address(peers->options.net, connection->stream), PEER_REFUSED_KEY,
-                      "a member of another cluster expects another key at this address. If this host has lost its data, "
-                      "stop this member and run \"concordfs rejoin\" with an invitation from \"concordfs member invite "
-                      "--replace\"; otherwise stop that member");
+    handler->stranger(
+        handler->context, net_address(peers->options.net, connection->stream), PEER_REFUSED_KEY,
+        "a member of another cluster expects another key at this address. If this one was restored "
+        "or recovered, stop that member. Only if that cluster is in use, stop this member and run "
+        "\"concordfs rejoin\" with an invitation from \"concordfs member invite --replace\"");
 }
 
 static void on_closed(void *context, const struct err *why)
