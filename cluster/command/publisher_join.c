@@ -28,15 +28,15 @@ static enum err_code load(const char *file, struct host_invitation *ret, struct 
 static void warn_of_other_clusters(const struct client *client, const char *command)
 {
     const char *replaced = publish_link_other_cluster(client, true);
-    const char *copy = publish_link_other_cluster(client, false);
+    const char *other = publish_link_other_cluster(client, false);
     if (publish_link_uses_copy(client))
         terminal_print_line(stderr, "concordfs %s: warning: " CLUSTER_CHOICE_WARNING, command);
-    else if (copy)
+    else if (other)
         terminal_print_line(
             stderr,
-            "concordfs %s: warning: \"%s\" serves a restored cluster, which gets no "
-            "changes while members of the original run",
-            command, copy);
+            "concordfs %s: warning: \"%s\" serves another cluster, a restored one or its "
+            "original, which gets no changes from here",
+            command, other);
     if (replaced)
         terminal_print_line(
             stderr,

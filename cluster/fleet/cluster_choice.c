@@ -9,6 +9,13 @@ uint64_t cluster_rank(kv_rev since, kv_rev revision)
     return 1 + (revision > since ? (uint64_t)(revision - since) / RESTORE_REVISION_GAP : 0);
 }
 
+bool cluster_is_issuer(const struct kv_request *read, uint64_t rank_max)
+{
+    const struct kv_range_result *found = &read->result.range;
+    return found->count &&
+           cluster_rank(found->items[0].create_revision, read->revision) <= rank_max;
+}
+
 bool cluster_choice_note(struct cluster_choice *choice, enum cluster_attempt attempt,
                          size_t address_count, size_t *address)
 {

@@ -1,9 +1,10 @@
 /* Chooses between a cluster and its restored copies, for a publisher or a host without a copy. All
- * of them prove the same fleet key and know the same invitations.
+ * of them prove the same fleet key and know the earlier invitations.
  *
- * A cluster's rank is 1, plus the restores and recoveries since its last "host adopt". A hello
- * names the highest rank that the caller accepts, and a member of a higher rank ends the call with
- * CLUSTER_CHOICE_DECLINED before it reads or changes anything.
+ * A cluster's rank is 1, plus the restores and recoveries since its last "host adopt", or since it
+ * has issued the caller's invitation, if that is later. A hello names the highest rank that the
+ * caller accepts, and a member of a higher rank ends the call with CLUSTER_CHOICE_DECLINED before
+ * it changes anything.
  *
  * The caller begins with rank 1. It accepts the next rank only after a round of all addresses in
  * which a member has declined and no other member was reached, and never after one has served it.
@@ -31,6 +32,9 @@
 
 /* Returns the rank of a cluster at revision, whose rank was 1 at the revision since. */
 uint64_t cluster_rank(kv_rev since, kv_rev revision);
+/* Returns true if read, the successful read of an invitation's record, shows that the cluster has
+ * at most rank_max for its holder. */
+bool cluster_is_issuer(const struct kv_request *read, uint64_t rank_max);
 
 enum cluster_attempt {
     CLUSTER_UNREACHED, /* nothing has proved the fleet key, or its cluster was replaced */

@@ -1,5 +1,7 @@
 #include "cluster/fleet/enrolment.h"
 
+#include "cluster/fleet/cluster_choice.h"
+
 #define TIMEOUT_MS 3000
 #define ATTEMPTS_MAX 3
 #define PREDECESSORS_MAX 32 /* limits the records that one use can make */
@@ -330,10 +332,25 @@ static void read_host(struct enrolment *enrolment)
         on_host_read);
 }
 
+static void on_issuer_read(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    if (try_fail(enrolment, code))
+        return;
+    enrolment->is_declined = !cluster_is_issuer(request, enrolment->hello.rank_max);
+    if (enrolment->is_declined)
+        refuse(enrolment, CLUSTER_CHOICE_DECLINED_TEXT);
+    else
+        read_host(enrolment);
+}
+
 void enrolment_start(struct enrolment *enrolment)
 {
     key_hash(bytes_of(enrolment->hello.secret, sizeof enrolment->hello.secret), enrolment->hash);
-    read_host(enrolment);
+    if (enrolment->needs_own_invitation)
+        get_invitation(enrolment, fleet_invitation_id(enrolment->hash), on_issuer_read);
+    else
+        read_host(enrolment);
 }
 
 void enrolment_cancel(struct enrolment *enrolment)

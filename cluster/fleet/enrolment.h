@@ -26,6 +26,7 @@ struct enrolment {
     kv_time now;
     bool may_rename; /* otherwise a known host keeps its record if hello has another name */
     bool is_one_shot;
+    bool needs_own_invitation; /* the rank is too high for earlier ones (cluster_choice.h) */
     kv_rev withdrawn_revision; /* a withdrawal leaves a record with another mod revision; 0: any */
     /* To any member. A withdrawal does not need it. */
     bool (*is_connected)(struct enrolment *enrolment, const struct member_key *id);
@@ -34,6 +35,7 @@ struct enrolment {
 
     /* the result */
     struct err err;
+    bool is_declined; /* with DENIED: because of its rank */
     struct fleet_host host;
     kv_rev revision; /* at which host was its record */
 

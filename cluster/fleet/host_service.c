@@ -334,7 +334,9 @@ static void admit(struct session *session, const struct admission *admission)
 static void conclude(struct session *session, const struct admission *admission, enum err_code code)
 {
     const struct enrolment *enrolment = &admission->enrolment;
-    if (code == ERR_DENIED)
+    if (enrolment->is_declined)
+        session_end(session, CLUSTER_CHOICE_DECLINED, enrolment->err.text);
+    else if (code == ERR_DENIED)
         session_refuse(session, GRPC_PERMISSION_DENIED, enrolment->err.text);
     else if (code != ERR_OK)
         session_end(session, GRPC_UNAVAILABLE, enrolment->err.text);
@@ -440,14 +442,12 @@ static void take_hello(struct session *session, const struct host_request *reque
             "host and member have incompatible versions of concordfs: upgrade the older");
         return;
     }
-    if (registry_declines(service->registry, request->hello.rank_max)) {
-        session_end(session, CLUSTER_CHOICE_DECLINED, CLUSTER_CHOICE_DECLINED_TEXT);
-        return;
-    }
     if (session->has_displaced && request->hello.was_displaced)
         session->contested_until_ms = now_ms(service) + CONTEST_MS;
     session->sends_keepalives = request->hello.sends_keepalives;
     struct admission *admission = admission_new(session, &request->hello);
+    admission->enrolment.needs_own_invitation =
+        registry_exceeds_rank(service->registry, request->hello.rank_max);
     admission->session = session;
     admission->pending = *request;
     list_push_back(&service->queued, &admission->link);

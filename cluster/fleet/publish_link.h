@@ -26,7 +26,7 @@ enum err_code publish_link_open(struct client *client, const struct host_invitat
 /* Returns true if the open client has fallen back to a restored cluster (cluster_choice.h). */
 bool publish_link_uses_copy(const struct client *client);
 /* Returns an address at which another cluster than the chosen one has responded, or NULL: one that
- * "host adopt" has replaced, or else a restored copy that is not adopted. */
+ * "host adopt" has replaced, or else one with the same adoption. */
 const char *publish_link_other_cluster(const struct client *client, bool is_replaced);
 
 #endif

@@ -192,8 +192,7 @@ static void submit(struct session *session, struct kv_request *request,
     kv_submit(session->service->options->kv, request);
 }
 
-static void read_record(struct session *session, const char *prefix,
-                        void (*next)(struct session *session, enum err_code code))
+static struct kv_request *prepare_record(struct session *session, const char *prefix)
 {
     struct exchange *exchange = &session->exchange;
     kv_request_release(&exchange->record);
@@ -202,7 +201,13 @@ static void read_record(struct session *session, const char *prefix,
         .range.key = publisher_key(prefix, publisher_id(session->hash), exchange->key),
         .timeout_ms = RECORD_TIMEOUT_MS,
         .done = on_record_done};
-    submit(session, &exchange->record, next);
+    return &exchange->record;
+}
+
+static void read_record(struct session *session, const char *prefix,
+                        void (*next)(struct session *session, enum err_code code))
+{
+    submit(session, prepare_record(session, prefix), next);
 }
 
 /* Returns false after ending the session if the read has failed. */
@@ -256,6 +261,15 @@ static void on_authenticated(struct session *session, enum err_code code)
     session->publisher.prefix = buf_bytes(&session->prefix);
     rpc_authenticate(session->call);
     send_and_rest(session, BYTES_EMPTY);
+}
+
+static void on_issuer_read(struct session *session, enum err_code code)
+{
+    const struct exchange *exchange = &session->exchange;
+    if (!code && cluster_is_issuer(&exchange->record, exchange->request.rank_max))
+        read_record(session, PUBLISHER_PREFIX, on_authenticated);
+    else
+        session_end(session, CLUSTER_CHOICE_DECLINED, CLUSTER_CHOICE_DECLINED_TEXT);
 }
 
 /* ---- reads ---- */
@@ -425,6 +439,7 @@ static void serve(struct session *session)
 static void take_hello(struct session *session, const struct publish_request *hello)
 {
     const struct registry *registry = session->service->registry;
+    key_hash(bytes_of(hello->secret, sizeof hello->secret), session->hash);
     if (hello->is_survey) {
         struct kv_status status;
         struct buf message = {0};
@@ -437,10 +452,10 @@ static void take_hello(struct session *session, const struct publish_request *he
         rpc_finish(session->call, GRPC_OK, NULL);
     } else if (registry_adopted(registry) < hello->adopted_min) {
         session_end(session, CLUSTER_CHOICE_REPLACED, CLUSTER_CHOICE_REPLACED_TEXT);
-    } else if (registry_declines(registry, hello->rank_max)) {
-        session_end(session, CLUSTER_CHOICE_DECLINED, CLUSTER_CHOICE_DECLINED_TEXT);
+    } else if (registry_exceeds_rank(registry, hello->rank_max)) {
+        prepare_record(session, PUBLISHER_PREFIX)->range.serializable = true;
+        submit(session, &session->exchange.record, on_issuer_read);
     } else {
-        key_hash(bytes_of(hello->secret, sizeof hello->secret), session->hash);
         read_record(session, PUBLISHER_PREFIX, on_authenticated);
     }
 }

@@ -302,7 +302,7 @@ kv_time registry_adopted(const struct registry *registry)
     return registry->adoptions.known;
 }
 
-bool registry_declines(const struct registry *registry, uint64_t rank_max)
+bool registry_exceeds_rank(const struct registry *registry, uint64_t rank_max)
 {
     struct kv_status status;
     if (!rank_max || registry->adoptions.own)

@@ -43,8 +43,8 @@ void registry_tick(struct registry *registry);
 bool registry_is_ready(const struct registry *registry);
 /* Returns feed_adoptions.known. */
 kv_time registry_adopted(const struct registry *registry);
-/* Returns true if a hello with rank_max is to be declined (cluster_choice.h). */
-bool registry_declines(const struct registry *registry, uint64_t rank_max);
+/* Returns true if the rank is above rank_max, except for later invitations (cluster_choice.h). */
+bool registry_exceeds_rank(const struct registry *registry, uint64_t rank_max);
 /* Returns true if all changes of hosts up to revision have been reported. Otherwise wake follows.
  * This member must have applied revision. */
 bool registry_confirm(struct registry *registry, kv_rev revision);
