@@ -11,6 +11,7 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -329,10 +330,17 @@ class Test:
         page.activate(".pager a", "More names")
         page.wait_for("td a", "119")
         assert page.texts("td a") == [f"{number:03}" for number in range(100, 120)]
-        self.open("history?path=/app/many&each=1").activate(".pager a", "Older")
-        page.wait_for(".timeline > li:first-child", "/app/many/069")
-        self.open("diff?path=/app/many&from=1").activate(".pager a", "More files")
-        page.wait_for(".card", "/app/many/019")
+        # A page also ends when its search has taken too long, so its length varies.
+        def turn_page(view: str, link: str) -> list[int]:
+            self.open(view).wait_for(".pager a", link)
+            shown = re.findall(r"/app/many/(\d{3})", page.texts("body")[0])
+            page.activate(".pager a", link)
+            return [int(number) for number in shown]
+
+        oldest = min(turn_page("history?path=/app/many&each=1", "Older"))
+        page.wait_for(".timeline > li:first-child", f"/app/many/{oldest - 1:03}")
+        last = max(turn_page("diff?path=/app/many&from=1", "More files"), default=-1)
+        page.wait_for(".card", f"/app/many/{last + 1:03}")
 
     def returns_to_the_same_place(self) -> None:
         page = self.open("files?path=/app/many/")
