@@ -27,7 +27,7 @@ struct link {
     bool has_met_member; /* one has proved the fleet key, and knows the call */
     struct cluster_choice choice;
     struct publish_survey found[FLEET_ADDRESSES_MAX]; /* zeros for a member that has not told */
-    kv_time adopted;                                  /* the latest of them */
+    struct publish_survey latest;                     /* the first with the latest adoption */
 
     /* Of the current connection. */
     enum cluster_attempt attempt;
@@ -157,7 +157,7 @@ static enum err_code send_hello(struct link *link, struct publish_request hello,
 static enum err_code connect_member(struct link *link, struct err *err)
 {
     struct publish_request hello = {.rank_max = cluster_choice_rank_max(&link->choice),
-                                    .adopted_min = link->adopted};
+                                    .adopted_min = link->latest.adopted};
     enum err_code code = dial(link, 0, err);
     link->attempt = code ? CLUSTER_UNREACHED : CLUSTER_REACHED;
     if (code)
@@ -193,9 +193,9 @@ static void survey(struct link *link)
     for (size_t i = 0; i < count && !was_interrupted(link); i++) {
         size_t at = link->address = (first + i) % count;
         if (survey_member(link, &found[at]) &&
-            (best == count || found[at].adopted > link->adopted)) {
+            (best == count || found[at].adopted > link->latest.adopted)) {
             best = at;
-            link->adopted = found[at].adopted;
+            link->latest = found[at];
         }
     }
     link->address = best < count ? best : first;
@@ -304,11 +304,12 @@ bool publish_link_uses_copy(const struct client *client)
 const char *publish_link_other_cluster(const struct client *client, bool is_replaced)
 {
     const struct link *link = container_of(client->transport, struct link, transport);
-    uint64_t chosen = link->found[link->address].cluster_id;
+    /* The current member may have missed the survey, but it has the latest adoption. */
+    uint64_t chosen = is_replaced ? link->latest.cluster_id : link->found[link->address].cluster_id;
     for (size_t i = 0; chosen && i < link->credential.directory.address_count; i++) {
         const struct publish_survey *other = &link->found[i];
         if (other->cluster_id && other->cluster_id != chosen &&
-            (other->adopted < link->adopted) == is_replaced)
+            (other->adopted < link->latest.adopted) == is_replaced)
             return link->credential.directory.addresses[i];
     }
     return NULL;
