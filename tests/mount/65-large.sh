@@ -1,6 +1,6 @@
 #!/bin/sh
 # Large files on three hosts: history, links, clients, conflicts, backups, limits.
-# shellcheck disable=SC2317  # until_true calls has_space
+# shellcheck disable=SC2317  # until_true calls the conditions
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/three.sh"
 form
@@ -38,8 +38,10 @@ is "the file after the conflict" "$(head -c 3 "$a/link")" won
 
 # The quota is a tenth of the disk, in whole GiB, and at least 2.
 quota=$(stat -f -c '%b %S' "$work" | awk '{ gib = int($1 * $2 / 10 / 2^30); printf "%.0f\n", (gib < 2 ? 2 : gib) * 2^30 }')
-# statfs would show less where the disk has less free space.
 until_true "the default quota" grep "^quota: .* of $quota bytes" "$b/.fs/status"
+# statfs shows less where the disk has less free space.
+shows_quota() { [ "$(($(stat -f -c '%b * %S' "$b")))" = "$quota" ] || [ "$(($(stat -f -c '%a * %S' "$work")))" -lt "$quota" ]; }
+until_true "statfs shows the default quota" shows_quota
 
 truncate -s 1G "$a/sparse"
 is "the largest file" "$(stat -c %s "$b/sparse")" 1073741824

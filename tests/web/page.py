@@ -26,6 +26,7 @@ from browser import Browser
 HTML = "<img src=x onerror=alert(1)><script>alert(2)<"
 ODD_NAME = b"it's \"$(touch x)\" &=#%zz?\xff\xc3\n" + HTML.encode()
 ODD_SHOWN = "it's \"$(touch x)\" &=#%zz?\\xff\\xc3\\x0a" + HTML
+SEARCH_S = 1.5  # WEB_SEARCH_MS: a page ends early when its search has taken this long
 
 
 class Test:
@@ -330,17 +331,22 @@ class Test:
         page.activate(".pager a", "More names")
         page.wait_for("td a", "119")
         assert page.texts("td a") == [f"{number:03}" for number in range(100, 120)]
-        # A page also ends when its search has taken too long, so its length varies.
-        def turn_page(view: str, link: str) -> list[int]:
-            self.open(view).wait_for(".pager a", link)
-            shown = re.findall(r"/app/many/(\d{3})", page.texts("body")[0])
-            page.activate(".pager a", link)
-            return [int(number) for number in shown]
 
-        oldest = min(turn_page("history?path=/app/many&each=1", "Older"))
-        page.wait_for(".timeline > li:first-child", f"/app/many/{oldest - 1:03}")
-        last = max(turn_page("diff?path=/app/many&from=1", "More files"), default=-1)
-        page.wait_for(".card", f"/app/many/{last + 1:03}")
+        def turn_page(view: str, link: str, full: range) -> int:
+            """Returns the number of names on the first page."""
+            started = time.monotonic()
+            self.open(view).wait_for(".pager a", link)
+            may_end_early = time.monotonic() - started >= SEARCH_S
+            names = dict.fromkeys(re.findall(r"/app/many/(\d{3})", page.texts("body")[0]))
+            shown = [int(name) for name in names]
+            assert shown == list(full[: len(shown)] if may_end_early else full), shown
+            page.activate(".pager a", link)
+            return len(shown)
+
+        count = turn_page("history?path=/app/many&each=1", "Older", range(119, 69, -1))
+        page.wait_for(".timeline > li:first-child", f"/app/many/{119 - count:03}")
+        count = turn_page("diff?path=/app/many&from=1", "More files", range(19))
+        page.wait_for(".card", f"/app/many/{count:03}")
 
     def returns_to_the_same_place(self) -> None:
         page = self.open("files?path=/app/many/")
