@@ -322,7 +322,8 @@ static enum err_code greet(struct channel *channel, int64_t until_ms, struct err
                            strstr(why, "wrong version number") ? "; it may not be encrypted" : "");
         }
         if (!deadline_left_ms(until_ms))
-            return err_set(err, ERR_NO_LEADER, "\"%s\" does not answer; it may not be encrypted",
+            return err_set(err, ERR_NO_LEADER,
+                           "\"%s\" does not answer; it may be stalled, or may not be encrypted",
                            channel->endpoint);
         code = channel_turn(channel, deadline_left_ms(until_ms), NULL, &none, err);
     }

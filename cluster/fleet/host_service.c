@@ -339,7 +339,7 @@ static void conclude(struct session *session, const struct admission *admission,
     else if (code == ERR_DENIED)
         session_refuse(session, GRPC_PERMISSION_DENIED, enrolment->err.text);
     else if (code != ERR_OK)
-        session_end(session, GRPC_UNAVAILABLE, enrolment->err.text);
+        session_end(session, GRPC_UNAVAILABLE, fleet_failure_text(enrolment->kv, &enrolment->err));
     else if (enrolment->hello.withdraws)
         session_refuse(session, GRPC_OK, "its first mount has failed, so it is not enrolled");
     else if (admission->changed_revision > enrolment->revision &&

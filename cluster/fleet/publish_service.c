@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/cluster_choice.h"
+#include "cluster/fleet/fleet_txn.h"
 #include "cluster/fleet/publish_guard.h"
 #include "cluster/fleet/reports.h"
 
@@ -142,9 +143,7 @@ static void respond(struct session *session)
 
 static void end_as_unavailable(struct session *session, const struct err *err)
 {
-    struct kv_status status;
-    kv_status_get(session->service->options->kv, &status);
-    session_end(session, GRPC_UNAVAILABLE, status.has_quorum ? err->text : "it has no quorum");
+    session_end(session, GRPC_UNAVAILABLE, fleet_failure_text(session->service->options->kv, err));
 }
 
 /* Only results go on. After any other error, another member may do better. */

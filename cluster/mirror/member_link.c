@@ -289,12 +289,13 @@ static void on_connected(void *context, const struct member_key *key)
         set_position(link, link->events->begin(link->context));
 }
 
-/* Returns the reason that a server has given, as long as that is the last news from its address. */
+/* Returns a refusal, or why a member that was reached has not served, as long as that is the last
+ * news from its address. */
 static const struct err *explain(struct member_link *link, const struct grpc_loss *loss,
                                  const char *address)
 {
-    if (loss->cause == GRPC_LOST_BY_OWNER &&
-        (!loss->was_established || loss->why.code == ERR_DENIED)) {
+    bool is_refusal = loss->cause == GRPC_LOST_BY_OWNER && loss->why.code == ERR_DENIED;
+    if (is_refusal || (link->attempt == CLUSTER_REACHED && !loss->was_established)) {
         link->reason = loss->why;
         (void)snprintf(link->reason_address, sizeof link->reason_address, "%s", address);
     } else if (strcmp(address, link->reason_address) == 0) {
