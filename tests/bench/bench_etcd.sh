@@ -178,7 +178,7 @@ pages() {
     local side writers=()
     for side in ours etcd; do
         "$program" bench put --endpoints "$(endpoints "$side")" ${authority:+--cacert "$authority"} --clients 8 \
-            --rate 200 --total 60000 "${pods[@]}" >/dev/null 2>&1 &
+            --rate 200 --total $((40000 * rounds)) "${pods[@]}" >/dev/null 2>&1 &
         writers+=($!)
     done
     measure "$1" list 1 $((total / 100)) "${pods[@]}"
