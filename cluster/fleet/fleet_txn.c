@@ -52,10 +52,3 @@ void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision)
         .kind = KV_OP_TXN,
         .txn = {.compares = compare, .compare_count = 1, .success = write, .success_count = 1}};
 }
-
-const char *fleet_failure_text(struct kv *kv, const struct err *err)
-{
-    struct kv_status status;
-    kv_status_get(kv, &status);
-    return status.has_quorum ? err->text : "it has no quorum";
-}

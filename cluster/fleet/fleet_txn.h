@@ -27,7 +27,4 @@ void fleet_txn_delete(struct fleet_txn *txn, struct bytes key);
  * operations run in any case. */
 void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision);
 
-/* Returns what a host or publisher is told after a request to kv has failed with err. */
-const char *fleet_failure_text(struct kv *kv, const struct err *err);
-
 #endif

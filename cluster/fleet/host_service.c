@@ -339,7 +339,8 @@ static void conclude(struct session *session, const struct admission *admission,
     else if (code == ERR_DENIED)
         session_refuse(session, GRPC_PERMISSION_DENIED, enrolment->err.text);
     else if (code != ERR_OK)
-        session_end(session, GRPC_UNAVAILABLE, fleet_failure_text(enrolment->kv, &enrolment->err));
+        session_end(session, GRPC_UNAVAILABLE,
+                    host_service_failure_text(enrolment->kv, &enrolment->err));
     else if (enrolment->hello.withdraws)
         session_refuse(session, GRPC_OK, "its first mount has failed, so it is not enrolled");
     else if (admission->changed_revision > enrolment->revision &&
@@ -776,4 +777,11 @@ void host_service_free(struct host_service *service)
     buf_release(&service->directory);
     buf_release(&service->head);
     free(service);
+}
+
+const char *host_service_failure_text(struct kv *kv, const struct err *err)
+{
+    struct kv_status status;
+    kv_status_get(kv, &status);
+    return status.has_quorum ? err->text : "it has no quorum";
 }

@@ -47,4 +47,7 @@ bool host_service_is_idle(const struct host_service *service);
 /* When it is idle, and its server is closed. */
 void host_service_free(struct host_service *service);
 
+/* Returns what a host or publisher is told after a request to kv has failed with err. */
+const char *host_service_failure_text(struct kv *kv, const struct err *err);
+
 #endif

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/cluster_choice.h"
-#include "cluster/fleet/fleet_txn.h"
 #include "cluster/fleet/publish_guard.h"
 #include "cluster/fleet/reports.h"
 
@@ -143,7 +142,8 @@ static void respond(struct session *session)
 
 static void end_as_unavailable(struct session *session, const struct err *err)
 {
-    session_end(session, GRPC_UNAVAILABLE, fleet_failure_text(session->service->options->kv, err));
+    session_end(session, GRPC_UNAVAILABLE,
+                host_service_failure_text(session->service->options->kv, err));
 }
 
 /* Only results go on. After any other error, another member may do better. */
