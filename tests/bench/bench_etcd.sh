@@ -221,7 +221,8 @@ if [ -n "${BASELINE:-}" ]; then
     }
 fi
 start_both
-age_store "$program" "$(data a)" || exit 1 # only our side
+age_store "$program" "$(data a)" || exit 1
+[ -z "${BASELINE:-}" ] || age_store "$BASELINE" "$(data etcd.a)" || exit 1 # etcd itself cannot be aged
 runs_all=
 [ $# -gt 0 ] || runs_all=yes
 [ $# -gt 0 ] || set -- put-1 put-1-follower put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000 \
