@@ -3,7 +3,8 @@
 usage: requests.py WORK PLACE FOLDER MOUNT
 
 Runs the operations of PLACE in FOLDER, and reads the counter of MOUNT. Cached names and attributes
-expire with time, so a slow run sends more requests: an operation passes if one of its tries does.
+expire after a second, and each name then costs a LOOKUP more. So an operation passes if one of its
+tries does, and a slower try is repeated without being counted, for a limited time.
 A count also depends on what the previous operation has left in the caches, so each try follows it.
 """
 
@@ -11,9 +12,12 @@ import os
 import re
 import subprocess
 import sys
+import time
 
 FILES = 40
 TRIES = 8
+CACHE_S = 1  # KV_ALONE_MS
+PATIENCE_S = 90  # of a place, for slow tries
 EACH = f"for i in $(seq {FILES}); do"
 
 # name: (preparation, command)
@@ -76,6 +80,22 @@ def measure(name: str, mount: str) -> float:
     return requests / FILES
 
 
+def measure_until(limit: float, name: str, previous: str, mount: str, deadline: float) -> float:
+    """Return the first count within the limit, or else that of the last try."""
+    tries = 0
+    while True:
+        began = time.monotonic()
+        count = measure(name, mount)
+        ended = time.monotonic()
+        if count > limit and ended - began >= CACHE_S:
+            print(f"{name}: this try took {ended - began:.1f} s, so cached names have expired")
+        tries += ended - began < CACHE_S or ended > deadline
+        if count <= limit or tries == TRIES:
+            return count
+        if previous:
+            measure(previous, mount)
+
+
 def prepare() -> None:
     run(f'mkdir "$WORK/tree"; cd "$WORK/tree"; {EACH} echo $i >$i; done; touch -d 2020-01-01 *')
     run('cd "$WORK/tree"; tar -cf ../tree.tar *')
@@ -96,14 +116,10 @@ def main() -> int:
         prepare()
         return 0
     counts, failures, previous = [], 0, ""
+    deadline = time.monotonic() + PATIENCE_S
     for name, expected in zip(OPERATIONS, COUNTS[place]):
         limit = expected + slack(place)
-        for _ in range(TRIES):
-            if (count := measure(name, mount)) <= limit:
-                break
-            if previous:
-                measure(previous, mount)
-        else:
+        if (count := measure_until(limit, name, previous, mount, deadline)) > limit:
             print(f"wrong: {place}: {name} sends {count:.1f} requests a file, above {limit}")
             failures += 1
         counts.append(f"{name} {count:.1f}")
