@@ -13,6 +13,7 @@ libmvcc_a_SOURCES += \
 	mvcc/backend/manifest.c mvcc/backend/manifest.h \
 	mvcc/backend/unfinished_edit.c mvcc/backend/unfinished_edit.h \
 	mvcc/backend/row_cache.c mvcc/backend/row_cache.h \
+	mvcc/backend/seek_budget.c mvcc/backend/seek_budget.h \
 	mvcc/backend/value_files.c mvcc/backend/value_files.h mvcc/backend/values.c mvcc/backend/values.h \
 	mvcc/backend/values_collect.c mvcc/backend/values_internal.h
 

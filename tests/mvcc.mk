@@ -39,6 +39,10 @@ UNIT += tests/unit/mvcc/test_values
 tests_unit_mvcc_test_values_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_values_LDADD = $(MVCC_LIBS)
 
+UNIT += tests/unit/mvcc/test_seek_budget
+tests_unit_mvcc_test_seek_budget_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_seek_budget_LDADD = $(MVCC_LIBS)
+
 UNIT += tests/unit/mvcc/test_changes
 tests_unit_mvcc_test_changes_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_changes_LDADD = $(MVCC_LIBS)

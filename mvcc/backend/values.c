@@ -91,6 +91,15 @@ static struct bytes encode_pointer(const struct value_pointer *pointer, struct a
 
 /* ---- reading ---- */
 
+/* Readers have a snapshot. They never seek here, so that no read steps over deleted rows. */
+static enum err_code get_stored(struct values *values, const struct backend_snapshot *snapshot,
+                                struct bytes key, struct buf *ret, struct err *err)
+{
+    if (!snapshot)
+        return seek_budget_read(&values->seek_budget, values->tables, key, ret, err);
+    return values->tables->ops->get(values->tables, tables_of(snapshot), key, ret, err);
+}
+
 enum err_code values_read(struct values *values, struct bytes key,
                           const struct value_pointer *pointer, uint8_t *to, struct err *err)
 {
@@ -112,8 +121,7 @@ static enum err_code get_value(struct values *values, const struct backend_snaps
     size_t start = ret->size;
     if (!snapshot)
         value_files_hold(values->files, &hold, NULL);
-    enum err_code code =
-        values->tables->ops->get(values->tables, tables_of(snapshot), key, ret, err);
+    enum err_code code = get_stored(values, snapshot, key, ret, err);
     if (!code && values_decode_pointer(key, bytes_skip(buf_bytes(ret), start), &pointer)) {
         ret->size = start;
         uint8_t *to = arena ? arena_alloc(arena, pointer.size) : buf_extend(ret, pointer.size);
@@ -134,7 +142,7 @@ static enum err_code get(struct backend *backend, const struct backend_snapshot 
     struct values *values = self_of(backend);
     if (is_value_row(key))
         return get_value(values, snapshot, key, ret, NULL, NULL, err);
-    return values->tables->ops->get(values->tables, tables_of(snapshot), key, ret, err);
+    return get_stored(values, snapshot, key, ret, err);
 }
 
 bool values_may_hold(const struct backend *backend, struct bytes key)
@@ -376,6 +384,7 @@ static enum err_code separate(struct values *values, const struct backend_op *op
             continue;
         values->end = (struct value_extent){pointer->file, pointer->offset + pointer->size};
         values->written += pointer->size;
+        seek_budget_add(&values->seek_budget, pointer->size);
         ret[i].value = encode_pointer(pointer++, &values->arena);
     }
     ret[count] = end_row(values);

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "mvcc/backend/seek_budget.h"
 #include "mvcc/backend/value_files.h"
 #include "mvcc/backend/values.h"
 
@@ -17,6 +18,7 @@ struct values {
     char *folder;
     struct value_files *files;
     struct collector *collector;
+    struct seek_budget seek_budget;
     atomic_bool is_enabled;
 
     /* Bytes of values since the opening, and how many of them the last checkpoint covered. */
