@@ -91,7 +91,7 @@ static struct bytes encode_pointer(const struct value_pointer *pointer, struct a
 
 /* ---- reading ---- */
 
-/* Readers have a snapshot. They never seek here, so that no read steps over deleted rows. */
+/* Clients read at a snapshot. Their gets must not wait for a seek over deleted rows. */
 static enum err_code get_stored(struct values *values, const struct backend_snapshot *snapshot,
                                 struct bytes key, struct buf *ret, struct err *err)
 {
