@@ -1,8 +1,8 @@
 /* Reads single rows without making LevelDB merge tables, while large values are written.
  *
- * LevelDB merges a small table with all that it overlaps once a hundred gets have passed through it,
- * and no option prevents that. Each checkpoint of values (values.h, V2) makes such a table, which
- * overlaps the whole store. LevelDB does not count the seeks of an iterator.
+ * LevelDB merges a small table with all that it overlaps once a hundred gets have passed through
+ * it, and no option prevents that. Each checkpoint of values (values.h, V2) makes such a table,
+ * which overlaps the whole store. LevelDB does not count the seeks of an iterator.
  *
  * But a seek has no filter, and steps over any number of deleted rows. So seeks are paid from a
  * budget of time that only written values fill. Without large values, every read is a get.
@@ -19,7 +19,7 @@
 #include "mvcc/backend/backend.h"
 #include "proto/base/limits.h"
 
-#define SEEK_BUDGET_NS_PER_BYTE 4 /* about half of what a member spends on a byte of a large put */
+#define SEEK_BUDGET_NS_PER_BYTE 4 /* a member spends about as much on a byte of a large put */
 #define SEEK_BUDGET_MAX_NS (20 * NS_PER_MS)
 #define SEEK_BUDGET_DEBT_MAX_NS NS_PER_S /* the process may have been stopped during a seek */
 
