@@ -17,6 +17,10 @@ UNIT += tests/unit/fs/history/test_versions
 tests_unit_fs_history_test_versions_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_history_test_versions_LDADD = $(SIM_MOUNT_LDADD)
 
+UNIT += tests/unit/fs/history/test_recreate
+tests_unit_fs_history_test_recreate_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_history_test_recreate_LDADD = $(SIM_MOUNT_LDADD)
+
 UNIT += tests/unit/fs/history/test_caches
 tests_unit_fs_history_test_caches_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_history_test_caches_LDADD = $(SIM_MOUNT_LDADD)

@@ -678,6 +678,9 @@ static void let_tables_catch_up(struct sim_host *host)
 static void home_crash(struct sim_host *host, bool power)
 {
     if (host->memory) {
+        struct backend_memory *rows = home_memory_current(host->memory);
+        if (host->loses_all_batches)
+            backend_memory_crash(rows, backend_memory_durable(rows));
         home_memory_crash(host->memory, &host->rand);
         if (power)
             home_memory_forget_lost(host->memory);

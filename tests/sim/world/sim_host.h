@@ -73,6 +73,7 @@ struct sim_host {
     char *folder;
     struct sim_folder *durable; /* what of it a loss of power leaves; NULL in memory */
     size_t log_size_max;        /* of memory */
+    bool loses_all_batches;     /* of memory: a crash keeps only the durable ones, not a random part */
     uint64_t segment_size;      /* of the log; its owner may change it before the first start */
     struct node *node;          /* NULL unless UP */
     struct sim_join *join;      /* NULL unless it comes by joining: then it opens as the program does */

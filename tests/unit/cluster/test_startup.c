@@ -124,11 +124,9 @@ static void a_loss_of_power_loses_nothing_with_a_late_quorum(void **state)
     }
 }
 
-static void an_uncommitted_entry_is_not_shown_and_blocks_no_read(void **state)
+/* Kills all members. Only the log of leader ends with a put, which is not committed. */
+static void crash_with_uncommitted_entry(struct sim_host *leader)
 {
-    (void)state;
-    struct sim_host *leader = await_leader();
-    kv_rev revision = write_some(leader);
     struct kv_op put = {.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/key")};
     struct kv_request request = {
         .kind = KV_TXN, .txn = {.success = &put, .success_count = 1}, .done = on_read};
@@ -137,9 +135,44 @@ static void an_uncommitted_entry_is_not_shown_and_blocks_no_read(void **state)
     kv_submit(node_kv(leader->node), &request);
     run_for(100 * NS_PER_MS);
     crash(leader);
+}
+
+static void an_uncommitted_entry_is_not_shown_and_blocks_no_read(void **state)
+{
+    (void)state;
+    struct sim_host *leader = await_leader();
+    kv_rev revision = write_some(leader);
+    crash_with_uncommitted_entry(leader);
     start(leader);
     assert_true(leader->node->applier.logged_at_start > leader->node->startup.committed);
     assert_int_equal(read_locally(leader), revision);
+}
+
+/* The store has applied the first entry of a new leader. Then the log loses flushed writes, and
+ * again has the entry that this one had replaced. */
+static void an_applied_index_commits_no_entry_of_another_term(void **state)
+{
+    (void)state;
+    struct sim_host *host = await_leader(), *others[] = {follower(1), follower(2)};
+    kv_rev revision = write_some(host);
+    run_for(NS_PER_S);
+    raft_index replaced = raft_committed(core_of(host)) + 1;
+    crash_with_uncommitted_entry(host);
+    struct sim_disk *old_log = sim_disk_clone(host->disk, 1);
+    start(others[0]);
+    start(others[1]);
+    (void)await_leader();
+    start(host);
+    AWAIT(store_applied(node_store(host->node)) >= replaced, PATIENCE_NS);
+    assert_int_equal(store_applied(node_store(host->node)), replaced);
+    host->loses_all_batches = true;
+    crash_all(false);
+    sim_disk_free(host->disk);
+    host->disk = old_log;
+    start(host);
+    assert_int_equal(host->node->applier.logged_at_start, replaced);
+    assert_true(store_applied(node_store(host->node)) < replaced);
+    assert_int_equal(read_locally(host), revision);
 }
 
 static void a_replay_that_lacks_space_shows_nothing(void **state)
@@ -327,6 +360,7 @@ int main(void)
         CLUSTER_TEST(an_idle_member_flushes_its_commit_index),
         CLUSTER_TEST(a_loss_of_power_loses_nothing_with_a_late_quorum),
         CLUSTER_TEST(an_uncommitted_entry_is_not_shown_and_blocks_no_read),
+        CLUSTER_TEST(an_applied_index_commits_no_entry_of_another_term),
         CLUSTER_TEST(a_replay_that_lacks_space_shows_nothing),
         CLUSTER_TEST(a_learner_loses_nothing_with_or_without_voters),
         CLUSTER_TEST(a_feed_has_no_older_state),

@@ -122,6 +122,54 @@ static void rejections_and_absence_count(void **state)
     assert_int_equal(judge(&host, &presence), STANDING_APPLIED);
 }
 
+/* Returns the outcome of a guard of /app/site/ that lists two hosts. One has that folder, and has
+ * the given result for the publish. The other one has prefix, and has failed on revision. */
+static enum verdict_outcome judge_beside_failure(enum hook_outcome result, const char *prefix,
+                                                 kv_rev revision)
+{
+    const struct judged_change change = {.folder = BYTES_LITERAL("/app/site/")};
+    struct report_entry entries[] = {
+        {.report.hook = {.outcome = result, .first = PUBLISHED, .last = PUBLISHED}},
+        {.report.hook = {.outcome = HOOK_FAILED, .first = revision, .last = revision}}};
+    struct roster_host viewed[] = {{.prefix = change.folder}, {.prefix = bytes_of_text(prefix)}};
+    struct guard_host hosts[] = {{.number = 1}, {.number = 2}};
+    for (size_t i = 0; i < ARRAY_COUNT(hosts); i++) {
+        entries[i].id.size = 1;
+        entries[i].report.cluster_id = CLUSTER;
+        entries[i].report.revision = PUBLISHED;
+        viewed[i].id = BYTES_LITERAL("id");
+        viewed[i].number = hosts[i].number;
+        viewed[i].presence = (struct presence){.entry = &entries[i], .is_connected = true};
+    }
+    struct guard_record record = {
+        .revision = PUBLISHED, .base = BASE, .hosts = hosts, .host_count = ARRAY_COUNT(hosts)};
+    struct roster_view view = {
+        .hosts = viewed, .count = ARRAY_COUNT(viewed), .cluster_id = CLUSTER};
+    struct verdict verdict = {.guard = &record};
+    verdict_judge(&verdict, &view, &change, VERDICT_RULES_STORED_GUARD);
+    enum verdict_outcome outcome = verdict.outcome;
+    verdict_release(&verdict);
+    return outcome;
+}
+
+/* The publisher writes the list of hosts, and a rollback shows it the output of the culprit. */
+static void a_host_outside_the_folder_neither_causes_nor_prevents_a_rollback(void **state)
+{
+    const char *const overlapping[] = {"/", "/app/site/", "/app/site/part/"};
+    const char *const outside[] = {"/db/", "/app/site2/"};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(overlapping); i++) {
+        assert_int_equal(judge_beside_failure(HOOK_SUCCEEDED, overlapping[i], PUBLISHED),
+                         VERDICT_FAILED);
+        assert_int_equal(judge_beside_failure(HOOK_FAILED, overlapping[i], BASE), VERDICT_EXCUSED);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(outside); i++) {
+        assert_int_equal(judge_beside_failure(HOOK_SUCCEEDED, outside[i], PUBLISHED),
+                         VERDICT_APPLIED);
+        assert_int_equal(judge_beside_failure(HOOK_FAILED, outside[i], BASE), VERDICT_FAILED);
+    }
+}
+
 static void take(struct rollback *rollback, kv_rev since, const char *key, bool more)
 {
     struct history_query query;
@@ -168,6 +216,7 @@ int main(void)
         cmocka_unit_test(only_a_failure_on_the_base_excuses_a_host),
         cmocka_unit_test(a_rejected_base_needs_a_host_that_has_accepted_it),
         cmocka_unit_test(rejections_and_absence_count),
+        cmocka_unit_test(a_host_outside_the_folder_neither_causes_nor_prevents_a_rollback),
         cmocka_unit_test(excluded_paths_are_kept_since_the_base),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,10 +18,22 @@
 /* Each level lacks more than the one before. */
 static enum { LACKS_NOTHING, LACKS_NEW_CALLS, LACKS_LINKS } lacking;
 
+/* A command that runs before the next renameat2, which adds a file. */
+static const char *race_at_add;
+
+static void before_call(long number)
+{
+    if (number != SYS_renameat2 || !race_at_add)
+        return;
+    shell(race_at_add);
+    race_at_add = NULL;
+}
+
 #define OPTIONAL_CALL(level, type, name, parameters, ...)                                          \
     type optional_##name parameters __asm__("__wrap_" #name);                                      \
     type optional_##name parameters                                                                \
     {                                                                                              \
+        before_call(SYS_##name);                                                                   \
         errno = EOPNOTSUPP;                                                                        \
         return lacking >= (level) ? -1 : (type)syscall(SYS_##name, __VA_ARGS__);                   \
     }
@@ -110,6 +122,21 @@ static void test_changes_after_the_vet(void **state)
         shell("grep -q edit data/edits/* && rmdir out && rm dir/* data/edits/*");
     }
     lacking = LACKS_NOTHING;
+}
+
+/* Files are added after the old ones are verified and linked, and before those are replaced. */
+static void test_edit_just_before_the_rename(void **state)
+{
+    (void)state;
+    const char *const edits[] = {"printf edit >dir/c", "printf edit >new && mv new dir/c"};
+    for (size_t i = 0; i < ARRAY_COUNT(edits); i++) {
+        assert_installs("b=1 c=1", "b=1 c=1");
+        race_at_add = edits[i];
+        assert_err(install("a=2 b=2 c=2"), CONFLICT);
+        assert_string_equal(tree_of("dir"), "b=1 c=edit");
+        assert_installs("a=2 b=2 c=2", "a=2 b=2 c=2");
+        shell("[ $(cat data/edits/*) = edit ] && rm data/edits/*");
+    }
 }
 
 static void test_local_edits(void **state)
@@ -345,6 +372,7 @@ int main(void)
         TEST(test_takeover),
         TEST(test_obstacles),
         TEST(test_changes_after_the_vet),
+        TEST(test_edit_just_before_the_rename),
         TEST(test_local_edits),
         TEST(test_unusable_manifest),
         TEST(test_other_paths),

@@ -1,0 +1,110 @@
+/* In which folders an open rewrite creates its file again after a rollback (fs/open/recreate.h).
+ * tests/script/rollout has a real rollout. */
+#include "proto/history.h"
+#include "proto/rollout_edits.h"
+#include "tests/unit/fs/history/fixture.h"
+
+static void set_folder_owner(struct sim_mount *mount, uid_t uid)
+{
+    const struct kernel_request request = {.kind = KERNEL_SETATTR,
+                                           .node = node_at(mount, "d"),
+                                           .set = KERNEL_SET_UID,
+                                           .attr.st_uid = uid};
+    assert_int_equal(send_as(mount, ROOT, request, NULL), 0);
+}
+
+static void create_folder(struct sim_mount *mount, uid_t uid)
+{
+    assert_int_equal(ask_name(mount, ROOT, KERNEL_MKDIR, NODE_ROOT, "d"), 0);
+    set_folder_owner(mount, uid);
+}
+
+static void roll_back(struct sim_mount *mount, kv_rev base)
+{
+    const struct history_change change = {.action = HISTORY_RESTORE,
+                                          .scope = {HISTORY_TREE, BYTES_LITERAL("/d")},
+                                          .revision = base,
+                                          .may_be_empty = true,
+                                          .message = BYTES_LITERAL(ROLLBACK_MESSAGE "1")};
+    const struct kv_request request = {
+        .kind = KV_HISTORY_CHANGE, .change = &change, .privileged = true};
+    struct store_result result = {0};
+    kv_direct_apply(&mount->direct, kv_direct_encode_write(&mount->direct, &request), &result);
+    assert_ok(result.code);
+    arena_release(&result.arena);
+    sim_mount_settle(mount);
+}
+
+enum removal { REMOVES_FILE, REMOVES_FOLDER };
+
+/* Returns an open rewrite of d/f, which a rollback has removed. The folder belonged to OWNER. */
+static struct sim_file rewrite_during_rollback(struct sim_mount *mount, enum removal removal)
+{
+    struct sim_file file;
+    kv_rev before_folder = kv_direct_other_put(&mount->direct, "/unrelated", "");
+    create_folder(mount, OWNER);
+    kv_rev before_file = newest(mount);
+    kv_direct_other_put(&mount->direct, "/d/f", "old");
+    assert_int_equal(sim_open(mount, node_at(mount, "d/f"), O_WRONLY | O_TRUNC, P1, &file), 0);
+    assert_int_equal(sim_truncate(mount, file.node, NULL, 0, P1), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "new"), 0);
+    roll_back(mount, removal == REMOVES_FOLDER ? before_folder : before_file);
+    assert_value(mount, "/d/f", NULL);
+    return file;
+}
+
+static void assert_close_saves(struct sim_mount *mount, const struct sim_file *file)
+{
+    assert_int_equal(sim_close(mount, file), 0);
+    assert_value(mount, "/d/f", "new");
+    assert_int_equal(conflicts_count(mount->fs), 0);
+}
+
+static void assert_close_keeps_conflict(struct sim_mount *mount, const struct sim_file *file)
+{
+    assert_int_equal(sim_close(mount, file), 0);
+    pass_time(mount);
+    assert_value(mount, "/d/f", NULL);
+    assert_int_equal(conflicts_count(mount->fs), 1);
+    assert_bytes_equal(blob_bytes(conflicts_get(mount->fs, 0)->content), BYTES_LITERAL("new"));
+}
+
+static void a_new_folder_of_the_same_owner_is_used(void **state)
+{
+    struct sim_file file = rewrite_during_rollback(*state, REMOVES_FOLDER);
+    create_folder(*state, OWNER);
+    assert_close_saves(*state, &file);
+}
+
+static void a_new_folder_of_another_owner_is_not_used(void **state)
+{
+    struct sim_file file = rewrite_during_rollback(*state, REMOVES_FOLDER);
+    create_folder(*state, OTHER);
+    assert_close_keeps_conflict(*state, &file);
+}
+
+static void the_same_folder_is_used_after_a_chown(void **state)
+{
+    struct sim_file file = rewrite_during_rollback(*state, REMOVES_FILE);
+    set_folder_owner(*state, OTHER);
+    assert_close_saves(*state, &file);
+}
+
+static void a_file_in_place_of_the_folder_is_not_used(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = rewrite_during_rollback(mount, REMOVES_FOLDER);
+    kv_direct_other_put(&mount->direct, "/d", "file");
+    assert_close_keeps_conflict(mount, &file);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_HISTORY(a_new_folder_of_the_same_owner_is_used),
+        WITH_HISTORY(a_new_folder_of_another_owner_is_not_used),
+        WITH_HISTORY(the_same_folder_is_used_after_a_chown),
+        WITH_HISTORY(a_file_in_place_of_the_folder_is_not_used),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
