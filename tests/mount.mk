@@ -125,9 +125,9 @@ MOUNT_TESTS = \
 	tests/mount/94-read-leases.sh
 dist_check_SCRIPTS += $(MOUNT_TESTS)
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/1e8569d.tar.xz \
-	tests/released/37763fe.tar.xz \
+	tests/released/37763fe.tar.xz tests/released/f22810d.tar.xz \
 	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
-	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients \
+	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py
 TESTS += $(MOUNT_TESTS)
 
@@ -159,9 +159,9 @@ fleet-kills: all $(MOUNT_HELPERS)
 power-soak: all $(check_PROGRAMS) $(check_DATA)
 	$(soak) power $(ROUNDS) '$(abs_top_builddir)/power-soak.count'
 
-# make upgrade-check: members and mounts of each release and of this program in one cluster. The old programs are
+# make upgrade-check: members and clients of each release and of this program in one cluster. The old programs are
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
-RELEASES = 7c238c9 b54eea7 1e8569d 37763fe
+RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d
 OLD_CONCORDFS = $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs)
 .PHONY: upgrade-check
 $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs):
@@ -174,5 +174,6 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS)
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $$old && \
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/downgrade $$old && \
 	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
-	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old || exit 1; \
+	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old && \
+	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-sync $$old || exit 1; \
 	done

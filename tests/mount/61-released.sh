@@ -77,6 +77,47 @@ check_client_mount() {
     done
 }
 
+check_sync_record() {
+    is "$release, $state: the record of the sync client" "$(concordfs host list --json | python3 -c 'import json, sys
+print(*[host[field] for host in json.load(sys.stdin)["hosts"] if host["once"]
+        for field in ("name", "group", "prefix", "mountpoint")])')" "pod1 pods /site/ /srv"
+}
+
+# The data folder belongs to /srv.
+start_sync() {
+    # shellcheck disable=SC2016
+    ends 0 unshare --mount sh -ec 'mount --bind "$0" /srv; exec "$@"' "$synced" \
+        "$program" sync --data "$work/$release/sync" /srv
+}
+stop_sync() { ends 0 "$program" stop "$work/$release/sync"; }
+is_sync_applied() { concordfs host list | grep '^pod1 .* applied '; }
+diff_synced() { diff -r --no-dereference -x local "$mnt/site" "$synced"; }
+list_inodes() { find "$synced" -mindepth 1 -printf '%P %i %C@\n' | sort; }
+
+check_sync_client() {
+    synced=$work/$release/synced data=$work/$release/clean
+    inodes=$(list_inodes)
+    start_sync
+    stop_sync
+    is "$release: the synced files after a start without a cluster" "$(list_inodes)" "$inodes"
+    silent "$release: warnings of the sync client" sed '/cannot connect/d; /: syncing /d' "$work/$release/sync/log"
+    # Without its manifest, it would take the files over, and keep copies.
+    is "$release: the state of the sync client" "$(cd "$work/$release/sync/sync" && echo *)" "manifest objects trees"
+    (cd "$synced" && rm blob conf large link)
+    start_sync
+    stop_sync
+    start_mount
+    silent "$release: files that are restored without a cluster" diff_synced
+
+    start_sync
+    until_true "$release: the sync client connects" is_sync_applied
+    mv "$mnt/site/blob" "$mnt/site/conf"
+    until_true "$release: the sync client follows a rollout" diff_synced
+    is "$release: the local file" "$(cat "$synced/local")" mine
+    stop_sync
+    stop_mount
+}
+
 # Each archive has a file of a million bytes.
 has_migrated() {
     [ -n "$(find "$data" -name '*.val' -size +900k)" ] && [ -z "$(find "$data" -name '*.ldb' -size +500k)" ]
@@ -101,6 +142,7 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
             (list_more) >"$work/more"
             silent "$release, $state: other state that differs" diff "$work/more" "$work/$release/more.txt"
         fi
+        [ ! -d "$work/$release/sync" ] || check_sync_record
         echo new >"$mnt/new" || wrong "$release, $state: nothing can be saved"
         stop_mount
         start_mount
@@ -108,5 +150,6 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
         stop_mount
     done
     [ ! -d "$work/$release/host" ] || check_client_mount
+    [ ! -d "$work/$release/sync" ] || check_sync_client
 done
 finish
