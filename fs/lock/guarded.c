@@ -4,6 +4,17 @@
 #include "fs/open/handles.h"
 #include "proto/base/check.h"
 
+/* Returns true if lock may be there for the sake of writer's file. A database locks ranges of its
+ * own content, and a thread that locks a log knows nothing of what other threads write. */
+static bool is_of_lock_file(const struct lock *lock, const struct handle *locker,
+                            const struct handle *writer)
+{
+    struct process_door *door = writer->image->handles->processes;
+    bool is_of_other_thread = lock->thread > 0 && lock->thread != writer->caller.thread &&
+                              process_has(door, writer->opener, lock->thread);
+    return image_size(locker->image) == 0 || (lock->end == LOCK_OFFSET_LAST && !is_of_other_thread);
+}
+
 static bool is_written_by_holder(const struct image *image, const struct lock *lock)
 {
     struct process_door *door = image->handles->processes;
@@ -14,7 +25,7 @@ static bool is_written_by_holder(const struct image *image, const struct lock *l
     LIST_FOR_EACH(link, &image->shown_by) {
         const struct handle *handle = container_of(link, struct handle, of_image);
         if (handle_is_output(handle) && handle->opener == locker->opener &&
-            users_include(&handle->users, locker->opener))
+            users_include(&handle->users, locker->opener) && is_of_lock_file(lock, locker, handle))
             return door->is_killed(door, locker->opener) != PROC_YES;
     }
     return false;

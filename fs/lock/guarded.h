@@ -4,8 +4,9 @@
  * Only files that were opened after the lock was granted count. Companions (fence.h) have their own
  * rule. Of the others, it saves:
  *   - the written rewrites and new files that the opener of the lock file has begun and still
- *     uses, unless that process was killed;
- *   - those that are finished, but whose save no close has waited for (users.h, U3; orphans.h).
+ *     uses, unless that process was killed. A lock file is empty, or is locked up to its end and
+ *     not by another thread than the one that began them;
+ *   - those that are finished, but whose save no close has waited for (verdict.h, orphans.h).
  *     They may be a stranger's, so their failure is not reported.
  *
  * Loop thread only.

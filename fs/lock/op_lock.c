@@ -21,7 +21,8 @@ static struct locking *begin(struct fs_op *op, enum lock_kind kind)
                                       .owner = request->lock_owner,
                                       .handle = request->handle,
                                       .end = LOCK_OFFSET_LAST,
-                                      .pid = request->pid};
+                                      .pid = request->pid,
+                                      .thread = request->pid};
     return op->locking;
 }
 

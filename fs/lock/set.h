@@ -23,6 +23,7 @@ struct lock {
     uint64_t opened;     /* this mount's count of opens when it was granted (guarded.h) */
     enum lock_kind kind;
     pid_t pid;
+    pid_t thread; /* that has requested it on this mount; 0: unknown */
     bool is_write;
     bool is_awaited; /* not held: its owner waits for it */
 };

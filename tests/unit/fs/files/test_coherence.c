@@ -464,6 +464,32 @@ static void an_unlock_saves_only_what_its_process_began_under_it(void **state)
     assert_value(mount, "/foreign", "old");
 }
 
+static void only_the_lock_of_a_lock_file_saves_other_files(void **state)
+{
+    struct sim_mount *mount = *state;
+    static const struct {
+        const char *content;
+        off_t size; /* of the lock */
+        pid_t thread;
+        const char *expected;
+    } cases[] = {
+        {"", 1, FIRST + 1, "new"},       {"4711", 0, FIRST, "new"},
+        {"4711", 0, SECOND, "new"}, /* flock(1) */
+        {"a database", 1, FIRST, "old"}, {"a log", 0, FIRST + 1, "old"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        kv_direct_other_put(&mount->direct, "/guard", cases[i].content);
+        struct sim_file guard = open_as(mount, "guard", O_RDWR, FIRST);
+        guard.pid = cases[i].thread;
+        assert_int_equal(lock_range(mount, &guard, F_WRLCK, 0, cases[i].size), 0);
+        struct sim_file file = write_guarded(mount, "/own", FIRST, "new");
+        assert_int_equal(lock(mount, &guard, F_UNLCK), 0);
+        assert_value(mount, "/own", cases[i].expected);
+        assert_int_equal(sim_close(mount, &file), 0);
+        assert_int_equal(sim_close(mount, &guard), 0);
+    }
+}
+
 static void neither_a_read_lock_nor_a_killed_holder_saves_other_files(void **state)
 {
     struct sim_mount *mount = *state;
@@ -521,6 +547,7 @@ int main(void)
         WITH_FILES(a_lock_file_that_is_removed_twice_during_an_open_has_no_links),
         WITH_FILES(a_rename_onto_itself_does_nothing),
         WITH_FILES(an_unlock_saves_only_what_its_process_began_under_it),
+        WITH_FILES(only_the_lock_of_a_lock_file_saves_other_files),
         WITH_FILES(neither_a_read_lock_nor_a_killed_holder_saves_other_files),
         WITH_FILES(an_unlock_ends_the_wait_for_orphans),
     };
