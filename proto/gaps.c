@@ -7,10 +7,11 @@
 #define STEP_NAMES_MAX 2 /* a program changes one name at a time, or two by a rename */
 
 enum gap_state {
-    GAP_NEW,      /* a new name has an unfinished file */
-    GAP_REMOVED,  /* the file may come back */
-    GAP_RETURNED, /* it has, unfinished */
-    GAP_SETTLING, /* it is finished, but attributes may follow */
+    GAP_NEW,       /* a new name has an unfinished file */
+    GAP_REMOVED,   /* the file may come back */
+    GAP_RETURNED,  /* it has, unfinished */
+    GAP_REWRITTEN, /* the file has become unfinished in place */
+    GAP_SETTLING,  /* it is finished, but attributes may follow */
     GAP_CLOSED,
 };
 
@@ -28,6 +29,7 @@ struct name {
     struct list link;
     struct gap *gap; /* or NULL */
     enum gaps_file file;
+    bool is_unfinished;
     int64_t changed_ms, young_until_ms;
     size_t size;
     uint8_t key[];
@@ -41,7 +43,7 @@ struct change {
 };
 
 struct gaps {
-    enum gaps_file (*look)(void *context, struct bytes key);
+    struct gaps_name (*look)(void *context, struct bytes key);
     void *context;
     struct list all;   /* gaps, by their beginning */
     struct list names; /* by their last change */
@@ -102,10 +104,11 @@ static struct name *find_name(const struct gaps *gaps, struct bytes key)
     return NULL;
 }
 
-static struct name *add_name(struct gaps *gaps, struct bytes key, enum gaps_file file)
+static struct name *add_name(struct gaps *gaps, struct bytes key, struct gaps_name known)
 {
     struct name *name = mem_xzalloc(sizeof *name + key.size);
-    name->file = file;
+    name->file = known.file;
+    name->is_unfinished = known.is_unfinished;
     name->young_until_ms = INT64_MIN;
     name->size = key.size;
     memcpy(name->key, key.data, key.size);
@@ -154,7 +157,7 @@ static void on_removed(struct gaps *gaps, struct name *name)
 
 static void on_finished(struct gaps *gaps, struct gap *gap)
 {
-    if (gap->state == GAP_NEW) {
+    if (gap->state == GAP_NEW || gap->state == GAP_REWRITTEN) {
         close_gap(gap, gaps->revision);
         return;
     }
@@ -171,12 +174,17 @@ static void on_saved(struct gaps *gaps, struct name *name, const struct change *
         name->file = change->is_empty ? GAPS_EMPTY : GAPS_NONEMPTY;
     if (is_new)
         name->young_until_ms = name->changed_ms + GAP_YOUNG_MS;
+    bool is_rewritten =
+        change->kind == CHANGE_WRITE && change->is_unfinished && !name->is_unfinished;
+    name->is_unfinished = change->is_unfinished;
     if (name->gap && !change->is_unfinished)
         on_finished(gaps, name->gap);
-    else if (name->gap && name->gap->state == GAP_REMOVED)
+    else if (name->gap && (name->gap->state == GAP_REMOVED || is_rewritten))
         name->gap->state = GAP_RETURNED;
     else if (!name->gap && change->is_unfinished && change->kind == CHANGE_CREATE)
         begin_gap(gaps, name, GAP_NEW);
+    else if (is_rewritten)
+        begin_gap(gaps, name, GAP_REWRITTEN);
 }
 
 static void apply_change(struct gaps *gaps, const struct change *change, int64_t now_ms)
@@ -185,9 +193,11 @@ static void apply_change(struct gaps *gaps, const struct change *change, int64_t
     struct name *name = find_name(gaps, key);
     if (!name && change->kind == CHANGE_ATTRIBUTES)
         return;
+    bool depends_on_past = change->kind != CHANGE_WRITE || change->is_unfinished;
     if (!name)
         name = add_name(gaps, key,
-                        change->kind == CHANGE_WRITE ? GAPS_EMPTY : gaps->look(gaps->context, key));
+                        depends_on_past ? gaps->look(gaps->context, key)
+                                        : (struct gaps_name){.file = GAPS_EMPTY});
     name->changed_ms = now_ms;
     list_remove(&name->link);
     list_push_back(&gaps->names, &name->link);
@@ -332,7 +342,7 @@ void gaps_forget(struct gaps *gaps)
     gaps->bounds = (struct gaps_bounds){.limit = GAPS_NO_LIMIT, .due_ms = INT64_MAX};
 }
 
-struct gaps *gaps_new(enum gaps_file (*look)(void *context, struct bytes key), void *context)
+struct gaps *gaps_new(struct gaps_name (*look)(void *context, struct bytes key), void *context)
 {
     struct gaps *gaps = mem_xzalloc(sizeof *gaps);
     gaps->look = look;

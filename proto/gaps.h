@@ -6,13 +6,14 @@
  *                |<--------------- gap --------------->|
  *
  * A gap belongs to one name.
- *   - It begins when an unfinished file is created (meta.h), or when a revision only removes or
- *     renames one nonempty file. A name that a program has created within GAP_YOUNG_MS is a lock
- *     or a temporary file, whose removal does not count. A replacement keeps the age of its name.
+ *   - It begins when an unfinished file is created or replaces a finished one (meta.h), or when a
+ * revision only removes or renames one nonempty file. A name that a program has created within
+ * GAP_YOUNG_MS is a lock or a temporary file, whose removal does not count. A replacement keeps the
+ * age of its name.
  *   - It ends when the file is finished, or the new name is gone again. A replacement includes the
  *     changes of attributes in the next GAP_ATTRIBUTES_MS.
- *   - It is forgotten if it is still open after GAP_MS, unless the removed file has come back.
- *     No gap counts for longer than GAP_MAX_MS.
+ *   - It is forgotten if it is still open after GAP_MS, unless an unfinished file has taken the
+ * place of the old one. No gap counts for longer than GAP_MAX_MS.
  *
  * A jump, publish, restore or undo begins no gap. A seed ends all of them.
  *
@@ -33,8 +34,13 @@ struct gaps;
 
 enum gaps_file { GAPS_ABSENT, GAPS_EMPTY, GAPS_NONEMPTY };
 
+struct gaps_name {
+    enum gaps_file file;
+    bool is_unfinished;
+};
+
 /* look returns the state of a key that no recent revision has changed. */
-struct gaps *gaps_new(enum gaps_file (*look)(void *context, struct bytes key), void *context);
+struct gaps *gaps_new(struct gaps_name (*look)(void *context, struct bytes key), void *context);
 void gaps_free(struct gaps *gaps); /* accepts NULL */
 
 /* Takes the next item of a feed, which need not be valid. A revision counts from its END on. */

@@ -9,6 +9,7 @@
 #include "proto/base/mutant.h"
 #include "proto/gaps.h"
 #include "proto/level.h"
+#include "proto/meta.h"
 
 #define QUEUE_BYTES_MAX ((size_t)MIB)
 #define GAP_BYTES_MAX ((size_t)32 * MIB) /* of the queue, while it waits for the end of a gap */
@@ -153,16 +154,34 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
 
 /* ---- gaps ---- */
 
-static enum gaps_file look_at_copy(void *context, struct bytes key)
+/* Returns true if the record of key marks the value of that revision as unfinished. */
+static bool is_marked(struct store *store, struct bytes key, kv_rev revision)
+{
+    struct buf record_key = {0};
+    meta_key(&record_key, key);
+    struct kv_request request = {.kind = KV_RANGE, .range = {.key = buf_bytes(&record_key)}};
+    const struct kv_range_result *found = &request.result.range;
+    bool has_mark =
+        store_read(store, &request, 0) == ERR_OK && found->count &&
+        meta_unfinished_value(found->items[0].value, found->items[0].mod_revision) == revision;
+    kv_request_release(&request);
+    buf_release(&record_key);
+    return has_mark;
+}
+
+static struct gaps_name look_at_copy(void *context, struct bytes key)
 {
     const struct mirror *mirror = context;
     struct kv_request request = {.kind = KV_RANGE, .range = {.key = key, .sizes_only = true}};
     const struct kv_range_result *found = &request.result.range;
-    enum gaps_file file = GAPS_NONEMPTY; /* if it is unknown */
-    if (mirror->current && store_read(copy_store(mirror->current), &request, 0) == ERR_OK)
-        file = !found->count ? GAPS_ABSENT : found->items[0].size ? GAPS_NONEMPTY : GAPS_EMPTY;
+    struct gaps_name name = {.file = GAPS_NONEMPTY}; /* if it is unknown */
+    if (mirror->current && store_read(copy_store(mirror->current), &request, 0) == ERR_OK) {
+        name.file = !found->count ? GAPS_ABSENT : found->items[0].size ? GAPS_NONEMPTY : GAPS_EMPTY;
+        name.is_unfinished = found->count && is_marked(copy_store(mirror->current), key,
+                                                       found->items[0].mod_revision);
+    }
     kv_request_release(&request);
-    return file;
+    return name;
 }
 
 /* A source without marks of unfinished files does not show where a gap ends. */

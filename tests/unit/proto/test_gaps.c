@@ -9,11 +9,13 @@ static struct gaps *gaps;
 static kv_rev revision;
 static int64_t now_ms;
 
-/* At first, a to d have content, and e is empty. */
-static enum gaps_file look(void *context, struct bytes key)
+/* At first, a to d have content, d is unfinished, and e is empty. */
+static struct gaps_name look(void *context, struct bytes key)
 {
     (void)context;
-    return key.data[0] < 'e' ? GAPS_NONEMPTY : key.data[0] == 'e' ? GAPS_EMPTY : GAPS_ABSENT;
+    uint8_t name = key.data[0];
+    enum gaps_file file = name < 'e' ? GAPS_NONEMPTY : name == 'e' ? GAPS_EMPTY : GAPS_ABSENT;
+    return (struct gaps_name){file, name == 'd'};
 }
 
 static int setup(void **state)
@@ -118,6 +120,19 @@ static void an_open_gap_is_forgotten_once(void **state)
     assert_int_equal(play("~b ~x"), NONE);
 }
 
+static void a_marked_rewrite_is_a_gap_and_a_running_log_is_none(void **state)
+{
+    (void)state;
+    assert_int_equal(play("~d ~a =b"), 1);
+    assert_int_equal(play("@a"), NONE);
+    assert_int_equal(play("~a ~a"), 4);
+    assert_int_equal(limit_after(GAP_MAX_MS - 1), 4);
+    assert_int_equal(limit_after(1), NONE);
+    assert_int_equal(play("~a"), NONE);
+    assert_int_equal(play("-b +b ~b"), 7);
+    assert_int_equal(limit_after(GAP_MS), 7);
+}
+
 static void overlapping_gaps_delay_for_a_bounded_time(void **state)
 {
     (void)state;
@@ -138,6 +153,7 @@ int main(void)
         WITH_GAPS(the_limit_lies_in_no_gap),
         WITH_GAPS(other_changes_do_not_wait),
         WITH_GAPS(an_open_gap_is_forgotten_once),
+        WITH_GAPS(a_marked_rewrite_is_a_gap_and_a_running_log_is_none),
         WITH_GAPS(overlapping_gaps_delay_for_a_bounded_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
