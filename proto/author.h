@@ -25,6 +25,8 @@ enum author_role {
     AUTHOR_PROGRAM,
     AUTHOR_SHELL,   /* also while it runs a script, whose name is then the program's */
     AUTHOR_OPENING, /* a shell that has only created or emptied the file, as in "cmd >file" */
+    /* The revision only removes the mark from the author's last save (fs/open/mark.h). */
+    AUTHOR_FINISHING,
 };
 
 /* What the writing host claims. Zeroed memory claims nothing. */

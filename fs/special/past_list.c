@@ -7,6 +7,7 @@
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
 #include "fs/special/versions.h"
+#include "fs/tree/unfinished.h"
 #include "proto/base/mem.h"
 #include "proto/when.h"
 
@@ -23,6 +24,7 @@ struct past_load {
     struct past_list *ret;
     op_step step;
     size_t examined, kept;
+    struct fs_file found, last_kept; /* their xattrs have ended */
     kv_time times[TIME_COUNT];
 };
 
@@ -98,6 +100,26 @@ static const char *copy_text(struct past_list *page, struct bytes text)
 
 static void examine_next(struct fs_op *op);
 
+/* Returns true if later differs from earlier only in that it is finished (fs/open/mark.h). */
+static bool only_finishes(const struct fs_file *earlier, const struct fs_file *later)
+{
+    const struct stat *old = &earlier->attr, *now = &later->attr;
+    return unfinished_is_marked(earlier) && !unfinished_is_marked(later) &&
+           earlier->mod_revision == later->mod_revision && old->st_mode == now->st_mode &&
+           old->st_uid == now->st_uid && old->st_gid == now->st_gid &&
+           layout_time(old->st_mtim) == layout_time(now->st_mtim) &&
+           earlier->meta.xattr_count == later->meta.xattr_count;
+}
+
+/* Such a pair is one version. It has the revision of its content, as in the log. */
+static void keep_examined(struct past_load *load)
+{
+    if (load->kept && only_finishes(&load->found, &load->last_kept))
+        load->kept--;
+    load->page.names[load->kept++] = load->page.names[load->examined];
+    load->last_kept = load->found;
+}
+
 static void examine_on_permitted(struct fs_op *op, enum err_code code)
 {
     struct past_load *load = op->snapshot.load;
@@ -106,7 +128,7 @@ static void examine_on_permitted(struct fs_op *op, enum err_code code)
         return;
     }
     if (code == ERR_OK)
-        load->page.names[load->kept++] = load->page.names[load->examined];
+        keep_examined(load);
     load->examined++;
     examine_next(op);
 }
@@ -134,6 +156,7 @@ static void examine_on_found(struct fs_op *op, enum err_code code)
         examine_on_permitted(op, code);
         return;
     }
+    load->found = *file;
     describe(&load->page, &load->page.names[load->examined], &file->attr);
     const struct past_question question = {.node = node,
                                            .revision = node->revision,
@@ -156,6 +179,10 @@ static void examine_next(struct fs_op *op)
         return;
     }
     page->count = load->kept;
+    bool may_split_pair =
+        page->next && page->count && page->names[page->count - 1].revision == page->next + 1;
+    if (may_split_pair) /* the next page begins with that version */
+        page->next = page->names[--page->count].revision;
     if (page->count == 0 && page->next)
         load_versions(op, page->next);
     else

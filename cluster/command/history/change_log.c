@@ -559,8 +559,7 @@ static enum err_code follow_folders(struct change_log *log, struct err *err)
     return code;
 }
 
-/* Begins the entry of the next revision. Sets *ret_is_found to false at the end. */
-static enum err_code advance(struct change_log *log, bool *ret_is_found, struct err *err)
+static enum err_code begin_next(struct change_log *log, bool *ret_is_found, struct err *err)
 {
     enum err_code code = ERR_OK;
     while (code == ERR_OK && log->position == log->point_count &&
@@ -570,6 +569,16 @@ static enum err_code advance(struct change_log *log, bool *ret_is_found, struct 
                     log->points[log->position].revision > log->since;
     if (*ret_is_found)
         begin_entry(log, &log->points[log->position++]);
+    return code;
+}
+
+/* Begins the entry of the next revision. Sets *ret_is_found to false at the end. */
+static enum err_code advance(struct change_log *log, bool *ret_is_found, struct err *err)
+{
+    enum err_code code;
+    do
+        code = begin_next(log, ret_is_found, err);
+    while (*ret_is_found && log->entry.note.author.role == AUTHOR_FINISHING);
     return code;
 }
 

@@ -9,6 +9,8 @@
  * Changes of the files tmp and f~ are left out of a folder's log if their names and short lives
  * identify them as temporary; a backup that stays, or that overwrites a file, is reported.
  *
+ * A revision that only finishes an earlier save (AUTHOR_FINISHING) is left out too.
+ *
  * All of this needs notes (proto/author.h); without them, a rename is a
  * deletion and a creation.
  */

@@ -10,6 +10,7 @@
 #include "cluster/client/patience.h"
 #include "cluster/command/history/command_rule.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/finishing.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 
@@ -366,6 +367,7 @@ static enum err_code begin(struct command_log *log, struct err *err)
                      query->ended_by < newest ? query->ended_by : newest, err);
     if (query->containing > range.newest)
         return err_set(err, ERR_FUTURE, "the revision is in the future");
+    log->query.containing = finishing_find_save(log->client, query->containing);
     if (query->containing <= range.floor)
         return err_set(err, ERR_COMPACTED, "the state before the revision has been compacted");
     return start_containing(log, newest, err);

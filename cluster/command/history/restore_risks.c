@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cluster/command/file_locks.h"
+#include "cluster/command/history/finishing.h"
 #include "cluster/member/history/retention.h"
 #include "proto/base/mem.h"
 #include "proto/companion.h"
@@ -124,7 +125,9 @@ static void warn_of_fragments(const struct risks *risks)
     for (size_t i = 0; i < risks->plan->count; i++) {
         const struct history_difference *difference = &risks->plan->items[i].difference;
         if (difference->after.meta.is_unfinished &&
-            difference->aspects & (HISTORY_EXISTENCE | HISTORY_CONTENT))
+            difference->aspects & (HISTORY_EXISTENCE | HISTORY_CONTENT) &&
+            !finishing_follows(&risks->invocation->client, difference->key,
+                               risks->plan->items[i].after_revision))
             invocation_warn(risks->invocation, difference->key,
                             "was still being written in that state, and may be incomplete; "
                             "\"concordfs log\" lists its other versions");

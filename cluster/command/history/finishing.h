@@ -1,0 +1,16 @@
+/* Relates the two revisions of a save whose close was in doubt (fs/open/mark.h). The first has the
+ * content, marked as unfinished, and logs show only that one. The second removes the mark.
+ *
+ * Neither function needs a quorum. After an error, they report no such pair.
+ */
+#ifndef CLUSTER_COMMAND_HISTORY_FINISHING_H
+#define CLUSTER_COMMAND_HISTORY_FINISHING_H
+
+#include "cluster/client/client.h"
+
+/* Returns the first revision if revision is the second, and otherwise revision. */
+kv_rev finishing_find_save(struct client *client, kv_rev revision);
+/* Returns true if the next change of the file at key after revision only removes its mark. */
+bool finishing_follows(struct client *client, struct bytes key, kv_rev revision);
+
+#endif
