@@ -11,6 +11,7 @@ struct catch_up {
     uint64_t image;       /* the number of the one that it shows */
     struct image *newest; /* referenced; NULL: not known yet */
     bool restarts;        /* the request leaves the old offset behind, so any version will do */
+    bool is_filled;       /* the handle awaits content, and this host has made the newest version */
     op_step step;
 };
 
@@ -21,11 +22,19 @@ static bool is_movable(const struct handle *handle)
            !image_is_dirty(image) && !save_is_running(&image->save);
 }
 
+/* The cached status may not have that save yet. */
+static bool may_be_filled(const struct handle *handle)
+{
+    return handle->awaits_content &&
+           handle->node->open->own_last > handle->image->file.mod_revision;
+}
+
 /* ---- following ---- */
 
 void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, uint64_t end)
 {
     handle_note_use(handle);
+    handle->awaits_content &= offset >= end;
     if (offset < end || handle->reading == READING_CONTENT)
         handle_enter_reading(handle, offset + size >= end ? READING_AT_END : READING_CONTENT);
     else if (handle->reading == READING_EMPTIED)
@@ -148,9 +157,10 @@ static void move(struct fs_op *op, enum err_code code)
     if (code == ERR_OK && handle &&
         handle->image->file.mod_revision < catch_up->newest->file.mod_revision) {
         handle->has_moved |= catch_up->restarts;
-        if (!catch_up->restarts)
+        bool continues = !catch_up->restarts && !catch_up->is_filled;
+        if (continues)
             move_fellow_readers(handle, catch_up->newest);
-        if (!catch_up->restarts && handle->write_end == (uint64_t)handle->image->file.attr.st_size)
+        if (continues && handle->write_end == (uint64_t)handle->image->file.attr.st_size)
             handle_displace(handle);
         coherence_move(handle, catch_up->newest);
     }
@@ -202,7 +212,9 @@ static void on_newer(struct fs_op *op, struct handle *handle)
     struct fs *fs = op->task.fs;
     /* A client mount may have adopted another history, whose revisions mean something else. */
     bool is_comparable = !handle->image->content || !handle->image->content->is_outdated;
-    bool moves = catch_up->restarts ||
+    catch_up->is_filled =
+        may_be_filled(handle) && save_successor(handle->image, &op->task.file) == SUCCESSOR_OWN;
+    bool moves = catch_up->restarts || catch_up->is_filled ||
                  (is_comparable && layout_extends(&op->task.file, &handle->image->file));
     if (!moves && (handle->rewritten.revision == op->task.file.mod_revision ||
                    op->task.file.attr.st_size < handle->image->file.attr.st_size)) {
@@ -234,17 +246,29 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
     finish(op);
 }
 
+static void look(struct fs_op *op, enum err_code code)
+{
+    (void)code;
+    handle_look(op, op->node, false, on_looked_up);
+}
+
 /* The maker of a new file will write from its beginning, and the kernel asks for the attributes as
  * soon as it is made. That does not move it onto what another host has written there. */
 static bool catch_up(struct fs_op *op, struct handle *handle, bool restarts, op_step step)
 {
-    if (!is_movable(handle) || image_is_just_made(handle->image) ||
-        fs_status(op->task.fs)->revision <= handle->image->checked_revision)
+    struct image *image = handle->image;
+    bool may_be_behind = is_movable(handle) && !image_is_just_made(image) &&
+                         fs_status(op->task.fs)->revision > image->checked_revision;
+    bool wants_content = may_be_filled(handle) && !staging_has_content(&image->staging);
+    if (!may_be_behind && !wants_content)
         return false;
     op->keep.catch_up = ARENA_NEW(&op->task.arena, struct catch_up);
     *op->keep.catch_up = (struct catch_up){
         .handle = handle->id, .image = handle->image->number, .restarts = restarts, .step = step};
-    handle_look(op, handle->node, false, on_looked_up);
+    if (image_is_dirty(image)) /* it has set the mode of its temporary file */
+        image_save(image, op, look);
+    else
+        look(op, ERR_OK);
     return true;
 }
 
@@ -252,9 +276,11 @@ bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step)
 {
     struct stat attr;
     image_attr(handle->image, &attr);
-    if (op->request.offset < attr.st_size)
-        return op->request.offset == 0 && handle->reading >= READING_FOLLOWING &&
-               !inode_is_page_read(op) && catch_up(op, handle, true, step);
+    if (op->request.offset < attr.st_size) {
+        bool restarts = op->request.offset == 0 && handle->reading >= READING_FOLLOWING;
+        return (restarts || may_be_filled(handle)) && !inode_is_page_read(op) &&
+               catch_up(op, handle, restarts, step);
+    }
     note_asked(handle, true);
     return catch_up(op, handle, false, step);
 }

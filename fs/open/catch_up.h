@@ -1,11 +1,13 @@
 /* One reader, one version. A handle stays at the version that it has opened, so that archive
  * readers and programs that keep a file open for months read one version. Apart from locks
- * (coherence.h), it moves in two cases, and its size, times and content then move together:
+ * (coherence.h), it moves in three cases, and its size, times and content then move together:
  *
  *   - It asks for more, and the newest version extends its own. It asks by a READ at the end, or by
  *     a GETATTR of its process. The other readers of its version and node move with it.
  *   - It follows the file, and reads from offset 0. It follows once it has read to the end and has
  *     kept asking for FOLLOWS_MS.
+ *   - It has made the file and has read nothing yet, and only this host has saved the file since.
+ *     Programs let a command or an editor fill their temporary file by its name.
  *
  * So it never continues at its old offset in unrelated content. To make a follower of a rewritten
  * file begin again, GETATTR shows it an empty file (enum handle_reading).

@@ -67,6 +67,7 @@ void handle_enter(struct handle *handle, enum handle_state state)
 {
     if (check_move(handle_moves, handle->state, state, &handle->record))
         handle->state = state;
+    handle->awaits_content = state == HANDLE_CREATOR && handle->readable;
 }
 
 void handle_enter_reading(struct handle *handle, enum handle_reading reading)
