@@ -137,6 +137,11 @@ UNIT += tests/unit/fs/files/test_links
 tests_unit_fs_files_test_links_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_files_test_links_LDADD = $(SIM_MOUNT_LDADD)
 
+UNIT += tests/unit/fs/files/test_doubt
+tests_unit_fs_files_test_doubt_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_files_test_doubt_LDADD = $(SIM_MOUNT_LDADD)
+EXTRA_DIST += tests/unit/fs/files/rewrite_fixture.h
+
 UNIT += tests/unit/fs/files/test_mark
 tests_unit_fs_files_test_mark_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_files_test_mark_LDADD = $(SIM_MOUNT_LDADD)

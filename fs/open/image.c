@@ -34,8 +34,9 @@ bool image_is_unfinished(const struct image *image)
 {
     enum staging_kind kind = image->staging.live.kind;
     bool is_late_output = image->orphans.have_outlived && image_is_rewrite(image) &&
-                          kind != STAGING_NONE && !image->appends;
-    if (image->removed || image_is_new(image) || (kind != STAGING_REPLACE && !is_late_output))
+                          (kind != STAGING_NONE || image->early != EARLY_NONE) && !image->appends;
+    bool replaces = kind == STAGING_REPLACE || image_is_marked_rewrite(image);
+    if (image->removed || image_is_new(image) || !(replaces || is_late_output))
         return false;
     LIST_FOR_EACH(link, &image->shown_by)
         if (container_of(link, struct handle, of_image)->state == HANDLE_REWRITER)
@@ -55,7 +56,7 @@ void image_on_settled(struct image *image)
         image->merge = MERGE_OWN;
     if (image_yields(image))
         image_enter_truncation(image, TRUNCATION_FIRM);
-    image->is_interrupted = false;
+    image->is_interrupted &= image->early != EARLY_NONE && !image->save.finishes;
 }
 
 /* ---- life ---- */
@@ -239,6 +240,11 @@ bool image_is_written(const struct image *image)
 {
     return staging_has_content(&image->staging) && staging_view(&image->staging)->size > 0 &&
            !image->removed;
+}
+
+bool image_has_output(const struct image *image)
+{
+    return image_is_written(image) || (image->early != EARLY_NONE && !image->removed);
 }
 
 bool image_empties_file(const struct image *image)
@@ -607,6 +613,7 @@ void image_discard(struct image *image)
 {
     record_touch(&image->record);
     staging_drop(&image->staging);
+    image->early = EARLY_NONE; /* so a mark stays */
     inode_on_changed(image, NULL);
     image_on_settled(image);
     fs_timer_cancel(&image->timer);

@@ -74,6 +74,14 @@ enum image_replacement {
     REPLACEMENT_INTERRUPTED, /* by the death of a user, and not changed since */
 };
 
+/* Whether a close that may not be the last one has saved the image, or begun to (mark.h). The
+ * numbers are stored. */
+enum image_early {
+    EARLY_NONE,    /* or the file has been finished since */
+    EARLY_CHANGES, /* of a new file, or after an ordinary save */
+    EARLY_REWRITE, /* the rest still replaces the whole file */
+};
+
 /* What is known of a newer version than that of the image (write_check.h). */
 struct successor {
     enum successor_kind kind;
@@ -106,7 +114,7 @@ struct image {
     int64_t rewrite_ms;       /* when it became a rewrite */
     uint32_t written_handles; /* so many have had their first WRITE here (users.h) */
     bool is_reported;         /* the log has named it as a long rewrite */
-    bool is_interrupted;      /* by the death of a user, and not changed since (users.h) */
+    bool is_interrupted;      /* by the death of a user, and not changed since (closing.h) */
     struct orphans orphans;
     struct caller maker; /* of a pending name */
     enum image_replacement replacement;
@@ -138,11 +146,12 @@ struct image {
     struct save save;
     struct moves moves;     /* renames since it was based */
     struct attempt attempt; /* open: what is frozen may have been saved */
-    bool should_finish;     /* the next save removes the mark (mark.h) */
-    bool refused;           /* a caller was told that it is not saved */
-    bool conflict_kept;     /* what is staged is in a conflict (conflict.h) */
-    uint64_t conflict;      /* the one that goes when what is staged is saved; 0: none */
-    bool closed;            /* no handle can save it any more */
+    enum image_early early;
+    bool should_finish; /* the next save removes the mark (mark.h) */
+    bool refused;       /* a caller was told that it is not saved */
+    bool conflict_kept; /* what is staged is in a conflict (conflict.h) */
+    uint64_t conflict;  /* the one that goes when what is staged is saved; 0: none */
+    bool closed;        /* no handle can save it any more */
 };
 
 /* ---- states ---- */
@@ -156,6 +165,11 @@ static inline bool image_is_rewrite(const struct image *image)
 static inline bool image_is_apart(const struct image *image)
 {
     return image_is_rewrite(image) && image != image->node->open->coherent;
+}
+
+static inline bool image_is_marked_rewrite(const struct image *image)
+{
+    return image_is_rewrite(image) && image->early == EARLY_REWRITE;
 }
 
 static inline bool image_is_new(const struct image *image)
@@ -175,7 +189,7 @@ static inline bool image_yields(const struct image *image)
 }
 
 /* Returns true if a handle that was opened with O_TRUNC is replacing a saved version, or
- * continues after the save for its orphans. */
+ * continues after a marked save or the one for its orphans. */
 bool image_is_unfinished(const struct image *image);
 /* Ends the state IMAGE_PROVISIONAL. */
 void image_confirm(struct image *image);
@@ -222,6 +236,8 @@ bool image_is_dirty(const struct image *image);
 bool image_is_bare(const struct image *image);
 /* Returns true if it has content to save that is more than an empty file. */
 bool image_is_written(const struct image *image);
+/* The same, or if such content has only been saved as unfinished, by a close. */
+bool image_has_output(const struct image *image);
 /* Returns true if its save would empty a file that has content. */
 bool image_empties_file(const struct image *image);
 

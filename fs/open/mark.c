@@ -17,10 +17,28 @@ bool mark_applies(struct fs *fs, int flags)
            fs_has_level(fs, LEVEL_SAFEGUARDS);
 }
 
+/* Returns true if the file is marked, or a running save may mark it. */
+static bool may_be_marked(const struct image *image)
+{
+    return image->early != EARLY_NONE || unfinished_is_marked(&image->file);
+}
+
 bool mark_awaits_close(const struct image *image)
 {
-    return image_is_new(image) && !image->refused && unfinished_is_marked(&image->file) &&
-           image->replacement != REPLACEMENT_INTERRUPTED;
+    bool has_own_mark =
+        image->early != EARLY_NONE || (image_is_new(image) && unfinished_is_marked(&image->file));
+    return has_own_mark && !image->refused && image->replacement != REPLACEMENT_INTERRUPTED;
+}
+
+/* A log is whole after each append. */
+void mark_request(struct image *image)
+{
+    if (image->appends)
+        return;
+    if (image_is_rewrite(image) && image->staging.live.kind == STAGING_REPLACE)
+        image->early = EARLY_REWRITE;
+    else if (image->early == EARLY_NONE)
+        image->early = EARLY_CHANGES;
 }
 
 static bool may_write(const struct image *image, const struct fs_op *op)
@@ -33,7 +51,7 @@ static bool may_write(const struct image *image, const struct fs_op *op)
 
 void mark_request_removal(struct image *image, const struct fs_op *op)
 {
-    if (!unfinished_is_marked(&image->file) || !(image->writers || may_write(image, op)))
+    if (!may_be_marked(image) || !(image->writers || may_write(image, op)))
         return;
     if (image->replacement == REPLACEMENT_INTERRUPTED && op->request.kind == KERNEL_FLUSH)
         return;
@@ -54,22 +72,37 @@ void mark_on_lost_writes(struct image *image)
 
 bool mark_needs_save(const struct image *image)
 {
-    return image->should_finish && unfinished_is_marked(&image->file);
+    return image->should_finish && may_be_marked(image);
 }
 
-/* The image may have been closed since the save began, with more to save. */
 bool mark_stays(const struct image *image)
 {
-    bool is_creators = image_is_new(image) || image->should_finish ||
-                       image->replacement == REPLACEMENT_INTERRUPTED;
-    bool finishes = image->save.scope == SAVE_ALL && image->save.finishes;
-    return is_creators && !finishes && unfinished_is_marked(&image->save.newest);
+    const struct save *save = &image->save;
+    bool is_marked = unfinished_is_marked(&save->newest), is_early = image->early != EARLY_NONE;
+    if (!save->puts_content && save->newest.origin != image->file.origin)
+        return is_marked; /* by a later writer */
+    if (save->scope == SAVE_ALL && save->finishes)
+        return false;
+    if (is_early && save->puts_content)
+        return fs_has_level(image->handles->fs, LEVEL_SAFEGUARDS) &&
+               save_can_afford_records(image, 2);
+    /* The image may have been closed since the save began, with more to save. */
+    return is_marked && (is_early || image_is_new(image) || image->should_finish ||
+                         image->replacement == REPLACEMENT_INTERRUPTED);
+}
+
+bool mark_is_only_removed(const struct image *image)
+{
+    return image->early != EARLY_NONE && !image->save.puts_content &&
+           staged_attributes_are_empty(&image->staging.frozen.attributes);
 }
 
 void mark_on_saved(struct image *image)
 {
-    if (image->save.finishes)
-        image->should_finish = image->file.meta.is_unfinished = false;
+    if (!image->save.finishes)
+        return;
+    image->should_finish = image->file.meta.is_unfinished = false;
+    image->early = EARLY_NONE;
 }
 
 /* ---- replacements ---- */

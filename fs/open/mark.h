@@ -4,8 +4,13 @@
  * writer publishes. These saves mark the file, unless it was opened for appending. It is readable,
  * but causes no close_write, --on-change or rollout.
  *
+ * A close that may not be the last one marks the file too (verdict.h). A rewrite then stays one: it
+ * replaces what others save before its next save, and leaves the mark if its writer is killed. The
+ * save matters more than the mark, so it does without one that could make it fail.
+ *
  * Every other save removes the mark for good. The last close does so together with the remaining
- * content, and needs a revision of its own only if nothing else is left to save.
+ * content, and needs a revision of its own only if nothing else is left to save. After a close in
+ * doubt, that revision has the role AUTHOR_FINISHING, so that logs can omit it.
  *
  * A new file is a replacement if this mount has just removed its name, as in `rm f; COMMAND >f`.
  * Hosts must get neither the removal alone nor half of the output. So its name is committed even if
@@ -23,6 +28,8 @@ bool mark_applies(struct fs *fs, int flags);
 /* Returns true if the last close of image has a mark to remove. After a refused save it stays. */
 bool mark_awaits_close(const struct image *image);
 
+/* Makes the next save of image, that of a close in doubt, mark the file. */
+void mark_request(struct image *image);
 /* Makes the next save of image remove the mark, which a pending name has from the start. If image
  * has no writer, the caller of op needs the right to write. */
 void mark_request_removal(struct image *image, const struct fs_op *op);
@@ -34,6 +41,8 @@ void mark_on_lost_writes(struct image *image);
 bool mark_needs_save(const struct image *image);
 /* Returns true if the version that the running save makes is unfinished. */
 bool mark_stays(const struct image *image);
+/* Returns true if the running save only removes the mark of a close in doubt. */
+bool mark_is_only_removed(const struct image *image);
 /* Notes that the frozen changes are saved. */
 void mark_on_saved(struct image *image);
 

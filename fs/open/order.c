@@ -129,8 +129,8 @@ static kv_rev newest_known(const struct image *image)
  * saved, because it may never be. */
 static bool follow_truncations(const struct image *image)
 {
-    bool was_saved =
-        image->changer && !image_is_dirty(image) && image->truncation != TRUNCATION_TAKEN;
+    bool was_saved = image->changer && !image_is_dirty(image) &&
+                     image->truncation != TRUNCATION_TAKEN && !image_is_marked_rewrite(image);
     bool is_rewriting = image_is_rewrite(image) && !was_saved, has_taken = false;
     LIST_FOR_EACH(link, &image->node->open->images) {
         struct image *other = container_of(link, struct image, of_file);

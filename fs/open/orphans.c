@@ -1,19 +1,12 @@
 #include "fs/open/orphans.h"
 
 #include "fs/open/rewrite.h"
-#include "fs/open/user_search.h"
 #include "proto/base/check.h"
-
-static bool is_timed(enum orphans_state state)
-{
-    return state == ORPHANS_WATCHING || state == ORPHANS_WAITING;
-}
 
 static void start_timer(struct image *image)
 {
-    CHECK(is_timed(image->orphans.state));
-    fs_timer_set(image->handles->fs, &image->orphans.timer,
-                 image->orphans.state == ORPHANS_WAITING ? ORPHANS_WAIT_MS : ORPHANS_WATCH_MS);
+    CHECK(image->orphans.state == ORPHANS_WAITING);
+    fs_timer_set(image->handles->fs, &image->orphans.timer, ORPHANS_WAIT_MS);
 }
 
 static void enter(struct image *image, enum orphans_state state)
@@ -24,20 +17,24 @@ static void enter(struct image *image, enum orphans_state state)
         return;
     CHECK(state != ORPHANS_SAVING || orphans->state == ORPHANS_WAITING);
     CHECK(state != ORPHANS_FAILED || orphans->state == ORPHANS_SAVING);
-    CHECK(!is_timed(orphans->state) || waits->images > 0);
-    if (orphans->state == ORPHANS_WAITING && !list_is_empty(&waits->ops))
-        fs_timer_set(image->handles->fs, &waits->wake, 0);
-    waits->images = waits->images - is_timed(orphans->state) + is_timed(state);
-    orphans->state = state;
-    if (is_timed(state))
-        start_timer(image);
-    else
+    if (orphans->state == ORPHANS_WAITING) {
+        CHECK(waits->images > 0);
+        waits->images--;
         fs_timer_cancel(&orphans->timer);
+        if (!list_is_empty(&waits->ops))
+            fs_timer_set(image->handles->fs, &waits->wake, 0);
+    }
+    orphans->state = state;
+    if (state == ORPHANS_WAITING) {
+        waits->images++;
+        start_timer(image);
+        users_drop_doubtful(image);
+    }
 }
 
 static bool has_output_to_save(const struct image *image)
 {
-    return image_is_rewrite(image) && image_is_written(image) && !image->refused &&
+    return image_is_rewrite(image) && image_has_output(image) && !image->refused &&
            !image->is_interrupted;
 }
 
@@ -54,15 +51,13 @@ static enum orphans_state wanted_state(const struct image *image)
         return ORPHANS_NONE;
     if (state == ORPHANS_FAILED)
         return state;
-    if (census.doubtful)
-        return census.orphans ? ORPHANS_WATCHING : ORPHANS_NONE;
     return census.orphans || state == ORPHANS_WAITING ? ORPHANS_WAITING : ORPHANS_NONE;
 }
 
 /* A rename or an fsync(2) may have saved the output. */
 static bool is_saved_beside_orphans(const struct image *image)
 {
-    if (!image_is_rewrite(image) || image_is_dirty(image))
+    if (!image_is_rewrite(image) || image_is_dirty(image) || image->early != EARLY_NONE)
         return false;
     struct users_census census = users_count(image);
     return census.orphans && !census.certain;
@@ -76,9 +71,7 @@ void orphans_update(struct image *image)
 
 static bool is_waiting(struct image *image)
 {
-    if (image->orphans.state == ORPHANS_WATCHING)
-        user_search_review(image);
-    if (is_timed(image->orphans.state))
+    if (image->orphans.state == ORPHANS_WAITING)
         orphans_update(image);
     return image->orphans.state == ORPHANS_WAITING;
 }
@@ -109,10 +102,7 @@ static void on_timer(struct fs_timer *timer)
 {
     struct image *image = container_of(timer, struct image, orphans.timer);
     start_timer(image); /* in case the state stays */
-    if (image->orphans.state == ORPHANS_WAITING)
-        (void)orphans_save(image);
-    else
-        (void)is_waiting(image);
+    (void)orphans_save(image);
 }
 
 void orphans_init(struct image *image)

@@ -1,14 +1,16 @@
 /* Saves the output of a command that has ended, although a child that it has left behind still has
  * the file open: the sleep of a progress loop or of a time limit, or a daemon.
  *
- * Such a child is an orphan until it or one of its descendants writes (users.h). It may also be a
+ * Such a child is an orphan until it or one of its descendants writes (closing.h). It may also be a
  * filter whose output is about to come, so a written rewrite waits ORPHANS_WAIT_MS for it.
  * Meanwhile other programs of this host wait for the file, so that the next command gets the new
  * content.
  *
  *   NONE ──▶ WAITING ──▶ SAVING ──▶ NONE     only orphans remain; a write leads back to NONE
- *    │         ▲           └──────▶ FAILED   the content is a conflict, until a close saves it
- *    └──▶ WATCHING                           doubtful users remain too, and may leave unnoticed
+ *                          └──────▶ FAILED   the content is a conflict, until a close saves it
+ *
+ * Doubtful users count as gone when the wait begins, because no RELEASE will show that. Their close
+ * has saved the output already, so the save for the orphans only removes its mark (mark.h).
  *
  * Orphans stay users, so their later output makes one further version.
  *
@@ -25,14 +27,12 @@
 #include "fs/tree/op.h"
 
 #define ORPHANS_WAIT_MS 1000
-#define ORPHANS_WATCH_MS 100
 
 struct handles;
 struct image;
 
 enum orphans_state {
     ORPHANS_NONE,
-    ORPHANS_WATCHING,
     ORPHANS_WAITING,
     ORPHANS_SAVING,
     ORPHANS_FAILED,
@@ -47,7 +47,7 @@ struct orphans {
 
 /* The part of a mount. */
 struct orphan_waits {
-    uint32_t images; /* that are WATCHING or WAITING */
+    uint32_t images; /* that are WAITING */
     struct list ops;
     struct fs_timer wake;
 };

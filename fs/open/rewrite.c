@@ -154,13 +154,6 @@ bool rewrite_has_relative(const struct image *image, pid_t process)
     return false;
 }
 
-void rewrite_review_relatives(const struct fs_op *op)
-{
-    LIST_FOR_EACH(link, &op->node->open->images)
-        if (image_at(link)->state != IMAGE_SHARED)
-            user_search_review(image_at(link));
-}
-
 struct image *rewrite_of_relative(const struct fs_op *op)
 {
     const struct open_file *file = op->node->open;
@@ -245,7 +238,7 @@ static const struct handle *first_writer(const struct image *image)
 static void describe(const struct image *image, struct buf *ret)
 {
     const struct user *user = users_of_image(image);
-    pid_t process = user ? user->process : first_writer(image)->opener;
+    pid_t process = user && user->process > 0 ? user->process : first_writer(image)->opener;
     char command[PROCESS_COMMAND_SIZE], room[5];
     process_command(process, command);
     buf_append_u8(ret, '"');

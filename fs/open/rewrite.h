@@ -20,8 +20,6 @@
 
 /* Makes handle show its rewrite. op is the CREATE or SETATTR of its O_TRUNC, and stages that. */
 void rewrite_begin(const struct fs_op *op, struct handle *handle);
-/* Removes the users of the file of op that have left unnoticed, so that they join nothing. */
-void rewrite_review_relatives(const struct fs_op *op);
 bool rewrite_has_relative(const struct image *image, pid_t process);
 /* Returns the rewrite of the file of op that its caller is a relative of, or NULL. */
 struct image *rewrite_of_relative(const struct fs_op *op);

@@ -383,13 +383,15 @@ void save_yield(struct image *image)
 static void save_rebase(struct image *image)
 {
     struct save *save = &image->save;
-    enum staging_kind kind = image->staging.frozen.kind;
     bool is_base = save->newest.mod_revision == image->file.mod_revision;
     if (moves_are_due(&image->moves, image->store_revision)) {
         save_enter(save, SAVE_FOLLOWING);
         moves_follow(image, save_on_moved);
         return;
     }
+    if (!is_base && image_is_marked_rewrite(image) && !image->attempt.is_open)
+        staging_turn_into_replace(&image->staging.frozen);
+    enum staging_kind kind = image->staging.frozen.kind;
     bool is_overtaken = kind == STAGING_REPLACE && image->staging.frozen_view.size == 0 && !is_base &&
                         save->newest.origin > image->changed_after && !staging_is_live(&image->staging);
     bool needs_base = image->merge == MERGE_NEVER;
@@ -793,13 +795,12 @@ static void save_for(struct image *image, struct fs_op *op, struct list *where)
     image_unref(image);
 }
 
-void image_save(struct image *image, struct fs_op *op, op_step step)
+static void request_save(struct image *image, struct fs_op *op, op_step step)
 {
     struct save *save = &image->save;
     if (op) {
         op->step = step;
         image_confirm(image);
-        mark_request_removal(image, op);
     }
     if (save_is_running(save)) {
         bool started = save->state != SAVE_QUEUED;
@@ -812,6 +813,19 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
     } else if (op) {
         step(op, idle_outcome(image));
     }
+}
+
+void image_save(struct image *image, struct fs_op *op, op_step step)
+{
+    if (op)
+        mark_request_removal(image, op);
+    request_save(image, op, step);
+}
+
+void image_save_marked(struct image *image, struct fs_op *op, op_step step)
+{
+    mark_request(image);
+    request_save(image, op, step);
 }
 
 void image_save_name(struct image *image, struct fs_op *op, op_step step)

@@ -22,7 +22,8 @@
  *   file deleted            the image remains for its handles only; the content is kept as a
  *                           conflict. If its lock was lost, this and later saves fail. After a
  *                           rollback, a rewrite creates the file again (recreate.h)
- *   truncate and rewrite    replaces any version entirely: the last close wins
+ *   truncate and rewrite    replaces any version entirely: the last close wins. So does what
+ *                           follows its marked save (mark.h)
  *   bare O_TRUNC            never removes what was saved after it
  *   appends                 are replayed on the latest version, so no line is lost
  *   in-place writes         are replayed if they were made under a lock, or if this mount created
@@ -134,6 +135,8 @@ enum successor_kind save_successor(const struct image *image, const struct fs_fi
  * with the outcome, later, or at once when nothing is to be saved. With op, it also finishes the
  * file (mark.h). */
 void image_save(struct image *image, struct fs_op *op, op_step step);
+/* The same for a close that may not be the last one: the file becomes unfinished. */
+void image_save_marked(struct image *image, struct fs_op *op, op_step step);
 /* Makes a pending name, empty, for everyone. op may be NULL. */
 void image_save_name(struct image *image, struct fs_op *op, op_step step);
 /* Publishes what is left after a RELEASE. Later LOOKUPs wait for it. */
@@ -149,7 +152,7 @@ void image_wake(struct image *image);
 /* Like image_await, but an interrupt ends op with EINTR. */
 void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 
-/* ---- for recreate.c, turns.c, save_content.c, save_merge.c and save_txn.c ---- */
+/* ---- for mark.c, recreate.c, turns.c and save_*.c ---- */
 
 /* Returns true if the frozen changes in place may be replayed on the version in save->newest.
  * Output becomes an append for that. */
@@ -173,6 +176,9 @@ void save_on_never(struct image *image);
 struct tree;
 /* Adds the compares and operations that publish what save_build has made. */
 void save_fill_txn(struct image *image, struct tree *tree);
+/* Returns true unless putting the file's record, now and in count - 1 later revisions, could make
+ * a save fail: by the quota, or by one more compare after lost races. */
+bool save_can_afford_records(const struct image *image, unsigned count);
 /* Makes save->newest the file that the transaction has left. item is its read of the key. */
 void save_update_file(struct image *image, const struct kv_item *item);
 /* Returns true if another host has renamed the file or a folder above it. */

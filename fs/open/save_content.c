@@ -85,7 +85,7 @@ static bool find_merge(struct save *save, bool is_replayed)
         return false;
     /* Storing the whole file again can wait. Truncating must work while the quota is full. */
     return save->crowd.size < content->size ||
-           fs_has_room(image_of(save)->handles->fs, save_key(image_of(save)), content->size, true);
+           fs_has_room(image_of(save)->handles->fs, save_key(image_of(save)), content->size, 1);
 }
 
 static void make_value(struct image *image, bool is_replayed);
@@ -109,6 +109,38 @@ static void make_value(struct image *image, bool is_replayed)
     }
     save_enter(save, SAVE_SENDING);
     fetch_range(&save->task, &save->content, save->crowd.start, save->crowd.size, on_crowd_read);
+}
+
+/* ---- a marked rewrite that another save has overtaken ---- */
+
+static void copy_published(struct image *image, uint64_t offset);
+
+static void on_published_read(struct fs_task *task, enum err_code code, struct bytes bytes)
+{
+    struct save *save = container_of(task, struct save, task);
+    if (code == ERR_OK)
+        code = rope_merge(&save->content, image_of(save)->staging.share, save->crowd.start, bytes);
+    if (code == ERR_OK)
+        copy_published(image_of(save), save->crowd.start + save->crowd.size);
+    else
+        save_end(image_of(save), code);
+}
+
+/* That save has deleted the chunks of the marked version. Reads those from offset on out of the
+ * history, so that they are sent again. */
+static void copy_published(struct image *image, uint64_t offset)
+{
+    struct save *save = &image->save;
+    for (size_t i = 0; i < save->content.count; i++) {
+        const struct extent *extent = &save->content.extents[i];
+        if (extent->start < offset || !extent->piece || extent->piece->state != PIECE_PUBLISHED)
+            continue;
+        save->crowd = (struct extent){.start = extent->start, .size = extent->size};
+        save_enter(save, SAVE_SENDING);
+        fetch_range(&save->task, &save->content, extent->start, extent->size, on_published_read);
+        return;
+    }
+    make_value(image, false);
 }
 
 /* ---- replaying ---- */
@@ -139,7 +171,10 @@ static void replay(struct image *image, const struct rope *newest)
     if (newest && may_edit(image))
         edit_begin(&save->edit, &image->handles->uploads, &save->content, newest,
                    save->newest.mod_revision);
-    make_value(image, is_replayed);
+    if (image_is_marked_rewrite(image) && image->staging.frozen.kind == STAGING_REPLACE)
+        copy_published(image, 0);
+    else
+        make_value(image, is_replayed);
 }
 
 /* Decodes the version in save->newest from the response, and returns true; or ends the step. */

@@ -22,22 +22,12 @@ static bool would_hide_change(const struct image *image)
            (!image_is_new(image) && save->submit_time - image->touched > CLOCK_OFFSET_MAX_NS);
 }
 
-/* The record must not make a save fail: by the quota, or by one more compare after lost races. */
-static bool can_afford_record(const struct image *image)
-{
-    const struct save *save = &image->save;
-    uint64_t size = save->value.size + (save->meta.xattr_count ? XATTR_SIZE_MAX : 0);
-    return save->puts_meta ||
-           (save->basis != SAVE_ON_LIFE &&
-            fs_has_room(image->handles->fs, buf_bytes(&image->place), size, true));
-}
-
 bool save_times_keep(struct image *image)
 {
     struct meta *meta = &image->save.meta;
     image->save.submit_time = image_now();
     if (image->handles->is_clock_off || !saves_shown_version(image) || would_hide_change(image) ||
-        !can_afford_record(image))
+        !save_can_afford_records(image, 1))
         return false;
     if (!meta->has_mtime)
         meta->mtime = image->touched;

@@ -18,6 +18,15 @@ static kv_rev inherited_generation(struct image *image)
                                                                           : 0;
 }
 
+bool save_can_afford_records(const struct image *image, unsigned count)
+{
+    const struct save *save = &image->save;
+    uint64_t size = save->value.size + (save->meta.xattr_count ? count * XATTR_SIZE_MAX : 0);
+    return save->puts_meta ||
+           (save->basis != SAVE_ON_LIFE &&
+            fs_has_room(image->handles->fs, buf_bytes(&image->place), size, count));
+}
+
 /* The record that goes with it, when there is something to say. */
 static void save_make_meta(struct image *image)
 {
@@ -28,8 +37,7 @@ static void save_make_meta(struct image *image)
     struct meta *meta = &save->meta;
     bool creates = save->basis == SAVE_ON_NOTHING;
     kv_rev generation = inherited_generation(image);
-    save->puts_meta = creates || generation || unfinished_is_marked(newest) ||
-                      !staged_attributes_are_empty(&staged);
+    save->puts_meta = creates || generation || !staged_attributes_are_empty(&staged);
     if (creates || newest->meta_mod_revision)
         *meta = newest->meta;
     else
@@ -40,6 +48,12 @@ static void save_make_meta(struct image *image)
     if (generation)
         meta->generation = generation;
     meta->is_unfinished = mark_stays(image);
+    /* An earlier mark does not count for a new value, so removing it is optional. */
+    if (save->puts_content)
+        save->puts_meta |= meta->is_unfinished ||
+                           (unfinished_is_marked(newest) && save_can_afford_records(image, 1));
+    else
+        save->puts_meta |= meta->is_unfinished != unfinished_is_marked(newest);
     if (!meta->has_owner) {
         meta->uid = newest->attr.st_uid;
         meta->gid = newest->attr.st_gid;
@@ -83,14 +97,17 @@ void save_fill_txn(struct image *image, struct tree *tree)
 {
     struct save *save = &image->save;
     struct bytes key = save_key(image);
+    bool only_finishes = mark_is_only_removed(image);
     save_make_meta(image);
+    if (only_finishes)
+        save->task.author.role = AUTHOR_FINISHING;
     if (save->basis == SAVE_ON_NOTHING) {
         if (save_recreates(save))
             recreate_fill_txn(image, tree);
         else
             save_compare_folder(image, tree, key);
         tree_absent(tree, key);
-    } else if (save->basis == SAVE_ON_LIFE || !save->puts_content) {
+    } else if (save->basis == SAVE_ON_LIFE || !(save->puts_content || only_finishes)) {
         tree_compare(tree, key, BYTES_EMPTY, KV_COMPARE_CREATE, KV_EQUAL,
                      save->newest.create_revision);
     } else {

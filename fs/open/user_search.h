@@ -1,16 +1,14 @@
 /* Finds the users of a handle (users.h) in /proc: whether a process that closes the file has
- * another descriptor of it, and which of its descendants have inherited one.
+ * another descriptor of it, and which of its descendants have inherited one. It changes no user.
  *
  * Without the right to trace a process, /proc shows only the numbers and access modes of its
  * descriptors. Each one with the right mode may then be the file. It is a *new* one if the opener
- * did not have it at the OPEN. Of a process with many descriptors, /proc shows too much to read.
+ * did not have it at the OPEN. Of an invisible caller, /proc shows nothing.
  *
- * In both cases the closer stays, as a doubtful user, unless it behaves as only plain programs do:
- * it is the only writer, this is the first close, and it has no new descriptor. Their close must
- * still wait for the save and report its errors. A fork is not plain if it could make the file its
- * standard output unnoticed, as launchers do before execve(2).
- *
- * All invisible callers are one doubtful user, and their lock owner identifies the writer.
+ * In both cases the closer may still have the file, unless it behaves as only *plain* programs do:
+ * it is the only writer, this is the first close, and it has no new descriptor. A fork is not plain
+ * if it could make the file its standard output unnoticed, as launchers do before execve(2). Of a
+ * plain program with many descriptors, only a few are read.
  *
  * Loop thread only.
  */
@@ -19,24 +17,24 @@
 
 #include "fs/open/handles.h"
 
-enum closer {
-    CLOSER_STAYS,
-    CLOSER_MAY_STAY,     /* it is a doubtful user */
-    CLOSER_MAY_REDIRECT, /* the same, with a new descriptor where a shell keeps its output */
-    CLOSER_LEAVES,
-    CLOSER_EXITS,
+struct closer {
+    pid_t process; /* as in struct user */
+    enum { CLOSER_STAYS, CLOSER_MAY_STAY, CLOSER_LEAVES, CLOSER_EXITS } kind;
+    int descriptor; /* STAYS: where it has the file */
 };
 
 /* Records the descriptors of the opener, which is still in open(2). */
 void user_search_begin(struct handle *handle);
-/* Examines process, the caller of the FLUSH op. One that stays, or may stay, becomes a user. */
-enum closer user_search_closer(struct handle *handle, const struct fs_op *op, pid_t process);
-/* Adds the descendants of process that have the file. */
-void user_search_descendants(struct handle *handle, pid_t process);
-/* Removes process from the users of the file's other handles, if the FLUSH op shows that it was
- * their user only because of the descriptor that it closes. */
-void user_search_correct_others(const struct handle *handle, const struct fs_op *op, pid_t process);
-/* Removes the doubtful users of image that have left without another FLUSH. */
-void user_search_review(struct image *image);
+/* Examines process, the caller of the FLUSH op. */
+struct closer user_search_closer(const struct handle *handle, const struct fs_op *op,
+                                 pid_t process);
+/* Appends a struct user for each descendant of closer that is no user yet, and has or may have the
+ * file as standard output or error, or where a shell keeps these during a redirection. So it finds
+ * a background job, and no idle fork. Any descriptor counts while nothing is written, if the opener
+ * has made the file its standard output or error, and if closer may stay. */
+void user_search_descendants(const struct handle *handle, const struct closer *closer,
+                             struct buf *ret);
+/* Returns true if the caller of the FLUSH op certainly has no descriptor of handle. */
+bool user_search_has_left(const struct handle *handle, const struct fs_op *op);
 
 #endif

@@ -14,6 +14,10 @@ static bool depends_on_version(const struct fs_op *op)
     const struct image *image = handle->image;
     if (image->moves.count && fs_status(op->task.fs)->level < LEVEL_FILES)
         return false; /* a rename looks like a change, until the save follows it (moves.h) */
+    if (image_is_marked_rewrite(image))
+        return false;
+    if (image_is_rewrite(image) && image->orphans.have_outlived)
+        return false; /* an error could end a server; its output becomes a conflict instead */
     return !op->request.is_page && !(op->request.flags & O_APPEND) && !image->removed &&
            !image->node->pending && !image->node->open->coherent &&
            image->staging.live.kind != STAGING_REPLACE && image->truncation != TRUNCATION_TAKEN &&

@@ -1,9 +1,10 @@
-/* Requests on open files: READ, WRITE, FLUSH, RELEASE, FSYNC, FALLOCATE, LSEEK. users.h says when a FLUSH
+/* Requests on open files: READ, WRITE, FLUSH, RELEASE, FSYNC, FALLOCATE, LSEEK. closing.h says when a FLUSH
  * publishes. */
 #include <errno.h>
 #include <unistd.h>
 
 #include "fs/open/catch_up.h"
+#include "fs/open/closing.h"
 #include "fs/open/coherence.h"
 #include "fs/open/handles.h"
 #include "fs/lock/op_lock.h"
@@ -296,7 +297,7 @@ static enum err_code foreseen_failure(struct fs_op *op, const struct handle *han
     return fs_quorum_is_lost(fs) ? ERR_NO_LEADER : fs_status(fs)->refuses_space ? ERR_NO_SPACE : ERR_OK;
 }
 
-/* A user that has stayed by mistake has another descriptor of the file (users.h, U3). Its close waits for the save that
+/* A user that has stayed by mistake has another descriptor of the file. Its close waits for the save that
  * RELEASE has begun, so that other hosts have the file when the command has ended. */
 static void flush_without_saving(struct fs_op *op, enum err_code code)
 {
@@ -323,13 +324,15 @@ static void flush_on_discarded(struct fs_op *op, enum err_code code)
 void op_flush(struct fs_op *op)
 {
     struct handle *handle = handle_of(op);
-    enum users_verdict verdict = handle ? users_on_flush(handle, op, locks_end_with(op)) : USERS_WAIT;
+    enum verdict verdict = handle ? closing_on_flush(handle, op, locks_end_with(op)) : VERDICT_DEFER;
     cache_raise_floor(op->node, op->request.pid, 0);
     if (!handle)
         op_answer_errno(op, EBADF);
-    else if (verdict == USERS_SAVE)
+    else if (verdict == VERDICT_SAVE)
         image_save(handle->image, op, flush_on_saved);
-    else if (verdict == USERS_DISCARD)
+    else if (verdict == VERDICT_SAVE_MARKED)
+        image_save_marked(handle->image, op, flush_on_saved);
+    else if (verdict == VERDICT_DISCARD)
         refusal_on_killed(op, flush_on_discarded);
     else
         flush_without_saving(op, ERR_OK);
@@ -386,13 +389,15 @@ void op_release(struct fs_op *op)
         op_answer_errno(op, EBADF);
         return;
     }
-    enum users_verdict verdict = users_on_release(handle);
-    if (verdict == USERS_DISCARD) {
+    enum verdict verdict = closing_on_release(handle);
+    if (verdict == VERDICT_DISCARD) {
         refusal_on_killed(op, release_start);
         return;
     }
-    if (verdict == USERS_SAVE && handle->image->writers > 1)    /* else handle_close saves */
+    if (verdict == VERDICT_SAVE && handle->image->writers > 1)    /* else handle_close saves */
         image_save_released(handle->image);
+    else if (verdict == VERDICT_SAVE_MARKED && !handle->image->refused)
+        image_save_marked(handle->image, NULL, NULL);
     release_start(op, ERR_OK);
 }
 

@@ -74,8 +74,6 @@ void op_open(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
     catch_up_note_open(op);
-    if (wants_writing(op))
-        rewrite_review_relatives(op);
     if (wants_writing(op) &&
         fs->is_orphan(fs, op->request.pid, op->node->parent, node_name(op->node)))
         op_answer_errno(op, ESTALE);
@@ -442,7 +440,7 @@ static void create_pending(struct fs_op *op)
         !op_fence(op, NULL, op->node, op->how, op->raw))
         return;
     fs_measure_disk(fs);
-    if (!fs_has_room(fs, key, 0, true)) {
+    if (!fs_has_room(fs, key, 0, 1)) {
         op_answer_errno(op, ENOSPC);
         return;
     }

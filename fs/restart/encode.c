@@ -74,6 +74,7 @@ static void put_handle(struct buf *ret, const struct handle *handle)
 {
     buf_append_varint(ret, handle->node->id);
     buf_append_varint(ret, handle->image->number);
+    const struct user *opener = users_find(&handle->users, handle->opener);
     const struct stored_handle stored = {
         .handle = (struct handle *)handle,
         .wrote = handle_is_output(handle) ? handle->users.writers != WRITERS_NONE
@@ -82,8 +83,8 @@ static void put_handle(struct buf *ret, const struct handle *handle)
         .is_creator = handle->state == HANDLE_CREATOR,
         .reached_end = handle->reading >= READING_AT_END,
         .asks_since_ms = handle->reading >= READING_ASKING ? handle->asks_since_ms : 0,
-        .opener = users_include(&handle->users, handle->opener) ? STORED_OPENER_IS_USER
-                                                                : STORED_OPENER_HAS_LEFT};
+        .opener = opener ? STORED_OPENER_IS_USER : STORED_OPENER_HAS_LEFT,
+        .evidence = opener ? opener->evidence : EVIDENCE_CERTAIN};
     FIELDS_PUT(ret, HANDLE_FIELDS, &stored);
 }
 

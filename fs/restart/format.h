@@ -51,6 +51,7 @@ struct stored_handle {
     bool wrote, is_rewriter, is_creator, reached_end, unused;
     int64_t asks_since_ms; /* 0: it does not ask */
     enum stored_opener opener;
+    enum user_evidence evidence; /* of the opener */
 };
 
 /* clang-format off */
@@ -80,7 +81,7 @@ struct stored_handle {
 #define IMAGE_FIELDS(X) \
     X(image->clean_saves) X(image->store_revision) X(image->removed) X(is_apart) X(is_new) \
     X(is_provisional) X(image->was_changed) X(image->changer) X(unused) X(image->changed_after) \
-    X(made_here) X(needs_base) X(image->rewrite_ms)
+    X(made_here) X(needs_base) X(image->rewrite_ms) X(image->early)
 #define HANDLE_FIELDS(X) \
     X(handle->id) X(handle->number) X(handle->request) X(handle->flags) X(handle->saw_unsaved) \
     X(wrote) X(handle->changed) X(handle->refused) X(handle->unreported) X(handle->found_revision) \
@@ -89,9 +90,11 @@ struct stored_handle {
     X(handle->has_moved) X(asks_since_ms) X(handle->caller.uid) X(handle->caller.gid) \
     X(handle->caller.thread) X(handle->opener) X(unused) X(opener) X(unused) \
     X(handle->users.opener) X(handle->write_end) X(handle->is_displaced) \
-    X(handle->users.writers) X(handle->users.writer) X(handle->users.may_duplicate)
+    X(handle->users.writers) X(handle->users.writer) X(handle->users.may_duplicate) \
+    X(handle->users.first_owner) X(evidence)
 #define LOCKED_FIELDS(X) X(caught_up) X(is_lost) X(lease)
-#define LOCK_FIELDS(X) X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write) X(opened)
+#define LOCK_FIELDS(X) \
+    X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write) X(opened) X(thread)
 #define DIRECTORY_FIELDS(X) X(lists_past) X(has_own) X(last_offset)
 #define ESTALE_FIELDS(X) X(thread) X(request)
 /* clang-format on */

@@ -198,7 +198,7 @@ static void get_image(struct cursor *from, struct image *image)
 }
 
 /* Returns true if the opener was a user. Other users are found again when they write or close. */
-static bool get_handle(struct cursor *from, struct handle *handle)
+static bool get_handle(struct cursor *from, struct handle *handle, enum user_evidence *ret_evidence)
 {
     struct stored_handle stored = {.handle = handle};
     FIELDS_GET(from, HANDLE_FIELDS, &stored);
@@ -210,6 +210,7 @@ static bool get_handle(struct cursor *from, struct handle *handle)
                       : stored.asks_since_ms ? READING_ASKING
                                              : READING_AT_END;
     handle->asks_since_ms = stored.asks_since_ms;
+    *ret_evidence = stored.evidence;
     /* Release 0.3 stored no writer, and saved when the opener closed. */
     if (stored.wrote && handle_is_output(handle) && handle->users.writers == WRITERS_NONE) {
         handle->users.writers = handle->opener > 0 ? WRITERS_ONE : WRITERS_SEVERAL;
@@ -271,7 +272,8 @@ static void load_handle(struct loading *loading, struct stored *stored)
     const struct stored *of_image = find(loading, RECORD_IMAGE, cursor_varint(&from));
     struct image *image = of_image ? of_image->object : NULL;
     struct handle handle = {0};
-    bool is_in_use = get_handle(&from, &handle);
+    enum user_evidence evidence;
+    bool is_in_use = get_handle(&from, &handle, &evidence);
     if (fs->handles->opened < handle.number)
         fs->handles->opened = handle.number;
     if (!node)
@@ -283,7 +285,7 @@ static void load_handle(struct loading *loading, struct stored *stored)
         node_share(&fs->nodes, node, image->node->open->ino, false);
     if (image && !has_used_unsaved && !(loading->is_damaged && handle.holders.locker)) {
         if (is_in_use)
-            users_restore(&handle.users, handle.opener);
+            users_restore(&handle.users, handle.opener, evidence);
         else if (handle.state == HANDLE_REWRITER && image_is_rewrite(image))
             image->orphans.have_outlived = true;
         image->written_handles += handle.users.writers != WRITERS_NONE;

@@ -50,7 +50,8 @@ static bool needs_save(const struct image *image)
 static const char *obstacle_of(const struct image *image)
 {
     const struct content *content = image->content;
-    if (needs_save(image) || save_is_running(&image->save))
+    if (needs_save(image) || save_is_running(&image->save) ||
+        image->orphans.state == ORPHANS_WAITING)
         return "has unsaved data in";
     if (content && (content->is_kept || content->is_outdated) && !carry_takes(image))
         return "has a version open that history no longer has:";

@@ -422,6 +422,13 @@ bool staging_turn_into_append(struct staging_list *list, uint64_t size)
     return true;
 }
 
+void staging_turn_into_replace(struct staging_list *list)
+{
+    list_clear_ops(list);
+    if (list->kind != STAGING_NONE)
+        list->kind = STAGING_REPLACE;
+}
+
 void staging_thaw(struct staging *staging)
 {
     CHECK(staging->is_frozen);

@@ -144,6 +144,8 @@ enum err_code staging_replay(const struct staging *staging, const struct rope *n
 void staging_saved(struct staging *staging, const struct rope *committed);
 /* If list only writes on from offset size without a gap, makes that one append, and returns true. */
 bool staging_turn_into_append(struct staging_list *list, uint64_t size);
+/* If list changes the content, makes it replace any version by its view. */
+void staging_turn_into_replace(struct staging_list *list);
 /* It is not saved: frozen and live become one list again. */
 void staging_thaw(struct staging *staging);
 /* Forgets everything that is to be saved; the view is given up. */

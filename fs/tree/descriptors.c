@@ -14,7 +14,10 @@
 #include "proto/base/mount_table.h"
 
 #define NAME_SIZE 40
-#define LISTING_SIZE(count) (((size_t)(count) + 3) * 32) /* with ".", ".." and one too many */
+#define LISTING_SIZE                                                                               \
+    (((size_t)DESCRIPTORS_SCAN_MAX + 3) * 32) /* with ".", ".." and one too many                   \
+                                               */
+#define LISTED_MAX (LISTING_SIZE / offsetof(struct dirent64, d_name))
 #define MOUNTS_KEPT 8 /* bind mounts and mount namespaces have ids of their own */
 
 static bool is_exiting(pid_t thread)
@@ -226,39 +229,49 @@ static void examine_other(struct search *search, int number)
         examine(search, number);
 }
 
-/* Lists up to max descriptors. Returns their count, which is above max if some are missing. */
-static size_t list_descriptors(int folder, int *ret, size_t max)
+/* Lists the next descriptors, and returns their count. Unless they are the last ones, that is above
+ * DESCRIPTORS_SCAN_MAX. */
+static size_t list_descriptors(struct search *search, int ret[LISTED_MAX])
 {
-    _Alignas(struct dirent64) char entries[LISTING_SIZE(DESCRIPTORS_THOROUGH_MAX)];
-    CHECK(LISTING_SIZE(max) <= sizeof(entries));
-    ssize_t size = getdents64(folder, entries, LISTING_SIZE(max));
-    size_t count = size < 0 && proc_failure(errno) == PROC_UNKNOWN ? max + 1 : 0;
+    _Alignas(struct dirent64) char entries[LISTING_SIZE];
+    ssize_t size = getdents64(search->folder, entries, sizeof(entries));
+    size_t count = 0;
+    if (size < 0 && proc_failure(errno) == PROC_UNKNOWN)
+        search->found.scan = SCAN_PARTIAL;
     for (ssize_t at = 0; at < size;) {
         const struct dirent64 *entry = (const struct dirent64 *)(entries + at);
         at += entry->d_reclen;
-        if (entry->d_name[0] != '.' && count++ < max)
-            ret[count - 1] = (int)strtol(entry->d_name, NULL, 10);
+        if (entry->d_name[0] != '.')
+            ret[count++] = (int)strtol(entry->d_name, NULL, 10);
     }
     return count;
 }
 
-static void examine_all(struct search *search)
+static void examine_likeliest(struct search *search, size_t total)
 {
-    int numbers[DESCRIPTORS_THOROUGH_MAX];
-    size_t max = search->query->is_thorough ? DESCRIPTORS_THOROUGH_MAX : DESCRIPTORS_SCAN_MAX;
-    size_t total = search->total;
-    if (total <= max)
-        total = list_descriptors(search->folder, numbers, max);
-    for (size_t i = 0; total <= max && i < total; i++)
-        examine_other(search, numbers[i]);
-    if (total == 0 && is_exiting(search->thread))
-        search->found.scan = SCAN_EXITING;
-    if (total <= max)
-        return;
     search->found.scan = SCAN_PARTIAL;
     for (int number = STDOUT_FILENO; number <= SHELL_DESCRIPTOR_MAX; number++)
         examine_other(search, number);
     examine_other(search, (int)total - 1); /* the newest one, if the numbers have no gaps */
+}
+
+static void examine_all(struct search *search)
+{
+    int numbers[LISTED_MAX];
+    size_t max = search->query->is_thorough ? SIZE_MAX : DESCRIPTORS_SCAN_MAX;
+    size_t count = search->total <= max ? list_descriptors(search, numbers) : search->total;
+    if (count > max) {
+        examine_likeliest(search, count);
+        return;
+    }
+    if (count == 0 && is_exiting(search->thread))
+        search->found.scan = SCAN_EXITING;
+    while (count > 0) {
+        for (size_t i = 0; i < count; i++)
+            examine_other(search, numbers[i]);
+        bool goes_on = count > DESCRIPTORS_SCAN_MAX && !has_enough(search);
+        count = goes_on ? list_descriptors(search, numbers) : 0;
+    }
 }
 
 static void examine_standard(struct search *search)

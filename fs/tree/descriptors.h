@@ -18,8 +18,7 @@
 #include <sys/types.h>
 
 #define DESCRIPTORS_SCAN_MAX 32 /* each costs 2 to 10 µs; of more, only a few are examined */
-#define DESCRIPTORS_THOROUGH_MAX 1024
-#define SHELL_DESCRIPTOR_MAX 9 /* that a script can name */
+#define SHELL_DESCRIPTOR_MAX 9  /* that a script can name */
 
 struct process_door;
 
@@ -45,7 +44,7 @@ struct descriptors_query {
     enum descriptors_scope scope;
     unsigned enough;  /* the search ends when it has found so many */
     int hint;         /* the descriptor that is examined first */
-    bool is_thorough; /* the limit is DESCRIPTORS_THOROUGH_MAX */
+    bool is_thorough; /* DESCRIPTORS_SCAN_MAX does not apply */
 };
 
 enum descriptors_scan {

@@ -66,9 +66,9 @@ void fs_measure_disk(struct fs *fs)
 }
 
 /* The replaced version counts, too: the quota has its bytes until it is compacted. */
-bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, bool puts_record)
+bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, unsigned records)
 {
-    uint64_t record = puts_record ? sizeof(KV_META_PREFIX) + key.size + NEW_RECORD_BYTES : 0;
+    uint64_t record = records * (sizeof(KV_META_PREFIX) + key.size + NEW_RECORD_BYTES);
     uint64_t needed = key.size + size + record, room = room_of(fs_status(fs));
     if (room < needed + ROOM_NEAR) {
         fs->status_ms = 0;

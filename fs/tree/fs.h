@@ -231,8 +231,8 @@ const struct kv_status *fs_status(struct fs *fs);
 /* Lets fs_has_room see a disk that has just filled. It costs one system call. */
 void fs_measure_disk(struct fs *fs);
 /* Returns true if the file at key can be saved with that size: the disks have space, and so has the
- * quota (proto/quota_room.h). puts_record: the save writes the file's record, too. */
-bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, bool puts_record);
+ * quota (proto/quota_room.h). records: how often the file's record is written, too. */
+bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, unsigned records);
 /* For as long as a request would wait: whoever begins to change something is told at once. */
 bool fs_quorum_is_lost(struct fs *fs);
 /* For whoever waits no longer than an election: that, or timeo where it is shorter. */

@@ -328,7 +328,7 @@ struct process_door *process_system(void)
         .call_of = system_call_of, .parent_of = system_parent_of, .is_fork = system_is_fork,
         .descriptors_of = descriptors_find, .children_of = descriptors_children,
         .last_process = descriptors_last_process, .is_killed = system_is_killed, .is_ending = system_is_ending,
-        .is_terminated = system_is_terminated, .has_output = system_has_output};
+        .is_terminated = system_is_terminated, .has_output = system_has_output, .each_process = proc_each_process};
     return &door;
 }
 

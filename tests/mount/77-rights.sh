@@ -32,6 +32,13 @@ start_mount
 is "the status with all rights" "$(grep -c '^callers' "$mnt/.fs/status")" 0
 check_signals full
 check_leftovers full
+
+echo old >"$mnt/jobs"
+# Only the oldest of very many children has the file. It writes once the others have ended.
+bash -c 'mkfifo "$1"; { echo a; { read -r <"$1"; echo b; } &
+    for _ in $(seq 520); do sleep 600 >/dev/null & idle+=" $!"; done; } >"$0"
+    kill $idle; wait $idle; echo >"$1"; wait' "$mnt/jobs" "$work/fifo" 2>"$work/err"
+is "the versions beside many children" "$(sizes jobs)" "4 4"
 fails_with 'unhealthy: .*/proc is not mounted' \
     unshare -m sh -c 'mount -t tmpfs none /proc && exec "$0" health "$1"' "$program" "$mnt"
 stop_mount
@@ -44,9 +51,32 @@ check_signals limited
 check_leftovers limited
 
 echo old >"$mnt/conf"
-is "a reader during a rewrite" "$(sh -c '{ echo a; env echo b; cat "$0" >&3; echo c; } 3>&1 >"$0"' "$mnt/conf")" old
+is "a reader during a rewrite" "$(sh -c '{ echo a; env echo b; (cat "$0" >&3); echo c; } 3>&1 >"$0"' "$mnt/conf")" old
 is "the rewrite" "$(xargs <"$mnt/conf")" "a b c"
 is "its versions" "$(sizes conf)" "4 6"
+
+# The shell closes a duplicate for its message, which may as well be the last close.
+sh -c '{ echo d; echo message >&2; echo e; } >"$0"' "$mnt/conf" 2>"$work/err"
+is "the versions after a message" "$(sizes conf)" "4 6 2 4"
+
+# More versions than one page of a listing has. The chmod shifts the pairs of revisions against the pages.
+for number in $(seq 70); do echo "$number" >"$mnt/count"; done 2>"$work/err"
+chmod 600 "$mnt/count"
+is "the versions of echo" "$(sizes count | wc -w)" 71
+for unit in --revisions --commands; do
+    is "the entries of log $unit" "$("$program" log $unit "$mnt/count" | grep -c '^revision')" 71
+done
+for named in none first second; do
+    first=$(($(revision) + 1))
+    echo wrong 2>"$work/err" >"$mnt/count"
+    is "the revisions of echo" "$(cat "$mnt/count") $(revision)" "wrong $((first + 1))"
+    case $named in none) set -- ;; first) set -- $first ;; second) set -- $((first + 1)) ;; esac
+    ends 0 "$program" undo "$@" -- "$mnt/count"
+    is "undo with the revision $named" "$(cat "$mnt/count")" 70
+done
+is "warnings of a restore to the marked revision" "$("$program" restore "$first" "$mnt/count" 2>&1 | grep -c incomplete)" 0
+is "its result" "$(cat "$mnt/count")" wrong
+printf 'a\nb\nc\n' >"$mnt/conf"
 
 is "the sizes of a reader, of the name and of the writer" "$(python3 -c 'import os, sys
 reader = os.open(sys.argv[1], os.O_RDONLY)

@@ -9,7 +9,7 @@ check_coherence() { silent "$1" python3 "$SRCDIR/tests/mount/coherence.py" "$@";
 start_writer() { # FILE
     rm -f "$work/half" "$work/go"
     mkfifo "$work/half" "$work/go"
-    { env echo first; env echo >"$work/half"; cat "$work/go"; env echo second; } >"$1" &
+    { env echo first; (env echo >"$work/half"); cat "$work/go"; env echo second; } >"$1" &
     writer=$!
     cat "$work/half" >"$work/out"
 }
@@ -96,10 +96,11 @@ silent "a copy" cp "$file" "$file.copy"
 is "the copy" "$(xargs <"$file.copy")" "first second"
 is "an earlier reader" "$(stat -c %s - <&3) $(cat <&3)" "6 whole"
 exec 3<&-
-before=$(cat "${file%/*}/.fs/revision")
+count_versions() { find "${file%/*}/.snapshot/@history/old/" -type f | wc -l; }
+before=$(count_versions)
 # shellcheck disable=SC2261
 env echo both >"$file" 2>"$file"
-is "both streams" "$(cat "$file") $(($(cat "${file%/*}/.fs/revision") - before))" "both 1"
+is "both streams" "$(cat "$file") $(($(count_versions) - before))" "both 1"
 kill "$(pgrep -P "$daemon")"
 wait "$daemon" || wrong "the daemon ended with status $?"
 daemon=

@@ -56,10 +56,19 @@ static struct descriptors sim_descriptors_of(struct process_door *door, pid_t th
 static struct children sim_children_of(struct process_door *door, pid_t group, pid_t *ret, size_t max)
 {
     size_t count = 0;
+    if (sim_process(of_processes(door), group)->hides_children)
+        return (struct children){.is_partial = true};
     for (pid_t child = 5000000; child < 5001600 && count < max; child += 100)
         if (sim_parent_of(door, child) == group)
             ret[count++] = child;
     return (struct children){.count = count};
+}
+
+static enum proc_answer sim_each_process(void (*visit)(void *context, pid_t id), void *context)
+{
+    for (pid_t process = 5000000; process < 5001600; process += 100)
+        visit(context, process);
+    return PROC_YES;
 }
 
 static pid_t sim_last_process(struct process_door *door)
@@ -139,7 +148,7 @@ void sim_mount_init(struct sim_mount *mount)
     mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_is_renaming, sim_call_of,
                                              sim_parent_of, sim_is_fork, sim_descriptors_of, sim_children_of,
                                              sim_last_process, sim_is_killed, sim_is_terminated, sim_is_ending,
-                                             sim_has_output};
+                                             sim_has_output, sim_each_process};
     open_fs(mount);
 }
 
@@ -246,7 +255,7 @@ static struct kernel_request request_of(enum kernel_kind kind, uint64_t node, pi
 
 static struct kernel_request request_on(enum kernel_kind kind, const struct sim_file *file, pid_t pid)
 {
-    struct kernel_request request = request_of(kind, file->node, pid);
+    struct kernel_request request = request_of(kind, file->node, pid < 0 ? 0 : pid);
     request.has_handle = true;
     request.handle = file->handle;
     request.flags = file->flags;

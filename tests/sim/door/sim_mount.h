@@ -20,7 +20,7 @@ struct sim_process {
     int number;                 /* of these; 0: one above 2 */
     enum descriptors_scan scan;
     uint64_t refused;           /* with SCAN_PARTIAL */
-    bool is_killed, is_terminated, is_ending, has_closed_output;
+    bool is_killed, is_terminated, is_ending, has_closed_output, hides_children;
     struct intent_call call;    /* CALL_UNASKED: unknown */
 };
 
@@ -46,7 +46,7 @@ struct sim_mount {
 struct sim_file {
     uint64_t node, handle;
     int flags;
-    pid_t pid;
+    pid_t pid;                  /* negative: an invisible caller with this lock owner */
 };
 
 static inline struct sim_process *sim_process(struct sim_mount *mount, pid_t thread)

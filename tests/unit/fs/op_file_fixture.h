@@ -46,6 +46,19 @@ static inline void assert_reads(struct sim_mount *mount, const struct sim_file *
     assert_bytes_equal(buf_bytes(&mount->data), bytes_of_text(expected));
 }
 
+/* Leaves so many bytes of the quota free. */
+static inline void fill_quota(struct kv_direct *direct, size_t left)
+{
+    struct store_history history;
+    kv_direct_other_put(direct, KV_CONFIG_PREFIX "quota", "1048576");
+    store_history_get(direct->store, &history);
+    size_t size = history.limit - history.used - strlen("/fill") - left;
+    char *fill = mem_xzalloc(size + 1);
+    memset(fill, 'x', size);
+    kv_direct_other_put(direct, "/fill", fill);
+    free(fill);
+}
+
 static inline uint64_t writes(const struct sim_mount *mount) { return mount->direct.writes; }
 
 #define WITH_MOUNT(test) cmocka_unit_test_setup_teardown(test, setup, teardown)

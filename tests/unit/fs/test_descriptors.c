@@ -90,10 +90,10 @@ static void the_same_inode_number_on_another_filesystem_does_not_count(void **st
 static void the_search_in_many_descriptors_is_bounded(void **state)
 {
     (void)state;
-    int others[2 * DESCRIPTORS_SCAN_MAX];
+    int others[8 * DESCRIPTORS_SCAN_MAX];
     for (size_t i = 0; i < ARRAY_COUNT(others); i++)
         others[i] = memfd_create("file", 0);
-    int fd = others[DESCRIPTORS_SCAN_MAX];
+    int fd = others[7 * DESCRIPTORS_SCAN_MAX];
     struct descriptors_query query = query_for(fd);
     struct descriptors found = descriptors_find(NULL, getpid(), &query);
     assert_int_equal(found.scan, SCAN_PARTIAL);

@@ -5,19 +5,6 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-/* Leaves so many bytes of the quota free. */
-static void fill_quota(struct kv_direct *direct, size_t left)
-{
-    struct store_history history;
-    kv_direct_other_put(direct, KV_CONFIG_PREFIX "quota", "1048576");
-    store_history_get(direct->store, &history);
-    size_t size = history.limit - history.used - strlen("/fill") - left;
-    char *fill = mem_xzalloc(size + 1);
-    memset(fill, 'x', size);
-    kv_direct_other_put(direct, "/fill", fill);
-    free(fill);
-}
-
 /* echo 9090 > NAME. Returns true if it was saved; a refusal comes from open or write, never from
  * close. */
 static bool echo(struct sim_mount *mount, const char *name)

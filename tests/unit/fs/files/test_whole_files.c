@@ -1,30 +1,8 @@
-/* Which close saves a rewrite (fs/open/users.h), who takes part in it (rewrite.h), and what readers
- * and writers see of other hosts' saves (catch_up.h, write_check.h). */
+/* Which close saves a rewrite (fs/open/closing.h), who takes part in it (rewrite.h), and what
+ * readers and writers see of other hosts' saves (catch_up.h, write_check.h). */
 #include "fs/open/catch_up.h"
 #include "fs/open/rewrite.h"
-#include "tests/unit/fs/files/fixture.h"
-
-static struct sim_file begin_rewrite(struct sim_mount *mount, pid_t pid, const char *text)
-{
-    kv_direct_other_put(&mount->direct, "/f", "old");
-    struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, pid);
-    if (*text)
-        assert_int_equal(sim_write(mount, &file, 0, text), 0);
-    return file;
-}
-
-static void assert_after_flush(struct sim_mount *mount, const struct sim_file *file, pid_t pid,
-                               const char *expected)
-{
-    assert_int_equal(sim_flush(mount, file, pid), 0);
-    assert_value(mount, "/f", expected);
-}
-
-static void release(struct sim_mount *mount, const struct sim_file *file)
-{
-    sim_release(mount, file);
-    sim_mount_settle(mount);
-}
+#include "tests/unit/fs/files/rewrite_fixture.h"
 
 static void assert_size(struct sim_mount *mount, const struct sim_file *file, off_t size)
 {
@@ -61,10 +39,11 @@ static void a_descriptor_of_another_handle_does_not_count(void **state)
 {
     struct sim_mount *mount = *state;
     kv_direct_other_put(&mount->direct, "/f", "old");
-    (void)open_as(mount, "f", O_WRONLY | O_APPEND, P2);
+    struct sim_file other = open_as(mount, "f", O_WRONLY | O_APPEND, P2);
     sim_process(mount, P1)->descriptors = 1; /* inherited */
     struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, P1);
     assert_int_equal(sim_write(mount, &file, 0, "a"), 0);
+    assert_after_flush(mount, &other, P3, "old"); /* a child had it too */
     assert_after_flush(mount, &file, P1, "a");
 }
 
@@ -94,23 +73,18 @@ static void any_descriptor_of_a_child_counts_while_nothing_is_written(void **sta
     assert_after_flush(mount, &file, P2, "");
 }
 
-/* The descriptors of an invisible caller are unknown, and so are those of a large server. */
-static void without_descriptors_only_a_plain_program_saves_at_its_close(void **state)
+static void a_background_job_is_found_without_a_list_of_children(void **state)
 {
     struct sim_mount *mount = *state;
-    const pid_t callers[] = {0, P1};
-    sim_process(mount, P1)->scan = SCAN_PARTIAL;
-    for (size_t i = 0; i < ARRAY_COUNT(callers); i++) {
-        struct sim_file file = begin_rewrite(mount, callers[i], "plain");
-        assert_after_flush(mount, &file, callers[i], "plain");
+    sim_process(mount, P1)->hides_children = true;
+    for (int has_job = 0; has_job <= 1; has_job++) {
+        struct sim_file file = begin_rewrite(mount, P1, "");
+        assert_int_equal(sim_flush_duplicate(mount, &file, P1), 0);
+        assert_int_equal(sim_write(mount, &file, 0, "a"), 0);
+        *sim_process(mount, P2) =
+            (struct sim_process){.parent = has_job ? P1 : P3, .descriptors = 1, .number = 1};
+        assert_after_flush(mount, &file, P1, has_job ? "old" : "a");
         release(mount, &file);
-
-        file = begin_rewrite(mount, callers[i], "");
-        assert_after_flush(mount, &file, callers[i], "old");
-        assert_int_equal(sim_write(mount, &file, 0, "shell"), 0);
-        assert_after_flush(mount, &file, callers[i], "old");
-        release(mount, &file);
-        assert_value(mount, "/f", "shell");
     }
 }
 
@@ -306,6 +280,31 @@ static void a_read_saves_the_appends_that_it_reaches(void **state)
     assert_value(mount, "/f", "a rewrite that is longer again");
 }
 
+static void a_temporary_file_is_filled_by_its_name_until_it_is_read(void **state)
+{
+    struct sim_mount *mount = *state;
+    enum { EMPTY, WITH_MODE, WITH_TEMPLATE, VARIANTS };
+    for (int variant = EMPTY; variant < VARIANTS; variant++) {
+        struct sim_file file;
+        assert_int_equal(sim_create(mount, "f", O_RDWR | O_CREAT | O_EXCL, 0600, P1, &file), 0);
+        if (variant == WITH_MODE)
+            assert_int_equal(sim_setattr(mount, file.node, NULL, KERNEL_SET_MODE,
+                                         &(struct stat){.st_mode = 0644}, P1),
+                             0);
+        if (variant == WITH_TEMPLATE)
+            assert_int_equal(sim_write(mount, &file, 0, "template"), 0);
+        const char *const outputs[] = {"first", "other"};
+        for (size_t i = 0; i < ARRAY_COUNT(outputs); i++) {
+            struct sim_file command = open_as(mount, "f", O_WRONLY | O_TRUNC, P2);
+            assert_int_equal(sim_write(mount, &command, 0, outputs[i]), 0);
+            assert_int_equal(sim_close(mount, &command), 0);
+            assert_reads(mount, &file, "first");
+        }
+        release(mount, &file);
+        assert_int_equal(sim_unlink(mount, "f"), 0);
+    }
+}
+
 /* ---- writers ---- */
 
 static void output_continues_after_what_another_host_has_appended(void **state)
@@ -359,13 +358,6 @@ static void a_log_that_two_hosts_create_is_read_in_its_final_order(void **state)
 }
 
 /* ---- orphans ---- */
-
-static void exit_process(struct sim_mount *mount, const struct sim_file *file, pid_t pid)
-{
-    sim_process(mount, pid)->descriptors = 0;
-    sim_process(mount, pid)->scan = SCAN_EXITING;
-    assert_int_equal(sim_flush(mount, file, pid), 0);
-}
 
 /* P1 writes text and exits. Returns the file as its child P2 has it. */
 static struct sim_file leave_orphan(struct sim_mount *mount, const char *text)
@@ -462,7 +454,7 @@ static void late_output_follows_an_append_and_spares_a_rewrite(void **state)
         assert_int_equal(sim_write(mount, &next, !rewrites, "next"), 0);
         assert_int_equal(sim_flush(mount, &next, P3), 0);
         release(mount, &next);
-        (void)sim_write(mount, &file, 1, "b");
+        assert_int_equal(sim_write(mount, &file, 1, "b"), 0);
         sim_process(mount, P2)->descriptors = 0;
         (void)sim_flush(mount, &file, P2);
         release(mount, &file);
@@ -517,23 +509,6 @@ static void a_stop_saves_what_only_orphans_delay(void **state)
     assert_value(mount, "/f", "a");
 }
 
-/* ---- refused descriptors ---- */
-
-static void a_new_descriptor_of_an_unknown_file_delays_the_save(void **state)
-{
-    struct sim_mount *mount = *state;
-    mount->fs->sight = FS_SIGHT_NO_DESCRIPTORS;
-    for (int duplicates = 0; duplicates <= 1; duplicates++) {
-        *sim_process(mount, P1) =
-            (struct sim_process){.scan = SCAN_PARTIAL, .refused = descriptors_bit(2)};
-        struct sim_file file = begin_rewrite(mount, P1, "a");
-        sim_process(mount, P1)->refused |= duplicates ? descriptors_bit(4) : 0;
-        assert_after_flush(mount, &file, P1, duplicates ? "old" : "a");
-        release(mount, &file);
-        assert_value(mount, "/f", "a");
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -541,7 +516,7 @@ int main(void)
         WITH_FILES(a_descriptor_of_another_handle_does_not_count),
         WITH_FILES(a_background_job_delays_the_save_and_an_idle_fork_does_not),
         WITH_FILES(any_descriptor_of_a_child_counts_while_nothing_is_written),
-        WITH_FILES(without_descriptors_only_a_plain_program_saves_at_its_close),
+        WITH_FILES(a_background_job_is_found_without_a_list_of_children),
         WITH_FILES(a_killed_writer_leaves_the_old_version),
         WITH_FILES(a_script_may_go_on_after_a_killed_command),
         WITH_FILES(a_refused_size_ends_the_rewrite),
@@ -567,7 +542,7 @@ int main(void)
         WITH_FILES(late_output_of_a_killed_writer_is_a_conflict),
         WITH_FILES(a_job_that_its_shell_has_ended_is_an_orphan),
         WITH_FILES(a_stop_saves_what_only_orphans_delay),
-        WITH_FILES(a_new_descriptor_of_an_unknown_file_delays_the_save),
+        WITH_FILES(a_temporary_file_is_filled_by_its_name_until_it_is_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

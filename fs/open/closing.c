@@ -1,0 +1,370 @@
+#include "fs/open/closing.h"
+
+#include <unistd.h>
+
+#include "fs/open/mark.h"
+#include "fs/open/states.h"
+#include "fs/open/user_search.h"
+
+/* ---- who has the file ---- */
+
+static bool is_family(const struct handle *handle)
+{
+    return handle->state == HANDLE_CREATOR || handle->state == HANDLE_RELATIVE;
+}
+
+/* Finds out whether the save waits for a user. In a new file, strangers write beside its family. */
+static struct close_facts find_holders(const struct handle *handle)
+{
+    const struct image *image = handle->image;
+    struct close_facts facts = {0};
+    LIST_FOR_EACH(link, &image->shown_by) {
+        const struct handle *other = container_of(link, struct handle, of_image);
+        bool shares_rewrite = image_is_rewrite(image) ||
+                              (handle->users.continues_rewrite && other->users.continues_rewrite);
+        bool shares_creation = image_is_new(image) && is_family(handle) && is_family(other);
+        bool counts = other == handle || shares_rewrite || shares_creation;
+        for (uint32_t i = 0; counts && i < other->users.count; i++) {
+            facts.is_held |= other->users.items[i].evidence == EVIDENCE_CERTAIN;
+            facts.may_be_held |= other->users.items[i].evidence == EVIDENCE_DOUBTFUL;
+        }
+    }
+    return facts;
+}
+
+static bool is_in_use(const struct handle *handle)
+{
+    struct close_facts facts = find_holders(handle);
+    return facts.is_held || facts.may_be_held;
+}
+
+/* Returns true if nobody has written, and the opener has closed nothing. */
+static bool is_unused(const struct users *users)
+{
+    return users->opener == OPENER_HAS_NOT_CLOSED && users->writers == WRITERS_NONE;
+}
+
+/* Notes what it means that the opener keeps the file. */
+static void note_opener_stays(struct users *users, const struct closer *closer)
+{
+    bool is_certain = closer->kind == CLOSER_STAYS;
+    if (users->opener == OPENER_HAS_REDIRECTED ||
+        (is_certain && closer->descriptor > SHELL_DESCRIPTOR_MAX))
+        return;
+    bool is_standard = closer->descriptor == STDOUT_FILENO || closer->descriptor == STDERR_FILENO;
+    users->opener =
+        is_certain && is_standard && is_unused(users) ? OPENER_HAS_REDIRECTED : OPENER_MAY_BE_SHELL;
+}
+
+static void keep_closer(struct handle *handle, const struct closer *closer)
+{
+    struct users *users = &handle->users;
+    if (closer->kind == CLOSER_STAYS)
+        users_add(handle, closer->process, EVIDENCE_CERTAIN)->descriptor = closer->descriptor;
+    else
+        (void)users_add(handle, closer->process, EVIDENCE_DOUBTFUL);
+    users->may_duplicate |= closer->kind == CLOSER_MAY_STAY || users->writers == WRITERS_NONE;
+    if (closer->process == handle->opener)
+        note_opener_stays(users, closer);
+}
+
+static void add_descendants(struct handle *handle, const struct closer *closer)
+{
+    struct buf found = {0};
+    user_search_descendants(handle, closer, &found);
+    const struct user *users = (const void *)found.data;
+    for (size_t i = 0; i < found.size / sizeof *users; i++)
+        users_add(handle, users[i].process, users[i].evidence)->descriptor = users[i].descriptor;
+    buf_release(&found);
+}
+
+/* A doubtful user that did not have the file ends without a FLUSH. */
+static void drop_ended_users(const struct image *image)
+{
+    struct process_door *door = image->handles->processes;
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct users *users = &container_of(link, struct handle, of_image)->users;
+        for (uint32_t i = users->count; i-- > 0;) {
+            const struct user *user = &users->items[i];
+            if (user->evidence == EVIDENCE_DOUBTFUL && user->process > 0 &&
+                door->parent_of(door, user->process) < 0)
+                (void)users_drop(users, user->process);
+        }
+    }
+}
+
+/* /proc does not tell the handles of a file apart. So process may have been a user of other only
+ * because of the descriptor that it closes with the FLUSH op. */
+static void correct_users(struct handle *other, const struct fs_op *op, pid_t process)
+{
+    struct users *users = &other->users;
+    bool is_opener = process == other->opener;
+    users->closes += !is_opener;
+    if (!users_include(users, process) || (is_opener && users->opener == OPENER_HAS_NOT_CLOSED) ||
+        !user_search_has_left(other, op))
+        return;
+    add_descendants(other, &(struct closer){.process = process, .kind = CLOSER_LEAVES});
+    (void)users_drop(users, process);
+    orphans_update(other->image);
+}
+
+static void correct_other_handles(const struct handle *handle, const struct fs_op *op,
+                                  pid_t process)
+{
+    LIST_FOR_EACH(of_file, &handle->node->open->images) {
+        struct image *image = container_of(of_file, struct image, of_file);
+        if (image->state == IMAGE_SHARED)
+            continue;
+        LIST_FOR_EACH(link, &image->shown_by)
+            if (link != &handle->of_image)
+                correct_users(container_of(link, struct handle, of_image), op, process);
+    }
+}
+
+/* ---- orphans ---- */
+
+/* Returns true if user, or its parent, is about to exit, as after `kill $!`. The next command may
+ * be faster than that FLUSH. */
+static bool is_being_ended(struct process_door *door, const struct user *user)
+{
+    return door->is_ending(door, user->process) == PROC_YES ||
+           door->is_ending(door, door->parent_of(door, user->process)) == PROC_YES;
+}
+
+/* Returns true if no other process has written to the image, through whichever handle. */
+static bool is_sole_writer(const struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    const struct users *users = &handle->users;
+    if (users->writers == WRITERS_NONE)
+        return handle->image->written_handles == 0;
+    return handle->image->written_handles == 1 && users_is_only_writer(users, op, process);
+}
+
+/* Returns true if a signal ends the command itself, and not one of its jobs. */
+static bool is_cut_short(const struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    struct process_door *door = handle->image->handles->processes;
+    bool is_command = process == handle->opener ||
+                      (image_has_output(handle->image) && is_sole_writer(handle, op, process));
+    return is_command && door->is_terminated(door, op->request.pid) == PROC_YES;
+}
+
+/* An exiting process is still the parent of its children. */
+static void orphan_descendants(struct handle *handle, const struct fs_op *op,
+                               const struct closer *closer)
+{
+    pid_t process = closer->process;
+    struct handles *handles = handle->image->handles;
+    struct process_door *door = handles->processes;
+    bool has_others = handle->users.count > users_include(&handle->users, process);
+    if (!has_others || handle->image->state == IMAGE_SHARED)
+        return;
+    if (closer->kind == CLOSER_EXITS && is_cut_short(handle, op, process)) {
+        handle->image->orphans.have_outlived = true; /* orphans.h, O2 */
+        return;
+    }
+    bool has_finished =
+        closer->kind == CLOSER_EXITS || door->has_output(door, op->request.pid) == PROC_NO;
+    for (uint32_t i = 0; i < handle->users.count; i++) {
+        struct user *user = &handle->users.items[i];
+        bool is_silent_descendant = user->role == USER_SILENT && user->process != process &&
+                                    user->process != handle->opener &&
+                                    callers_descend(handles, user->process, process);
+        if (is_silent_descendant && (has_finished || is_being_ended(door, user)))
+            user->role = USER_ORPHAN;
+    }
+}
+
+/* ---- killed writers ---- */
+
+/* Each exit of a program with threads can be in doubt (killed.h), so that does not count. */
+static bool is_killed(const struct fs_op *op)
+{
+    struct process_door *door = op->task.fs->handles->processes;
+    return op->request.pid > 0 && door->is_killed(door, op->request.pid) == PROC_YES;
+}
+
+static bool is_killed_in_rewrite(const struct handle *handle, const struct fs_op *op)
+{
+    return image_is_unfinished(handle->image) && is_killed(op);
+}
+
+static bool is_killed_in_replacement(const struct image *image, const struct fs_op *op)
+{
+    return image->replacement == REPLACEMENT_RUNNING && mark_awaits_close(image) && is_killed(op);
+}
+
+/* Returns true if the death of process, which has left, makes the rewrite incomplete. */
+static bool was_essential(const struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    struct users_census census = users_count(handle->image);
+    bool leaves_only_orphans = !census.certain && (census.orphans || !census.doubtful);
+    return !is_in_use(handle) || leaves_only_orphans || process == handle->opener ||
+           is_sole_writer(handle, op, process);
+}
+
+/* Returns true if process has only been left behind by the writers. One that was killed before a
+ * search could find it is no user. */
+static bool is_leftover(const struct handle *handle, pid_t process)
+{
+    const struct image *image = handle->image;
+    return image_has_output(image) &&
+           (users_orphan_above(image, process) ||
+            (!users_find(&handle->users, process) && image->orphans.state != ORPHANS_NONE));
+}
+
+/* Notes whether the exit of process, which was a user, leaves the file incomplete. */
+static void note_exit(struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    struct image *image = handle->image;
+    handle->users.is_closer_killed = is_killed_in_rewrite(handle, op);
+    if (handle->users.is_closer_killed && was_essential(handle, op, process))
+        image->is_interrupted = true;
+    if (is_killed_in_replacement(image, op) && was_essential(handle, op, process))
+        image->replacement = REPLACEMENT_INTERRUPTED;
+}
+
+/* ---- FLUSH ---- */
+
+static void update_users(struct handle *handle, const struct fs_op *op, const struct closer *closer)
+{
+    bool is_exit_of_user = closer->kind == CLOSER_EXITS && !is_leftover(handle, closer->process);
+    handle->users.is_closer_killed = false;
+    if (closer->kind != CLOSER_STAYS) {
+        drop_ended_users(handle->image);
+        add_descendants(handle, closer);
+        orphan_descendants(handle, op, closer);
+    }
+    if (closer->kind == CLOSER_STAYS || closer->kind == CLOSER_MAY_STAY)
+        keep_closer(handle, closer);
+    else
+        (void)users_drop(&handle->users, closer->process);
+    if (is_exit_of_user)
+        note_exit(handle, op, closer->process);
+}
+
+/* Returns true if no descendant of process can have the file without being found. An invisible
+ * shell has started none when it moves the new descriptor. For readable files, see D2 in
+ * descriptors.h. */
+static bool finds_all_descendants(const struct handle *handle, pid_t process)
+{
+    return !handle->readable && (process > 0 || is_unused(&handle->users));
+}
+
+/* `exec 9>FILE; flock 9; echo $$ >&9`: the lock has ended the rewrite, and the file stays open. */
+static bool is_pid_file(const struct handle *handle, pid_t process)
+{
+    const struct users *users = &handle->users;
+    return handle->holders.locker && !image_is_rewrite(handle->image) &&
+           process == handle->opener && users->writers != WRITERS_NONE &&
+           users->opener != OPENER_HAS_REDIRECTED;
+}
+
+/* The close of a handle that waits for its last user. */
+static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, pid_t process)
+{
+    struct closer closer = user_search_closer(handle, op, process);
+    bool knows_all_users = finds_all_descendants(handle, process);
+    update_users(handle, op, &closer);
+    struct close_facts facts = find_holders(handle);
+    if (closer.kind == CLOSER_MAY_STAY && handle->users.count == 1 && knows_all_users)
+        (void)users_add(handle, process, EVIDENCE_CERTAIN); /* or else RELEASE follows */
+    /* The signal that has ended the process may still be pending, and must not end the wait. */
+    if (closer.kind == CLOSER_EXITS && fs_status(op->task.fs)->has_quorum)
+        op->ignores_signals = true;
+    if (users_include(&handle->users, process) && is_pid_file(handle, process))
+        return (struct close_facts){0};
+    /* RELEASE will show whether the killed process was the last user. */
+    facts.is_interrupted = handle->users.is_closer_killed && facts.may_be_held;
+    return facts;
+}
+
+/* Such a close publishes changes of its own handle, not those that other programs are making. */
+static struct close_facts flush_plain(struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    const struct image *image = handle->image;
+    bool has_changed = users_drop(&handle->users, process);
+    bool is_openers = process_has(image->handles->processes, handle->opener, op->request.pid) &&
+                      (handle->changed || handle_is_alone(handle));
+    bool is_foreign_rewrite = image_is_rewrite(image) && users_of_image(image);
+    return (struct close_facts){.is_held = is_foreign_rewrite || !(has_changed || is_openers)};
+}
+
+/* The thread of op has returned from its open(2) calls, so no O_TRUNC follows them. */
+static void confirm_relatives(const struct image *image, const struct fs_op *op)
+{
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct handle *other = container_of(link, struct handle, of_image);
+        if (other->state != HANDLE_OPENING || !other->may_be_relative || other->refused ||
+            other->caller.thread != op->request.pid)
+            continue;
+        handle_note_use(other);
+        (void)users_add(other, other->opener, EVIDENCE_CERTAIN);
+    }
+}
+
+static struct close_facts flush_writer(struct handle *handle, struct fs_op *op)
+{
+    struct users *users = &handle->users;
+    pid_t process = users_identify(handle, op);
+    bool is_whole = handle_is_output(handle) || handle->state == HANDLE_RELATIVE ||
+                    (image_is_rewrite(handle->image) && users->count);
+    if (is_whole)
+        confirm_relatives(handle->image, op);
+    handle->node->open->closes++;
+    users->closes++;
+    if (process > 0)
+        correct_other_handles(handle, op, process);
+    struct close_facts facts = {.is_held = true};
+    if (!handle->refused)
+        facts = is_whole ? flush_whole(handle, op, process) : flush_plain(handle, op, process);
+    if (process == handle->opener && users->opener == OPENER_HAS_NOT_CLOSED)
+        users->opener = OPENER_HAS_CLOSED;
+    return facts;
+}
+
+/* ---- the verdict ---- */
+
+/* Adds the facts about the content to those about its holders. */
+static enum verdict decide(struct image *image, struct close_facts facts, bool ends_lock)
+{
+    orphans_update(image);
+    facts.is_written = image_is_written(image);
+    facts.is_interrupted |= image->is_interrupted && image_is_unfinished(image);
+    if (facts.is_interrupted && ends_lock) /* which would save it, whoever has it */
+        facts.is_held = facts.may_be_held = false;
+    return image_is_dirty(image) || mark_awaits_close(image) ? verdict_of(facts) : VERDICT_DEFER;
+}
+
+enum verdict closing_on_flush(struct handle *handle, struct fs_op *op, bool ends_lock)
+{
+    struct image *image = handle->image;
+    handle_note_use(handle);
+    bool only_creates =
+        handle->state == HANDLE_CREATOR && handle->node->pending && image_is_bare(image);
+    struct close_facts facts = handle->writable ? flush_writer(handle, op)
+                                                : (struct close_facts){.is_held = !only_creates};
+    if (ends_lock && !image->is_interrupted)
+        image->is_interrupted = is_killed_in_rewrite(handle, op);
+    return decide(image, facts, ends_lock);
+}
+
+enum verdict closing_on_release(struct handle *handle)
+{
+    struct image *image = handle->image;
+    bool was_in_use = handle->users.count > 0;
+    users_clear(&handle->users);
+    if (handle->refused)
+        mark_on_lost_writes(image);
+    /* The remaining users did not have the file, so the killed one was the last. */
+    if (was_in_use && handle->users.is_closer_killed && !is_in_use(handle))
+        image->is_interrupted = true;
+    /* The two opens of an invisible `COMMAND >out 2>out` are two rewrites, and one stays empty. */
+    if (handle->opener == 0 && was_in_use && image->truncation == TRUNCATION_REPLACED)
+        return VERDICT_DISCARD;
+    bool is_last_writer = handle->writable && image->writers == 1;
+    bool was_awaited = was_in_use && (handle->state != HANDLE_PLAIN || image_is_rewrite(image));
+    struct close_facts facts =
+        was_awaited ? find_holders(handle) : (struct close_facts){.is_held = !is_last_writer};
+    return decide(image, facts, handle->holders.locker != 0);
+}

@@ -1,0 +1,36 @@
+/* The steps of a rewrite of the file "f". */
+#ifndef TESTS_UNIT_FILES_REWRITE_FIXTURE_H
+#define TESTS_UNIT_FILES_REWRITE_FIXTURE_H
+
+#include "tests/unit/fs/files/fixture.h"
+
+static inline struct sim_file begin_rewrite(struct sim_mount *mount, pid_t pid, const char *text)
+{
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, pid);
+    if (*text)
+        assert_int_equal(sim_write(mount, &file, 0, text), 0);
+    return file;
+}
+
+static inline void assert_after_flush(struct sim_mount *mount, const struct sim_file *file,
+                                      pid_t pid, const char *expected)
+{
+    assert_int_equal(sim_flush(mount, file, pid), 0);
+    assert_value(mount, "/f", expected);
+}
+
+static inline void release(struct sim_mount *mount, const struct sim_file *file)
+{
+    sim_release(mount, file);
+    sim_mount_settle(mount);
+}
+
+static inline void exit_process(struct sim_mount *mount, const struct sim_file *file, pid_t pid)
+{
+    sim_process(mount, pid)->descriptors = 0;
+    sim_process(mount, pid)->scan = SCAN_EXITING;
+    assert_int_equal(sim_flush(mount, file, pid), 0);
+}
+
+#endif

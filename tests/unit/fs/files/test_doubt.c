@@ -1,0 +1,268 @@
+/* Closes that may not be the last one (fs/open/verdict.h), and the mark that they leave. */
+#include "fs/open/conflict.h"
+#include "fs/open/verdict.h"
+#include "tests/unit/fs/files/rewrite_fixture.h"
+
+#define INVISIBLE_SHELL (-1)
+#define INVISIBLE_CHILD (-2)
+
+static bool is_marked(struct sim_mount *mount)
+{
+    struct arena arena = {0};
+    struct kv_range_result value, record;
+    kv_rev revision;
+    assert_ok(store_range(mount->direct.store, &(struct kv_range){.key = BYTES_LITERAL("/f")},
+                          &arena, &value, &revision, NULL));
+    assert_ok(store_range(mount->direct.store,
+                          &(struct kv_range){.key = BYTES_LITERAL(KV_META_PREFIX "/f")}, &arena,
+                          &record, &revision, NULL));
+    bool has_mark =
+        record.count && meta_unfinished_value(record.items->value, record.items->mod_revision) ==
+                            value.items->mod_revision;
+    arena_release(&arena);
+    return has_mark;
+}
+
+static void assert_finished(struct sim_mount *mount, const char *expected)
+{
+    assert_value(mount, "/f", expected);
+    assert_false(is_marked(mount));
+    assert_int_equal(conflicts_count(mount->fs), 0);
+}
+
+static void refuse_descriptors(struct sim_mount *mount, pid_t pid, pid_t parent)
+{
+    mount->fs->sight = FS_SIGHT_NO_DESCRIPTORS;
+    *sim_process(mount, pid) =
+        (struct sim_process){.parent = parent, .scan = SCAN_PARTIAL, .refused = descriptors_bit(2)};
+}
+
+/* Opens the file as a shell does. */
+static struct sim_file redirect(struct sim_mount *mount, pid_t shell)
+{
+    if (shell > 0)
+        refuse_descriptors(mount, shell, 0);
+    struct sim_file file = begin_rewrite(mount, shell > 0 ? shell : 0, "");
+    file.pid = shell;
+    assert_after_flush(mount, &file, shell, "old");
+    return file;
+}
+
+static struct sim_file echo(struct sim_mount *mount, pid_t shell, const char *text)
+{
+    struct sim_file file = redirect(mount, shell);
+    assert_int_equal(sim_write(mount, &file, 0, text), 0);
+    assert_after_flush(mount, &file, shell, text);
+    return file;
+}
+
+static void each_combination_of_facts_has_its_verdict(void **state)
+{
+    (void)state;
+    /* unwritten, written, interrupted, both */
+    static const enum verdict verdicts[] = {
+        VERDICT_SAVE,  VERDICT_SAVE,        VERDICT_DISCARD, VERDICT_DISCARD, /* not held */
+        VERDICT_DEFER, VERDICT_SAVE_MARKED, VERDICT_DEFER,   VERDICT_DEFER,   /* perhaps */
+        VERDICT_DEFER, VERDICT_DEFER,       VERDICT_DEFER,   VERDICT_DEFER,   /* certainly */
+        VERDICT_DEFER, VERDICT_DEFER,       VERDICT_DEFER,   VERDICT_DEFER,   /* both */
+    };
+    for (unsigned i = 0; i < 16; i++) {
+        struct close_facts facts = {.is_written = i & 1U,
+                                    .is_interrupted = i & 2U,
+                                    .may_be_held = i & 4U,
+                                    .is_held = i & 8U};
+        assert_int_equal(verdict_of(facts), verdicts[i]);
+    }
+}
+
+static void a_group_is_saved_whole_by_the_close_of_its_shell(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (int is_visible = 0; is_visible <= 1; is_visible++) {
+        struct sim_file shell = redirect(mount, is_visible ? P1 : INVISIBLE_SHELL), child = shell;
+        child.pid = is_visible ? P2 : INVISIBLE_CHILD;
+        refuse_descriptors(mount, P2, P1);
+        assert_int_equal(sim_write(mount, &child, 0, "a"), 0);
+        assert_after_flush(mount, &child, child.pid, "old");
+        assert_after_flush(mount, &shell, shell.pid, "a");
+        assert_true(is_marked(mount));
+        release(mount, &shell);
+        assert_finished(mount, "a");
+        *sim_process(mount, P2) = (struct sim_process){0};
+    }
+}
+
+static void a_background_job_is_saved_by_its_own_close(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (int is_visible = 0; is_visible <= 1; is_visible++) {
+        struct sim_file shell = redirect(mount, is_visible ? P1 : INVISIBLE_SHELL), job = shell;
+        job.pid = is_visible ? P2 : INVISIBLE_CHILD;
+        refuse_descriptors(mount, P2, P1);
+        assert_after_flush(mount, &shell, shell.pid, "old");
+        assert_int_equal(sim_write(mount, &job, 0, "a"), 0);
+        assert_after_flush(mount, &job, job.pid, "a");
+        release(mount, &shell);
+        *sim_process(mount, P2) = (struct sim_process){0};
+    }
+}
+
+static void a_plain_program_needs_no_mark_unless_it_has_a_new_descriptor(void **state)
+{
+    struct sim_mount *mount = *state;
+    enum { INVISIBLE, REFUSED, DUPLICATING, VARIANTS };
+    refuse_descriptors(mount, P1, 0);
+    for (int variant = INVISIBLE; variant < VARIANTS; variant++) {
+        struct sim_file file = begin_rewrite(mount, variant == INVISIBLE ? 0 : P1, "a");
+        sim_process(mount, P1)->refused |= variant == DUPLICATING ? descriptors_bit(4) : 0;
+        assert_after_flush(mount, &file, file.pid, "a");
+        assert_int_equal(is_marked(mount), variant == DUPLICATING);
+        release(mount, &file);
+        assert_finished(mount, "a");
+    }
+}
+
+static void a_close_in_doubt_reports_its_failure(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = redirect(mount, P1);
+    assert_int_equal(sim_write(mount, &file, 0, "a"), 0);
+    mount->direct.refuse_writes = ERR_NO_LEADER;
+    assert_int_equal(sim_flush(mount, &file, P1), -EROFS);
+    mount->direct.refuse_writes = ERR_OK;
+    release(mount, &file);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(conflicts_count(mount->fs), 1);
+}
+
+/* The larger file gets chunks, which the other save deletes. */
+static void a_marked_rewrite_still_replaces_the_whole_file(void **state)
+{
+    struct sim_mount *mount = *state;
+    static char text[64 * KIB];
+    for (size_t size = 1; size < sizeof text; size *= 40000) {
+        memset(text, 'a', size);
+        struct sim_file file = echo(mount, P1, text);
+        for (size_t end = size; end < size + 2; end++) {
+            text[end] = 'b';
+            assert_int_equal(sim_write(mount, &file, (off_t)end, "b"), 0);
+            assert_after_flush(mount, &file, P1, text);
+            assert_true(is_marked(mount));
+            if (end == size)
+                kv_direct_other_put(&mount->direct, "/f", "other");
+        }
+        release(mount, &file);
+        assert_finished(mount, text);
+    }
+}
+
+static void the_last_close_leaves_later_saves_alone(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file first = echo(mount, P1, "first"), second = echo(mount, P2, "half");
+    release(mount, &first);
+    assert_true(is_marked(mount));
+    kv_rev revision = kv_direct_other_put(&mount->direct, "/f", "other");
+    release(mount, &second);
+    assert_finished(mount, "other");
+    assert_int_equal(store_revision(mount->direct.store), revision);
+}
+
+static void the_last_close_may_overtake_the_marked_save(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = redirect(mount, P1);
+    assert_int_equal(sim_write(mount, &file, 0, "a"), 0);
+    mount->direct.hold_writes = true;
+    struct sim_call *first = sim_flush_begin(mount, &file, P1);
+    sim_process(mount, P1)->scan = SCAN_EXITING;
+    struct sim_call *last = sim_flush_begin(mount, &file, P1 + 1);
+    mount->direct.hold_writes = false;
+    assert_int_equal(sim_mount_wait(mount, first), 0);
+    assert_int_equal(sim_mount_wait(mount, last), 0);
+    assert_finished(mount, "a");
+}
+
+static void a_killed_writer_leaves_the_mark(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (int goes_on = 0; goes_on <= 1; goes_on++) {
+        struct sim_file file = echo(mount, P1, "a");
+        if (goes_on)
+            assert_int_equal(sim_write(mount, &file, 1, "b"), 0);
+        sim_process(mount, P1)->is_killed = true;
+        exit_process(mount, &file, P1);
+        release(mount, &file);
+        assert_value(mount, "/f", "a");
+        assert_true(is_marked(mount));
+        assert_int_equal(conflicts_count(mount->fs), goes_on);
+    }
+}
+
+static void orphans_keep_the_mark_for_their_second(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file shell = redirect(mount, P1), command = shell;
+    command.pid = P2;
+    refuse_descriptors(mount, P3, P2);
+    assert_int_equal(sim_write(mount, &command, 0, "a"), 0);
+    exit_process(mount, &command, P2);
+    assert_after_flush(mount, &shell, P1, "a");
+    assert_true(is_marked(mount));
+    pass_time(mount);
+    assert_finished(mount, "a");
+
+    struct sim_file log = open_as(mount, "f", O_WRONLY | O_APPEND, P1); /* no relative any more */
+    assert_int_equal(sim_write(mount, &log, 1, "b"), 0);
+    pass_time(mount);
+    assert_finished(mount, "ab");
+}
+
+static void a_lower_level_saves_without_the_mark(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_set_level(&mount->direct, LEVEL_GENERATIONS);
+    struct sim_file file = echo(mount, P1, "a");
+    kv_rev revision = store_revision(mount->direct.store);
+    assert_finished(mount, "a");
+    release(mount, &file);
+    assert_int_equal(store_revision(mount->direct.store), revision);
+}
+
+static void the_mark_does_not_take_the_last_space_of_the_quota(void **state)
+{
+    (void)state;
+    for (size_t left = 20; left < 300; left += 40) {
+        void *fresh;
+        setup_files(&fresh);
+        struct sim_mount *mount = fresh;
+        struct sim_file file = redirect(mount, P1);
+        fill_quota(&mount->direct, left);
+        mount->fs->status_ms = 0;
+        assert_int_equal(sim_write(mount, &file, 0, "longer"), 0);
+        assert_after_flush(mount, &file, P1, "longer");
+        release(mount, &file);
+        assert_finished(mount, "longer");
+        teardown_files(&fresh);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_combination_of_facts_has_its_verdict),
+        WITH_FILES(a_group_is_saved_whole_by_the_close_of_its_shell),
+        WITH_FILES(a_background_job_is_saved_by_its_own_close),
+        WITH_FILES(a_plain_program_needs_no_mark_unless_it_has_a_new_descriptor),
+        WITH_FILES(a_close_in_doubt_reports_its_failure),
+        WITH_FILES(a_marked_rewrite_still_replaces_the_whole_file),
+        WITH_FILES(the_last_close_leaves_later_saves_alone),
+        WITH_FILES(the_last_close_may_overtake_the_marked_save),
+        WITH_FILES(a_killed_writer_leaves_the_mark),
+        WITH_FILES(orphans_keep_the_mark_for_their_second),
+        cmocka_unit_test_setup_teardown(a_lower_level_saves_without_the_mark, setup,
+                                        teardown_files),
+        cmocka_unit_test(the_mark_does_not_take_the_last_space_of_the_quota),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
