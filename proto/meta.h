@@ -46,7 +46,7 @@ struct meta {
     kv_time ctime;                  /* only in a pin: the last change of the file that was copied; 0: unknown */
     kv_time write_time;             /* the ctime that the writer saw before its save; counts only in the revision of the
                                        value. 0: the time of that revision */
-    bool is_unfinished;             /* the creator is still writing (fs/open/mark.h). Counts as long as mtime does */
+    bool is_unfinished;             /* the writer may not be done (fs/open/mark.h). Counts as long as mtime does */
     struct meta_xattr *xattrs;      /* sorted by name, unique */
     size_t xattr_count;
 };

@@ -7,9 +7,7 @@
 #include "fs/tree/cache.h"
 #include "fs/tree/process.h"
 
-#define COSTS                                                                                      \
-    "a shell's rewrite is saved just after its last close instead of during it, and authors are "  \
-    "unknown"
+#define COSTS "a rewrite can be saved before it is complete, and authors are unknown"
 
 #define YAMA_NO_ATTACH 3 /* not even with CAP_SYS_PTRACE */
 
@@ -18,8 +16,8 @@ static const char *const sight_warnings[] = {
     [FS_SIGHT_NO_CALLS] = "the daemon may not read their system calls: the kernel caches fewer "
                           "names; give it CAP_SYS_PTRACE, or set kernel.yama.ptrace_scope to 0",
     [FS_SIGHT_NO_DESCRIPTORS] =
-        "the daemon may not read their descriptors: a rewrite can be saved just after its last "
-        "close instead of during it; run it as root with CAP_SYS_PTRACE (--cap-add SYS_PTRACE)",
+        "the daemon may not read their descriptors: a rewrite can be saved before it is "
+        "complete; run it as root with CAP_SYS_PTRACE (--cap-add SYS_PTRACE)",
 };
 
 const char *invisible_warning(const struct fs *fs)

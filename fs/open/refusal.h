@@ -14,8 +14,8 @@ void refusal_answer(struct fs_op *op, int error);
 /* Responds to a change of size through handle, which may be NULL, with error. If the size was the
  * reason, a rewrite or a new file is refused as for a WRITE. */
 void refusal_answer_resize(struct fs_op *op, struct handle *handle, int error);
-/* Discards the interrupted rewrite (users.h) that the FLUSH or RELEASE op closes. step runs with OK
- * once its content is a conflict. */
+/* Discards the interrupted rewrite (closing.h) that the FLUSH or RELEASE op closes. step runs with
+ * OK once its content is a conflict. */
 void refusal_on_killed(struct fs_op *op, op_step step);
 
 /* Keeps image as a conflict, and returns true, if it is an unfinished rewrite. */
