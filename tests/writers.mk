@@ -7,4 +7,5 @@ EXTRA_DIST += tests/writers/README.md tests/writers/run tests/writers/check.sh \
 	tests/writers/launch.py tests/writers/process.py tests/writers/program.py \
 	tests/writers/races.py tests/writers/readers.py tests/writers/rewrites.py \
 	tests/writers/rules.py tests/writers/shell.py tests/writers/shrink.py tests/writers/subject.py \
-	tests/writers/console.py tests/writers/orphans.py tests/writers/session.py tests/writers/programs
+	tests/writers/console.py tests/writers/orphans.py tests/writers/session.py tests/writers/programs \
+	tests/writers/reference.py tests/writers/sight.py tests/writers/store.py

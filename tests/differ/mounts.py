@@ -25,6 +25,18 @@ class Places(NamedTuple):
     layouts: dict[str, list[str]]
     timeout: float
     rights: str
+    command: list[str]  # starts a further daemon with these rights, for a mount below `disk`
+
+
+def socket_of(mount: str) -> str:
+    return mount + ".data/sock"
+
+
+def daemon_of(mount: str) -> int:
+    """Return the process id of a mount's daemon, in the caller's PID namespace."""
+    with socket.socket(socket.AF_UNIX) as member:
+        member.connect(socket_of(mount))
+        return member.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED)
 
 
 def pick_ports(count: int) -> list[int]:
@@ -32,6 +44,7 @@ def pick_ports(count: int) -> list[int]:
     ports: list[int] = []
     for port in range(10000 + os.getpid() % 5000 * count, 32768):
         with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind(("127.0.0.1", port))
             ports.append(port)
         if len(ports) == count:
@@ -39,14 +52,13 @@ def pick_ports(count: int) -> list[int]:
     raise RuntimeError("no free ports on 127.0.0.1")
 
 
-class Mounts:
-    def __init__(self, program: str, options: str, log_folder: str, rights: str = ROOT) -> None:
-        self.program = program
-        self.options = ["-o", options] if options else []
-        self.rights = rights
-        self.cleanup = contextlib.ExitStack()
+class Members:
+    """Daemons whose data and mounts are in `folder`."""
+
+    def __init__(self, folder: str, log_folder: str, rights: str) -> None:
+        self.folder = folder
         self.log_folder = log_folder
-        self.folder = tempfile.mkdtemp(prefix="concordfs-differ-")
+        self.rights = rights
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
 
     def path(self, name: str) -> str:
@@ -60,10 +72,8 @@ class Mounts:
         give_to_user(self.rights, self.path(name))
         return self.path(name)
 
-    def start(self, layouts: list[str], timeout: float) -> Places:
-        give_to_user(self.rights, self.folder)
-        daemon = prepare_daemon(self.rights, self.program, self.make_folder("tools"), self.cleanup)
-        command = [*daemon, "mount", "-f", *self.options]
+    def start_layouts(self, layouts: list[str], command: list[str]) -> dict[str, list[str]]:
+        """Return the mounts of each layout, once they serve."""
         if "one" in layouts:
             self.start_member("one", command)
         if "three" in layouts:
@@ -76,8 +86,7 @@ class Mounts:
             if self.find_ended() or time.monotonic() > deadline:
                 raise RuntimeError(problem)
             time.sleep(0.05)
-        mounts = {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
-        return Places(self.make_folder("disk"), mounts, timeout, self.rights)
+        return {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
 
     def start_member(self, name: str, command: list[str]) -> None:
         command = [*command, "--data", self.path(name + ".data"), self.make_folder(name)]
@@ -125,5 +134,25 @@ class Mounts:
             subprocess.run(["umount", "--force", "--lazy", "--no-canonicalize", self.path(name)],
                            stderr=subprocess.DEVNULL, check=False)
             daemon.wait()
+
+
+class Mounts(Members):
+    """Members in a temporary folder, with all that their rights need."""
+
+    def __init__(self, program: str, options: str, log_folder: str, rights: str = ROOT) -> None:
+        super().__init__(tempfile.mkdtemp(prefix="concordfs-differ-"), log_folder, rights)
+        self.program = program
+        self.options = ["-o", options] if options else []
+        self.cleanup = contextlib.ExitStack()
+
+    def start(self, layouts: list[str], timeout: float) -> Places:
+        give_to_user(self.rights, self.folder)
+        daemon = prepare_daemon(self.rights, self.program, self.folder, self.cleanup)
+        command = [*daemon, "mount", "-f", *self.options]
+        mounts = self.start_layouts(layouts, command)
+        return Places(self.make_folder("disk"), mounts, timeout, self.rights, command)
+
+    def close(self) -> None:
+        super().close()
         self.cleanup.close()
         shutil.rmtree(self.folder, ignore_errors=True)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from .worker import checked, libc
 
-ROOT, NO_PTRACE, YAMA = RIGHTS = ("root", "no-ptrace", "yama")
+ROOT, NO_PTRACE, YAMA, PID_NAMESPACE = RIGHTS = ("root", "no-ptrace", "yama", "pid-namespace")
 NOBODY = 65534
 CLONE_NEWNS = 0x20000
 PR_SET_DUMPABLE = 4
@@ -43,10 +43,21 @@ def become_user(rights: str) -> None:
         checked(libc.prctl(PR_SET_DUMPABLE, 1, 0, 0, 0))
 
 
-def provide_fuse(folder: str, cleanup: contextlib.ExitStack) -> None:
-    """Enter a new mount namespace, in which the user can open /dev/fuse."""
+def enter_mount_namespace() -> None:
     checked(libc.unshare(CLONE_NEWNS))
     call("mount", "--make-rprivate", "/")
+
+
+def share_mounts(folder: str, cleanup: contextlib.ExitStack) -> None:
+    """Receive the mounts that daemons make in `folder`. Their own /proc needs a mount namespace."""
+    enter_mount_namespace()
+    call("mount", "--bind", "--make-shared", folder, folder)
+    cleanup.callback(call, "umount", "--lazy", folder)
+
+
+def provide_fuse(folder: str, cleanup: contextlib.ExitStack) -> None:
+    """Enter a new mount namespace, in which the user can open /dev/fuse."""
+    enter_mount_namespace()
     call("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", folder)  # $TMPDIR may have nodev
     cleanup.callback(call, "umount", "--lazy", folder)
     device = os.path.join(folder, "fuse")
@@ -70,12 +81,18 @@ def provide_yama(folder: str) -> list[str]:
 
 def prepare_daemon(rights: str, program: str, folder: str,
                    cleanup: contextlib.ExitStack) -> list[str]:
-    """Return the command that runs `program` with `rights`. It may need the empty `folder`."""
+    """Return the command that runs `program` with `rights`. Its mounts must be below `folder`."""
     if rights == ROOT:
         return [program]
     if rights == NO_PTRACE:
         return ["setpriv", "--bounding-set=-sys_ptrace", "--inh-caps=-sys_ptrace", program]
-    provide_fuse(folder, cleanup)
-    copy = shutil.copy(program, folder)  # the build folder may be private
+    if rights == PID_NAMESPACE:
+        share_mounts(folder, cleanup)
+        return ["unshare", "--pid", "--kill-child", "--mount-proc", "--propagation=unchanged",
+                program]
+    tools = os.path.join(folder, "tools")
+    os.mkdir(tools)
+    provide_fuse(tools, cleanup)
+    copy = shutil.copy(program, tools)  # the build folder may be private
     give_to_user(rights, copy)
-    return [*user_prefix(rights), "env", *provide_yama(folder), copy]
+    return [*user_prefix(rights), "env", *provide_yama(tools), copy]

@@ -6,24 +6,27 @@ writers() {
     "$SRCDIR/tests/writers/run" --concordfs "$program" --output "$work/writers" --timeout 60 "$@"
 }
 
-modes="root no-ptrace"
+modes="root no-ptrace pid-namespace"
 if optional fusermount3 && optional cc; then modes="$modes yama"; fi
-count=5
+count=4
 set -- --layouts one
 if [ -n "$FULL" ]; then
-    count=330
+    count=250
     set --
 fi
+
+recorded=$SRCDIR/tests/writers/programs
+replay() { writers --rights "$rights" "$@" || wrong "the recorded programs, $rights"; }
 
 seed=1
 for rights in $modes; do
     if [ "$rights" = root ] || [ -n "$FULL" ]; then
-        writers --rights "$rights" "$SRCDIR"/tests/writers/programs/*.txt ||
-            wrong "the programs in tests/writers/programs, $rights"
+        replay "$recorded"/*.txt
     elif [ "$rights" = no-ptrace ]; then
-        recorded=$SRCDIR/tests/writers/programs
-        writers "$@" --rights "$rights" "$recorded"/*-beside-*.txt "$recorded/new-file-joined.txt" ||
-            wrong "the recorded programs that depend on /proc, $rights"
+        replay "$recorded"/returned-*.txt "$recorded"/*-beside-*.txt "$recorded/idle-fork.txt" \
+            "$recorded/new-file-joined.txt" --layouts three
+    elif [ "$rights" = pid-namespace ]; then
+        replay "$recorded"/returned-*.txt --layouts three
     fi
     writers --rights "$rights" --seed "$seed" --programs "$count" --shrink 1 "$@" ||
         wrong "the generated programs, $rights"

@@ -4,6 +4,7 @@ import contextlib
 import gc
 import os
 import pickle
+import resource
 import select
 import shutil
 import signal
@@ -11,39 +12,46 @@ import tempfile
 import traceback
 import uuid
 
-from differ.mounts import Places
+from differ.mounts import Members, Places
 from differ.processes import prepare_process
-from differ.rights import NO_PTRACE, become_user, give_to_user
+from differ.rights import become_user, give_to_user
 from differ.worker import reap_children
 
-from .difference import Difference, Mismatch
+from .difference import Difference, Inconclusive, Mismatch
 from .edits import Edit, edit_mapped
-from .orphans import Overdue
 from .process import fork
 from .program import Program, Step, format_lines, walk
 from .races import Log, Race
 from .readers import Readers
-from .rewrites import DISK_TIMEOUT, Creation, Reference, Rewrite, run_on_disk
-from .rules import STRANGERS
+from .reference import DISK_TIMEOUT, Reference, run_on_disk
+from .rewrites import Creation, Rewrite
+from .rules import STRANGERS, has_outage
 from .session import CreatingSession, Session
 from .shell import make_script, session_command
+from .sight import adapt, sight_of
 from .subject import Subject
 
 MESSAGE_SIZE_MAX = 1 << 16
-OVERDUE_REPEATS = 20
+REPEATS_MAX = 20
+DESCRIPTORS_MAX = 4096
 
 
 class Controller:
     """Sends its position before each step, so that the parent can name a call that hangs."""
 
     def __init__(self, program: Program, places: Places, folder: str, channel: int) -> None:
-        self.program = program
+        self.sight = sight_of(places.rights)
+        self.program = adapt(program, self.sight)
         self.places = places
         self.folder = folder
         self.channel = channel
         self.references: dict[int, Reference] = {}
         self.layout = ""
         self.line = 0
+        self.delay: Difference | None = None  # is reported unless another difference follows
+
+    def note_delay(self, mismatch: Mismatch) -> None:
+        self.delay = self.delay or Difference(self.layout, self.line, "delayed", str(mismatch))
 
     def note_step(self, step: Step) -> None:
         self.line = step.line
@@ -59,7 +67,9 @@ class Controller:
             self.references[writer.line] = run_on_disk(writer, is_new, self.folder)
             self.note_step(writer)
         kind = Creation if is_new else Rewrite
-        kind(writer, self.references[writer.line], readers, self.note_step).run(self.folder)
+        is_fatal = has_outage(self.program) and writer is self.program[-2]
+        reference = self.references[writer.line]
+        kind(writer, reference, readers, self.note_step, is_fatal).run(self.folder)
 
     def perform(self, step: Step, subject: Subject, readers: Readers) -> None:
         if step.op in STRANGERS:
@@ -80,12 +90,14 @@ class Controller:
             edit_mapped(step, subject)
         elif step.op in ("race", "log"):
             (Race if step.op == "race" else Log)(step, subject, self.folder).run()
-        else:
+        elif step.op == "descriptors":
+            subject.spare_count = step.number("DESCRIPTORS")
+        elif step.op != "outage":
             readers.perform(step)
 
     def run_once(self, mounts: list[str]) -> None:
-        subject = Subject(mounts, uuid.uuid4().hex[:12], self.places.timeout,
-                          has_doubts=self.places.rights == NO_PTRACE)
+        subject = Subject(mounts, uuid.uuid4().hex[:12], self.places.timeout, self.sight,
+                          self.note_delay)
         readers = Readers(subject)
         for step in self.program:
             self.note_step(step)
@@ -93,9 +105,9 @@ class Controller:
         readers.finish_all()
 
     def run_in_time(self, mounts: list[str]) -> None:
-        """Repeat an overdue run with a new file. If all are overdue, the mount makes them wait."""
-        for _ in range(OVERDUE_REPEATS):
-            with contextlib.suppress(Overdue):
+        """Repeat an inconclusive run with a new file. If all are, the mount is the cause."""
+        for _ in range(REPEATS_MAX):
+            with contextlib.suppress(Inconclusive):
                 return self.run_once(mounts)
         return self.run_once(mounts)
 
@@ -108,7 +120,7 @@ class Controller:
         except OSError as error:
             place = traceback.extract_tb(error.__traceback__)[-1].name
             return Difference(self.layout, self.line, "error", f"{error.strerror} in {place}")
-        return None
+        return self.delay
 
     def run(self) -> None:
         gc.disable()
@@ -117,6 +129,7 @@ class Controller:
             signal.signal(number, signal.SIG_DFL)
         os.environ["PATH"] = os.defpath
         try:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTORS_MAX, DESCRIPTORS_MAX))
             os.chdir(self.folder)
             become_user(self.places.rights)
             self.send(self.find_difference())
@@ -144,9 +157,7 @@ def await_result(channel: int, places: Places) -> Difference | None:
     return Difference(layout, line, "hang", "a call does not return")
 
 
-def compare(program: Program, places: Places) -> Difference | None:
-    folder = tempfile.mkdtemp(dir=places.disk)
-    give_to_user(places.rights, folder)
+def run_controller(program: Program, places: Places, folder: str) -> Difference | None:
     ours, theirs = os.pipe2(os.O_DIRECT | os.O_CLOEXEC)  # O_DIRECT keeps messages apart
     pid = fork(Controller(program, places, folder, theirs).run)
     os.close(theirs)
@@ -155,6 +166,20 @@ def compare(program: Program, places: Places) -> Difference | None:
     finally:
         os.kill(pid, signal.SIGKILL)
         os.close(ours)
+
+
+def compare(program: Program, places: Places) -> Difference | None:
+    """A program with an outage gets three members of its own, so that it disturbs no other."""
+    folder = tempfile.mkdtemp(dir=places.disk)
+    give_to_user(places.rights, folder)
+    members = Members(folder, folder, places.rights)
+    try:
+        if has_outage(program):
+            command = ["env", "CONCORDFS_TEST_SMALL_SEGMENTS=yes", *places.command]
+            places = places._replace(layouts=members.start_layouts(["three"], command))
+        return run_controller(program, places, folder)
+    finally:
+        members.close()
         reap_children()
         shutil.rmtree(folder, ignore_errors=True)
 

@@ -10,7 +10,7 @@ import socket
 from pathlib import Path
 
 from .difference import Mismatch
-from .launch import ENVIRONMENT, SIGNALS, raised
+from .launch import ENVIRONMENT, raised, spawn_shell
 from .shell import LINGER_FD, WAKE_FD, interpreter
 
 
@@ -30,7 +30,8 @@ def make_channel(kind: str) -> tuple[int, int]:
 class Console:
     """The caller is a subreaper. See shell.py for the descriptors and the files in `scratch`."""
 
-    def __init__(self, shell: str, channel: str, scratch: Path, timeout: float) -> None:
+    def __init__(self, shell: str, channel: str, scratch: Path, timeout: float,
+                 spare_count: int) -> None:
         self.timeout = timeout
         self.scratch = scratch
         theirs = {}
@@ -39,10 +40,8 @@ class Console:
         theirs[LINGER_FD], linger = make_pipe()
         theirs[WAKE_FD], self.wake = make_pipe()
         self.gates = [linger, self.wake]
-        actions = [(os.POSIX_SPAWN_DUP2, old, new) for new, old in (*theirs.items(), (2, 1))]
-        command = interpreter(shell)
-        self.pid = os.posix_spawnp(command[0], command, {**ENVIRONMENT, "T": str(scratch)},
-                                   file_actions=actions, setpgroup=0, setsigdef=SIGNALS)
+        self.pid = spawn_shell(interpreter(shell), {**ENVIRONMENT, "T": str(scratch)},
+                               {**theirs, 2: 1}, spare_count)
         for fd in theirs.values():
             os.close(fd)
 

@@ -16,6 +16,10 @@ class Mismatch(Exception):
         self.kind = kind
 
 
+class Inconclusive(Mismatch):
+    """The timing of this run leaves the expected result open, so it is repeated."""
+
+
 class Difference(NamedTuple):
     layout: str
     line: int

@@ -60,7 +60,7 @@ class Edit:
             with self.noting_estale():
                 self.write(fd, step)
         elif not self.subject.is_same_host(step.get("HOST"), self.host):
-            self.subject.change(step.op, step.get("HOST"), step.data())
+            self.subject.change(step.op, step.get("HOST"), step.data(), self.host)
             self.strangers.add(step.op)
 
     def check_outcome(self) -> None:

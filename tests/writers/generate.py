@@ -17,6 +17,8 @@ OPTIONAL = {"kill": 0.25, "orphan": 0.3, "crash": 0.3, "save": 0.4, "idle": 0.5,
 WRITING = ops("out warn add write pwrite store truncate spawn pipe capture")
 SILENT_SHARE = 0.12
 WAKE_SHARE = 0.35  # of the sessions
+OUTAGE_SHARE = 0.06  # of the programs that end with a writer
+DESCRIPTOR_SHARES = {"50": 0.15, "2000": 0.03}
 
 WEIGHTS = {"shell": 12, "process": 6, "edit": 1.5, "race": 1, "log": 1, "out": 4, "write": 4,
            "pause": 3, "block": 2, "look": 2, "kill": 3, "extend": 2, "appender": 2, "idle": 3,
@@ -92,6 +94,12 @@ class Generator:
     def reading(self) -> list[Step]:
         return list(self.steps(ops("read fstat") | SLOW, self.random.randint(0, 3), 1))
 
+    def descriptors(self) -> Program:
+        for count, share in DESCRIPTOR_SHARES.items():
+            if self.chance(share) and "descriptors" not in self.without:
+                return (Step("descriptors", (count,)),)
+        return ()
+
     def attempt(self, main: list[str], is_slow: bool) -> Program:
         self.unused = {op for op, share in OPTIONAL.items() if not self.chance(share)}
         if self.chance(SILENT_SHARE):
@@ -106,7 +114,7 @@ class Generator:
                 program += [Step("open", (name, self.value("HOST"))) for name in WORDS["READER"]]
                 program += self.reading()
         for op in main:
-            program += [self.step(op), *self.reading()]
+            program += [self.step(op), *([] if "outage" in main else self.reading())]
         if not any(step.op == "open" for step in walk(tuple(program))):
             return without_ops(tuple(program), ops("read fstat poll"))
         return tuple(program)
@@ -120,7 +128,11 @@ def generate(seed: int, without: list[str]) -> Program:
     generator = Generator(seed, without)
     main = generator.pick(MAIN) + (generator.pick(MAIN) if generator.chance(0.15) else [])
     is_slow = generator.chance(SLOW_SHARE)
+    ends_with_writer = main[-1:] in (["shell"], ["process"])
+    if generator.chance(OUTAGE_SHARE) and ends_with_writer and "outage" not in without:
+        main.append("outage")
+    descriptors = generator.descriptors()
     while True:
-        program = numbered(generator.attempt(main, is_slow))
+        program = numbered(descriptors + generator.attempt(main, is_slow))
         if is_proper(program):
             return program

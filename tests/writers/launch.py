@@ -17,13 +17,29 @@ from .shell import command_line, make_script
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGPIPE, signal.SIGCHLD)
 ENVIRONMENT = {"PATH": os.defpath, "LC_ALL": "C"}
-HIGH_FD = 20  # above all descriptors that a writer gets
+HIGH_FD = 20  # above all descriptors that a writer uses
+ACCESS_MODES = (os.O_RDONLY, os.O_WRONLY, os.O_RDWR)
 
 
 def raised(fd: int) -> int:
     high = fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, HIGH_FD)
     os.close(fd)
     return high
+
+
+def spare_modes(count: int) -> list[int]:
+    """Return the access modes of the descriptors that a writer has, but does not use."""
+    return [ACCESS_MODES[index % len(ACCESS_MODES)] for index in range(count)]
+
+
+def spawn_shell(command: list[str], environment: dict[str, str], descriptors: dict[int, int],
+                spare_count: int) -> int:
+    """Start a process group. `descriptors` maps its numbers to ours, and applies in order."""
+    copies = [(os.POSIX_SPAWN_DUP2, old, new) for new, old in descriptors.items()]
+    spares = [(os.POSIX_SPAWN_OPEN, fd, os.devnull, mode, 0)
+              for fd, mode in enumerate(spare_modes(spare_count), HIGH_FD)]
+    return os.posix_spawnp(command[0], command, environment, file_actions=[*copies, *spares],
+                           setpgroup=0, setsigdef=SIGNALS)
 
 
 def write_data(writer: Step, scratch: Path) -> None:
@@ -36,11 +52,12 @@ def write_data(writer: Step, scratch: Path) -> None:
 class Launch:
     """One run of a writer. The caller is a subreaper, and has no other children meanwhile."""
 
-    def __init__(self, writer: Step, path: str, second_path: str, folder: str,
-                 timeout: float) -> None:
+    def __init__(self, writer: Step, variables: dict[str, str], folder: str, timeout: float,
+                 spare_count: int = 0) -> None:
         self.writer = writer
+        self.spare_count = spare_count
         self.timeout = timeout
-        self.steps = {step.line: step for step in walk((writer,))}
+        self.steps = {step.line: step for step in walk((writer,)) if step.op != "trace"}
         self.scratch = Path(tempfile.mkdtemp(dir=folder))
         self.gates: dict[Step, int] = {}
         self.status = 0
@@ -56,7 +73,7 @@ class Launch:
         descriptors = {0: null, 1: null, 2: errors, REPORT_FD: their_reports,
                        RESUME_FD: their_resume}
         self.theirs = set(descriptors.values())
-        environment = {**ENVIRONMENT, "F": path, "G": second_path, "T": str(self.scratch)}
+        environment = {**ENVIRONMENT, **variables, "T": str(self.scratch)}
         self.pid = self.start(descriptors, environment)
 
     def prepare_scratch(self) -> None:
@@ -69,9 +86,7 @@ class Launch:
     def start(self, descriptors: dict[int, int], environment: dict[str, str]) -> int:
         if self.writer.op == "shell":
             command = command_line(self.writer.get("SHELL"), make_script(self.writer))
-            actions = [(os.POSIX_SPAWN_DUP2, old, new) for new, old in descriptors.items()]
-            return os.posix_spawnp(command[0], command, environment, file_actions=actions,
-                                   setpgroup=0, setsigdef=SIGNALS)
+            return spawn_shell(command, environment, descriptors, self.spare_count)
 
         def become_writer() -> None:
             os.setpgid(0, 0)
@@ -82,6 +97,8 @@ class Launch:
                 os.dup2(old, new)
             os.closerange(3, REPORT_FD)
             os.closerange(RESUME_FD + 1, os.sysconf("SC_OPEN_MAX"))
+            for mode in spare_modes(self.spare_count):
+                os.open(os.devnull, mode)
             perform(self.writer, environment)
 
         return fork(become_writer)
@@ -106,7 +123,7 @@ class Launch:
                 os.read(self.wakeup, 4096)
             if self.reports in ready:
                 event, line = os.read(self.reports, 4096).decode().split()
-                if self.is_killed and event == "pause":  # zsh may handle HUP one command late
+                if self.is_killed and event in ("pause", "trace"):  # zsh may handle HUP late
                     continue
                 yield event, self.steps[int(line)]
                 if not self.is_killed:

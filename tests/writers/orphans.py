@@ -6,16 +6,11 @@ A late job is meant to continue its rewrite within that second. session.py check
 import enum
 import time
 
-from .difference import Mismatch
 from .program import Step, walk
 from .rules import variant
 from .subject import SECOND
 
 COMPOUND_FORMS = ("group", "function", "loop", "both", "twice")
-
-
-class Overdue(Mismatch):
-    """A failed check in a run so slow that the orphans' second may have ended."""
 
 
 class Orphaned(enum.IntEnum):

@@ -158,6 +158,9 @@ class Process:
         else:
             report("pause", step)
 
+    def do_trace(self, step: Step) -> None:
+        report("trace", step)
+
     def do_move(self, _: Step) -> None:
         original, self.fd = self.fd, os.dup(self.fd)
         os.close(original)
@@ -211,4 +214,6 @@ def perform(writer: Step, environment: dict[str, str]) -> None:
         os.close(process.fd)
         if second is not None:
             os.close(second)
+        if "D" in environment:
+            os.kill(int(environment["D"]), signal.SIGKILL)
         report("closed", writer)

@@ -33,6 +33,7 @@ WORDS = {
     "ACTOR": ("thread", "held", "dash", "bash"),
     "FOLLOW": ("read", "fstat", "tail"),
     "READER": ("r1", "r2"),
+    "DESCRIPTORS": ("50", "2000"),
     "CRASH": CRASH_SIGNALS,
     "SIGNAL": (*CRASH_SIGNALS, "TERM", "INT", "HUP", "PIPE"),
 }
@@ -50,6 +51,8 @@ SYNTAX = {
     "sleep": "",  # for more than a second
     "kill": "SIGNAL",  # all processes of the paused writer
     "orphan": "CRASH",  # kill only its opener; the child that pauses then exits
+    "descriptors": "DESCRIPTORS",  # the following writers and sessions have so many more
+    "outage": "",  # the preceding writer's daemon is killed as soon as the writer has returned
     # Writers that open the file with O_TRUNC. With "stay", they live on after their close.
     "shell": "HOST SHELL FORM END",
     "process": "HOST MODE END",

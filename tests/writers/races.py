@@ -70,6 +70,7 @@ class Race:
             child.communicate(b"\n")
             if child.returncode:
                 raise Mismatch("error", f'"{step}": exit status {child.returncode}')
+            self.check_arrival(step, pieces(step)[-1])
 
         return run
 
@@ -86,6 +87,19 @@ class Race:
                 for data in group:
                     file.write(data)
                     time.sleep(READ_SECONDS if is_held else 0)
+            self.check_arrival(step, group[-1] if step.op == "appender" else b"".join(group))
+
+    def is_outdated(self, content: bytes, step: Step, piece: bytes) -> bool:
+        """Tell whether `content` is certainly older than the save of `piece`."""
+        own = self.written[self.writers.index(step)]
+        return content in (self.old, *own[:own.index(piece)])
+
+    def check_arrival(self, step: Step, piece: bytes) -> None:
+        for host in self.subject.others(step.get("HOST"))[:1]:
+            got = read_file(self.subject.path(host))
+            if self.is_outdated(got or b"", step, piece):
+                self.subject.note_delay(
+                    Mismatch("delayed", f'"{step}" has returned; host {host} has {describe(got)}'))
 
     def prepare_watcher(self, step: Step) -> Callable[[], None]:
         versions = [self.old, *(data for each in self.written for data in each)]
@@ -111,7 +125,9 @@ class Race:
             if [data for data in got if data in each] != each:
                 raise Mismatch("versions", "the versions of one writer are out of order")
         subject.current = got[-1] if got else subject.current
-        subject.check_everywhere("content", "")
+        subject.check_everywhere("content", "a")
+        if self.writers:
+            subject.check_finished()
 
     def run(self) -> None:
         with self.cleanup, ThreadPoolExecutor(len(self.writers + self.watchers) or 1) as pool:
@@ -121,8 +137,6 @@ class Race:
             try:
                 for future in [pool.submit(writer) for writer in writers]:
                     future.result()
-                for step in self.writers:
-                    self.subject.await_late_save(step.get("HOST"))
                 self.check_result()
             finally:
                 self.is_over.set()
@@ -132,6 +146,9 @@ class Race:
 
 class Log(Race):
     """Appenders and followers."""
+
+    def is_outdated(self, content: bytes, step: Step, piece: bytes) -> bool:
+        return piece not in content
 
     def check_result(self) -> None:
         subject = self.subject
@@ -143,7 +160,7 @@ class Log(Race):
                    b"".join(line for line in lines if line in each), b"".join(each))
         if len(lines) != sum(map(len, self.written)):
             raise Mismatch("lost", f"the log has lines that nobody wrote: {describe(content)}")
-        subject.check_everywhere("lost", "")
+        subject.check_everywhere("lost", "a")
         subject.take_versions()
 
     def follow(self, step: Step, read: Callable[[], bytes]) -> None:

@@ -1,56 +1,31 @@
-"""Runs a writer on the local disk, then on a mount, and checks what the mounts show meanwhile."""
+"""Runs a writer on a mount, and checks what the mounts show meanwhile."""
 
 import contextlib
 import itertools
 import os
+import signal
 import time
-from pathlib import Path
-from typing import Callable, NamedTuple
+from typing import Callable, Iterator
 
+from differ.mounts import daemon_of
 from differ.program import HOSTS
 
-from .difference import Content, Mismatch, expect
+from .difference import Content, Inconclusive, Mismatch, describe, expect
 from .launch import Launch
-from .orphans import Orphaned, Orphans, Overdue
+from .orphans import Orphaned, Orphans
 from .program import CRASH_SIGNALS, Step, walk
 from .readers import Readers
+from .reference import Drafts, Reference
 from .rules import KILLS, STRANGERS, saves_each_write
+from .sight import Sight, may_save_drafts, may_save_late
 from .subject import SECOND, Subject, read_file
-
-DISK_TIMEOUT = 60
-
-
-class Reference(NamedTuple):
-    """The content on the local disk at each event, and at the end."""
-
-    events: list[tuple[str, int, bytes]]
-    result: bytes
-
-
-def run_on_disk(writer: Step, is_new: bool, folder: str) -> Reference:
-    """Strangers take no part: they count as earlier than a rewrite."""
-    path = Path(folder, f"file{writer.line}")
-    if not is_new:
-        path.write_bytes(b"old\n")
-    events = []
-    try:
-        with contextlib.closing(Launch(writer, str(path), os.devnull, folder, DISK_TIMEOUT)) as run:
-            for event, step in run.events():
-                events.append((event, step.line, path.read_bytes()))
-                for child in step.children if event == "pause" else ():
-                    if child.op in KILLS:
-                        run.kill(child)
-            run.check_status()
-    except Mismatch as error:
-        raise RuntimeError(f'"{writer}" fails on the local disk: {error}') from None
-    return Reference(events, path.read_bytes())
 
 
 class Rewrite:
     """The writer of an existing file, whose output is private until its last user leaves."""
 
     def __init__(self, writer: Step, reference: Reference, readers: Readers,
-                 note_step: Callable[[Step], None]) -> None:
+                 note_step: Callable[[Step], None], has_outage: bool) -> None:
         self.writer = writer
         self.host = writer.get("HOST")
         self.reference = reference
@@ -59,7 +34,13 @@ class Rewrite:
         self.note_step = note_step
         self.used = {step.op for step in walk(writer.children)}
         self.old = self.subject.current or b""
-        self.live = b""  # the content on the local disk
+        self.drafts = Drafts()  # so far
+        self.may_save_drafts = may_save_drafts(self.subject.sight, writer)
+        self.may_save_late = may_save_late(self.subject.sight, writer, reference.result)
+        self.saved_drafts: list[bytes] = []
+        self.seen_revision = 0  # of the last search for those
+        self.passed: list[Content] = []  # what they have replaced since the last event
+        self.victim = daemon_of(self.subject.mounts[self.host]) if has_outage else None
         self.strangers: set[str] = set()
         self.saves_early = saves_each_write(writer)
         self.is_first_writer = False  # of the child that crashes
@@ -69,8 +50,37 @@ class Rewrite:
         self.orphans = Orphans(writer, is_new=self.subject.current is None)
         self.started = time.monotonic()
 
+    @property
+    def live(self) -> bytes:
+        """Return the content on the local disk."""
+        return self.drafts.last
+
+    def find_saved_drafts(self) -> bool:
+        """Accept what closes in doubt have saved since the last call. Tell whether there is any."""
+        if not (self.may_save_drafts and self.live):
+            return False
+        subject = self.subject
+        versions = subject.versions_after(self.seen_revision)
+        found = [each for each in versions
+                 if each.is_marked and each.content and each.content in self.drafts]
+        self.seen_revision = versions[-1].revision if versions else self.seen_revision
+        self.saved_drafts += [each.content for each in found]
+        if found and found[-1] == versions[-1]:
+            self.passed += [subject.current, *(each.content for each in found)]
+            subject.current = found[-1].content
+        return bool(found)
+
+    @contextlib.contextmanager
+    def undisturbed(self) -> Iterator[None]:
+        """A job that is just starting may close a descriptor while the writer waits."""
+        try:
+            yield
+        finally:
+            if "late" in self.used and not self.is_finished and self.find_saved_drafts():
+                raise Inconclusive("half", "a draft was saved while the writer was waiting")
+
     def visible(self, host: str) -> list[Content]:
-        """Return what a reader on `host` may get now. An empty list allows everything."""
+        """Return what a reader on `host` may get now. An empty list also allows each draft."""
         if saves_each_write(self.writer):
             return []
         is_in_place = self.saves_early and "store" in self.used
@@ -83,14 +93,19 @@ class Rewrite:
     def look(self, host: str, style: str) -> None:
         if allowed := self.visible(host):
             self.subject.look("half", host, style, *allowed)
+        elif not self.strangers:
+            got = read_file(self.subject.path(host))
+            if got not in self.drafts:
+                expect("content", f"host {host}", got, self.live, self.subject.current)
 
     def change(self, step: Step) -> None:
-        self.subject.change(step.op, step.get("HOST"), step.data())
+        self.subject.change(step.op, step.get("HOST"), step.data(), self.host)
         self.strangers.add(step.op)
 
     def check_own_reading(self, launch: Launch) -> None:
         seen, sizes = launch.take("seen"), launch.take("sizes")
-        allowed = self.visible(self.host)
+        if allowed := self.visible(self.host):
+            allowed += self.passed
         if sizes:
             named_size, own_size = map(int, sizes.split())
             self.subject.check_size("fstat of the writer", own_size, self.live)
@@ -111,25 +126,32 @@ class Rewrite:
         return any(self.subject.is_same_host(host, self.host) for host in hosts)
 
     def kill(self, step: Step, launch: Launch) -> None:
-        if step.words[0] in CRASH_SIGNALS:
+        if step.words[0] in CRASH_SIGNALS and self.subject.sight != Sight.BLIND:
             self.is_abandoned = self.orphans.alone == Orphaned.NO
             self.may_be_abandoned = self.orphans.alone == Orphaned.MAYBE
         elif step.words[0] == "INT" and self.writer.op == "shell":
-            self.may_be_abandoned = self.subject.has_doubts
+            self.may_be_abandoned = self.subject.sight == Sight.REFUSED
         launch.kill(step)
 
+    def perform(self, step: Step) -> None:
+        if step.op == "look":
+            self.look(step.get("HOST"), step.get("STYLE"))
+        elif step.op in STRANGERS:
+            self.change(step)
+        else:
+            self.readers.perform(step)
+
     def on_pause(self, pause: Step, launch: Launch) -> None:
+        self.passed = []
+        self.find_saved_drafts()
         self.check_own_reading(launch)
         for step in itertools.filterfalse(self.ends_second, pause.children):
             self.note_step(step)
-            if step.op == "look":
-                self.look(step.get("HOST"), step.get("STYLE"))
-            elif step.op in STRANGERS:
-                self.change(step)
-            elif step.op in KILLS:
+            if step.op in KILLS:
                 self.kill(step, launch)
-            else:
-                self.readers.perform(step)
+                continue
+            with self.undisturbed():
+                self.perform(step)
 
     def on_saved(self, step: Step) -> None:
         """A rename or link need not save a rewrite that has no output yet."""
@@ -141,22 +163,15 @@ class Rewrite:
         subject.check_everywhere("content", self.host)
 
     def on_leaving(self) -> None:
-        """The writer has closed the file. Its late jobs are users; an idle fork only by doubt."""
+        """The writer has closed the file. Its late jobs are users, and an idle fork is none."""
         if "late" in self.used:
-            for host in self.subject.distinct(HOSTS):
-                if not self.ends_second(Step("look", (host, "blocks"))):
-                    self.look(host, "blocks")
-        elif "idle" not in self.used:
+            self.find_saved_drafts()
+            with self.undisturbed():
+                for host in self.subject.distinct(HOSTS):
+                    if not self.ends_second(Step("look", (host, "blocks"))):
+                        self.look(host, "blocks")
+        elif "idle" not in self.used or (self.live and not self.may_save_late):
             self.finish()
-        elif self.live and self.writer.get("MODE") != "twice":
-            if self.subject.has_doubts:
-                self.subject.look("half", self.host, "blocks", *self.before_or_after())
-            else:
-                self.finish()
-
-    def before_or_after(self) -> list[Content]:
-        """Return what the writer's host may show when all is written, and perhaps saved."""
-        return [self.subject.current, self.reference.result]
 
     def on_event(self, event: str, step: Step, launch: Launch) -> None:
         if event == "pause":
@@ -164,56 +179,94 @@ class Rewrite:
         elif event == "again":
             self.subject.note_save(step.data())
             self.strangers.add("put")
-            self.subject.check_everywhere("content", self.host)
+            self.find_saved_drafts()
+            with self.undisturbed():
+                self.subject.check_everywhere("content", self.host)
         elif event == "saved":
             self.on_saved(step)
         elif event == "crashing":
             self.is_first_writer = not self.live
         elif event == "crashed":
-            self.is_abandoned = self.is_first_writer and self.live == self.reference.result
+            self.is_abandoned = (self.is_first_writer and self.live == self.reference.result
+                                 and self.subject.sight != Sight.BLIND)
         else:
             self.on_leaving()
 
+    def is_result_saved(self) -> bool:
+        version = self.subject.version()
+        return version.content == self.reference.result and not version.is_marked
+
+    def check_abandoned(self) -> None:
+        self.find_saved_drafts()
+        self.subject.check_everywhere("killed", self.host)
+        has_changes = self.reference.result or (self.old and not self.strangers)
+        if has_changes and self.reference.result not in self.saved_drafts:
+            self.subject.check_conflict(self.host)
+
+    def check_result(self) -> None:
+        subject, result = self.subject, self.reference.result
+        if self.may_be_abandoned:
+            subject.await_late_save(self.host)
+            self.is_abandoned = not self.is_result_saved()
+        if self.is_abandoned:
+            self.check_abandoned()
+            return
+        is_overtaken = self.saved_drafts[-1:] == [result] and subject.current != result
+        if is_overtaken and subject.version().content != result:
+            pass  # as on a disk, the stranger has come after the last write
+        elif result or not self.strangers:
+            subject.note_save(result)
+        elif self.strangers == {"append"} and self.old:
+            subject.note_save((subject.current or b"")[len(self.old):])
+        subject.check_everywhere("durable" if self.victim else "content", self.host)
+
     def finish(self) -> None:
-        """Check the result, once."""
+        """Check the result, once, as soon as the writer has returned."""
         if self.is_finished:
             return
         self.is_finished = True
-        subject = self.subject
-        if self.may_be_abandoned:
-            self.is_abandoned = read_file(subject.path(self.host)) != self.reference.result
-        if self.is_abandoned:
-            subject.check_everywhere("killed", self.host)
-            if self.reference.result or (self.old and not self.strangers):
-                subject.check_conflict(self.host)
-            return
-        if self.reference.result or not self.strangers:
-            subject.note_save(self.reference.result)
-        elif self.strangers == {"append"} and self.old:
-            subject.note_save((subject.current or b"")[len(self.old):])
-        subject.check_everywhere("content", self.host)
+        if self.may_save_late:
+            self.subject.await_late_save(self.host)
+        if self.victim:
+            with contextlib.suppress(ProcessLookupError):  # the writer has done it
+                os.kill(self.victim, signal.SIGKILL)
+            self.subject.note_outage(self.host)
+        self.check_result()
 
-    def has_exact_history(self) -> bool:
-        return not self.saves_early
+    def check_history(self) -> None:
+        subject = self.subject
+        if not self.saves_early:
+            may_repeat_last = bool(self.strangers and not self.reference.result)
+            subject.check_versions(self.drafts, self.may_save_drafts, may_repeat_last)
+            return
+        saves = subject.unchecked
+        for path in subject.take_versions():
+            if (content := path.read_bytes()) not in saves and content not in self.drafts:
+                raise Mismatch("versions", f"the local disk never had {describe(content)}")
 
     def run(self, folder: str) -> None:
         try:
             self.run_and_check(folder)
         except Mismatch as mismatch:
             if self.orphans.is_overdue() and mismatch.kind != "hang":
-                raise Overdue(mismatch.kind, f"{mismatch} (after the orphans' second)") from None
+                text = f"{mismatch} (after the orphans' second)"
+                raise Inconclusive(mismatch.kind, text) from None
             raise
 
     def run_and_check(self, folder: str) -> None:
         subject = self.subject
         path = subject.path(self.host)
-        if not self.old and (self.saves_early or "save" in self.used):
+        if self.victim or (not self.old and (self.saves_early or "save" in self.used)):
             self.readers.finish_all()
         expected = iter(self.reference.events)
-        with contextlib.closing(Launch(self.writer, path, path, folder, subject.timeout)) as launch:
+        variables = {"F": path, "G": path}
+        if self.victim and not self.may_save_late:
+            variables["D"] = str(self.victim)
+        launch = Launch(self.writer, variables, folder, subject.timeout, subject.spare_count)
+        with contextlib.closing(launch):
             for event, step in launch.events():
                 self.note_step(step)
-                disk_event, disk_line, self.live = next(expected, ("end", 0, b""))
+                disk_event, disk_line, self.drafts = next(expected, ("end", 0, Drafts()))
                 if (event, step.line) != (disk_event, disk_line):
                     raise Mismatch("error", f'"{event}" instead of "{disk_event}" as on the disk')
                 self.orphans.note_event(event, step, self.live)
@@ -222,11 +275,11 @@ class Rewrite:
             self.orphans.note_end()
             self.note_step(self.writer)
             launch.check_status()
-        self.finish()
-        if self.has_exact_history():
-            subject.check_versions(bool(self.strangers and not self.reference.result))
-        else:
-            subject.take_versions()
+            self.drafts = self.reference.drafts
+            self.finish()
+        if not (self.is_abandoned or (self.victim and subject.sight != Sight.FULL)):
+            subject.check_finished()
+        self.check_history()
 
 
 class Creation(Rewrite):
@@ -236,9 +289,6 @@ class Creation(Rewrite):
     note_offset = 0
     is_note_local = False
 
-    def before_or_after(self) -> list[Content]:
-        return [self.expected()]
-
     def has_paused(self) -> bool:
         return time.monotonic() - self.started > SECOND
 
@@ -247,7 +297,7 @@ class Creation(Rewrite):
             return []
         if self.subject.is_same_host(host, self.host):
             return [self.live]
-        return [] if self.saves_early or self.has_paused() else [None]
+        return [] if self.saves_early or self.has_paused() else [self.subject.current]
 
     def look(self, host: str, style: str) -> None:
         try:
@@ -260,6 +310,7 @@ class Creation(Rewrite):
         path = self.subject.path(step.get("HOST"))
         if not self.subject.wait_until(lambda: read_file(path) == self.live):
             expect("delayed", "a new file after a pause", read_file(path), self.live)
+        self.subject.current = self.live
         super().change(step)
         self.note, self.note_offset = step.data(), len(self.live)
         self.is_note_local = self.subject.is_same_host(step.get("HOST"), self.host)
@@ -276,11 +327,18 @@ class Creation(Rewrite):
         if not self.strangers:
             super().check_own_reading(launch)
 
-    def finish(self) -> None:
-        if not self.is_finished:
-            self.is_finished = True
-            self.subject.note_save(self.expected())
-            self.subject.check_everywhere("content", self.host)
+    def find_saved_drafts(self) -> bool:
+        """After a pause, they disturb no check."""
+        return super().find_saved_drafts() and not self.has_paused()
 
-    def has_exact_history(self) -> bool:
-        return not (self.saves_early or self.strangers or self.has_paused())
+    def check_result(self) -> None:
+        self.is_abandoned = False
+        self.subject.note_save(self.expected())
+        self.subject.check_everywhere("durable" if self.victim else "content", self.host)
+
+    def check_history(self) -> None:
+        if self.strangers:
+            self.subject.take_versions()
+        else:
+            self.saves_early |= self.has_paused()
+            super().check_history()

@@ -15,8 +15,8 @@ STRANGERS = ops("put grow append")
 READING = ops("look open read fstat poll sleep")
 KILLS = ops("kill orphan")
 CREATORS = STRANGERS | ops("shell process log session")
-LAST = KILLS | ops("exec")
-TOP = CREATORS | READING | ops("edit mapped race")
+LAST = KILLS | ops("exec outage")
+TOP = CREATORS | READING | ops("edit mapped race descriptors outage")
 OUTPUT = ops("out add write pwrite truncate spawn")
 COMMON = ops("pause add again crash nothing late exec")
 PIPED = ops("out nothing block loop child quiet pipe capture")
@@ -158,6 +158,18 @@ def check_edit(edit: Step) -> None:
             "a step may save the changes before the stranger does")
 
 
+def check_outage(program: Program) -> None:
+    outage = program[-1]
+    require(len(program) > 1 and program[-2].op in ("shell", "process"), outage,
+            "must follow a writer")
+    require(all(step.op not in KILLS | ops("late idle crash") for step in walk(program[-2:])),
+            outage, "the writer must succeed, and leave no process behind")
+
+
+def has_outage(program: Program) -> bool:
+    return any(step.op == "outage" for step in program)
+
+
 def validate(program: Program) -> None:
     """Raise ValueError unless the program is proper."""
     check_nesting(program, TOP)
@@ -169,6 +181,8 @@ def validate(program: Program) -> None:
             check_session(step, exists)
         if step.op == "edit":
             check_edit(step)
+        if step.op == "outage":
+            check_outage(program)
         if step.op == "log":
             require(any(each.op == "appender" for each in step.children), step, "has no appender")
         require(exists or step.op not in ops("edit mapped race open"), step, "needs a file")

@@ -15,8 +15,10 @@ from .console import Console
 from .difference import Mismatch, expect
 from .launch import write_data
 from .program import Step, walk, without_ops
+from .reference import Drafts
 from .rules import ops
 from .shell import sequence, session_command
+from .sight import Sight, may_save_drafts
 from .subject import SECOND, Subject, read_file
 
 LOOKS = ("cat", "stat")
@@ -41,7 +43,10 @@ class Session:
         self.scratch = Path(tempfile.mkdtemp(dir=folder))
         self.pending: bytes | None = None
         self.earliest_save = 0.0
+        self.drafts = Drafts()
+        self.may_save_drafts = may_save_drafts(subject.sight, session.children[0])
         self.is_superseded = False  # the file no longer continues the command's output
+        self.is_replaced = False  # by another file
         self.is_unlinked = False  # by this host, so that later output need not be kept
         self.has_lost_output = False
         self.old_conflicts = subject.conflicts(self.host)
@@ -49,11 +54,12 @@ class Session:
         os.mkfifo(self.scratch / "ready")
         self.cleanup = contextlib.ExitStack()
         self.cleanup.callback(os.close, os.open(self.scratch / "ready", os.O_RDWR))
-        self.own = self.start(self.shell)
-        self.stranger = self.start("dash")
+        self.own = self.start(self.shell, subject.spare_count)
+        self.stranger = self.start("dash", 0)
 
-    def start(self, shell: str) -> Console:
-        console = Console(shell, self.session.get("CHANNEL"), self.scratch, self.subject.timeout)
+    def start(self, shell: str, spare_count: int) -> Console:
+        console = Console(shell, self.session.get("CHANNEL"), self.scratch, self.subject.timeout,
+                          spare_count)
         self.cleanup.callback(console.close)
         return console
 
@@ -94,13 +100,14 @@ class Session:
         """Run a command that must find the output."""
         self.note_saved()
         action = step.get("ACTION")
-        printed = self.on_mount(step, host)
         wanted = self.on_disk(step, self.subject.current)
+        printed = self.on_mount(step, host)
         expect("size" if action == "stat" else "content", f'"{step}"', printed, wanted.printed)
         if action not in LOOKS:
             self.subject.note_save(wanted.content)
             self.subject.check_everywhere("content", host)
         self.is_superseded |= action in ("rewrite", *REPLACEMENTS)
+        self.is_replaced |= action in REPLACEMENTS
         self.is_unlinked |= action in REPLACEMENTS and self.subject.is_same_host(host, self.host)
 
     def look_early(self, step: Step, host: str) -> None:
@@ -113,7 +120,6 @@ class Session:
         """The change comes before the save. In a slow run, the history tells if it did not."""
         subject, action = self.subject, step.get("ACTION")
         self.on_mount(step, host)
-        subject.await_late_save(host)
         is_overdue = self.may_be_saved()
         of_old = self.on_disk(step, subject.current).content
         if is_overdue:
@@ -132,11 +138,13 @@ class Session:
 
     def do_command(self, step: Step) -> None:
         self.pending = self.on_disk(step, None).content
+        self.drafts = Drafts(self.pending)
         self.earliest_save = time.monotonic() + SECOND
         expect("error", "the messages of the command", self.on_mount(step, self.host), b"")
-        if all(each.op != "leave" for each in walk(step.children)):
+        has_leftovers = any(each.op == "leave" for each in walk(step.children))
+        if not has_leftovers or self.subject.sight != Sight.FULL:  # doubtful users delay nothing
             self.note_saved()
-            self.subject.await_late_save(self.host)
+            self.subject.check_everywhere("content", self.host)
 
     def do_next(self, step: Step) -> None:
         self.follow(step, self.host)
@@ -161,11 +169,14 @@ class Session:
         pid = self.own.wake_writer(sequence(step.children, "dash"))
         if not self.subject.wait_until(lambda: pid not in self.own.reap_leftovers()):
             raise Mismatch("hang", "the leftover that writes does not end")
-        if self.is_superseded:
+        is_still_rewrite = self.subject.sight == Sight.BLIND  # the leftover is no orphan
+        if self.is_replaced if is_still_rewrite else self.is_superseded:
             self.has_lost_output = True
         else:
-            self.pending = self.on_disk(step, self.subject.current).content
-        if self.own.reap_leftovers():
+            start = self.drafts.last if is_still_rewrite else self.subject.current
+            self.pending = self.on_disk(step, start).content
+            self.drafts = Drafts(self.drafts.last, self.pending)
+        if self.own.reap_leftovers() and self.subject.sight == Sight.FULL:
             self.await_save()
         self.note_saved()
         self.subject.check_everywhere("content", self.host)
@@ -183,7 +194,7 @@ class Session:
         self.subject.check_everywhere("content", self.host)
 
     def check_history(self) -> None:
-        self.subject.check_versions(may_repeat_last=False)
+        self.subject.check_versions(self.drafts, self.may_save_drafts)
 
     def check_conflicts(self) -> None:
         if self.has_lost_output and not self.is_unlinked:
@@ -198,6 +209,7 @@ class Session:
                 getattr(self, "do_" + step.op)(step)
             self.note_step(self.session)
             self.dismiss("exit")
+            self.subject.check_finished()
             self.check_history()
             self.check_conflicts()
 

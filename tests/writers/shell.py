@@ -1,7 +1,8 @@
 """Translates a "shell" step into a script, and the steps of a "session" into commands.
 
 $F is the file, and $T a folder outside of the mount. $G is the file on a mount, and /dev/null in
-the reference run. The script reports to the controller on descriptor 8, and waits on 9.
+the reference run. $D, if set, is a daemon that a writer with "stay" kills after its close. The
+script reports to the controller on descriptor 8, and waits on 9.
 """
 
 import shlex
@@ -28,6 +29,7 @@ FORMS = {
     "dd": '{ %s; } | dd of="$F" status=none',
 }
 CLOSES = {"exec": "; exec >&-", "fd3": "; exec 3>&-"}  # otherwise the exit closes these
+OUTAGE = 'test -z "$D" || kill -KILL "$D"'
 BLOCKS = {
     "group": "{ %s; }",
     "subshell": "( %s )",
@@ -107,6 +109,8 @@ def translate(step: Step, shell: str) -> str:
             return "exec " + (printf(step, "LENGTH") if step.number("LENGTH") else "env true")
         case "pause":
             return pause(step)
+        case "trace":
+            return report("trace", step)
         case "again":
             rewrite = in_shell("dash", f'cat "$T/data{step.line}" >"$G"')
             return f"{rewrite} >/dev/null 2>&1; {report('again', step)}"
@@ -152,7 +156,7 @@ def make_script(writer: Step) -> str:
         body = "; ".join(redirected(step, descriptor, shell) for step in writer.children) or ":"
     script = FORMS[form] % body
     if writer.get("END") == "stay":
-        script += f"{CLOSES.get(form, '')}; {report('closed', writer)}"
+        script += f"{CLOSES.get(form, '')}; {OUTAGE}; {report('closed', writer)}"
     return script
 
 

@@ -11,6 +11,7 @@ from .program import SYNTAX, WORDS, Program, Step, numbered, walk
 from .rules import is_proper
 
 RACE_ATTEMPTS = 4
+LATE_KINDS = ("delayed", "durable")  # a late save races with the check
 
 Change = Callable[[Step], Iterator[Program]]
 
@@ -52,11 +53,13 @@ def candidates(program: Program, _: Difference) -> Iterator[Program]:
 
 def shrink(program: Program, difference: Difference,
            places: Places) -> tuple[Program, Difference]:
-    places = narrow(places, difference.layout, difference.kind in ("hang", "conflict", "follower"))
+    if difference.layout in places.layouts:  # an outage has its own
+        is_slow = difference.kind in ("hang", "conflict", "follower", "mark")
+        places = narrow(places, difference.layout, is_slow)
 
     def test(candidate: Program) -> Difference | None:
         is_race = any(step.op in ("race", "log") for step in walk(candidate))
-        for _ in range(RACE_ATTEMPTS if is_race or difference.kind == "delayed" else 1):
+        for _ in range(RACE_ATTEMPTS if is_race or difference.kind in LATE_KINDS else 1):
             found = compare(candidate, places)
             if found and found.kind == difference.kind:
                 return found

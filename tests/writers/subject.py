@@ -4,14 +4,17 @@ import mmap
 import os
 import time
 from pathlib import Path
-from typing import Callable, Iterable
+from typing import Callable, Container, Iterable
 
 from differ.program import HOSTS
 
 from .difference import Content, Mismatch, describe, expect
+from .sight import Sight
+from .store import Version, read_version, read_versions
 
 BLOCK_SIZE = 16384
 POLL_SECONDS = 0.02
+LAG_SECONDS = 0.3
 SECOND = 0.9  # a little less than the mount's delays of one second
 
 
@@ -47,12 +50,19 @@ def read_file(path: str, style: str = "blocks") -> Content:
         os.close(fd)
 
 
+def revision_of(version: Path) -> int:
+    return int(version.name.rpartition("_r")[2])
+
+
 class Subject:
-    def __init__(self, mounts: list[str], name: str, timeout: float, has_doubts: bool) -> None:
+    def __init__(self, mounts: list[str], name: str, timeout: float, sight: Sight,
+                 note_delay: Callable[[Mismatch], None]) -> None:
         self.mounts = dict(zip(HOSTS, mounts))
         self.name = name
         self.timeout = timeout
-        self.has_doubts = has_doubts  # the daemons cannot see which file a descriptor has
+        self.sight = sight
+        self.note_delay = note_delay
+        self.spare_count = 0  # of descriptors that its writers have
         self.current: Content = None  # the last save
         self.unchecked: list[bytes] = []  # the saves since the last look at the history
         self.checked_count = 0
@@ -67,17 +77,27 @@ class Subject:
         """Return one of `hosts` for each mount."""
         return {self.mounts[host]: host for host in hosts}.values()
 
+    def others(self, *hosts: str) -> list[str]:
+        """Return the hosts that share no mount with `hosts`."""
+        return [other for other in self.distinct(HOSTS)
+                if not any(self.is_same_host(other, host) for host in hosts)]
+
+    def note_outage(self, host: str) -> None:
+        """Direct all further checks of `host` to another one."""
+        self.mounts[host] = self.mounts[self.others(host)[0]]
+
     def note_save(self, content: bytes) -> None:
         self.current = content
         self.unchecked.append(content)
 
-    def change(self, op: str, host: str, data: bytes) -> None:
-        """Perform "put", "grow" or "append"."""
+    def change(self, op: str, host: str, data: bytes, *busy_hosts: str) -> None:
+        """Perform "put", "grow" or "append". The file is being written on `busy_hosts`."""
         content = data if op == "put" else (self.current or b"") + data
         with open(self.path(host), "ab" if op == "append" else "wb", buffering=0) as file:
             file.write(data if op == "append" else content)
         self.note_save(content)
-        self.await_late_save(host)
+        for other in self.others(host, *busy_hosts)[:1]:
+            self.check_host("content", other)
 
     def look(self, kind: str, host: str, style: str, *allowed: Content) -> None:
         if style == "stat" and None not in allowed:
@@ -90,26 +110,39 @@ class Subject:
             raise Mismatch("size", f"{what}: expected {sizes[0]}; got {size}")
 
     def await_late_save(self, host: str) -> None:
-        """If a user has stayed by doubt, only a lookup on its host waits for the save."""
-        if self.has_doubts:
-            read_file(self.path(host))
+        """A lookup on the writing host waits for the save. Only a documented limit allows this."""
+        read_file(self.path(host))
+
+    def check_host(self, kind: str, host: str) -> None:
+        """If the host only lags, the program continues, because worse may follow."""
+        got = read_file(self.path(host))
+        try:
+            expect(kind, f"host {host}", got, self.current)
+        except Mismatch as mismatch:
+            if not self.wait_until(lambda: read_file(self.path(host)) == self.current, LAG_SECONDS):
+                raise
+            self.note_delay(mismatch)
 
     def check_everywhere(self, kind: str, writing_host: str) -> None:
-        """Compare each host with the last save. A host that only lags is a kind of its own.
+        """Compare each host with the last save. The writing one is last: it hides a late save."""
+        for host in (*self.others(writing_host), writing_host):
+            self.check_host(kind, host)
 
-        The writing host waits for a late save, so it comes first only where that is excused.
-        """
-        hosts = sorted(HOSTS, key=lambda host: host == writing_host, reverse=self.has_doubts)
-        for host in self.distinct(hosts):
-            got = read_file(self.path(host))
-            if got != self.current:
-                time.sleep(5 * POLL_SECONDS)
-                is_late = read_file(self.path(host)) == self.current
-                expect("delayed" if is_late else kind, f"host {host}", got, self.current)
+    def version(self, revision: int = 0) -> Version:
+        return read_version(self.mounts[HOSTS[0]], self.name, revision)
+
+    def versions_after(self, revision: int) -> list[Version]:
+        return read_versions(self.mounts[HOSTS[0]], self.name, revision)
+
+    def check_finished(self) -> None:
+        """In doubt, the mark is removed after the last close has returned."""
+        seconds = 0 if self.sight == Sight.FULL else self.timeout
+        if not self.wait_until(lambda: not self.version().is_marked, seconds):
+            raise Mismatch("mark", "the file stays unfinished after its writer has ended")
 
     def version_paths(self) -> list[Path]:
         folder = Path(self.mounts[HOSTS[0]], ".snapshot/@history", self.name)
-        return sorted(folder.iterdir(), key=lambda path: int(path.name.rpartition("_r")[2]))
+        return sorted(folder.iterdir(), key=revision_of)
 
     def history(self) -> list[bytes]:
         return [path.read_bytes() for path in self.version_paths()]
@@ -121,15 +154,35 @@ class Subject:
         self.unchecked = []
         return paths
 
-    def check_versions(self, may_repeat_last: bool) -> None:
-        wanted = self.unchecked
-        got = [path.read_bytes() for path in self.take_versions()]
-        if got != wanted and not (may_repeat_last and got == wanted + wanted[-1:]):
-            raise Mismatch("versions", f"expected versions of {[*map(len, wanted)]} bytes; "
-                           f"the history has {[*map(len, got)]}")
+    def has_stayed_marked(self, entry: Path, following: Path | None) -> bool:
+        """Tell whether an entry of the history was marked for as long as it was current."""
+        end = self.version(revision_of(following)).revision - 1 if following else 0
+        last = self.version(end)
+        return last.is_marked and last.revision == self.version(revision_of(entry)).revision
 
-    def wait_until(self, condition: Callable[[], bool]) -> bool:
-        deadline = time.monotonic() + self.timeout
+    def check_versions(self, drafts: Container[bytes], may_have_drafts: bool,
+                       may_repeat_last: bool = False) -> None:
+        """The history has the noted saves, and at most marked `drafts` of a writer between them."""
+        wanted, paths = self.unchecked, self.take_versions()
+        got = [path.read_bytes() for path in paths]
+        if may_repeat_last and got == wanted + wanted[-1:]:
+            return
+        text = f"expected versions of {[*map(len, wanted)]} bytes; the history has " \
+               f"{[*map(len, got)]}"
+        missing = list(wanted)
+        for content, path, following in reversed([*zip(got, paths, [*paths[1:], None])]):
+            if missing[-1:] == [content]:
+                missing.pop()
+            elif not (may_have_drafts and content and content in drafts):
+                is_half = content in drafts and content not in wanted
+                raise Mismatch("half" if is_half else "versions", text)
+            elif not self.has_stayed_marked(path, following):
+                raise Mismatch("mark", f"{describe(content)} is not marked: {text}")
+        if missing:
+            raise Mismatch("versions", text)
+
+    def wait_until(self, condition: Callable[[], bool], seconds: float | None = None) -> bool:
+        deadline = time.monotonic() + (self.timeout if seconds is None else seconds)
         while not condition():
             if time.monotonic() > deadline:
                 return False
