@@ -71,7 +71,8 @@ class MemberEnded(Exception):
 def parse_options(suite: Suite[P, D]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog=f"tests/{suite.name}/run", description=DESCRIPTION)
     add = parser.add_argument
-    add("files", nargs="*", metavar="FILE", help="replay these programs")
+    add("files", nargs="*", metavar="FILE",
+        help="replay these; with --seed, also generate programs")
     add("--programs", type=int, default=5000, metavar="N", help="number of programs (5000)")
     add("--seed", type=int, metavar="N", help="seed of the first program (random)")
     add("--without", nargs="*", default=[], choices=suite.features,
@@ -183,7 +184,9 @@ class Run(Generic[P, D]):
     def replay(self) -> None:
         for path in self.options.files:
             self.suite.load(path, [])
-        self.run(list(self.options.files))
+        first = self.options.seed
+        seeds = () if first is None else range(first, first + self.options.programs)
+        self.run([*self.options.files, *seeds])
 
     def search(self) -> None:
         options = self.options

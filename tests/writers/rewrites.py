@@ -239,7 +239,7 @@ class Rewrite:
             may_repeat_last = bool(self.strangers and not self.reference.result)
             subject.check_versions(self.drafts, self.may_save_drafts, may_repeat_last)
             return
-        saves = subject.unchecked
+        saves = [self.old, *subject.unchecked]  # a link or rename may repeat the old content
         for path in subject.take_versions():
             if (content := path.read_bytes()) not in saves and content not in self.drafts:
                 raise Mismatch("versions", f"the local disk never had {describe(content)}")

@@ -156,9 +156,12 @@ class Subject:
 
     def has_stayed_marked(self, entry: Path, following: Path | None) -> bool:
         """Tell whether an entry of the history was marked for as long as it was current."""
-        end = self.version(revision_of(following)).revision - 1 if following else 0
-        last = self.version(end)
-        return last.is_marked and last.revision == self.version(revision_of(entry)).revision
+        if not following:
+            return self.version().is_marked
+        replacement = self.version(revision_of(following)).revision
+        if replacement <= revision_of(entry):
+            raise Mismatch("versions", f"the history lists revision {replacement} twice")
+        return self.version(replacement - 1).is_marked
 
     def check_versions(self, drafts: Container[bytes], may_have_drafts: bool,
                        may_repeat_last: bool = False) -> None:
