@@ -45,7 +45,7 @@ libfs_a_SOURCES += \
 	fs/open/estale.c fs/open/image.c fs/open/image.h fs/open/pending.c \
 	fs/open/coherence.c fs/open/coherence.h fs/open/inode.c fs/open/inode.h \
 	fs/open/order.c fs/open/order.h fs/open/refusal.c fs/open/refusal.h \
-	fs/open/closing.c fs/open/closing.h fs/open/verdict.h \
+	fs/open/closing.c fs/open/closing.h fs/open/verdict.h fs/open/open_turn.c fs/open/open_turn.h \
 	fs/open/orphans.c fs/open/orphans.h fs/open/user_search.c fs/open/user_search.h \
 	fs/open/mark.c fs/open/mark.h \
 	fs/open/moves.c fs/open/moves.h \

@@ -163,8 +163,10 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op,
         handle->image->orphans.have_outlived = true; /* orphans.h, O2 */
         return;
     }
+    /* dash closes its output during a redirection, but keeps it in a new descriptor. */
     bool has_finished =
-        closer->kind == CLOSER_EXITS || door->has_output(door, op->request.pid) == PROC_NO;
+        closer->kind == CLOSER_EXITS ||
+        (!closer->has_new_descriptor && door->has_output(door, op->request.pid) == PROC_NO);
     for (uint32_t i = 0; i < handle->users.count; i++) {
         struct user *user = &handle->users.items[i];
         bool is_silent_descendant = user->role == USER_SILENT && user->process != process &&

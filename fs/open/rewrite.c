@@ -49,7 +49,7 @@ static bool may_be_joined(const struct image *image, kv_rev newest)
         image->truncation == TRUNCATION_YIELDS || image->truncation == TRUNCATION_TAKEN)
         return false;
     if (!image_is_dirty(image))
-        return newest <= image->file.mod_revision;
+        return newest <= image->file.mod_revision || image_is_marked_rewrite(image);
     return !image_is_bare(image) || !image->node->open->coherent ||
            (image->truncation == TRUNCATION_FIRM && newest <= image->changed_after);
 }

@@ -204,7 +204,9 @@ struct closer user_search_closer(const struct handle *handle, const struct fs_op
 {
     const struct users *users = &handle->users;
     const struct user *user = users_find(users, process);
-    bool is_plain = users_is_only_writer(users, op, process) && !users->may_duplicate;
+    bool may_be_shell = process <= 0 && !(handle->flags & O_EXCL);
+    bool is_plain =
+        users_is_only_writer(users, op, process) && !users->may_duplicate && !may_be_shell;
     struct descriptors_query query = query_for(handle);
     struct descriptors found = {.scan = SCAN_PARTIAL};
     CHECK(op->request.kind == KERNEL_FLUSH);
@@ -216,7 +218,8 @@ struct closer user_search_closer(const struct handle *handle, const struct fs_op
         found = door_of(handle)->descriptors_of(door_of(handle), op->request.pid, &query);
     }
     if (found.count >= query.enough)
-        return (struct closer){process, CLOSER_STAYS, found.number};
+        return (struct closer){
+            .process = process, .kind = CLOSER_STAYS, .descriptor = found.number};
     if (found.scan == SCAN_EXITING)
         return (struct closer){.process = process, .kind = CLOSER_EXITS};
     if (found.refused)
@@ -224,7 +227,9 @@ struct closer user_search_closer(const struct handle *handle, const struct fs_op
     bool has_new_descriptor = found.refused & ~users->refused_at_open;
     bool may_stay =
         found.scan == SCAN_PARTIAL && (user ? !is_plain || has_new_descriptor : found.refused != 0);
-    return (struct closer){.process = process, .kind = may_stay ? CLOSER_MAY_STAY : CLOSER_LEAVES};
+    return (struct closer){.process = process,
+                           .kind = may_stay ? CLOSER_MAY_STAY : CLOSER_LEAVES,
+                           .has_new_descriptor = has_new_descriptor};
 }
 
 bool user_search_has_left(const struct handle *handle, const struct fs_op *op)

@@ -7,7 +7,8 @@
  *
  * In both cases the closer may still have the file, unless it behaves as only *plain* programs do:
  * it is the only writer, this is the first close, and it has no new descriptor. A fork is not plain
- * if it could make the file its standard output unnoticed, as launchers do before execve(2). Of a
+ * if it could make the file its standard output unnoticed, as launchers do before execve(2). An
+ * invisible caller is plain only if it has created the file with O_EXCL, as git and tar do. Of a
  * plain program with many descriptors, only a few are read.
  *
  * Loop thread only.
@@ -21,6 +22,7 @@ struct closer {
     pid_t process; /* as in struct user */
     enum { CLOSER_STAYS, CLOSER_MAY_STAY, CLOSER_LEAVES, CLOSER_EXITS } kind;
     int descriptor; /* STAYS: where it has the file */
+    bool has_new_descriptor;
 };
 
 /* Records the descriptors of the opener, which is still in open(2). */

@@ -7,6 +7,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
 #include "fs/open/mark.h"
+#include "fs/open/open_turn.h"
 #include "fs/open/permits.h"
 #include "fs/open/readers.h"
 #include "fs/open/rewrite.h"
@@ -318,7 +319,8 @@ static void open_decide(struct fs_op *op, enum err_code code)
         open_start(op, ERR_OK);
         return;
     }
-    if (code == ERR_OK && coherence_before_open(op, open_start))
+    if (code == ERR_OK &&
+        (open_turn_await(op, open_start) || coherence_before_open(op, open_start)))
         return;
     if (open_sends_back(op, code)) {
         op_answer_errno(op, ESTALE);

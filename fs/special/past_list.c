@@ -24,7 +24,7 @@ struct past_load {
     struct past_list *ret;
     op_step step;
     size_t examined, kept;
-    struct fs_file found, last_kept; /* their xattrs have ended */
+    struct fs_file found, last_kept;
     kv_time times[TIME_COUNT];
 };
 
@@ -103,12 +103,14 @@ static void examine_next(struct fs_op *op);
 /* Returns true if later differs from earlier only in that it is finished (fs/open/mark.h). */
 static bool only_finishes(const struct fs_file *earlier, const struct fs_file *later)
 {
-    const struct stat *old = &earlier->attr, *now = &later->attr;
-    return unfinished_is_marked(earlier) && !unfinished_is_marked(later) &&
-           earlier->mod_revision == later->mod_revision && old->st_mode == now->st_mode &&
-           old->st_uid == now->st_uid && old->st_gid == now->st_gid &&
-           layout_time(old->st_mtim) == layout_time(now->st_mtim) &&
-           earlier->meta.xattr_count == later->meta.xattr_count;
+    const struct history_state before = {.exists = true, .meta = earlier->meta};
+    const struct history_state after = {.exists = true, .meta = later->meta};
+    /* Of several hard links, only the name that was written has the mark. */
+    bool may_be_unfinished = unfinished_is_marked(earlier) || earlier->meta.links > 1;
+    return may_be_unfinished && !unfinished_is_marked(later) &&
+           earlier->mod_revision == later->mod_revision &&
+           layout_time(earlier->attr.st_mtim) == layout_time(later->attr.st_mtim) &&
+           !(history_attribute_aspects(&before, &after) & ~(unsigned)HISTORY_MTIME);
 }
 
 /* Such a pair is one version. It has the revision of its content, as in the log. */
@@ -157,6 +159,7 @@ static void examine_on_found(struct fs_op *op, enum err_code code)
         return;
     }
     load->found = *file;
+    meta_copy(&load->found.meta, &file->meta, &load->page.arena);
     describe(&load->page, &load->page.names[load->examined], &file->attr);
     const struct past_question question = {.node = node,
                                            .revision = node->revision,

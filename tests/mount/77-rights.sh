@@ -76,6 +76,9 @@ for named in none first second; do
 done
 is "warnings of a restore to the marked revision" "$("$program" restore "$first" "$mnt/count" 2>&1 | grep -c incomplete)" 0
 is "its result" "$(cat "$mnt/count")" wrong
+ln "$mnt/count" "$mnt/link"
+echo linked 2>"$work/err" >"$mnt/count"
+is "the versions of a hard link" "$(cat "$mnt/link") $(sizes link)" "linked 6 7"
 printf 'a\nb\nc\n' >"$mnt/conf"
 
 is "the sizes of a reader, of the name and of the writer" "$(python3 -c 'import os, sys

@@ -1,5 +1,5 @@
 /* Closes that may not be the last one (fs/open/verdict.h), and the mark that they leave. */
-#include "fs/open/conflict.h"
+#include "fs/open/handles.h"
 #include "fs/open/verdict.h"
 #include "tests/unit/fs/files/rewrite_fixture.h"
 
@@ -107,7 +107,7 @@ static void a_background_job_is_saved_by_its_own_close(void **state)
     }
 }
 
-static void a_plain_program_needs_no_mark_unless_it_has_a_new_descriptor(void **state)
+static void only_a_plain_program_needs_no_mark(void **state)
 {
     struct sim_mount *mount = *state;
     enum { INVISIBLE, REFUSED, DUPLICATING, VARIANTS };
@@ -116,10 +116,57 @@ static void a_plain_program_needs_no_mark_unless_it_has_a_new_descriptor(void **
         struct sim_file file = begin_rewrite(mount, variant == INVISIBLE ? 0 : P1, "a");
         sim_process(mount, P1)->refused |= variant == DUPLICATING ? descriptors_bit(4) : 0;
         assert_after_flush(mount, &file, file.pid, "a");
-        assert_int_equal(is_marked(mount), variant == DUPLICATING);
+        assert_int_equal(is_marked(mount), variant != REFUSED);
         release(mount, &file);
         assert_finished(mount, "a");
     }
+    struct sim_file file;
+    assert_int_equal(sim_unlink(mount, "f"), 0);
+    assert_int_equal(sim_create(mount, "f", O_WRONLY | O_CREAT | O_EXCL, 0644, 0, &file), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "tar"), 0);
+    assert_int_equal(sim_flush(mount, &file, 0), 0);
+    assert_finished(mount, "tar");
+}
+
+static void an_invisible_writer_opens_after_the_truncation_of_another(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file first = open_as(mount, "f", O_WRONLY, 0);
+    handle_by_id(mount->fs->handles, first.handle)->checked_ms +=
+        3600000; /* however slow this is */
+    struct sim_call *second = sim_mount_send(
+        mount,
+        &(struct kernel_request){.kind = KERNEL_OPEN, .node = first.node, .flags = O_WRONLY});
+    pass_time(mount);
+    assert_int_equal(sim_truncate(mount, first.node, NULL, 0, 0), 0);
+    pass_time(mount);
+    assert_int_equal(sim_mount_wait(mount, second), 0);
+    assert_int_equal(sim_write(mount, &first, 0, "a"), 0);
+    assert_after_flush(mount, &first, 0, "a");
+}
+
+static void a_shell_that_moves_its_output_aside_leaves_no_orphans(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = echo(mount, P1, "a");
+    refuse_descriptors(mount, P2, P1);
+    sim_process(mount, P1)->refused |= descriptors_bit(10);
+    sim_process(mount, P1)->has_closed_output = true;
+    assert_after_flush(mount, &file, P1, "a");
+    pass_time(mount);
+    assert_true(is_marked(mount));
+}
+
+static void a_relative_continues_a_marked_rewrite(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = echo(mount, P1, "a");
+    kv_direct_other_put(&mount->direct, "/f", "other");
+    struct sim_file relative = open_as(mount, "f", O_WRONLY | O_APPEND, P1);
+    assert_int_equal(sim_write(mount, &relative, 1, "b"), 0);
+    assert_int_equal(sim_close(mount, &relative), 0);
+    assert_after_flush(mount, &file, P1, "ab");
 }
 
 static void a_close_in_doubt_reports_its_failure(void **state)
@@ -253,7 +300,10 @@ int main(void)
         cmocka_unit_test(each_combination_of_facts_has_its_verdict),
         WITH_FILES(a_group_is_saved_whole_by_the_close_of_its_shell),
         WITH_FILES(a_background_job_is_saved_by_its_own_close),
-        WITH_FILES(a_plain_program_needs_no_mark_unless_it_has_a_new_descriptor),
+        WITH_FILES(only_a_plain_program_needs_no_mark),
+        WITH_FILES(an_invisible_writer_opens_after_the_truncation_of_another),
+        WITH_FILES(a_shell_that_moves_its_output_aside_leaves_no_orphans),
+        WITH_FILES(a_relative_continues_a_marked_rewrite),
         WITH_FILES(a_close_in_doubt_reports_its_failure),
         WITH_FILES(a_marked_rewrite_still_replaces_the_whole_file),
         WITH_FILES(the_last_close_leaves_later_saves_alone),
