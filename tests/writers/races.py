@@ -103,10 +103,13 @@ class Race:
 
     def prepare_watcher(self, step: Step) -> Callable[[], None]:
         versions = [self.old, *(data for each in self.written for data in each)]
+        is_confused = any(self.subject.may_confuse_sizes(step.get("HOST"), other.get("HOST"))
+                          for other in self.writers + self.watchers if other != step)
+        style = "blocks" if is_confused else step.get("STYLE")
 
         def watch() -> None:
             for _ in range(READ_COUNT_MAX):
-                got = read_file(self.subject.path(step.get("HOST")), step.get("STYLE"))
+                got = read_file(self.subject.path(step.get("HOST")), style)
                 if got not in versions:
                     raise Mismatch("mixed", f'"{step}": {describe(got)} is no version')
                 if self.is_over.wait(READ_SECONDS):

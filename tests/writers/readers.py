@@ -92,6 +92,10 @@ class Readers:
         elif name in self.open and step.op == "fstat":
             self.open[name].fstat()
         elif name in self.open:
+            for other, reader in list(self.open.items()):
+                is_beside = self.subject.may_confuse_sizes(reader.host, self.open[name].host)
+                if other != name and is_beside:
+                    self.finish(other)
             self.open[name].poll()
 
     def host_of(self, step: Step) -> str | None:

@@ -108,7 +108,9 @@ class Rewrite:
             allowed += self.passed
         if sizes:
             named_size, own_size = map(int, sizes.split())
-            self.subject.check_size("fstat of the writer", own_size, self.live)
+            is_confused = self.subject.may_confuse_sizes(self.host, self.host)
+            of_readers = [*allowed, self.old] if is_confused else []
+            self.subject.check_size("fstat of the writer", own_size, self.live, *of_readers)
             if allowed:
                 self.subject.check_size("stat by the writer", named_size, *allowed)
         if seen is not None and allowed:
@@ -133,12 +135,17 @@ class Rewrite:
             self.may_be_abandoned = self.subject.sight == Sight.REFUSED
         launch.kill(step)
 
+    def may_get_own_size(self, step: Step) -> bool:
+        """Tell whether a reader's step may get the size of this rewrite."""
+        host = self.readers.host_of(step) if step.op in ("fstat", "poll") else None
+        return host is not None and self.subject.may_confuse_sizes(host, self.host)
+
     def perform(self, step: Step) -> None:
         if step.op == "look":
             self.look(step.get("HOST"), step.get("STYLE"))
         elif step.op in STRANGERS:
             self.change(step)
-        else:
+        elif not self.may_get_own_size(step):
             self.readers.perform(step)
 
     def on_pause(self, pause: Step, launch: Launch) -> None:

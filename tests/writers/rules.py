@@ -164,6 +164,8 @@ def check_outage(program: Program) -> None:
             "must follow a writer")
     require(all(step.op not in KILLS | ops("late idle crash") for step in walk(program[-2:])),
             outage, "the writer must succeed, and leave no process behind")
+    require(all(step.op != "open" for step in walk(program[-2:])), outage,
+            "a reader would lose its mount")
 
 
 def has_outage(program: Program) -> bool:

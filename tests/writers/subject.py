@@ -82,6 +82,10 @@ class Subject:
         return [other for other in self.distinct(HOSTS)
                 if not any(self.is_same_host(other, host) for host in hosts)]
 
+    def may_confuse_sizes(self, first: str, second: str) -> bool:
+        """Tell whether fstat may take a descriptor on one host for a descriptor on the other."""
+        return self.sight == Sight.BLIND and self.is_same_host(first, second)
+
     def note_outage(self, host: str) -> None:
         """Direct all further checks of `host` to another one."""
         self.mounts[host] = self.mounts[self.others(host)[0]]
