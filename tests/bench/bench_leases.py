@@ -1,10 +1,12 @@
 """The measurements of bench_leases.sh: bench_leases.py FOLDER [WORKLOAD..]
 
 Each workload runs in short rounds that alternate between two clusters, which take turns to begin. A
-line has their median times, and the median and the quartiles of the rounds' ratios.
+line has their median times, and the median and the quartiles of the rounds' ratios. A second
+line has the FUSE requests of an operation on all three mounts, including those that count them.
 """
 
 import os
+import re
 import statistics
 import subprocess
 import sys
@@ -16,6 +18,7 @@ FILES = 300
 ROUNDS = max(int(os.environ.get("BENCH_ROUNDS", "41")), 2)
 ROUNDS_OF_TAR = min(ROUNDS, 7)
 REPEATS = 50
+IDLE_REQUESTS = 40  # above what reading the status of three mounts takes
 IDENTITY = ["-c", "user.name=bench", "-c", "user.email=bench@localhost"]
 
 
@@ -120,14 +123,28 @@ WORKLOADS: dict[str, Callable[[Path], int]] = {
 }
 
 
-def measure(cluster: Path, workload: Callable[[Path], int]) -> float:
-    """Returns the microseconds of one operation."""
+def count_requests(cluster: Path) -> int:
+    """Returns the requests of all mounts, once their replays of inotify events have ended."""
+    previous = -IDLE_REQUESTS
+    while True:
+        status = "".join((cluster / host / ".fs/status").read_text() for host in "abc")
+        count = sum(map(int, re.findall(r"^requests: (\d+)", status, re.MULTILINE)))
+        if count - previous < IDLE_REQUESTS:
+            return count
+        previous = count
+        time.sleep(0.03)
+
+
+def measure(cluster: Path, workload: Callable[[Path], int]) -> tuple[float, float]:
+    """Returns the microseconds and the requests of one operation."""
     mount = follower(cluster)
+    requests = count_requests(cluster)
     if cluster.name.endswith("lease"):
         await_lease(mount)
     began = time.perf_counter()
     count = workload(mount)
-    return (time.perf_counter() - began) / count * 1e6
+    elapsed = time.perf_counter() - began
+    return elapsed / count * 1e6, (count_requests(cluster) - requests) / count
 
 
 def choose_pairs(base: Path) -> list[tuple[str, str]]:
@@ -141,14 +158,19 @@ def choose_pairs(base: Path) -> list[tuple[str, str]]:
 def compare(ours: Path, theirs: Path, name: str) -> None:
     """Prints the line of a workload on two clusters."""
     times: dict[Path, list[float]] = {ours: [], theirs: []}
+    requests: dict[Path, list[float]] = {ours: [], theirs: []}
     for number in range(ROUNDS_OF_TAR if name == "tar-x" else ROUNDS):
         for cluster in (ours, theirs) if number % 2 else (theirs, ours):
-            times[cluster].append(measure(cluster, WORKLOADS[name]))
+            elapsed, count = measure(cluster, WORKLOADS[name])
+            times[cluster].append(elapsed)
+            requests[cluster].append(count)
     ratios = [their / our for our, their in zip(times[ours], times[theirs])]
     low, ratio, high = statistics.quantiles(ratios)
     cells = "".join(f"{cluster.name:>16} {statistics.median(one):7.0f} us"
                     for cluster, one in times.items())
-    print(f"{name:10}{cells} {ratio:6.2f} x ({low:.2f} to {high:.2f})", flush=True)
+    print(f"{name:10}{cells} {ratio:6.2f} x ({low:.2f} to {high:.2f})")
+    print("  requests" + "   ".join(f"{statistics.median(one):24.1f}" for one in requests.values()),
+          flush=True)
 
 
 def main() -> int:

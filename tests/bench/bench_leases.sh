@@ -5,6 +5,8 @@
 # BASELINE runs beside each with the same option; before version 0.3 it has only reads=strict.
 # BENCH_DIR chooses the disk (default: $TMPDIR or /tmp). See bench_leases.py.
 # AGED=yes ages the stores first (aged.sh).
+# HIDDEN=yes, as root, takes CAP_SYS_PTRACE from the daemons, so that /proc hides the benchmark from
+# them. They then have to assume that it watches the files.
 set -e
 # shellcheck source=tests/lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -34,7 +36,8 @@ form() { # NAME PROGRAM OPTIONS
     done
     for host in a b c; do
         mkdir -p "$base/$1/$host"
-        "$2" mount -f -o "$3" --data "$base/$1/data-$host" --name $host --cluster "$list" \
+        ${HIDDEN:+setpriv --bounding-set=-sys_ptrace} \
+            "$2" mount -f -o "$3" --data "$base/$1/data-$host" --name $host --cluster "$list" \
             "$base/$1/$host" 2>>"$base/$1/log" &
         daemons="$daemons $!"
     done
