@@ -26,6 +26,8 @@ libfs_a_SOURCES += \
 	fs/kernel/option_text.c fs/kernel/option_text.h fs/kernel/selinux.c fs/kernel/selinux.h \
 	fs/kernel/pager.c fs/kernel/pager.h fs/kernel/separate.c fs/kernel/separate.h \
 	fs/kernel/notify.c fs/kernel/notify.h fs/kernel/remount.c fs/kernel/remount.h \
+	fs/kernel/aside.c fs/kernel/aside.h fs/kernel/local_events.c fs/kernel/local_events.h \
+	fs/kernel/notifier.c fs/kernel/notifier.h fs/kernel/replay_internal.h fs/kernel/replay_response.c \
 	fs/kernel/replay.c fs/kernel/replay.h fs/kernel/watchers.c fs/kernel/watchers.h
 
 # staging: unsaved content
@@ -50,6 +52,7 @@ libfs_a_SOURCES += \
 	fs/open/mark.c fs/open/mark.h \
 	fs/open/moves.c fs/open/moves.h \
 	fs/open/callers.c fs/open/callers.h fs/open/holders.c fs/open/holders.h fs/open/users.c fs/open/users.h \
+	fs/open/bypass.c fs/open/bypass.h \
 	fs/open/catch_up.h fs/open/rewrite.c fs/open/rewrite.h fs/open/shown.c fs/open/shown.h \
 	fs/open/save_merge.c fs/open/states.c fs/open/states.h fs/open/write_check.c fs/open/write_check.h \
 	fs/open/rescue.c fs/open/rescue.h fs/open/save_times.c fs/open/save_times.h \

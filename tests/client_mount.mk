@@ -1,5 +1,6 @@
 # Tests of client mounts.
 CLIENT_MOUNT_TESTS = tests/mount/91-client.sh tests/mount/92-client-faults.sh tests/mount/93-local-reads.sh \
+	tests/mount/51-events.sh \
 	tests/mount/94-requests.sh tests/mount/92-client-check.sh tests/mount/92-client-jumps.sh \
 	tests/mount/92-client-finished.sh \
 	tests/mount/92-client-etcd-check.sh tests/mount/92-client-scrub.sh tests/mount/78-unused-bytes.sh \
@@ -7,6 +8,7 @@ CLIENT_MOUNT_TESTS = tests/mount/91-client.sh tests/mount/92-client-faults.sh te
 dist_check_SCRIPTS += $(CLIENT_MOUNT_TESTS)
 TESTS += $(CLIENT_MOUNT_TESTS)
 EXTRA_DIST += tests/mount/client.sh tests/mount/folder_events.py tests/mount/order.py tests/mount/requests.py \
+	tests/mount/events.py \
 	tests/mount/calls.py tests/mount/sent.py
 
 FUZZ += tests/fuzz/fuzz_client

@@ -1,5 +1,6 @@
 #include "fs/kernel/invalidate.h"
 
+#include "fs/kernel/local_events.h"
 #include "fs/kernel/notify.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/lookup_cache.h"
@@ -17,6 +18,18 @@ static void forget_name(struct fs *fs, const struct node *node)
 static struct node *child_of(struct fs *fs, struct node *parent, struct bytes component)
 {
     return parent ? node_find(&fs->nodes, parent, NODE_LIVE, STEP_COMPONENT, component, 0) : NULL;
+}
+
+/* The same for the last component. The kernel may have forgotten the current node, while a watch holds an earlier one. */
+static struct node *leaf_of(struct fs *fs, struct node *parent, struct bytes component)
+{
+    struct node *node = child_of(fs, parent, component);
+    if (node || !parent)
+        return node;
+    while ((node = node_next_at(&fs->nodes, parent, component, node)) != NULL)
+        if (S_ISREG(node->told.attr.st_mode) && !node->has_ended && !node->is_end_reported)
+            break;
+    return node;
 }
 
 /* What a rename did to each key is part of the rename. */
@@ -127,7 +140,8 @@ static void walk_from(struct fs *fs, const struct kv_changed *changed, size_t to
     size_t end = component_end(changed->key, at);
     bool is_last = end == changed->key.size;
     struct notify_place place = {.parent = parent, .key = bytes_of(changed->key.data, end)};
-    struct node *node = place.node = child_of(fs, parent, bytes_skip(place.key, at));
+    struct bytes name = bytes_skip(place.key, at);
+    struct node *node = place.node = is_last ? leaf_of(fs, parent, name) : child_of(fs, parent, name);
     if (node && !is_last)
         walk_from(fs, changed, top, node, end + 1);
     place.is_directory = !is_last || changed->changes & KV_CHANGED_DIRECTORY;
@@ -148,6 +162,42 @@ void invalidate_changed(struct fs *fs, const struct kv_changed *changed)
     walk_from(fs, changed, top, fs->nodes.root, fs->layout.prefix.size);
 }
 
+/* The place of a key, as far as it is known here. */
+static struct notify_place place_of(struct fs *fs, struct bytes key)
+{
+    struct notify_place place = {.parent = fs->nodes.root, .key = key};
+    for (size_t at = fs->layout.prefix.size;;) {
+        size_t end = component_end(key, at);
+        struct bytes name = bytes_of(key.data + at, end - at);
+        if (end == key.size) {
+            place.node = leaf_of(fs, place.parent, name);
+            return place;
+        }
+        place.parent = child_of(fs, place.parent, name);
+        at = end + 1;
+    }
+}
+
+static void own_name_changed(struct fs *fs, struct bytes key)
+{
+    struct notify_place place = place_of(fs, key);
+    place.has_ended = is_older(place.node, fs->own_revision);
+    if (place.has_ended)
+        notify_other_nodes(fs, &place, 0);
+}
+
+static void own_changed(struct fs *fs, const struct kv_changed *changed)
+{
+    if (!bytes_starts_with(changed->key, fs->layout.prefix) || is_moving(fs, changed))
+        return;
+    if (changed->changes & KV_CHANGED_NAME) {
+        own_name_changed(fs, changed->key);
+        return;
+    }
+    struct notify_place place = place_of(fs, changed->key);
+    local_events_on_changed(fs, &place, changed->changes);
+}
+
 static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
@@ -160,6 +210,7 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
     unfinished_on_changed(fs, changed);
     if (changed->own) {
         fs->own_revision = changed->revision;
+        own_changed(fs, changed);
         return;
     }
     fs->changed_revision = changed->revision;
@@ -167,27 +218,13 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
         invalidate_changed(fs, changed);
 }
 
-/* The place of a key, as far as it is known here. */
-static struct notify_place place_of(struct fs *fs, struct bytes key)
-{
-    struct notify_place place = {.parent = fs->nodes.root, .key = key};
-    for (size_t at = fs->layout.prefix.size;;) {
-        size_t end = component_end(key, at);
-        struct node *node = child_of(fs, place.parent, bytes_of(key.data + at, end - at));
-        if (end == key.size) {
-            place.node = node;
-            return place;
-        }
-        place.parent = node;
-        at = end + 1;
-    }
-}
-
 static void note_moved(struct node *node, kv_rev revision)
 {
     cache_told_moved(node, revision);
-    if (node)
-        node->moved_ms = fs_now_ms();
+    if (!node)
+        return;
+    node->moved_ms = fs_now_ms();
+    node->has_unseen_name = true;
 }
 
 /* The nodes go where their files went, so that the kernel finds the same ones there: with their watches, and with the
@@ -237,13 +274,16 @@ static void on_moved(struct kv_observer *observer, const struct kv_move *move, k
     bool is_followed = revision <= fs->moved_before;
     if (!is_followed)
         fs->renamed(fs, move, revision);
-    if (own) {
-        fs->own_revision = revision;
-        return;
-    }
-    fs->changed_revision = fs->moving.revision = revision;
+    fs->moving.revision = revision;
     buf_assign(&fs->moving.from, move->from);
     buf_assign(&fs->moving.to, move->to);
+    if (own) {
+        fs->own_revision = revision;
+        if (!move->exchange)
+            own_name_changed(fs, move->to);
+        return;
+    }
+    fs->changed_revision = revision;
     struct notify_place from = place_of(fs, move->from), to = place_of(fs, move->to);
     from.is_directory = move->from_is_directory;
     to.is_directory = move->to_is_directory;

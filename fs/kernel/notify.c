@@ -1,4 +1,4 @@
-/* The notifier's queue and thread.
+/* Makes the items for the notifier's thread (notifier.h).
  *
  * A note that forgets a name takes the directory's lock in the kernel, and a LOOKUP in flight holds that
  * lock until the loop has answered it. So notes are made by a thread of their own, for which nothing that
@@ -9,273 +9,40 @@
  * kernel returns; then notify_close, which joins. */
 #include "fs/kernel/notify.h"
 
-#include <pthread.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
 
-#include "fs/kernel/replay.h"
+#include "fs/kernel/notifier.h"
 #include "fs/tree/cache.h"
-#include "proto/base/check.h"
 #include "proto/base/mem.h"
 
 #define QUEUE_MAX 16384                 /* a burst of changes; beyond it everything is forgotten */
-#define COALESCE_LOOK_BACK 8            /* a file saved again and again costs one note */
-#define LATER_MAX 1024                  /* replays that wait for a look; then it is not waited any more */
-
-enum item_kind { ITEM_ENTRY, ITEM_ATTR, ITEM_CHANGE, ITEM_SETTLE };
-
-struct item {
-    struct list link;
-    enum item_kind kind;
-    kv_rev revision; /* of the change that it tells of; SETTLE: 0 */
-    uint64_t node, parent;
-    struct replay_change change;        /* its bytes lie in name */
-    void (*settled)(void *context);
-    void *context;
-    bool looks;                         /* SETTLE: watchers have to have heard, too */
-    size_t name_size;
-    uint8_t name[];
-};
 
 struct notify {
     struct fs *fs;
-    struct kernel *kernel;
-    pthread_t thread;
-    pthread_mutex_t mutex;              /* guards what follows */
-    pthread_cond_t wake;
-    struct list queue;
-    size_t count;
-    size_t untold;                      /* notes that are queued or being made */
-    kv_rev first_taken; /* the oldest revision that has left the queue and is not told; 0: none */
-    bool stopping;
-    bool should_pause, is_paused;
-    pid_t thread_id;                    /* 0: it has not begun */
+    struct notifier *notifier;
     struct replay *replay;              /* NULL: not wanted. The thread's, but for replay_take */
-    /* the loop's own: OPENs that wait */
+    /* OPENs that wait */
     struct fs_job round;                /* posted when the queue has passed the point at which it began */
     bool has_round;
     struct list in_round, for_next_round;
-    /* the thread's own */
-    struct list later;                  /* changes of which it is not known whether somebody watches */
-    size_t later_count;
-    _Atomic kv_rev past; /* the loop sets it; see notify_set_past */
 };
 
-static bool is_note(const struct item *item) { return item->kind == ITEM_ENTRY || item->kind == ITEM_ATTR; }
-
-/* ---- the thread ---- */
-
-static void note(struct notify *notify, const struct item *item)
-{
-    struct kernel_note told = {.kind = KERNEL_NOTE_ATTR, .node = item->node};
-    if (item->kind == ITEM_ENTRY) {
-        told.kind = KERNEL_NOTE_ENTRY;
-        told.node = item->parent;
-        told.name = bytes_of(item->name, item->name_size);
-    }
-    (void)notify->kernel->ops->note(notify->kernel, &told);     /* what it does not hold is forgotten */
-}
-
-/* Adds to earlier what item says, if that is about the same place and, as far as is known, the same file. A rename stands
- * alone. */
-static bool merge(struct item *earlier, const struct item *item)
-{
-    struct replay_change *change = &earlier->change;
-    if (earlier->kind != item->kind || earlier->node != item->node || earlier->parent != item->parent ||
-        earlier->name_size != item->name_size ||
-        memcmp(earlier->name, item->name, item->name_size) != 0 || change->is_move ||
-        change->directory_node != item->change.directory_node ||
-        item->change.is_move || (change->node && item->change.node && change->node != item->change.node))
-        return false;
-    /* A name that went is reported with the type that it had first. */
-    if (change->is_directory != item->change.is_directory &&
-        (item->change.node || !(change->changes & KV_CHANGED_NAME)))
-        return false;
-    change->changes = (change->changes & ~(unsigned)KV_CHANGED_UNFINISHED) | item->change.changes;
-    if (!change->node) {
-        change->node = item->change.node;
-        change->ino = item->change.ino;
-    }
-    change->has_ended |= item->change.has_ended;
-    return true;
-}
-
-/* ---- replays that wait ---- */
-
-/* It is known now who watches. */
-static void later_run(struct notify *notify)
-{
-    for (struct list *link; (link = list_pop_front(&notify->later)) != NULL;) {
-        struct item *item = container_of(link, struct item, link);
-        if (replay_is_watched(notify->replay, &item->change))
-            replay_run(notify->replay, &item->change);
-        free(item);
-    }
-    notify->later_count = 0;
-}
-
-static void look(struct notify *notify)
-{
-    replay_look(notify->replay);
-    later_run(notify);
-}
-
-static void later_add(struct notify *notify, struct item *item)
-{
-    for (struct list *link = notify->later.previous; link != &notify->later; link = link->previous) {
-        struct item *earlier = container_of(link, struct item, link);
-        if (!merge(earlier, item))
-            continue;
-        free(item);
-        return;
-    }
-    list_push_back(&notify->later, &item->link);
-    notify->later_count++;
-}
-
-static void change(struct notify *notify, struct item *item)
-{
-    bool watched = replay_is_watched(notify->replay, &item->change);
-    bool is_certain = watched && !replay_has_unknown_watchers(notify->replay);
-    if (!is_certain && (notify->later_count >= LATER_MAX ||
-                        fs_now_ms() >= replay_look_due_ms(notify->replay))) {
-        look(notify);
-        watched = replay_is_watched(notify->replay, &item->change);
-    } else if (!watched && item->revision > notify->past) {
-        later_add(notify, item);
-        return;
-    }
-    if (watched)
-        replay_run(notify->replay, &item->change);
-    free(item);
-}
-
-static void later_drop(struct notify *notify)
-{
-    for (struct list *link; (link = list_pop_front(&notify->later)) != NULL;)
-        free(container_of(link, struct item, link));
-    notify->later_count = 0;
-}
-
-/* ---- the thread's turns ---- */
-
-/* Takes the item. */
-static void run(struct notify *notify, struct item *item, bool stopping)
-{
-    if (stopping)
-        later_drop(notify);
-    if (item->kind == ITEM_CHANGE && !stopping) {
-        change(notify, item);
-        return;
-    }
-    if (item->kind == ITEM_SETTLE) {
-        if (notify->later_count && item->looks)
-            look(notify);               /* someone waits until all have heard */
-        item->settled(item->context);
-    } else if (!stopping) {
-        note(notify, item);
-    }
-    free(item);
-}
-
-/* Until there is something in the queue, or the end; false: what waits for a look is due. With the mutex
- * held. */
-static bool wait_for_more(struct notify *notify)
-{
-    if (notify->later_count == 0) {
-        pthread_cond_wait(&notify->wake, &notify->mutex);
-        return true;
-    }
-    int64_t due = replay_look_due_ms(notify->replay);
-    struct timespec until = {due / 1000, due % 1000 * NS_PER_MS};
-    return fs_now_ms() < due &&
-           pthread_cond_timedwait(&notify->wake, &notify->mutex, &until) == 0;
-}
-
-static kv_rev earlier_revision(kv_rev one, kv_rev other)
-{
-    return !one || (other && other < one) ? other : one;
-}
-
-static kv_rev first_revision(const struct list *items)
-{
-    LIST_FOR_EACH(link, items)
-        if (container_of(link, struct item, link)->revision)
-            return container_of(link, struct item, link)->revision;
-    return 0;
-}
-
-static void *notify_main(void *argument)
-{
-    struct notify *notify = argument;
-    if (notify->kernel->ops->separate_thread)
-        notify->kernel->ops->separate_thread(notify->kernel);
-    if (notify->replay)
-        replay_begin(notify->replay);
-    pthread_mutex_lock(&notify->mutex);
-    notify->thread_id = (pid_t)syscall(SYS_gettid);
-    pthread_cond_signal(&notify->wake);
-    for (;;) {
-        struct list *link = list_pop_front(&notify->queue);
-        if (!link && notify->stopping)
-            break;
-        if (!link && wait_for_more(notify))
-            continue;
-        bool stopping = notify->stopping, tells = link && is_note(container_of(link, struct item, link));
-        notify->count -= link != NULL;
-        if (link)
-            notify->first_taken = earlier_revision(notify->first_taken,
-                                                   container_of(link, struct item, link)->revision);
-        pthread_mutex_unlock(&notify->mutex);
-        if (link)
-            run(notify, container_of(link, struct item, link), stopping);
-        else
-            look(notify);
-        pthread_mutex_lock(&notify->mutex);
-        notify->untold -= tells;
-        notify->first_taken = first_revision(&notify->later);
-    }
-    pthread_mutex_unlock(&notify->mutex);
-    later_drop(notify);
-    return NULL;
-}
-
 /* ---- life ---- */
-
-static void wake_init(pthread_cond_t *wake)
-{
-    pthread_condattr_t attr;            /* the clock of fs_now_ms */
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(wake, &attr);
-    pthread_condattr_destroy(&attr);
-}
 
 enum err_code notify_open(struct fs *fs, struct err *err)
 {
     struct notify *notify = mem_xzalloc(sizeof(*notify));
     notify->fs = fs;
-    notify->kernel = fs->kernel;
-    list_init(&notify->queue);
-    list_init(&notify->later);
     list_init(&notify->in_round);
     list_init(&notify->for_next_round);
-    pthread_mutex_init(&notify->mutex, NULL);
-    wake_init(&notify->wake);
     if (fs->options.inotify && fs->options.mountpoint)
         notify->replay = replay_new(fs);
-    int error = pthread_create(&notify->thread, NULL, notify_main, notify);
-    if (error) {
+    enum err_code code = notifier_open(&notify->notifier, fs->kernel, notify->replay, err);
+    if (code) {
         replay_free(notify->replay);
         free(notify);
-        return err_set_errno(err, error, "cannot start the notifier");
+        return code;
     }
-    pthread_mutex_lock(&notify->mutex);
-    while (!notify->thread_id)
-        pthread_cond_wait(&notify->wake, &notify->mutex);
-    pthread_mutex_unlock(&notify->mutex);
     fs->notify = notify;
     return ERR_OK;
 }
@@ -285,84 +52,31 @@ void notify_close(struct fs *fs)
     struct notify *notify = fs->notify;
     if (!notify)
         return;
-    pthread_mutex_lock(&notify->mutex);
-    notify->stopping = true;
-    pthread_cond_signal(&notify->wake);
-    pthread_mutex_unlock(&notify->mutex);
-    pthread_join(notify->thread, NULL);
-    CHECK(list_is_empty(&notify->queue));
+    notifier_close(notify->notifier);
     replay_free(notify->replay);
-    pthread_mutex_destroy(&notify->mutex);
-    pthread_cond_destroy(&notify->wake);
     free(notify);
     fs->notify = NULL;
 }
 
 /* ---- the queue ---- */
 
-/* Whether one of the last notes says the same already; nothing that asks for order may lie between. */
-static bool coalesce(struct notify *notify, const struct item *item)
-{
-    struct list *link = notify->queue.previous;
-    for (int i = 0; i < COALESCE_LOOK_BACK && link != &notify->queue; i++, link = link->previous) {
-        struct item *earlier = container_of(link, struct item, link);
-        if (earlier->kind == ITEM_SETTLE)
-            return false;
-        if (merge(earlier, item))
-            return true;
-    }
-    return false;
-}
-
-static struct item *item_new(enum item_kind kind, uint64_t node, uint64_t parent, struct bytes name)
-{
-    struct item *item = mem_xzalloc(sizeof(*item) + name.size + 1);
-    item->kind = kind;
-    item->node = node;
-    item->parent = parent;
-    item->name_size = name.size;
-    if (name.size)
-        memcpy(item->name, name.data, name.size);
-    return item;
-}
-
-/* With the mutex held. */
-static void push_locked(struct notify *notify, struct item *item)
-{
-    if (item->kind != ITEM_SETTLE && !item->revision)
-        item->revision = NOTIFY_EVERYTHING;
-    list_push_back(&notify->queue, &item->link);
-    notify->count++;
-    notify->untold += is_note(item);
-    pthread_cond_signal(&notify->wake);
-}
-
-/* Notes and replays go; who waits for the queue to settle still hears of it, after everything. */
-static void clear_locked(struct notify *notify, struct list *ret_settles)
-{
-    LIST_FOR_EACH_SAFE(link, &notify->queue) {
-        struct item *item = container_of(link, struct item, link);
-        list_remove(link);
-        notify->untold -= is_note(item);
-        if (item->kind == ITEM_SETTLE)
-            list_push_back(ret_settles, link);
-        else
-            free(item);
-    }
-    notify->count = 0;
-}
-
 static struct item *change_new(struct fs *fs, const struct notify_place *from,
                                const struct notify_place *to);
 
-static void push_node_locked(struct notify *notify, struct node *node)
+static void add_item(struct list *everything, struct item *item)
+{
+    item->revision = NOTIFY_EVERYTHING;
+    list_push_back(everything, &item->link);
+}
+
+static void add_node(struct notify *notify, struct node *node, struct list *everything)
 {
     struct bytes name;
     uint8_t room[NAME_SIZE_MAX];
-    push_locked(notify, item_new(ITEM_ATTR, node->id, 0, BYTES_EMPTY));
+    add_item(everything, notifier_item_new(ITEM_ATTR, node->id, 0, BYTES_EMPTY));
     if (cache_may_believe_names(notify->fs) && !cache_spares_name(notify->fs, node) && notify_name_of(node, room, &name))
-        push_locked(notify, item_new(ITEM_ENTRY, 0, node->parent->id, name));
-    if (!notify->replay || !node->parent)
+        add_item(everything, notifier_item_new(ITEM_ENTRY, 0, node->parent->id, name));
+    if (!notify->replay || !node->parent || !node->parent->is_exposed)
         return;
     struct buf key = {0};
     node_key(notify->fs, node, &key);
@@ -373,7 +87,7 @@ static void push_node_locked(struct notify *notify, struct node *node)
     if (!item)
         return;
     item->change.changes = KV_CHANGED_META;
-    push_locked(notify, item);
+    add_item(everything, item);
 }
 
 /* The root has mode 0 until its first GETATTR. A note would make the kernel discard that response, and
@@ -384,20 +98,19 @@ static bool is_blank_root(const struct fs *fs, uint64_t node)
 }
 
 /* Each node of the live tree: its attributes, its name, and who watches it. */
-static void push_everything_locked(struct notify *notify)
+void notify_everything(struct fs *fs)
 {
-    const struct nodes *nodes = &notify->fs->nodes;
-    struct list settles;
-    list_init(&settles);
-    clear_locked(notify, &settles);
+    const struct nodes *nodes = &fs->nodes;
+    LIST_HEAD(everything);
+    if (!fs->notify)
+        return;
     for (uint32_t slot = 0; slot < nodes->ids.slot_count; slot++) {
         struct node *node = nodes->ids.slots[slot].item;
-        if (node && node->kind == NODE_LIVE && !node->removed && !is_blank_root(notify->fs, node->id))
-            push_node_locked(notify, node);
+        if (node && node->kind == NODE_LIVE && !node->removed && !is_blank_root(fs, node->id))
+            add_node(fs->notify, node, &everything);
     }
-    while (!list_is_empty(&settles))
-        push_locked(notify, container_of(list_pop_front(&settles), struct item, link));
-    TRACE(notify->fs->trace, "notify everything notes=%zu", notify->count);
+    notifier_replace(fs->notify->notifier, &everything);
+    TRACE(fs->trace, "notify everything nodes=%zu", (size_t)nodes->ids.count);
 }
 
 static void push(struct fs *fs, struct item *item)
@@ -407,28 +120,21 @@ static void push(struct fs *fs, struct item *item)
         free(item);
         return;
     }
-    item->revision =
-        fs->changed_revision > NOTIFY_EVERYTHING ? fs->changed_revision : NOTIFY_EVERYTHING + 1;
-    pthread_mutex_lock(&notify->mutex);
-    if (coalesce(notify, item)) {
-        free(item);
-    } else {
-        push_locked(notify, item);
-        if (notify->count > QUEUE_MAX + 3 * (size_t)fs->nodes.ids.count)
-            push_everything_locked(notify);
-    }
-    pthread_mutex_unlock(&notify->mutex);
+    kv_rev revision = replay_is_local(&item->change) ? fs->own_revision : fs->changed_revision;
+    item->revision = revision > NOTIFY_EVERYTHING ? revision : NOTIFY_EVERYTHING + 1;
+    if (notifier_give(notify->notifier, item) > QUEUE_MAX + 3 * (size_t)fs->nodes.ids.count)
+        notify_everything(fs);
 }
 
 void notify_entry(struct fs *fs, uint64_t parent, struct bytes name)
 {
-    push(fs, item_new(ITEM_ENTRY, 0, parent, name));
+    push(fs, notifier_item_new(ITEM_ENTRY, 0, parent, name));
 }
 
 void notify_attr(struct fs *fs, uint64_t node)
 {
     if (!is_blank_root(fs, node))
-        push(fs, item_new(ITEM_ATTR, node, 0, BYTES_EMPTY));
+        push(fs, notifier_item_new(ITEM_ATTR, node, 0, BYTES_EMPTY));
 }
 
 /* ---- replays ---- */
@@ -477,7 +183,7 @@ static struct item *change_new(struct fs *fs, const struct notify_place *from,
     buf_append(&all, from->key);
     if (to)
         buf_append(&all, to->key);
-    struct item *item = ok ? item_new(ITEM_CHANGE, 0, 0, buf_bytes(&all)) : NULL;
+    struct item *item = ok ? notifier_item_new(ITEM_CHANGE, 0, 0, buf_bytes(&all)) : NULL;
     buf_release(&all);
     if (!item)
         return NULL;
@@ -485,6 +191,7 @@ static struct item *change_new(struct fs *fs, const struct notify_place *from,
         .node = id_of(node_at(from)), .ino = ino_of(node_at(from)), .has_ended = from->has_ended,
         .directory_ino = ino_of(from->parent), .to_directory_ino = to ? ino_of(to->parent) : 0,
         .directory_node = from->parent && !from->parent->has_ended ? id_of(from->parent) : 0,
+        .to_directory_node = to ? id_of(to->parent) : 0,
         .is_directory = is_directory(from),
         .path = bytes_of(item->name, path_size),
         .to_path = bytes_of(item->name + path_size + 1, to_path_size),
@@ -507,25 +214,73 @@ static void push_change(struct fs *fs, struct item *item)
         free(item);
 }
 
-void notify_change(struct fs *fs, const struct notify_place *place, unsigned changes)
+static bool is_exposed(const struct notify_place *place)
 {
-    if (!fs->notify || !fs->notify->replay)
+    return (place->parent && place->parent->is_exposed) || (place->node && place->node->is_exposed);
+}
+
+static bool is_exposed_folder(const struct notify_place *place)
+{
+    return node_at(place) && place->node->is_exposed && is_directory(place);
+}
+
+static void push_at(struct fs *fs, const struct notify_place *place, unsigned changes, enum replay_origin origin)
+{
+    if (!fs->notify || !fs->notify->replay || !is_exposed(place))
         return;
     struct item *item = change_new(fs, place, NULL);
-    if (item)
+    if (item) {
         item->change.changes = changes;
+        item->change.origin = origin;
+    }
     push_change(fs, item);
+}
+
+/* Queues changes, or the end of the file, for its nodes other than place->node. */
+static void push_at_other_nodes(struct fs *fs, const struct notify_place *place, unsigned changes,
+                                enum replay_origin origin)
+{
+    struct notify_place other = *place;
+    other.node = NULL;
+    if (!place->parent || !place->node || !S_ISREG(place->node->told.attr.st_mode))
+        return;
+    while ((other.node = node_next_at(&fs->nodes, place->parent, node_name(place->node), other.node)) != NULL) {
+        if (other.node == place->node || other.node->is_end_reported || ino_of(other.node) != ino_of(place->node))
+            continue;
+        other.node->is_end_reported = place->has_ended;
+        push_at(fs, &other, changes, origin);
+    }
+}
+
+void notify_change(struct fs *fs, const struct notify_place *place, unsigned changes)
+{
+    push_at(fs, place, changes, REPLAY_REMOTE);
+    if (place->has_ended || !(changes & KV_CHANGED_NAME))
+        push_at_other_nodes(fs, place, changes, REPLAY_EARLIER_NODE);
+}
+
+void notify_saved(struct fs *fs, const struct notify_place *place)
+{
+    push_at(fs, place, KV_CHANGED_VALUE, REPLAY_LOCAL_SAVE);
+}
+
+void notify_other_nodes(struct fs *fs, const struct notify_place *place, unsigned changes)
+{
+    push_at_other_nodes(fs, place, changes, REPLAY_OTHER_NODE);
 }
 
 void notify_move(struct fs *fs, const struct notify_place *from, const struct notify_place *to,
                  bool is_exchange)
 {
-    if (!fs->notify || !fs->notify->replay)
+    if (!fs->notify || !fs->notify->replay || !(is_exposed(from) || is_exposed(to)))
         return;
     struct item *item = change_new(fs, from, to);
     if (item) {
         item->change.is_move = true;
         item->change.is_exchange = is_exchange;
+        item->change.moves_folder = is_exposed_folder(from) || (is_exchange && is_exposed_folder(to));
+        /* Earlier replays need the cached old name, and its invalidation could detach the mounts below it. */
+        item->is_ordered = item->change.moves_folder && cache_may_believe_names(fs);
         if (is_exchange || (to->has_ended && is_directory(to) == item->change.is_directory)) {
             item->change.to_node = id_of(node_at(to));
             item->change.to_ino = ino_of(node_at(to));
@@ -533,28 +288,15 @@ void notify_move(struct fs *fs, const struct notify_place *from, const struct no
         }
     }
     push_change(fs, item);
-}
-
-void notify_everything(struct fs *fs)
-{
-    struct notify *notify = fs->notify;
-    if (!notify)
-        return;
-    pthread_mutex_lock(&notify->mutex);
-    push_everything_locked(notify);
-    pthread_mutex_unlock(&notify->mutex);
+    if (to->has_ended)
+        push_at_other_nodes(fs, to, 0, REPLAY_EARLIER_NODE);
 }
 
 /* What is believed for a moment alone needs no note. */
 bool notify_is_told(struct fs *fs)
 {
     struct notify *notify = fs->notify;
-    if (!notify || !cache_may_believe_names(fs))
-        return true;
-    pthread_mutex_lock(&notify->mutex);
-    bool is_told = notify->untold == 0;
-    pthread_mutex_unlock(&notify->mutex);
-    return is_told;
+    return !notify || !cache_may_believe_names(fs) || !notifier_is_invalidating(notify->notifier);
 }
 
 void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context), void *context)
@@ -564,68 +306,23 @@ void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context),
         settled(context);
         return;
     }
-    struct item *item = item_new(ITEM_SETTLE, 0, 0, BYTES_EMPTY);
+    struct item *item = notifier_item_new(watchers ? ITEM_SETTLE_ALL : ITEM_SETTLE_KERNEL, 0, 0, BYTES_EMPTY);
     item->settled = settled;
     item->context = context;
-    item->looks = watchers;
-    pthread_mutex_lock(&notify->mutex);
-    push_locked(notify, item);
-    pthread_mutex_unlock(&notify->mutex);
+    (void)notifier_give(notify->notifier, item);
 }
 
 /* ---- for the next daemon ---- */
 
-void notify_set_past(struct fs *fs, kv_rev revision)
-{
-    fs->notify->past = revision;
-}
+void notify_set_past(struct fs *fs, kv_rev revision) { notifier_set_past(fs->notify->notifier, revision); }
 
-kv_rev notify_first_untold(struct fs *fs)
-{
-    struct notify *notify = fs->notify;
-    pthread_mutex_lock(&notify->mutex);
-    kv_rev revision = earlier_revision(notify->first_taken, first_revision(&notify->queue));
-    pthread_mutex_unlock(&notify->mutex);
-    return revision;
-}
+kv_rev notify_first_untold(struct fs *fs) { return notifier_oldest_revision(fs->notify->notifier); }
 
-/* Runs on the notifier's thread. */
-static void pause_here(void *context)
-{
-    struct notify *notify = context;
-    pthread_mutex_lock(&notify->mutex);
-    notify->first_taken = 0;
-    notify->is_paused = true;
-    while (notify->should_pause && !notify->stopping)
-        pthread_cond_wait(&notify->wake, &notify->mutex);
-    notify->is_paused = false;
-    pthread_mutex_unlock(&notify->mutex);
-}
+void notify_pause(struct fs *fs, bool pauses) { notifier_pause(fs->notify->notifier, pauses); }
 
-void notify_pause(struct fs *fs, bool pauses)
-{
-    struct notify *notify = fs->notify;
-    pthread_mutex_lock(&notify->mutex);
-    notify->should_pause = pauses;
-    pthread_cond_signal(&notify->wake);
-    pthread_mutex_unlock(&notify->mutex);
-    if (pauses)
-        notify_settle(fs, true, pause_here, notify);
-}
+bool notify_is_paused(struct fs *fs) { return notifier_is_paused(fs->notify->notifier); }
 
-bool notify_is_paused(struct fs *fs)
-{
-    struct notify *notify = fs->notify;
-    pthread_mutex_lock(&notify->mutex);
-    bool is_paused = notify->is_paused && notify->should_pause;
-    pthread_mutex_unlock(&notify->mutex);
-    return is_paused;
-}
-
-pid_t notify_thread(const struct fs *fs)
-{
-    return fs->notify->thread_id;
-}
+pid_t notify_thread(const struct fs *fs) { return notifier_thread(fs->notify->notifier); }
 
 /* ---- OPENs that wait ---- */
 

@@ -1,8 +1,8 @@
 /* The notifier: a thread that tells the kernel to forget, and replays inotify. No kernel request
  * waits for it, except in notify_await; it may wait for them. Calls below are for the loop thread unless they say otherwise.
  *
- * What is told of a node or name while the same waits to be told is told once. A replay for which it is not
- * known whether somebody watches waits until looking is due (watchers.h), 1,024 of them at most. */
+ * What is told of a node or name while the same waits to be told is told once. notifier.h has the order of the work.
+ * A change is replayed only if its folder or its file is exposed (nodes.h). */
 #ifndef FS_NOTIFY_H
 #define FS_NOTIFY_H
 
@@ -28,10 +28,14 @@ struct notify_place {
 void notify_change(struct fs *fs, const struct notify_place *place, unsigned changes);
 void notify_move(struct fs *fs, const struct notify_place *from, const struct notify_place *to,
                  bool is_exchange);
+/* For this mount's change at fs->own_revision (local_events.h): raises a modify event at place and its node; replays
+ * changes, or the end of the file, at its nodes other than place->node. */
+void notify_saved(struct fs *fs, const struct notify_place *place);
+void notify_other_nodes(struct fs *fs, const struct notify_place *place, unsigned changes);
 /* Everything may have changed: each name and all attributes are forgotten, and whoever watches something
  * hears that its record did. */
 void notify_everything(struct fs *fs);
-/* settled(context) once all that was queued before has been done; watchers: also what waits for a look. From the
+/* settled(context) once all earlier invalidations have been done; watchers: also all earlier replays. From the
  * notifier's thread. */
 void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context), void *context);
 /* Whether the kernel believes nothing any more that has changed. Watchers may not have heard of it. */

@@ -10,35 +10,16 @@
 #include <unistd.h>
 
 #include "fs/kernel/beneath.h"
-#include "fs/kernel/notify.h"
+#include "fs/kernel/replay_internal.h"
 #include "fs/kernel/watchers.h"
-#include "fs/tree/cache.h"
-#include "proto/base/hash.h"
 #include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
-#define HANDLE_REPLAY 0                 /* no open file has that number */
-#define PHANTOM_INO_BIT (UINT64_C(1) << 62)
+#define ALIAS_PATH LAYOUT_CONTROL "/replay"
 
 #ifndef RENAME_EXCHANGE
 #define RENAME_EXCHANGE 2
 #endif
-
-enum replay_verb { REPLAY_NOTHING, REPLAY_WALK, REPLAY_TOUCH, REPLAY_MAKE, REPLAY_REMOVE, REPLAY_MOVE, REPLAY_END };
-
-struct replay {
-    struct fs *fs;
-    char *mountpoint;
-    atomic_int thread;                  /* the notifier's id; 0 before replay_begin */
-    pthread_mutex_t mutex;              /* guards the expectation; it changes between system calls alone */
-    enum replay_verb verb;
-    struct replay_change expected;      /* its bytes are the notifier's, and live while verb says more
-                                           than NOTHING */
-    _Atomic enum { EVENTS_PASS, EVENTS_BLOCKED, EVENTS_REPORTED } events;   /* by a read-only kernel mount */
-    /* the thread's own */
-    struct watchers *watchers;
-    dev_t device;                       /* the mount's; 0: unknown, so nobody watches */
-};
 
 struct replay *replay_new(struct fs *fs)
 {
@@ -58,6 +39,36 @@ void replay_free(struct replay *replay)
     watchers_free(replay->watchers);
     free(replay->mountpoint);
     free(replay);
+}
+
+/* ---- changes ---- */
+
+bool replay_merge(struct replay_change *change, const struct replay_change *later)
+{
+    if (change->origin != later->origin || change->directory_node != later->directory_node ||
+        (change->node && later->node && change->node != later->node))
+        return false;
+    /* A name that went is reported with the type that it had first. */
+    if (change->is_directory != later->is_directory && (later->node || !(change->changes & KV_CHANGED_NAME)))
+        return false;
+    change->changes = (change->changes & ~(unsigned)KV_CHANGED_UNFINISHED) | later->changes;
+    if (!change->node) {
+        change->node = later->node;
+        change->ino = later->ino;
+    }
+    change->has_ended |= later->has_ended;
+    return true;
+}
+
+static bool is_within(struct bytes key, struct bytes top)
+{
+    return bytes_starts_with(key, top) && (key.size == top.size || key.data[top.size] == '/');
+}
+
+bool replay_is_moved_by(const struct replay_change *change, const struct replay_change *move)
+{
+    return is_within(change->key, move->key) || is_within(change->key, move->to_key) ||
+           is_within(change->to_key, move->key) || is_within(change->to_key, move->to_key);
 }
 
 /* ---- who watches ---- */
@@ -82,18 +93,27 @@ bool replay_has_unknown_watchers(const struct replay *replay)
 
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change)
 {
+    if (change->origin == REPLAY_EARLIER_NODE && has_watcher(replay, change->ino))
+        return false;                       /* for_other_nodes has reached it */
     if (replay_has_unknown_watchers(replay))
         return true;
-    if (change->is_move && ((change->is_directory && change->node) ||
-                            (change->is_exchange && change->to_is_directory && change->to_node)))
+    if (change->moves_folder)
         return true;                        /* it may be a working directory, whose ".." only the kernel resolves */
     return has_watcher(replay, change->directory_ino) || has_watcher(replay, change->ino) ||
            has_watcher(replay, change->to_directory_ino) || has_watcher(replay, change->to_ino);
 }
 
-void replay_look(struct replay *replay)
+struct watchers *replay_search(const struct replay *replay)
 {
-    watchers_look(replay->watchers, replay->device);
+    struct watchers *watchers = watchers_new(replay->fs->options.is_private);
+    watchers_look(watchers, replay->device);
+    return watchers;
+}
+
+void replay_give_watchers(struct replay *replay, struct watchers *watchers)
+{
+    watchers_free(replay->watchers);
+    replay->watchers = watchers;
 }
 
 int64_t replay_look_due_ms(const struct replay *replay)
@@ -108,6 +128,7 @@ static void expect(struct replay *replay, enum replay_verb verb, const struct re
     pthread_mutex_lock(&replay->mutex);
     replay->verb = verb;
     replay->expected = *change;
+    replay->looked_up = 0;
     pthread_mutex_unlock(&replay->mutex);
 }
 
@@ -235,6 +256,25 @@ static int replay_make(struct replay *replay, const struct beneath *at, const st
 
 /* ---- by node ---- */
 
+/* Opens the node id as O_PATH; negative: it is gone. Its events do not reach the watchers of its directory. */
+static int open_alias(struct replay *replay, int root, uint64_t id)
+{
+    struct beneath at = BENEATH_NONE;
+    int node = -1;
+    replay->alias = id;
+    if (beneath_open(root, ALIAS_PATH, &at) != 0 || beneath_find(&at, &node) != 0)
+        node = -1;
+    beneath_close(&at);
+    return node;
+}
+
+/* The name would keep the kernel from forgetting the node. A lookup that fails removes it. */
+static void drop_alias(struct replay *replay, int root)
+{
+    if (replay->alias)
+        end_open(open_alias(replay, root, 0));
+}
+
 union node_handle {
     struct file_handle head;
     uint8_t room[sizeof(struct file_handle) + WATCHER_HANDLE_MAX];
@@ -247,25 +287,28 @@ static bool same_handle(const struct watcher *watcher, const struct file_handle 
            memcmp(watcher->handle, handle->f_handle, handle->handle_bytes) == 0;
 }
 
-/* The node that is watched; mount: any descriptor of the mount that is no O_PATH. Negative: it is gone, or that is not
- * allowed. */
-static int open_watched(const struct watcher *watcher, int mount)
+/* Opens the node that is watched. Negative: it is gone, or that is not allowed. */
+static int open_watched(const struct watcher *watcher, int root)
 {
     union node_handle handle = {.head = {.handle_bytes = watcher->handle_size,
                                          .handle_type = watcher->handle_type}};
     memcpy(handle.head.f_handle, watcher->handle, watcher->handle_size);
-    return open_by_handle_at(mount, &handle.head, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    int mount = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);      /* O_PATH is not accepted */
+    int node = mount >= 0 ? open_by_handle_at(mount, &handle.head, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
+    end_open(mount);
+    return node;
 }
 
 /* Calls run once for each watched node of the file ino, but for the one that the descriptor except stands for
  * (negative: none). */
 static void for_other_nodes(struct replay *replay, int root, uint64_t ino, int except,
                             const struct replay_change *change,
-                            void (*run)(struct replay *, int node, const struct replay_change *))
+                            void (*run)(struct replay *, int root, const struct watcher *,
+                                        const struct replay_change *))
 {
     union node_handle now = {.head.handle_bytes = WATCHER_HANDLE_MAX};
     const struct watcher *watcher, *before = NULL;
-    int mount = -1, mount_id;
+    int mount_id;
     size_t place = 0;
     if (except < 0 || name_to_handle_at(except, "", &now.head, &mount_id, AT_EMPTY_PATH) != 0)
         now.head.handle_bytes = 0;
@@ -274,35 +317,35 @@ static void for_other_nodes(struct replay *replay, int root, uint64_t ino, int e
                      memcmp(watcher->handle, before->handle, before->handle_size) == 0;
         if (watcher->handle_size == 0 || again || same_handle(watcher, &now.head))
             continue;
-        if (mount < 0)
-            mount = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        int node = mount >= 0 ? open_watched(watcher, mount) : -1;
-        if (node >= 0)
-            run(replay, node, change);
-        end_open(node);
+        run(replay, root, watcher, change);
         before = watcher;
     }
-    end_open(mount);
 }
 
-static void touch_node(struct replay *replay, int node, const struct replay_change *change)
+static void touch_node(struct replay *replay, int root, const struct watcher *watcher,
+                       const struct replay_change *change)
 {
     struct stat attr;
-    (void)replay;
-    if (fstat(node, &attr) == 0)
+    int node = open_watched(watcher, root);
+    if (node < 0 && errno == EPERM)
+        node = open_alias(replay, root, watcher_node(watcher));
+    if (node >= 0 && fstat(node, &attr) == 0)
         (void)replay_touch(node, &attr, change->changes);
+    end_open(node);
 }
 
 /* The kernel learns that the file has no name any more, and tells that when nobody has it open: with the end of this
  * descriptor at the earliest. Where it knows that already, the replay by path has told it. */
-static void end_node(struct replay *replay, int node, const struct replay_change *change)
+static void end_node(struct replay *replay, int root, const struct watcher *watcher,
+                     const struct replay_change *change)
 {
     struct statx about;
-    int flags = AT_EMPTY_PATH | AT_STATX_DONT_SYNC;
-    if (statx(node, "", flags, STATX_NLINK | STATX_MODE, &about) != 0 || about.stx_nlink == 0)
-        return;
-    expect(replay, REPLAY_END, change);
-    (void)set_mode(node, about.stx_mode);
+    int flags = AT_EMPTY_PATH | AT_STATX_DONT_SYNC, node = open_watched(watcher, root);
+    if (node >= 0 && statx(node, "", flags, STATX_NLINK | STATX_MODE, &about) == 0 && about.stx_nlink != 0) {
+        expect(replay, REPLAY_END, change);
+        (void)set_mode(node, about.stx_mode);
+    }
+    end_open(node);
 }
 
 /* Ends the file ino for its watchers. An unknown one can only be assumed to watch the node id. */
@@ -313,15 +356,60 @@ static void end_file(struct replay *replay, int root, uint64_t ino, uint64_t id,
     if (!id || !replay_has_unknown_watchers(replay))
         return;
     const struct watcher assumed = watcher_of_node(ino, id);
-    int mount = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int node = mount >= 0 ? open_watched(&assumed, mount) : -1;
-    if (node >= 0)
-        end_node(replay, node, change);
+    end_node(replay, root, &assumed, change);
+}
+
+/* ---- a change of one node ---- */
+
+/* Takes node, which may be negative. Only the owner of a file may set its time. */
+static void touch_and_close(int node, const struct replay_change *change)
+{
+    struct stat attr;
+    if (node >= 0 && fstat(node, &attr) == 0 && S_ISREG(attr.st_mode)) {
+        if (change->has_ended)
+            (void)set_mode(node, attr.st_mode);
+        else if (change->origin != REPLAY_LOCAL_SAVE)
+            (void)replay_touch(node, &attr, change->changes);
+        else if (set_time(node, &attr) == EPERM)
+            (void)error_of(truncate(self_path(node).text, attr.st_size));
+    }
     end_open(node);
-    end_open(mount);
+}
+
+static void replay_at_node(struct replay *replay, int root, const struct replay_change *change)
+{
+    struct beneath at = BENEATH_NONE;
+    int node;
+    expect(replay, change->has_ended ? REPLAY_END : REPLAY_TOUCH, change);
+    if (change->origin == REPLAY_LOCAL_SAVE && beneath_open(root, (const char *)change->path.data, &at) == 0 &&
+        beneath_find(&at, &node) == 0)
+        touch_and_close(node, change);
+    beneath_close(&at);
+    if (change->node && change->node != replay->reached)
+        touch_and_close(open_alias(replay, root, change->node), change);
 }
 
 /* ---- one change ---- */
+
+/* Returns true if a call has failed because a folder had one of its names, and is to be repeated. to may be NULL. */
+static bool make_way(struct replay *replay, int error, const struct beneath *from, const struct beneath *to)
+{
+    if (error != ASIDE_ERRNO)
+        return false;
+    bool has_moved = aside_move(&replay->from_aside, from);
+    return (to && aside_move(&replay->to_aside, to)) || has_moved;
+}
+
+/* A program may have found the file at its new name by now. Older kernels would use that cached name, and a rename
+ * between two names of one file does nothing. */
+static void expire_target(struct replay *replay, const struct beneath *to, const struct replay_change *change)
+{
+    struct kernel *kernel = replay->fs->kernel;
+    struct kernel_note note = {.kind = KERNEL_NOTE_ENTRY, .node = change->to_directory_node,
+                               .name = bytes_of_text(to->name)};
+    if (note.node && change->node && !change->is_directory && !change->to_is_directory)
+        (void)kernel->ops->note(kernel, &note);
+}
 
 static int replay_move(struct replay *replay, int root, const struct beneath *from,
                        const struct replay_change *change)
@@ -330,17 +418,26 @@ static int replay_move(struct replay *replay, int root, const struct beneath *fr
     int error = beneath_open(root, (const char *)change->to_path.data, &to);
     if (error)
         return error;
-    expect(replay, REPLAY_MOVE, change);
-    error = error_of(renameat2(from->directory, from->name, to.directory, to.name,
-                               change->is_exchange ? RENAME_EXCHANGE : 0));
+    expire_target(replay, &to, change);
+    do {
+        expect(replay, REPLAY_MOVE, change);
+        error = error_of(renameat2(from->directory, from->name, to.directory, to.name,
+                                   change->is_exchange ? RENAME_EXCHANGE : 0));
+    } while (make_way(replay, error, from, &to));
+    expect(replay, REPLAY_TOUCH, change);
+    aside_restore(&replay->to_aside, &to);
     beneath_close(&to);
     return error;
 }
 
 static int replay_remove(struct replay *replay, const struct beneath *at, const struct replay_change *change)
 {
-    expect(replay, REPLAY_REMOVE, change);
-    return error_of(unlinkat(at->directory, at->name, change->is_directory ? AT_REMOVEDIR : 0));
+    int error;
+    do {
+        expect(replay, REPLAY_REMOVE, change);
+        error = error_of(unlinkat(at->directory, at->name, change->is_directory ? AT_REMOVEDIR : 0));
+    } while (make_way(replay, error, at, NULL));
+    return error;
 }
 
 /* What stood there may have ended and something else have come. */
@@ -355,20 +452,26 @@ static int replay_name(struct replay *replay, const struct beneath *at,
     if (S_ISDIR(attr.st_mode) != change->is_directory || (change->has_ended && attr.st_ino != change->ino))
         (void)replay_remove(replay, at, change);
     expect(replay, REPLAY_MAKE, change);
-    return replay_make(replay, at, &attr, change);
+    do
+        error = replay_make(replay, at, &attr, change);
+    while (make_way(replay, error, at, NULL));
+    return error;
 }
 
 static int replay_here(struct replay *replay, int root, const struct beneath *at,
                        const struct replay_change *change)
 {
     struct stat attr;
-    int node, error = find(at, &node, &attr);
-    if (error)
-        return error;
+    int node = -1, error = find(at, &node, &attr);
     expect(replay, REPLAY_TOUCH, change);
-    error = replay_touch(node, &attr, change->changes);
+    if (!error)
+        error = replay_touch(node, &attr, change->changes);
+    if (node < 0 && error != ENOENT)    /* which may mean that it was renamed since */
+        return error;
     for_other_nodes(replay, root, change->ino, node, change, touch_node);
-    close(node);
+    if (change->node && change->node != replay->reached && !has_watcher(replay, change->ino))
+        touch_and_close(open_alias(replay, root, change->node), change);
+    end_open(node);
     return error;
 }
 
@@ -380,14 +483,33 @@ static void note_blocked(struct replay *replay, int root)
         replay->events = EVENTS_BLOCKED;
 }
 
-void replay_run(struct replay *replay, const struct replay_change *change)
+static bool has_ino(int fd, uint64_t ino)
+{
+    struct statx about;
+    return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &about) == 0 && about.stx_ino == ino;
+}
+
+/* Opens the directory of the change: by its node, if that was removed and a program has entered its successor. */
+static bool open_directory(struct replay *replay, int root, const struct replay_change *change, struct beneath *ret)
+{
+    const char *path = (const char *)change->path.data, *slash = strrchr(path, '/');
+    bool is_open = beneath_open(root, path, ret) == 0;
+    if (!slash || !change->directory_node || !changes_name(change) ||
+        (is_open && has_ino(ret->directory, change->directory_ino)))
+        return is_open;
+    int removed = open_alias(replay, root, change->directory_node);
+    if (removed < 0)
+        return is_open;
+    beneath_close(ret);
+    *ret = (struct beneath){.directory = removed, .name = slash + 1};
+    return true;
+}
+
+static void replay_remote(struct replay *replay, int root, const struct replay_change *change)
 {
     struct beneath at = BENEATH_NONE;
-    int root;
-    if (beneath_root(replay->mountpoint, replay->device, &root) != 0)
-        return;
     expect(replay, REPLAY_WALK, change);
-    if (beneath_open(root, (const char *)change->path.data, &at) == 0) {
+    if (open_directory(replay, root, change, &at)) {
         int error;
         if (change->is_move)
             error = replay_move(replay, root, &at, change);
@@ -397,218 +519,27 @@ void replay_run(struct replay *replay, const struct replay_change *change)
             error = replay_here(replay, root, &at, change);
         if (error == EROFS)
             note_blocked(replay, root);
+        expect(replay, REPLAY_TOUCH, change);
+        aside_restore(&replay->from_aside, &at);
     }
     if (change->has_ended)
         end_file(replay, root, change->ino, change->node, change);
     if (change->is_move && !change->is_exchange)
         end_file(replay, root, change->to_ino, change->to_node, change);
-    expect(replay, REPLAY_NOTHING, change);
     beneath_close(&at);
+}
+
+void replay_run(struct replay *replay, const struct replay_change *change)
+{
+    int root;
+    if (beneath_root(replay->mountpoint, replay->device, &root) != 0)
+        return;
+    replay->reached = 0;
+    if (change->origin == REPLAY_REMOTE)
+        replay_remote(replay, root, change);
+    else
+        replay_at_node(replay, root, change);
+    drop_alias(replay, root);
+    expect(replay, REPLAY_NOTHING, change);
     close(root);
-}
-
-/* ---- the loop answers ---- */
-
-/* What the request's name is to the replay that runs: neither, what it is about, or where that goes. */
-enum place { PLACE_OTHER, PLACE_FROM, PLACE_TO };
-
-static enum place place_of(struct fs_op *op, const struct replay_change *expected)
-{
-    struct layout_name name;
-    struct buf key = {0};
-    enum place place = PLACE_OTHER;
-    if (op->node->kind != NODE_LIVE ||
-        !layout_decode_name(op->request.name, node_name_place(op->node), &name) ||
-        name.kind != LAYOUT_COMPONENT)
-        return PLACE_OTHER;
-    node_directory(op->task.fs, op->node, &key);
-    buf_append(&key, bytes_of(name.raw, name.size));
-    if (bytes_equal(buf_bytes(&key), expected->key))
-        place = PLACE_FROM;
-    else if (bytes_equal(buf_bytes(&key), expected->to_key))
-        place = PLACE_TO;
-    buf_release(&key);
-    return place;
-}
-
-static struct fs_file file_of(const struct node *node)
-{
-    return (struct fs_file){.attr = node->told.attr, .has_key = true,
-                            .create_revision = node->told.create_revision,
-                            .mod_revision = node->told.mod_revision,
-                            .meta_mod_revision = node->told.meta_mod_revision,
-                            .directory_create_revision = node->told.directory_create_revision};
-}
-
-/* The name has gone, or has another file, and the call that takes it away is to find it once more: the node that was
- * there, or where none was known, one that stands for it. */
-static void take_gone_lookup(struct fs_op *op, uint64_t id, bool is_directory)
-{
-    struct nodes *nodes = &op->task.fs->nodes;
-    struct node *node = id ? node_by_id(nodes, id) : NULL;
-    if (node && node->told.known) {
-        struct fs_file file = file_of(node);
-        op_answer_entry(op, node, &file);
-        return;
-    }
-    struct fs_file file = {0};
-    uint64_t ino = hash_bytes(op->node->id, op->request.name) >> 2 | PHANTOM_INO_BIT;
-    layout_virtual(&op->task.fs->layout, ino, is_directory ? S_IFDIR | 0700 : S_IFREG | 0600, 0, 0,
-                   &file.attr);
-    node = node_new(nodes, op->node, NODE_LIVE, STEP_COMPONENT, BYTES_LITERAL("/"), 0);  /* no file's name */
-    node_remove(nodes, node);
-    op_answer_entry(op, node, &file);
-    node_unref(nodes, node);
-}
-
-/* Where something was moved to: what stood there before, if that is known, goes with the move. */
-static void take_target_lookup(struct fs_op *op, const struct replay_change *expected)
-{
-    if (expected->is_exchange || expected->to_node)
-        take_gone_lookup(op, expected->to_node, expected->to_is_directory);
-    else
-        op_answer_errno(op, ENOENT);
-}
-
-static void made_on_stat(struct fs_op *op, enum err_code code)
-{
-    struct kernel_open open = {.handle = HANDLE_REPLAY, .direct_io = true};
-    struct fs *fs = op->task.fs;
-    if (code != ERR_OK) {
-        op_answer_errno(op, ENOENT);
-        return;
-    }
-    struct node *node = op_entry_node(op, op->node, op->how, op->raw, &op->task.file);
-    if (op->request.kind == KERNEL_CREATE)
-        (void)op_answer_create(op, node, &op->task.file, &open);
-    else
-        op_answer_entry(op, node, &op->task.file);
-    node_unref(&fs->nodes, node);
-}
-
-static void take_made(struct fs_op *op)
-{
-    if (op_take_name(op, false))
-        op_look_below(op, op->node, op->how, op->raw, made_on_stat);
-}
-
-static void take_removed(struct fs_op *op, const struct replay_change *expected)
-{
-    struct nodes *nodes = &op->task.fs->nodes;
-    struct node *node = expected->node ? node_by_id(nodes, expected->node) : NULL;
-    if (node)
-        node_remove(nodes, node);
-    op_answer_errno(op, 0);
-}
-
-static void take_attr(struct fs_op *op, enum replay_verb verb)
-{
-    struct stat attr = op->node->told.attr;
-    if (verb == REPLAY_END)
-        attr.st_nlink = 0;
-    op_answer_attr(op, op->node, &attr);
-}
-
-static void take_open(struct fs_op *op)
-{
-    struct kernel_open open = {.handle = HANDLE_REPLAY, .direct_io = true};
-    (void)op_answer_open(op, &open);
-}
-
-static bool take_lookup(struct fs_op *op, enum replay_verb verb, const struct replay_change *expected)
-{
-    enum place place = verb == REPLAY_TOUCH || verb == REPLAY_END ? PLACE_OTHER : place_of(op, expected);
-    if (place == PLACE_TO)
-        take_target_lookup(op, expected);
-    else if (place == PLACE_FROM && verb == REPLAY_MAKE)
-        op_answer_errno(op, ENOENT);
-    else if (place == PLACE_FROM)
-        take_gone_lookup(op, expected->node, expected->is_directory);
-    return place != PLACE_OTHER;
-}
-
-static bool is_lookup_of(const struct fs_op *op, const struct node *node)
-{
-    uint8_t room[NAME_SIZE_MAX];
-    struct bytes name;
-    return op->request.kind == KERNEL_LOOKUP && op->node == node->parent && notify_name_of(node, room, &name) &&
-           bytes_equal(name, op->request.name);
-}
-
-/* Responds to the requests that lead to the directory of a changed name. The store may have lost that directory by now. */
-static bool take_walk(struct fs_op *op, const struct replay_change *expected)
-{
-    if (!expected->directory_node || !(expected->is_move || expected->changes & KV_CHANGED_NAME))
-        return false;
-    struct node *node = node_by_id(&op->task.fs->nodes, expected->directory_node);
-    for (; node && node->parent && node->told.known; node = node->parent) {
-        if (is_lookup_of(op, node))
-            op_answer_alias(op, node, &node->told.attr);
-        else if (op->request.kind == KERNEL_GETATTR && op->node == node)
-            op_answer_attr(op, node, &node->told.attr);
-        else
-            continue;
-        return true;
-    }
-    return false;
-}
-
-/* The names that the store has below a removed directory are those of its successor. */
-static bool take_lookup_in_removed(struct fs_op *op, const struct replay_change *expected)
-{
-    const struct node *node = op->node;
-    if (op->request.kind != KERNEL_LOOKUP || node->id != expected->directory_node || !(node->removed || node->has_ended))
-        return false;
-    op_answer_errno(op, ENOENT);
-    return true;
-}
-
-static bool take(struct fs_op *op, enum replay_verb verb, const struct replay_change *expected)
-{
-    if (take_walk(op, expected))
-        return true;
-    if (verb == REPLAY_WALK)
-        return take_lookup_in_removed(op, expected);
-    switch (op->request.kind) {
-    case KERNEL_LOOKUP: return take_lookup(op, verb, expected);
-    case KERNEL_CREATE:
-    case KERNEL_MKDIR:
-    case KERNEL_MKNOD:
-    case KERNEL_SYMLINK: take_made(op); return true;
-    case KERNEL_UNLINK:
-    case KERNEL_RMDIR: take_removed(op, expected); return true;
-    case KERNEL_RENAME: op_answer_errno(op, 0); return true;    /* the nodes have moved (invalidate.c) */
-    case KERNEL_OPEN: take_open(op); return true;
-    case KERNEL_SETATTR: take_attr(op, verb); return true;
-    default: return false;
-    }
-}
-
-static void report_blocked(struct replay *replay)
-{
-    replay->events = EVENTS_REPORTED;
-    fs_say(replay->fs, LOG_LEVEL_WARNING,
-           "the mount was made read-only without its daemon, so inotify does not report changes from "
-           "elsewhere; run \"mount.concordfs concordfs:/ %s -o remount,ro\"", replay->mountpoint);
-}
-
-bool replay_take(struct replay *replay, struct fs_op *op)
-{
-    if (replay->events == EVENTS_BLOCKED)
-        report_blocked(replay);
-    const struct kernel_request *request = &op->request;
-    if ((request->kind == KERNEL_RELEASE || request->kind == KERNEL_FLUSH) &&
-        request->handle == HANDLE_REPLAY && op->node->kind == NODE_LIVE &&
-        S_ISREG(op->node->told.attr.st_mode)) {
-        op_answer_errno(op, 0);         /* the end of one comes when nothing is expected any more */
-        return true;
-    }
-    if (request->pid == 0 || request->pid != atomic_load(&replay->thread))
-        return false;
-    op->task.is_replay = true;
-    pthread_mutex_lock(&replay->mutex);
-    enum replay_verb verb = replay->verb;
-    struct replay_change expected = replay->expected;
-    pthread_mutex_unlock(&replay->mutex);
-    return verb != REPLAY_NOTHING && take(op, verb, &expected);
 }

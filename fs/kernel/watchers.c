@@ -93,6 +93,13 @@ struct watcher watcher_of_node(uint64_t ino, uint64_t node)
     return watcher;
 }
 
+uint64_t watcher_node(const struct watcher *watcher)
+{
+    uint32_t words[2];
+    memcpy(words, watcher->handle, sizeof(words));
+    return (uint64_t)words[0] << 32 | words[1];
+}
+
 /* ---- a look ---- */
 
 static void add(struct watchers *watchers, const struct watcher *watcher)

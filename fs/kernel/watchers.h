@@ -9,7 +9,7 @@
  *
  * Without CAP_SYS_PTRACE, some processes cannot be read. The result is then partial: anything may be watched.
  *
- * One thread: the notifier's.
+ * One thread at a time: that of the search, and then the notifier's.
  */
 #ifndef FS_WATCHERS_H
 #define FS_WATCHERS_H
@@ -48,6 +48,8 @@ const struct watcher *watchers_find(const struct watchers *watchers, uint64_t in
 
 /* Returns what a look would find for a watch on the node with this nodeid. */
 struct watcher watcher_of_node(uint64_t ino, uint64_t node);
+/* Returns the nodeid in the handle of watcher. */
+uint64_t watcher_node(const struct watcher *watcher);
 
 /* "inotify wd:1 ino:2f sdev:31 mask:2 ignored_mask:0 fhandle-bytes:c fhandle-type:81 f_handle:0100": a line
  * of fdinfo. False: it is none. ret_device: the kernel's own form of the device number. */

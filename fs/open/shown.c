@@ -1,5 +1,6 @@
 #include "fs/open/shown.h"
 
+#include "fs/open/bypass.h"
 #include "fs/open/catch_up.h"
 #include "fs/open/coherence.h"
 #include "fs/open/inode.h"
@@ -310,6 +311,7 @@ bool shown_prepare(struct fs_op *op, op_step step)
 bool shown_attr(struct fs_op *op, struct stat *ret)
 {
     struct choice choice = choose(op);
+    bypass_on_shown(op, op->node, choice.image);
     if (!choice.image)
         return false;
     image_attr(choice.image, ret);

@@ -1,9 +1,11 @@
 /* Which function answers which request. */
 #include <errno.h>
 
+#include "fs/kernel/local_events.h"
 #include "fs/kernel/notify.h"
 #include "fs/kernel/pager.h"
 #include "fs/lock/op_lock.h"
+#include "fs/open/bypass.h"
 #include "fs/open/coherence.h"
 #include "fs/open/states.h"
 #include "fs/request/requests.h"
@@ -116,6 +118,8 @@ static void dispatch(struct fs_op *op)
     op->walk = walks_advance(&op->task.fs->walks, &op->request);
     if (pager_take(op) || notify_take(op))
         return;
+    local_events_on_request(op);
+    bypass_on_request(op);
     op->task.may_reuse = only_reads(&op->request);
     if (is_vain(op))
         op_answer_errno(op, EROFS);

@@ -256,6 +256,7 @@ static void emit_node(struct filling *filling, enum node_step how, struct bytes 
     if (is_busy || (file->meta.links && parent->kind == NODE_LIVE))
         return;
     struct node *node = op_entry_node(op, parent, how, raw, file);
+    node_expose(node);
     entry->entry_timeout_ns = cache_entry_timeout(op->task.fs, node, filling->read);
     if (entry->entry_timeout_ns) {
         cache_told(node, file);

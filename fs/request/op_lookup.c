@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "fs/open/bypass.h"
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
 #include "fs/special/control.h"
@@ -130,6 +131,7 @@ static void lookup_answer(struct fs_op *op, struct node *parent, enum node_step 
         return;
     }
     node = keep_apart(op, op_entry_node(op, parent, how, name, &op->task.file));
+    bypass_on_shown(op, node, NULL);
     image_overlay(fs, node, &op->task.file);
     op_answer_entry(op, node, &op->task.file);
     node_unref(&fs->nodes, node);

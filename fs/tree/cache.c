@@ -112,6 +112,10 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     case NODE_LIVE:
         break;
     }
+    if (!node->is_exposed)
+        return 0; /* a program must not get it without a LOOKUP */
+    if (node->uncached_until_ms && fs_now_ms() < node->uncached_until_ms)
+        return 0;
     if (fs_needs_lookups(fs) && !fs->options.read_only && !S_ISDIR(node->told.attr.st_mode))
         return 0;
     if (!node->current && S_ISREG(node->told.attr.st_mode))

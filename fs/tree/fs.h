@@ -163,10 +163,11 @@ struct fs {
     struct kv_observer observer; /* cache.c, and the two that follow */
     kv_rev changed_revision;     /* of the last change of somebody else */
     kv_rev own_revision;         /* of the last change of this mount */
+    kv_rev bypassed_revision;    /* local_events.c: of the last save that raised an event */
     kv_rev moved_revision;       /* of the last rename that the nodes have followed */
     kv_rev moved_before;         /* that, when an earlier daemon ended (fs/restart) */
     struct {
-        kv_rev revision; /* of the last rename of somebody else */
+        kv_rev revision; /* of the last rename */
         struct buf from, to;
     } moving;
     uint64_t epoch;               /* cache.c: grows with each change of the store */

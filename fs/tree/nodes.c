@@ -53,6 +53,16 @@ struct node *node_find(struct nodes *nodes, struct node *parent, enum node_kind 
     return NULL;
 }
 
+struct node *node_next_at(struct nodes *nodes, const struct node *parent, struct bytes name, struct node *previous)
+{
+    uint64_t hash = place_hash(parent, NODE_LIVE, STEP_COMPONENT, name, 0);
+    struct hash_link *link =
+        previous ? hash_link_match(previous->by_place.next, hash) : hash_table_find(&nodes->places, hash);
+    while (link && !stands_at(node_at(link), parent, NODE_LIVE, STEP_COMPONENT, name, 0))
+        link = hash_link_match(link->next, hash);
+    return link ? node_at(link) : NULL;
+}
+
 /* ---- files ---- */
 
 struct node *node_of_file(struct nodes *nodes, uint64_t ino)
@@ -194,7 +204,7 @@ void nodes_init(struct nodes *nodes)
     list_init(&nodes->records.touched);
     open_file_init(&nodes->closed);
     nodes->root = node_make(nodes, 0);
-    nodes->root->current = true;
+    nodes->root->current = nodes->root->is_exposed = true;
     CHECK(nodes->root->id == NODE_ROOT);
 }
 
@@ -227,6 +237,7 @@ struct node *node_restore(struct nodes *nodes, uint64_t id, struct node *parent,
                           kv_rev revision)
 {
     struct node *node = node_make(nodes, id);
+    node->is_exposed = id != 0;
     node->kind = kind;
     node->step = step;
     node->revision = revision;
@@ -295,6 +306,18 @@ void node_looked_up(struct node *node)
     record_touch(&node->record);
 }
 
+static void expose_path(struct node *node)
+{
+    for (; !node->is_exposed; node = node->parent)
+        node->is_exposed = true;
+}
+
+void node_expose(struct node *node)
+{
+    node->has_unseen_name = false;
+    expose_path(node);
+}
+
 void node_forget(struct nodes *nodes, struct node *node, uint64_t count)
 {
     node->lookups -= count < node->lookups ? count : node->lookups;
@@ -348,6 +371,8 @@ static void put_place(struct nodes *nodes, struct hash_link *chain, struct node 
         node->step = step;
         set_name(node, name);
         place_insert(nodes, node);
+        if (node->is_exposed)
+            expose_path(parent);
         node_unref(nodes, old_parent);
     }
 }

@@ -14,6 +14,8 @@
  *       nodeid still resolves until the kernel forgets it.
  *   N4  the node of a file with hard links stands at one of its names, and is found by its inode number for the others. When
  *       that name goes it is removed, until a look finds the file by another one (task_look).
+ *   N5  only an exposed node can be watched or entered: the root, one that a program other than the daemon has received,
+ *       one that was restored, and all above these. The kernel caches no name of another node (cache.c).
  *
  * Loop thread alone.
  */
@@ -63,6 +65,7 @@ struct open_file {
     struct image *coherent;         /* while this host has a lock on the file (coherence.h); else NULL */
     struct locked *locked;          /* fs/lock: its locks, even if its inode number changes */
     struct image *saver;            /* whose save runs; the others wait */
+    bool is_bypassed;               /* since the last save (fs/open/bypass.h) */
     bool was_paged;                 /* a node has had a page READ */
     uint32_t commits;               /* begun by RELEASE and not yet answered */
     uint64_t closes;                /* FLUSHes of handles that can write (fs/open/users.h) */
@@ -100,10 +103,15 @@ struct node {
     uint32_t name_size;
     kv_rev revision;                /* PAST: which, or that of a pin; else 0 */
     bool current, removed;
+    bool is_exposed;                /* N5; for the rest of its life */
+    bool has_unseen_name;           /* no program has looked it up since another host renamed it */
+    int64_t uncached_until_ms;      /* its name gets no cache time before (fs/kernel/aside.h) */
+    uint64_t changed_request;       /* fs->requests when a program last changed its file through it */
     int64_t moved_ms;               /* when another host last renamed its file; 0: never */
     int64_t valued_ms;              /* a directory: when another host last changed its own value; 0: never */
     uint32_t open_directories;      /* handles from OPENDIR */
     bool has_ended;                 /* another host removed its file, and the watches on it were told (invalidate.c) */
+    bool is_end_reported;           /* not current: its file has lost this name, here or elsewhere (notify.c) */
     bool is_unconfirmed;            /* a directory: the kernel got its attributes without a barrier (barrier.h) */
     bool is_kept;                   /* a "x%+": this mount removed a name below it (partial.h) */
     int control;
@@ -172,10 +180,12 @@ struct node *node_by_id(struct nodes *nodes, uint64_t id);
 /* The current node of a place; NULL when there is none. revision: 0 for the live tree. */
 struct node *node_find(struct nodes *nodes, struct node *parent, enum node_kind kind,
                        enum node_step step, struct bytes name, kv_rev revision);
+/* Iterates over all live nodes of a component, current or not. Begin with NULL; NULL is also the end. */
+struct node *node_next_at(struct nodes *nodes, const struct node *parent, struct bytes name, struct node *previous);
 /* A new node that is current there; one that was loses that. One reference, which the caller holds. */
 struct node *node_new(struct nodes *nodes, struct node *parent, enum node_kind kind,
                       enum node_step step, struct bytes name, kv_rev revision);
-/* The same with the id that it had in an earlier daemon (ids_restore). It is not current. */
+/* The same with the id that it had in an earlier daemon (ids_restore). It is exposed, and not current. */
 struct node *node_restore(struct nodes *nodes, uint64_t id, struct node *parent,
                           enum node_kind kind, enum node_step step, struct bytes name,
                           kv_rev revision);
@@ -186,6 +196,8 @@ void node_unref(struct nodes *nodes, struct node *node);        /* NULL is fine 
 /* The kernel has been told of it once more; has forgotten count of those. */
 void node_looked_up(struct node *node);
 void node_forget(struct nodes *nodes, struct node *node, uint64_t count);
+/* Notes that a program receives node under its present name (N5). */
+void node_expose(struct node *node);
 
 /* The file at this node is gone: it is no longer found by place. */
 void node_remove(struct nodes *nodes, struct node *node);

@@ -487,6 +487,8 @@ static bool answer_with_entry(struct fs_op *op, struct node *node, struct kernel
 {
     struct fs *fs = op->task.fs;
     struct node *held = node_ref(node);
+    if (!op->task.is_replay)
+        node_expose(node);
     fill_entry(fs, node, file, op->task.kv.revision, &answer->entry);
     /* A new file is empty for everybody, so the rest of the open(2) need not ask. */
     if (answer->kind == KERNEL_ANSWER_CREATE && node->lookups == 1 && file->attr.st_size == 0)

@@ -5,7 +5,9 @@
  *     STALL.answers    from then on an answer that brings a node (of MKDIR, say) is never given; STALL.answer
  *                      is made then
  *     STALL.writes     from then on the answer to a WRITE is lost
+ *     STALL.searches   while there is such a file, the search for watchers waits; STALL.search is made then
  */
+#include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
@@ -45,6 +47,19 @@ static void hold_back(const struct fuse_out_header *head)
         for (;;)
             pause();
     }
+}
+
+DIR *opendir(const char *name)
+{
+    DIR *(*real)(const char *);
+    void *found = dlsym(RTLD_NEXT, "opendir");
+    memcpy(&real, &found, sizeof real);
+    if (strcmp(name, "/proc") == 0 && is_there("searches")) {
+        make("search");
+        while (is_there("searches") && is_there("search"))
+            usleep(1000);
+    }
+    return real(name);
 }
 
 ssize_t writev(int fd, const struct iovec *vectors, int count)

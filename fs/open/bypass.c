@@ -1,0 +1,22 @@
+#include "fs/open/bypass.h"
+
+void bypass_on_shown(const struct fs_op *op, const struct node *node, const struct image *shown)
+{
+    if (op->task.is_replay)
+        return;
+    LIST_FOR_EACH(link, &node->open->images) {
+        const struct image *image = container_of(link, struct image, of_file);
+        if (image != shown && image_is_rewrite(image) && image_is_dirty(image))
+            node->open->is_bypassed = true;
+    }
+}
+
+void bypass_on_request(const struct fs_op *op)
+{
+    const struct kernel_request *request = &op->request;
+    const struct handle *reader = request->kind == KERNEL_READ ? handle_of(op) : NULL;
+    if (reader)
+        bypass_on_shown(op, op->node, reader->image);
+    else if (request->kind == KERNEL_OPEN && (request->flags & O_ACCMODE) != O_WRONLY)
+        bypass_on_shown(op, op->node, NULL);
+}
