@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "proto/base/proc.h"
+
 #define MOVES_MAX 100
 #define UNCACHED_MS 1000 /* longer than all those moves take */
 
@@ -21,19 +23,22 @@ static struct temporary_name temporary_name(uint64_t folder)
 
 /* ---- the loop ---- */
 
-/* Reading the link sends no request to the mount. */
-static bool is_aside(const struct aside *aside, uint64_t folder)
+/* Reading the link sends no request to the mount. Without /proc, the move is trusted. */
+static bool is_aside(const struct aside *aside, pid_t notifier, uint64_t folder)
 {
-    char path[PATH_MAX] = "";
-    if (aside->moves == 0 || readlink(aside->link, path, sizeof(path) - 1) < 0)
+    char link[32], path[PATH_MAX];
+    if (aside->moves == 0)
         return false;
+    (void)snprintf(link, sizeof(link), "fd/%d", aside->fd);
+    if (proc_read_link(notifier, link, path, sizeof(path)) == PROC_UNKNOWN)
+        return true;
     const char *slash = strrchr(path, '/');
     return slash && strcmp(slash + 1, temporary_name(folder).text) == 0;
 }
 
 bool aside_refuse(struct aside *aside, struct fs_op *op, struct node *folder)
 {
-    if (aside->moves >= MOVES_MAX || is_aside(aside, folder->id))
+    if (aside->moves >= MOVES_MAX || is_aside(aside, op->request.pid, folder->id))
         return false;
     /* A program that polls a cached name would always be faster than the notifier. */
     folder->uncached_until_ms = fs_now_ms() + UNCACHED_MS;
@@ -63,16 +68,11 @@ static void close_folder(const struct aside *aside)
 
 bool aside_move(struct aside *aside, const struct beneath *at)
 {
-    char thread[32] = "";
     if (!aside->folder || aside->moves >= MOVES_MAX)
         return false;
     close_folder(aside);
-    /* This thread may have its own descriptors, and /proc may be that of another PID namespace. */
-    if (readlink("/proc/thread-self", thread, sizeof(thread) - 1) < 0)
-        thread[0] = '\0';
     aside->fd =
         openat(at->directory, temporary_name(aside->folder).text, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    (void)snprintf(aside->link, sizeof(aside->link), "/proc/%s/fd/%d", thread, aside->fd);
     aside->moves++;
     return true;
 }

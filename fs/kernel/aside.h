@@ -28,9 +28,8 @@
 /* For one name. Zero it first. */
 struct aside {
     _Atomic uint64_t folder; /* the node that is in the way; 0: none */
-    atomic_int moves;        /* attempts so far; fd and link are valid after the first */
-    int fd;                  /* of the folder; negative: it could not be opened */
-    char link[64];           /* of fd in /proc, for any thread */
+    atomic_int moves;        /* attempts so far; fd is valid after the first */
+    atomic_int fd;           /* of the folder; negative: it could not be opened */
 };
 
 /* ---- the loop ---- */

@@ -2,11 +2,13 @@
 
 void bypass_on_shown(const struct fs_op *op, const struct node *node, const struct image *shown)
 {
-    if (op->task.is_replay)
+    /* An invisible caller begins with a LOOKUP or has a reader, unless it is the writer. */
+    bool is_writer = op->request.pid == 0 && op->request.kind == KERNEL_GETATTR && !shown;
+    if (op->task.is_replay || is_writer)
         return;
     LIST_FOR_EACH(link, &node->open->images) {
         const struct image *image = container_of(link, struct image, of_file);
-        if (image != shown && image_is_rewrite(image) && image_is_dirty(image))
+        if (image_is_rewrite(image) && image_is_dirty(image) && image != shown)
             node->open->is_bypassed = true;
     }
 }
