@@ -278,8 +278,10 @@ bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step)
     image_attr(handle->image, &attr);
     if (op->request.offset < attr.st_size) {
         bool restarts = op->request.offset == 0 && handle->reading >= READING_FOLLOWING;
-        return (restarts || may_be_filled(handle)) && !inode_is_page_read(op) &&
-               catch_up(op, handle, restarts, step);
+        if (inode_is_page_read(op))
+            return may_be_filled(handle) && !inode_has_pages(handle->node) &&
+                   catch_up(op, handle, false, step);
+        return (restarts || may_be_filled(handle)) && catch_up(op, handle, restarts, step);
     }
     note_asked(handle, true);
     return catch_up(op, handle, false, step);

@@ -7,7 +7,8 @@
  *   - It follows the file, and reads from offset 0. It follows once it has read to the end and has
  *     kept asking for FOLLOWS_MS.
  *   - It has made the file and has read nothing yet, and only this host has saved the file since.
- *     Programs let a command or an editor fill their temporary file by its name.
+ *     Programs let a command or an editor fill their temporary file by its name. The same holds
+ *     for a saved rewrite at the first access to its map, whose pages would undo those saves.
  *
  * So it never continues at its old offset in unrelated content. To make a follower of a rewritten
  * file begin again, GETATTR shows it an empty file (enum handle_reading).

@@ -170,7 +170,7 @@ struct handle {
 
     int64_t paging_ms; /* of its OPEN or last page READ; 0: it uses read(2) (readers.h) */
     enum handle_reading reading;
-    bool awaits_content; /* it has made the file, and has read no byte of it (catch_up.h) */
+    bool awaits_content; /* it follows the saves of this host until it reads a byte (catch_up.h) */
     int64_t asks_since_ms;
     bool may_only_open; /* ASKING: each request may have been the GETATTR of an open(2) */
     int descriptor;     /* of a follower whose process has other readers (shown.h); -1: unknown */

@@ -194,6 +194,7 @@ void rewrite_on_page_read(struct handle *handle)
     struct image *shared = file->shared;
     if (!shared || shared->removed || shared->file.mod_revision < image->file.mod_revision) {
         file->shared = image;
+        handle->awaits_content = file->own_last > image->file.mod_revision;
     } else if (shared->file.mod_revision == image->file.mod_revision ||
                (file->own_first <= image->file.mod_revision &&
                 file->own_last == shared->file.mod_revision)) {

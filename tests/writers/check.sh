@@ -16,7 +16,7 @@ for rights in $modes; do
         set -- "$recorded"/returned-*.txt "$recorded"/*-beside-*.txt "$recorded/idle-fork.txt" \
             "$recorded/new-file-joined.txt" --layouts three
     elif [ "$rights" = pid-namespace ]; then
-        set -- "$recorded"/returned-*.txt --layouts three
+        set -- "$recorded"/returned-*.txt "$recorded"/mapped-rewrite-*.txt --layouts three
     else
         set -- --layouts one
     fi
