@@ -8,6 +8,8 @@ from differ.rights import NO_PTRACE, PID_NAMESPACE
 from .program import Program, Step, walk, without_ops
 from .rules import ops, variant
 
+DUPLICATING_FORMS = ("fd3", "moved", "both", "twice")
+
 
 class Sight(enum.Enum):
     FULL = enum.auto()
@@ -21,7 +23,7 @@ def sight_of(rights: str) -> Sight:
 
 def may_save_drafts(sight: Sight, writer: Step) -> bool:
     """A writer that only prints makes one version with any rights."""
-    closes_between = writer.op != "command" and variant(writer) in ("fd3", "moved", "twice")
+    closes_between = writer.op != "command" and variant(writer) in DUPLICATING_FORMS
     only_prints = all(step.op in ("out", "write") for step in writer.children)
     return sight != Sight.FULL and (closes_between or not only_prints)
 
