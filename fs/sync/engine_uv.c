@@ -107,6 +107,14 @@ static void say(const struct engine *engine, enum log_level level, const char *l
     engine->options.say(engine->options.context, level, line);
 }
 
+static void warn_of_unfinished(void *context, const char *path)
+{
+    char *line =
+        mem_xformat("\"%s\" is still being written, and is left out until it is finished", path);
+    say(context, LOG_LEVEL_WARNING, line);
+    free(line);
+}
+
 /* ---- unconfirmed files (E8) ---- */
 
 static bool can_withhold(const struct engine *engine)
@@ -513,6 +521,7 @@ static void begin_export(struct engine *engine)
                                      .previous = disk->accepted.source,
                                      .offload = offload_export,
                                      .updated = on_exported,
+                                     .left_out = side == SIDE_SHOWN ? warn_of_unfinished : NULL,
                                      .context = engine});
     engine->awaited = AWAITS_EXPORT;
     export_update(disk->exporters[side]);

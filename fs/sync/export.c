@@ -211,6 +211,8 @@ static void add_file(struct exporter *self, struct bytes key, const char *path,
         const struct file_entry *previous = file_set_find(self->files, path);
         if (previous && previous->kind != FILE_FOLDER)
             file_edits_put(&self->edits, previous);
+        else if (self->needs_scan && self->options.left_out)
+            self->options.left_out(self->options.context, path);
     } else {
         push_step(self, STEP_VALUE, key)->entry =
             (struct file_entry){.path = mem_xstrdup(path),

@@ -32,6 +32,9 @@ struct export_options {
     /* The update has ended; err is NULL if it has succeeded. INVALID: the state has a special file,
      * or an impossible name or link. Others are of the disk or the kv. It may be repeated. */
     void (*updated)(void *context, const struct err *err);
+    /* A read of all keys leaves out path, which may have had a finished version (X2). May be NULL.
+     */
+    void (*left_out)(void *context, const char *path);
     void *context;
 };
 

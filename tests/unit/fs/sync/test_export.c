@@ -14,6 +14,7 @@ struct rig {
     struct exporter *exporter;
     enum { RIG_IDLE, RIG_READING, RIG_OFFLOADED } state;
     unsigned offloads;
+    char left_out[8];
     struct err err;
 };
 
@@ -31,6 +32,13 @@ static void on_updated(void *context, const struct err *err)
     rig->err = err ? *err : (struct err){0};
 }
 
+static void on_left_out(void *context, const char *path)
+{
+    struct rig *rig = context;
+    assert_string_equal(rig->left_out, "");
+    snprintf(rig->left_out, sizeof rig->left_out, "%s", path);
+}
+
 static int open_rig(void **state)
 {
     struct rig *rig = *state = mem_xzalloc(sizeof *rig);
@@ -44,6 +52,7 @@ static int open_rig(void **state)
         .objects = objects_open(rig->folder),
         .offload = on_offload,
         .updated = on_updated,
+        .left_out = on_left_out,
         .context = rig};
     rig->exporter = export_new(&rig->options);
     return 0;
@@ -187,6 +196,7 @@ static void an_unfinished_file_replaces_nothing(void **state)
     export_reset(rig->exporter);
     assert_exports(rig, "f ");
     assert_file(rig, "f", 0640, BYTES_LITERAL("old"));
+    assert_string_equal(rig->left_out, "g");
     kv_direct_other_put(&rig->direct, "/p/f", "new");
     put(rig, "/p/g", NULL, (struct meta){0});
     assert_exports(rig, "f g ");
