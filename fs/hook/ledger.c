@@ -121,6 +121,13 @@ void ledger_begin_scan(struct ledger *ledger)
     ledger->scan++;
 }
 
+void ledger_keep(struct ledger *ledger, struct bytes key)
+{
+    struct entry *entry = find(ledger, key);
+    if (entry)
+        entry->scan = ledger->scan;
+}
+
 void ledger_end_scan(struct ledger *ledger)
 {
     HASH_TABLE_FOR_EACH(link, &ledger->entries) {

@@ -49,8 +49,9 @@ void ledger_force_all(struct ledger *ledger);
 /* Replaces the fingerprint of key if it is former. That is no change. */
 void ledger_translate(struct ledger *ledger, struct bytes key, uint64_t former,
                       uint64_t fingerprint);
-/* Keys that are not set between these two calls do not exist. */
+/* Keys that are neither set nor kept during a scan do not exist. */
 void ledger_begin_scan(struct ledger *ledger);
+void ledger_keep(struct ledger *ledger, struct bytes key);
 void ledger_end_scan(struct ledger *ledger);
 
 /* Appends the paths of the pending keys, as the command's standard input. */

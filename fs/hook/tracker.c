@@ -324,6 +324,8 @@ static void take_key(struct tracker *tracker, struct bytes key, const struct kv_
     struct withheld *file = find_withheld(tracker, key);
     if (!file && item && is_record(key) && meta_unfinished_value(item->value, item->mod_revision))
         file = add_withheld(tracker, key);
+    if (file) /* it may replace a finished one, which has not been removed */
+        ledger_keep(tracker->options.ledger, key);
     if (file && is_record(key)) {
         withhold_record(tracker, file, item);
         return;
