@@ -204,7 +204,8 @@ struct closer user_search_closer(const struct handle *handle, const struct fs_op
 {
     const struct users *users = &handle->users;
     const struct user *user = users_find(users, process);
-    bool may_be_shell = process <= 0 && !(handle->flags & O_EXCL);
+    bool is_opaque = process <= 0 || users->refused_at_open == UINT64_MAX;
+    bool may_be_shell = is_opaque && !(handle->flags & O_EXCL);
     bool is_plain =
         users_is_only_writer(users, op, process) && !users->may_duplicate && !may_be_shell;
     struct descriptors_query query = query_for(handle);
@@ -214,7 +215,9 @@ struct closer user_search_closer(const struct handle *handle, const struct fs_op
         query.holder = user ? HOLDER_CLOSING : HOLDER_ANY;
         query.hint = user ? user->descriptor : query.hint;
         query.enough += count_others(handle, process);
-        query.is_thorough = user && !is_plain;
+        bool is_alone =
+            process == handle->opener && users->count == 1 && handle->image->writers == 1;
+        query.is_thorough = user && !(is_plain && is_alone);
         found = door_of(handle)->descriptors_of(door_of(handle), op->request.pid, &query);
     }
     if (found.count >= query.enough)

@@ -3,13 +3,15 @@
  *
  * Without the right to trace a process, /proc shows only the numbers and access modes of its
  * descriptors. Each one with the right mode may then be the file. It is a *new* one if the opener
- * did not have it at the OPEN. Of an invisible caller, /proc shows nothing.
+ * did not have it at the OPEN. Of an invisible caller, /proc shows nothing, and it shows the
+ * numbers of another user's descriptors only to root.
  *
- * In both cases the closer may still have the file, unless it behaves as only *plain* programs do:
- * it is the only writer, this is the first close, and it has no new descriptor. A fork is not plain
- * if it could make the file its standard output unnoticed, as launchers do before execve(2). An
- * invisible caller is plain only if it has created the file with O_EXCL, as git and tar do. Of a
- * plain program with many descriptors, only a few are read.
+ * In these cases the closer may still have the file, unless it behaves as only *plain* programs do:
+ * it is the only writer, this is the first close, and it has no new descriptor. If the numbers are
+ * unknown, it must have created the file with O_EXCL, as git and tar do. A fork is not plain if it
+ * could make the file its standard output unnoticed, as launchers do before execve(2).
+ *
+ * All descriptors of a closing user are read, unless it is plain and has the file to itself.
  *
  * Loop thread only.
  */

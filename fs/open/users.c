@@ -189,8 +189,10 @@ void users_on_change(struct handle *handle, const struct fs_op *op)
         return;
     pid_t process = users_identify(handle, op);
     users_add(handle, process, EVIDENCE_CERTAIN)->role = USER_WRITER;
-    for (struct user *orphan; (orphan = users_orphan_above(handle->image, process)) != NULL;)
+    for (struct user *orphan; (orphan = users_orphan_above(handle->image, process)) != NULL;) {
         orphan->role = USER_WRITER;
+        orphan->evidence = EVIDENCE_CERTAIN; /* it has passed the file on */
+    }
     orphans_update(handle->image);
     if (request->kind != KERNEL_WRITE)
         return;

@@ -110,9 +110,10 @@ static void a_background_job_is_saved_by_its_own_close(void **state)
 static void only_a_plain_program_needs_no_mark(void **state)
 {
     struct sim_mount *mount = *state;
-    enum { INVISIBLE, REFUSED, DUPLICATING, VARIANTS };
+    enum { INVISIBLE, REFUSED, DUPLICATING, OTHER_USER, VARIANTS };
     refuse_descriptors(mount, P1, 0);
     for (int variant = INVISIBLE; variant < VARIANTS; variant++) {
+        sim_process(mount, P1)->refused |= variant == OTHER_USER ? UINT64_MAX : 0;
         struct sim_file file = begin_rewrite(mount, variant == INVISIBLE ? 0 : P1, "a");
         sim_process(mount, P1)->refused |= variant == DUPLICATING ? descriptors_bit(4) : 0;
         assert_after_flush(mount, &file, file.pid, "a");
