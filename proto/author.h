@@ -25,7 +25,7 @@ enum author_role {
     AUTHOR_PROGRAM,
     AUTHOR_SHELL,   /* also while it runs a script, whose name is then the program's */
     AUTHOR_OPENING, /* a shell that has only created or emptied the file, as in "cmd >file" */
-    /* The revision only removes the mark from the author's last save (fs/open/mark.h). */
+    /* The revision only removes the mark of the save that it continues. */
     AUTHOR_FINISHING,
 };
 
@@ -42,6 +42,9 @@ struct author {
     /* Its session (getsid(2)); 0: unknown. Ansible, sudo, su and sshd start one for each command,
      * so theirs count as that of their caller, or of the ssh connection. */
     uint32_t session;
+    /* The revision of the marked save that this one continues or finishes (fs/open/mark.h), or 0.
+     */
+    kv_rev continues;
 };
 
 struct note_rename {

@@ -49,6 +49,12 @@ static bool may_write(const struct image *image, const struct fs_op *op)
                           W_OK);
 }
 
+bool mark_keeps_author(const struct handle *writer)
+{
+    bool takes_part = handle_is_output(writer) || writer->state == HANDLE_RELATIVE;
+    return takes_part && writer->image->early != EARLY_NONE && writer->image->author.has_uid;
+}
+
 void mark_request_removal(struct image *image, const struct fs_op *op)
 {
     if (!may_be_marked(image) || !(image->writers || may_write(image, op)))
@@ -99,6 +105,8 @@ bool mark_is_only_removed(const struct image *image)
 
 void mark_on_saved(struct image *image)
 {
+    bool goes_on = image->early != EARLY_NONE && !image->save.finishes;
+    image->author.continues = goes_on ? image->file.mod_revision : 0;
     if (!image->save.finishes)
         return;
     image->should_finish = image->file.meta.is_unfinished = false;

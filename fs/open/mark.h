@@ -23,6 +23,8 @@
 
 #include "fs/open/image.h"
 
+struct handle;
+
 /* Returns true if a file that is created with these flags of open(2) begins unfinished. */
 bool mark_applies(struct fs *fs, int flags);
 /* Returns true if the last close of image has a mark to remove. After a refused save it stays. */
@@ -30,6 +32,9 @@ bool mark_awaits_close(const struct image *image);
 
 /* Makes the next save of image, that of a close in doubt, mark the file. */
 void mark_request(struct image *image);
+/* Returns true if a write through writer continues a marked save. All saves of such output have one
+ * author and refer to each other, so that an undo does not stop at half of the file. */
+bool mark_keeps_author(const struct handle *writer);
 /* Makes the next save of image remove the mark, which a pending name has from the start. If image
  * has no writer, the caller of op needs the right to write. */
 void mark_request_removal(struct image *image, const struct fs_op *op);

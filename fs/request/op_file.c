@@ -9,6 +9,7 @@
 #include "fs/open/handles.h"
 #include "fs/lock/op_lock.h"
 #include "fs/open/inode.h"
+#include "fs/open/mark.h"
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
 #include "fs/open/readers.h"
@@ -162,7 +163,10 @@ static void note_writer(const struct fs_op *op, const struct handle *handle)
     struct caller writer = op->request.is_page ? handle->caller : caller_of(op);
     if (op->request.is_page)
         writer.thread = handle->opener;
-    image_note_author(handle->image, writer, IMAGE_ACT_WRITE, !op->request.is_page);
+    if (mark_keeps_author(handle))
+        handle->image->act = IMAGE_ACT_WRITE;
+    else
+        image_note_author(handle->image, writer, IMAGE_ACT_WRITE, !op->request.is_page);
 }
 
 static enum err_code write_stage(struct fs_op *op, struct handle *handle)

@@ -43,9 +43,12 @@ fails_with 'unhealthy: .*/proc is not mounted' \
     unshare -m sh -c 'mount -t tmpfs none /proc && exec "$0" health "$1"' "$program" "$mnt"
 stop_mount
 
-setpriv --bounding-set=-sys_ptrace "$program" mount -f --data "$data" "$mnt" >>"$log" 2>&1 &
-daemon=$!
-until_true "the mount without CAP_SYS_PTRACE" test -e "$mnt/.fs/status"
+start_limited() { # OPTION..
+    setpriv --bounding-set=-sys_ptrace "$program" mount -f --data "$data" "$@" "$mnt" >>"$log" 2>&1 &
+    daemon=$!
+    until_true "the mount without CAP_SYS_PTRACE" test -e "$mnt/.fs/status"
+}
+start_limited
 holds "the status" "$(grep '^callers' "$mnt/.fs/status")" CAP_SYS_PTRACE
 check_signals limited
 check_leftovers limited
@@ -55,9 +58,11 @@ is "a reader during a rewrite" "$(sh -c '{ echo a; env echo b; (cat "$0" >&3); e
 is "the rewrite" "$(xargs <"$mnt/conf")" "a b c"
 is "its versions" "$(sizes conf)" "4 6"
 
-# The shell closes a duplicate for its message, which may as well be the last close.
-sh -c '{ echo d; echo message >&2; echo e; } >"$0"' "$mnt/conf" 2>"$work/err"
-is "the versions after a message" "$(sizes conf)" "4 6 2 4"
+# The shell closes a duplicate for the inner redirection, which may as well be the last close.
+sh -c '{ echo d; echo other >"$0.other"; env echo e; } >"$0"' "$mnt/conf" 2>"$work/err"
+is "the versions of a group with a redirection" "$(sizes conf)" "4 6 2 4"
+ends 0 "$program" undo "$mnt"
+is "its undo" "$(cat "$mnt/conf" "$mnt/conf.other" | xargs)" "a b c other"
 
 # More versions than one page of a listing has. The chmod shifts the pairs of revisions against the pages.
 for number in $(seq 70); do echo "$number" >"$mnt/count"; done 2>"$work/err"
@@ -95,4 +100,18 @@ events = libc.inotify_init()
 assert libc.inotify_add_watch(events, sys.argv[1].encode(), 8) > 0
 subprocess.check_output(sys.argv[2:])
 assert select.select([events], [], [], 60)[0]' "$mnt" "$program" put --data "$data" /conf changed
+
+# Neither a marked rewrite nor a restart that finds one runs the hook.
+restart_with_hook() {
+    stop_mount
+    : >"$work/runs"
+    start_limited --on-change "cat >>'$work/runs'"
+    echo "$1" >"$mnt/other"
+    until_true "the hook runs" grep -qx other "$work/runs"
+    ends 0 concordfs wait --timeout "${WAIT_S}s"
+}
+restart_with_hook 1
+ends 137 sh -c 'exec >"$0"; echo half; echo message >&2; kill -9 $$' "$mnt/conf"
+restart_with_hook 2
+is "a killed rewrite, and the paths of the hook" "$(cat "$mnt/conf") $(sort -u "$work/runs")" "half other"
 finish

@@ -40,19 +40,30 @@ static bool is_same_process(const struct note *left, const struct note *right)
            left->publisher_id == right->publisher_id;
 }
 
+static bool follows_without_pause(const struct command_step *step,
+                                  const struct command_step *earlier)
+{
+    const struct note *note = step->note;
+    kv_time pause_ns = note->author.process && is_tool(note) ? TOOL_PAUSE_NS : PAUSE_NS;
+    return !is_beginning(note) && earlier->time >= step->time - pause_ns;
+}
+
 bool command_may_reach(const struct command_step *step, const struct command_step *earlier)
 {
     CHECK(earlier->revision < step->revision);
-    const struct note *note = step->note;
-    kv_time pause_ns = note->author.process && is_tool(note) ? TOOL_PAUSE_NS : PAUSE_NS;
-    return !is_beginning(note) && step->revision - earlier->revision <= COMMAND_GAP_MAX &&
-           earlier->time >= step->time - pause_ns;
+    kv_rev continued = step->note->author.continues;
+    return step->revision - earlier->revision <= COMMAND_GAP_MAX &&
+           (follows_without_pause(step, earlier) || (continued && earlier->revision >= continued));
 }
 
 bool command_includes(const struct command_step *step, const struct command_step *earlier)
 {
     const struct note *note = earlier->note;
     if (!is_same_process(step->note, note) || !command_may_reach(step, earlier))
+        return false;
+    if (earlier->revision == step->note->author.continues)
+        return true;
+    if (!follows_without_pause(step, earlier))
         return false;
     /* In "cmd >file", the process is a shell until it has opened the file. */
     return note->author.role == AUTHOR_OPENING ||

@@ -9,6 +9,8 @@
  *     restore, undo, publish                        each is a command
  *     a client of the etcd API, or an unknown one   each request is a command
  *
+ * The saves of one redirection (author.continues) belong together after any pause.
+ *
  * Notes of release 0.3 name no process. Such revisions belong together if they have the same
  * author, within 2 s.
  *

@@ -115,6 +115,18 @@ enum err_code reader_content(struct client *client, struct bytes key, kv_rev rev
     return code;
 }
 
+enum err_code reader_note(struct client *client, kv_rev revision, const struct kv_item **ret,
+                          struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = BYTES_LITERAL(KV_NOTE_KEY), .revision = revision, .serializable = true}};
+    enum err_code code = client_call(client, &request, &response, err);
+    *ret = !code && response.result.range.count ? response.result.range.items : NULL;
+    return code;
+}
+
 enum err_code reader_find_file(struct client *client, struct bytes key, kv_rev revision,
                                struct history_state *ret, struct err *err)
 {

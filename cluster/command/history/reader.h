@@ -55,6 +55,9 @@ enum err_code reader_compare(struct client *client, struct history_scope scope, 
 /* Replaces ret by the content of a file, or the target of a link. */
 enum err_code reader_content(struct client *client, struct bytes key, kv_rev revision,
                              struct buf *ret, struct err *err) MUST_USE;
+/* Reads the note of revision, or else the last one before it; *ret is NULL if there is none. */
+enum err_code reader_note(struct client *client, kv_rev revision, const struct kv_item **ret,
+                          struct err *err) MUST_USE;
 /* Finds the file at key without a quorum; revision 0 is the newest. ret lives until the client's
  * next call. */
 enum err_code reader_find_file(struct client *client, struct bytes key, kv_rev revision,

@@ -319,26 +319,13 @@ static void add_command(struct undo *undo, const struct command_entry *entry)
     undo->command_count = command_count;
 }
 
-/* Reads the note of revision, or else the last one before it; *ret is NULL if there is none. */
-static enum err_code read_note(struct client *client, kv_rev revision, const struct kv_item **ret,
-                               struct err *err)
-{
-    struct socket_response response;
-    struct socket_request request = {
-        .kind = SOCKET_RANGE,
-        .range = {.key = BYTES_LITERAL(KV_NOTE_KEY), .revision = revision, .serializable = true}};
-    enum err_code code = client_call(client, &request, &response, err);
-    *ret = !code && response.result.range.count ? response.result.range.items : NULL;
-    return code;
-}
-
 /* Finds the command at one end of a range. If it had no effect, its note still tells the user. */
 static enum err_code read_end(struct undo *end, kv_rev revision, struct err *err)
 {
     const struct kv_item *note = NULL;
     enum err_code code = read_command(end, &everything, revision, take_identity, err);
     if (!code && !end->last)
-        code = read_note(end->client, revision, &note, err);
+        code = reader_note(end->client, revision, &note, err);
     if (note && note->mod_revision == revision &&
         note_decode(arena_copy(&end->arena, note->value), &end->arena, &end->note))
         end->first = end->last = revision;
@@ -475,7 +462,7 @@ static enum err_code check_beginning(struct undo *undo, kv_rev floor, struct err
     const struct kv_item *note;
     if (floor <= 1 || undo->first - floor > COMMAND_GAP_MAX)
         return ERR_OK;
-    enum err_code code = read_note(undo->client, floor, &note, err);
+    enum err_code code = reader_note(undo->client, floor, &note, err);
     undo->is_cut = note && is_own(undo, note->value);
     return code;
 }
