@@ -51,7 +51,7 @@ form lease "$program" reads=lease
 form strict "$program" reads=strict
 if [ -n "${BASELINE:-}" ]; then
     form baseline-strict "$BASELINE" reads=strict
-    ! "$BASELINE" mount --help | grep -q 'reads=[a-z|]*lease' ||
+    ! "$BASELINE" mount --help | grep -q 'reads=.*lease' ||
         form baseline-lease "$BASELINE" reads=lease
 fi
 echo "$(nproc) cores, load $(cut -d' ' -f1-3 /proc/loadavg), $(stat -f -c %T "$base")"
