@@ -102,6 +102,9 @@ static void answer_gone(struct fs_op *op)
         op_answer_errno(op, ESTALE);
         return;
     }
+    /* If the kernel stored this, it would end the folder's watches before the removal of its files has been replayed. */
+    if (S_ISDIR(attr.st_mode) && op->node->has_ended && op->task.fs->options.inotify)
+        cache_forget_attr(op->task.fs, op->node);
     attr.st_nlink = 0;
     op_answer_attr(op, op->node, &attr);
 }

@@ -272,6 +272,16 @@ def mount_below_replaced_folder() -> None:
     assert "delete f" in old.take(), "no event in the old folder"
 
 
+def removed_folder_reports_its_files() -> None:
+    elsewhere("mkdir gone; touch gone/f")
+    watch, fd = Watch("gone"), os.open("gone", os.O_RDONLY)
+    with backlog():
+        elsewhere("rm -r gone")
+        until("removal", lambda: os.fstat(fd).st_nlink == 0 and not os.path.exists("gone"))
+        os.close(fd)
+    assert "delete f" in watch.take_until("delete_self"), "no event for the file"
+
+
 def unexposed_tree_costs_nothing() -> None:
     watch = Watch(".")
     sh("mkdir tree", source())
@@ -317,8 +327,9 @@ SITUATIONS = {
               event_changes_nothing, nobody_looks, watch_on_earlier_node, watch_outlives_daemon],
     "remote": [reads_overtake_replays, folder_moves_during_search, late_rename_spares_next_file,
                mount_below_new_folder, mount_below_renamed_folder, mount_below_replaced_folder,
-               unexposed_tree_costs_nothing, replayed_folder_can_be_watched,
-               watch_beside_reader, watch_follows_into_unknown_folder],
+               removed_folder_reports_its_files, unexposed_tree_costs_nothing,
+               replayed_folder_can_be_watched, watch_beside_reader,
+               watch_follows_into_unknown_folder],
 }
 
 
