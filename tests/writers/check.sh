@@ -16,7 +16,9 @@ for rights in $modes; do
         set -- "$recorded"/returned-*.txt "$recorded"/*-beside-*.txt "$recorded/idle-fork.txt" \
             "$recorded/new-file-joined.txt" --layouts three
     elif [ "$rights" = pid-namespace ]; then
-        set -- "$recorded"/returned-*.txt "$recorded"/mapped-rewrite-*.txt --layouts three
+        set -- "$recorded"/returned-*.txt "$recorded"/mapped-rewrite-*.txt \
+            "$recorded/descriptor-3-written-twice.txt" "$recorded/rewriters-on-one-host.txt" \
+            --layouts three
     else
         set -- --layouts one
     fi

@@ -8,8 +8,8 @@ import time
 
 from .program import Step, walk
 from .rules import variant
-from .subject import SECOND
 
+SECOND = 0.9  # a little less than the mount's delays of one second
 COMPOUND_FORMS = ("group", "function", "loop", "both", "twice")
 
 
@@ -21,6 +21,10 @@ class Orphaned(enum.IntEnum):
 
 def is_subprocess(step: Step) -> bool:
     return step.op in ("child", "fork") or str(step) in ("block subshell", "block job")
+
+
+def is_left_by_child(job: Step, writer: Step) -> bool:
+    return job in walk(tuple(filter(is_subprocess, walk(writer.children))))
 
 
 def leaves_orphans(writer: Step) -> bool:
@@ -43,8 +47,22 @@ def classify(job: Step, writer: Step) -> Orphaned:
         return Orphaned.YES
     if writer.op == "shell" and writer.get("END") == "exit" and variant(writer) in COMPOUND_FORMS:
         return Orphaned.MAYBE  # for its last command, a shell need not fork or restore its output
-    subprocesses = tuple(filter(is_subprocess, walk(writer.children)))
-    return Orphaned.YES if job in walk(subprocesses) else Orphaned.NO
+    return Orphaned.YES if is_left_by_child(job, writer) else Orphaned.NO
+
+
+def lines_beside_orphans(writer: Step) -> set[int]:
+    """Return the lines that the writer or one of its jobs runs while another job is an orphan."""
+    steps = list(walk(writer.children))
+    jobs = tuple(step for step in steps if step.op == "late")
+    in_jobs = {step.line for step in walk(jobs)}
+    in_writer = {step.line for step in steps} - in_jobs
+    lines = set()
+    for job in jobs:
+        if classify(job, writer) != Orphaned.NO:
+            lines |= {line for line in in_jobs if line < job.line}
+            if is_left_by_child(job, writer):
+                lines |= {line for line in in_writer if line > job.line}
+    return lines
 
 
 class Orphans:

@@ -4,8 +4,9 @@ import os
 import time
 
 from .difference import Mismatch, describe, expect
+from .orphans import SECOND
 from .program import Step
-from .subject import SECOND, Subject, read_to_end
+from .subject import Subject, read_to_end
 
 SLEEP_SECONDS = 1.15
 

@@ -12,13 +12,13 @@ from differ.program import HOSTS
 
 from .difference import Content, Inconclusive, Mismatch, describe, expect
 from .launch import Launch
-from .orphans import Orphaned, Orphans
+from .orphans import SECOND, Orphaned, Orphans
 from .program import CRASH_SIGNALS, Step, walk
 from .readers import Readers
 from .reference import Drafts, Reference
 from .rules import KILLS, STRANGERS, saves_each_write
-from .sight import Sight, may_save_drafts, may_save_late
-from .subject import SECOND, Subject, read_file
+from .sight import Sight, doubtful_lines, may_save_drafts, may_save_late
+from .subject import Subject, read_file
 
 
 class Rewrite:
@@ -48,6 +48,7 @@ class Rewrite:
         self.may_be_abandoned = False
         self.is_finished = False
         self.orphans = Orphans(writer, is_new=self.subject.current is None)
+        self.doubtful_lines = doubtful_lines(self.subject.sight, writer)
         self.started = time.monotonic()
 
     @property
@@ -116,9 +117,16 @@ class Rewrite:
         if seen is not None and allowed:
             expect("half", "a reader in the writer", seen, *allowed)
 
+    def has_paused(self) -> bool:
+        return time.monotonic() - self.started > SECOND
+
+    def may_finish_drafts(self) -> bool:
+        return bool(self.doubtful_lines) and self.has_paused()
+
     def ends_second(self, step: Step) -> bool:
         """Tell whether a step of the controller could wait until the orphans' second is over."""
-        if self.orphans.alone == Orphaned.NO or step.op in KILLS:
+        may_be_running = self.orphans.alone != Orphaned.NO or step.line in self.doubtful_lines
+        if not may_be_running or step.op in KILLS:
             return False
         if step.op in ("sleep", "poll"):
             return True
@@ -164,6 +172,8 @@ class Rewrite:
         """A rename or link need not save a rewrite that has no output yet."""
         subject = self.subject
         self.saves_early = True
+        if step.get("SAVE") == "link":
+            subject.names.append(f"{subject.name}.{step.line}")
         may_wait = not self.live and step.get("SAVE") in ("rename", "link")
         if not (may_wait and read_file(subject.path(self.host)) == subject.current):
             subject.note_save(self.live)
@@ -244,7 +254,8 @@ class Rewrite:
         subject = self.subject
         if not self.saves_early:
             may_repeat_last = bool(self.strangers and not self.reference.result)
-            subject.check_versions(self.drafts, self.may_save_drafts, may_repeat_last)
+            subject.check_versions(self.drafts, self.may_save_drafts, self.may_finish_drafts(),
+                                   may_repeat_last)
             return
         saves = [self.old, *subject.unchecked]  # a link or rename may repeat the old content
         for path in subject.take_versions():
@@ -255,7 +266,7 @@ class Rewrite:
         try:
             self.run_and_check(folder)
         except Mismatch as mismatch:
-            if self.orphans.is_overdue() and mismatch.kind != "hang":
+            if (self.orphans.is_overdue() or self.may_finish_drafts()) and mismatch.kind != "hang":
                 text = f"{mismatch} (after the orphans' second)"
                 raise Inconclusive(mismatch.kind, text) from None
             raise
@@ -295,9 +306,6 @@ class Creation(Rewrite):
     note = b""  # that a stranger has appended
     note_offset = 0
     is_note_local = False
-
-    def has_paused(self) -> bool:
-        return time.monotonic() - self.started > SECOND
 
     def visible(self, host: str) -> list[Content]:
         if self.strangers:

@@ -14,12 +14,13 @@ from typing import Callable, NamedTuple
 from .console import Console
 from .difference import Mismatch, expect
 from .launch import write_data
+from .orphans import SECOND
 from .program import Step, walk, without_ops
 from .reference import Drafts
 from .rules import ops
 from .shell import sequence, session_command
 from .sight import Sight, may_save_drafts
-from .subject import SECOND, Subject, read_file
+from .subject import Subject, read_file
 
 LOOKS = ("cat", "stat")
 REPLACEMENTS = ("sed", "mv")
@@ -49,6 +50,7 @@ class Session:
         self.is_replaced = False  # by another file
         self.is_unlinked = False  # by this host, so that later output need not be kept
         self.has_lost_output = False
+        self.was_slow = False  # a script has run for a second, perhaps beside orphans
         self.old_conflicts = subject.conflicts(self.host)
         write_data(session, self.scratch)
         os.mkfifo(self.scratch / "ready")
@@ -141,6 +143,7 @@ class Session:
         self.drafts = Drafts(self.pending)
         self.earliest_save = time.monotonic() + SECOND
         expect("error", "the messages of the command", self.on_mount(step, self.host), b"")
+        self.was_slow = self.may_be_saved()
         has_leftovers = any(each.op == "leave" for each in walk(step.children))
         if not has_leftovers or self.subject.sight != Sight.FULL:  # doubtful users delay nothing
             self.note_saved()
@@ -166,9 +169,11 @@ class Session:
 
     def do_wake(self, step: Step) -> None:
         self.await_save()
+        started = time.monotonic()
         pid = self.own.wake_writer(sequence(step.children, "dash"))
         if not self.subject.wait_until(lambda: pid not in self.own.reap_leftovers()):
             raise Mismatch("hang", "the leftover that writes does not end")
+        self.was_slow |= time.monotonic() - started > SECOND
         is_still_rewrite = self.subject.sight == Sight.BLIND  # the leftover is no orphan
         if self.is_replaced if is_still_rewrite else self.is_superseded:
             self.has_lost_output = True
@@ -194,7 +199,8 @@ class Session:
         self.subject.check_everywhere("content", self.host)
 
     def check_history(self) -> None:
-        self.subject.check_versions(self.drafts, self.may_save_drafts)
+        may_finish_drafts = self.was_slow and self.subject.sight == Sight.REFUSED
+        self.subject.check_versions(self.drafts, self.may_save_drafts, may_finish_drafts)
 
     def check_conflicts(self) -> None:
         if self.has_lost_output and not self.is_unlinked:

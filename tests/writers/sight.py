@@ -5,8 +5,9 @@ import itertools
 
 from differ.rights import NO_PTRACE, PID_NAMESPACE
 
+from .orphans import lines_beside_orphans
 from .program import Program, Step, walk, without_ops
-from .rules import ops, variant
+from .rules import KILLS, ops, variant
 
 DUPLICATING_FORMS = ("fd3", "moved", "both", "twice")
 
@@ -45,6 +46,20 @@ def may_save_late(sight: Sight, writer: Step, output: bytes) -> bool:
     return not output or (sight == Sight.BLIND and runs_child_first(writer))
 
 
+def doubtful_lines(sight: Sight, writer: Step) -> set[int]:
+    """Return the lines at which a writer may count as gone, so that the orphans' second runs."""
+    return lines_beside_orphans(writer) if sight == Sight.REFUSED else set()
+
+
+def without_waits(steps: Program, lines: set[int]) -> Program:
+    """Remove the steps at `lines` that would end the orphans' second, or wait for its end."""
+    def waits(step: Step) -> bool:
+        return step.op in KILLS | ops("add again reopen") or str(step) == "pause reading"
+
+    return tuple(step._replace(children=without_waits(step.children, lines))
+                 for step in steps if not (step.line in lines and waits(step)))
+
+
 def with_one_open(steps: Program) -> Program:
     def convert(step: Step) -> Step:
         single = "both" if step.op == "shell" else "rdwr"
@@ -57,5 +72,8 @@ def with_one_open(steps: Program) -> Program:
 
 
 def adapt(program: Program, sight: Sight) -> Program:
-    """A blind daemon takes a writer's second open for a stranger's, which other steps cover."""
-    return with_one_open(without_ops(program, ops("add"))) if sight == Sight.BLIND else program
+    """Leave out the steps whose result a limit leaves open."""
+    if sight == Sight.BLIND:  # a second open counts as a stranger's, which other steps cover
+        return with_one_open(without_ops(program, ops("add")))
+    return without_waits(program, {line for step in program
+                                   for line in doubtful_lines(sight, step)})

@@ -63,20 +63,24 @@ def read_keys(mount: str, keys: list[str], revision: int) -> list[tuple[int, byt
             for item in items]
 
 
-def read_version(mount: str, name: str, revision: int = 0) -> Version:
-    """Return the state of the file at `revision`, or by default now."""
-    (stored, content), (described, record) = read_keys(
-        mount, [f"/{name}", f"{META_PREFIX}/{name}"], revision)
+def marked_revision(revision: int, record: bytes) -> int | None:
+    """Return the revision of the content that a record of `revision` marks as unfinished."""
     fields = integer_fields(record)
-    is_current = fields.get(FIELD_MTIME_FOR, described) == stored
-    return Version(stored, content, is_current and bool(fields.get(FIELD_UNFINISHED)))
+    return fields.get(FIELD_MTIME_FOR, revision) if fields.get(FIELD_UNFINISHED) else None
 
 
-def read_versions(mount: str, name: str, after: int) -> list[Version]:
+def read_version(mount: str, names: list[str], revision: int = 0) -> Version:
+    """Return the file at `revision`, or by default now. Only one of its `names` gets the mark."""
+    keys = [f"/{names[0]}", *(f"{META_PREFIX}/{name}" for name in names)]
+    (stored, content), *records = read_keys(mount, keys, revision)
+    return Version(stored, content, any(marked_revision(*each) == stored for each in records))
+
+
+def read_versions(mount: str, names: list[str], after: int) -> list[Version]:
     """Return those after a revision, oldest first. Each has the mark that it had last."""
     versions: list[Version] = []
-    revision = 0
-    while (version := read_version(mount, name, revision)).revision > after:
+    version = read_version(mount, names)
+    while version.revision > after:
         versions.insert(0, version)
-        revision = version.revision - 1
+        version = read_version(mount, names, version.revision - 1)
     return versions

@@ -15,7 +15,6 @@ from .store import Version, read_version, read_versions
 BLOCK_SIZE = 16384
 POLL_SECONDS = 0.02
 LAG_SECONDS = 0.3
-SECOND = 0.9  # a little less than the mount's delays of one second
 
 
 def read_to_end(fd: int) -> bytes:
@@ -59,6 +58,7 @@ class Subject:
                  note_delay: Callable[[Mismatch], None]) -> None:
         self.mounts = dict(zip(HOSTS, mounts))
         self.name = name
+        self.names = [name]  # and those of its hard links
         self.timeout = timeout
         self.sight = sight
         self.note_delay = note_delay
@@ -133,10 +133,10 @@ class Subject:
             self.check_host(kind, host)
 
     def version(self, revision: int = 0) -> Version:
-        return read_version(self.mounts[HOSTS[0]], self.name, revision)
+        return read_version(self.mounts[HOSTS[0]], self.names, revision)
 
     def versions_after(self, revision: int) -> list[Version]:
-        return read_versions(self.mounts[HOSTS[0]], self.name, revision)
+        return read_versions(self.mounts[HOSTS[0]], self.names, revision)
 
     def check_finished(self) -> None:
         """In doubt, the mark is removed after the last close has returned."""
@@ -168,7 +168,7 @@ class Subject:
         return self.version(replacement - 1).is_marked
 
     def check_versions(self, drafts: Container[bytes], may_have_drafts: bool,
-                       may_repeat_last: bool = False) -> None:
+                       may_finish_drafts: bool, may_repeat_last: bool = False) -> None:
         """The history has the noted saves, and at most marked `drafts` of a writer between them."""
         wanted, paths = self.unchecked, self.take_versions()
         got = [path.read_bytes() for path in paths]
@@ -183,7 +183,7 @@ class Subject:
             elif not (may_have_drafts and content and content in drafts):
                 is_half = content in drafts and content not in wanted
                 raise Mismatch("half" if is_half else "versions", text)
-            elif not self.has_stayed_marked(path, following):
+            elif not (self.has_stayed_marked(path, following) or may_finish_drafts):
                 raise Mismatch("mark", f"{describe(content)} is not marked: {text}")
         if missing:
             raise Mismatch("versions", text)
