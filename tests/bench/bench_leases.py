@@ -179,8 +179,9 @@ def main() -> int:
         sys.exit(f"the workloads are: {' '.join(WORKLOADS)}")
     pairs = choose_pairs(base)
     make_sources(base)
-    for cluster in {cluster for pair in pairs for cluster in pair}:
-        populate(base / cluster)
+    if set(names) - {"cat", "echo", "tar-x"}:  # these need no tree
+        for cluster in {cluster for pair in pairs for cluster in pair}:
+            populate(base / cluster)
     for name in names:
         for ours, theirs in pairs:
             compare(base / ours, base / theirs, name)
