@@ -79,6 +79,10 @@ class Readers:
         self.subject = subject
         self.open: dict[str, Reader] = {}
 
+    def confusable_with(self, name: str) -> list[str]:
+        return [other for other, reader in self.open.items() if other != name
+                and self.subject.may_confuse_sizes(reader.host, self.open[name].host)]
+
     def perform(self, step: Step) -> None:
         """Steps of a reader that is not open do nothing."""
         if step.op == "sleep":
@@ -91,12 +95,11 @@ class Readers:
         elif name in self.open and step.op == "read":
             self.open[name].read(step.number("SIZE"))
         elif name in self.open and step.op == "fstat":
-            self.open[name].fstat()
+            if not self.confusable_with(name):
+                self.open[name].fstat()
         elif name in self.open:
-            for other, reader in list(self.open.items()):
-                is_beside = self.subject.may_confuse_sizes(reader.host, self.open[name].host)
-                if other != name and is_beside:
-                    self.finish(other)
+            for other in self.confusable_with(name):
+                self.finish(other)
             self.open[name].poll()
 
     def host_of(self, step: Step) -> str | None:
