@@ -188,7 +188,7 @@ void rewrite_on_page_read(struct handle *handle)
     struct image *image = handle->image;
     struct open_file *file = handle->node->open;
     if (!image_is_apart(image) || image_is_dirty(image) || image->removed ||
-        image->truncation != TRUNCATION_FIRM)
+        image->truncation != TRUNCATION_FIRM || image_is_marked_rewrite(image))
         return;
     image_enter(image, IMAGE_SHARED);
     struct image *shared = file->shared;

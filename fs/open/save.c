@@ -271,7 +271,7 @@ static void save_succeed(struct image *image)
         handle_on_attr(node, &save->newest);
     }
     node->pending = false;
-    bool is_mapped = node->inode.source == image && inode_has_pages(node);
+    bool is_mapped = node->inode.source == image && inode_has_pages(node) && !image_is_marked_rewrite(image);
     if (image_is_rewrite(image) && (is_mapped || image == node->open->coherent)) {
         if (image != node->open->coherent)
             users_continue_in_place(image);
