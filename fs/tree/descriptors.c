@@ -253,6 +253,7 @@ static void examine_likeliest(struct search *search, size_t total)
     for (int number = STDOUT_FILENO; number <= SHELL_DESCRIPTOR_MAX; number++)
         examine_other(search, number);
     examine_other(search, (int)total - 1); /* the newest one, if the numbers have no gaps */
+    examine_other(search, (int)total);     /* or only the one that this close has left */
 }
 
 static void examine_all(struct search *search)
