@@ -271,8 +271,9 @@ static void save_succeed(struct image *image)
         handle_on_attr(node, &save->newest);
     }
     node->pending = false;
-    bool is_mapped = node->inode.source == image && inode_has_pages(node) && !image_is_marked_rewrite(image);
-    if (image_is_rewrite(image) && (is_mapped || image == node->open->coherent)) {
+    bool is_mapped = node->inode.source == image && inode_has_pages(node);
+    bool stays_marked = image_is_marked_rewrite(image) && !save->finishes;
+    if (image_is_rewrite(image) && ((is_mapped && !stays_marked) || image == node->open->coherent)) {
         if (image != node->open->coherent)
             users_continue_in_place(image);
         image_on_settled(image);
