@@ -28,7 +28,6 @@ static void enter(struct image *image, enum orphans_state state)
     if (state == ORPHANS_WAITING) {
         waits->images++;
         start_timer(image);
-        users_drop_doubtful(image);
     }
 }
 
@@ -65,8 +64,11 @@ static bool is_saved_beside_orphans(const struct image *image)
 
 void orphans_update(struct image *image)
 {
-    image->orphans.have_outlived |= is_saved_beside_orphans(image);
+    bool is_saved = is_saved_beside_orphans(image);
+    image->orphans.have_outlived |= is_saved;
     enter(image, wanted_state(image));
+    if (is_saved || image->orphans.state == ORPHANS_WAITING)
+        users_drop_doubtful(image);
 }
 
 static bool is_waiting(struct image *image)

@@ -9,8 +9,8 @@
  *   NONE ──▶ WAITING ──▶ SAVING ──▶ NONE     only orphans remain; a write leads back to NONE
  *                          └──────▶ FAILED   the content is a conflict, until a close saves it
  *
- * Doubtful users count as gone when the wait begins, because no RELEASE will show that. Their close
- * has saved the output already, so the save for the orphans only removes its mark (mark.h).
+ * Doubtful users count as gone from the wait on, because no RELEASE will show that. Their close has
+ * saved the output already, so the save for the orphans only removes its mark (mark.h).
  *
  * Orphans stay users, so their later output makes one further version.
  *

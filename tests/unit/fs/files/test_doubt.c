@@ -256,6 +256,7 @@ static void orphans_keep_the_mark_for_their_second(void **state)
     assert_int_equal(sim_write(mount, &command, 0, "a"), 0);
     exit_process(mount, &command, P2);
     assert_after_flush(mount, &shell, P1, "a");
+    assert_after_flush(mount, &shell, P1, "a"); /* 2>&1 */
     assert_true(is_marked(mount));
     pass_time(mount);
     assert_finished(mount, "a");
