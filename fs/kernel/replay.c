@@ -160,7 +160,10 @@ static int error_of(int result)
 static int set_time(int node, const struct stat *attr)
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, attr->st_mtim};
-    return error_of(utimensat(AT_FDCWD, self_path(node).text, times, 0));
+    int error = error_of(utimensat(AT_FDCWD, self_path(node).text, times, 0));
+    if (error == EPERM && !(attr->st_mode & 0111))      /* only the owner may set a time */
+        error = error_of(truncate(self_path(node).text, attr->st_size));
+    return error;
 }
 
 static int set_mode(int node, mode_t mode)
