@@ -246,10 +246,12 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
     finish(op);
 }
 
-static void look(struct fs_op *op, enum err_code code)
+/* The removal of a mark may still be running, and would overtake the lookup. */
+static void look_after_saves(struct fs_op *op, enum err_code code)
 {
     (void)code;
-    handle_look(op, op->node, false, on_looked_up);
+    if (!handle_await_commits(op, op->node, look_after_saves))
+        handle_look(op, op->node, false, on_looked_up);
 }
 
 /* The maker of a new file will write from its beginning, and the kernel asks for the attributes as
@@ -266,9 +268,11 @@ static bool catch_up(struct fs_op *op, struct handle *handle, bool restarts, op_
     *op->keep.catch_up = (struct catch_up){
         .handle = handle->id, .image = handle->image->number, .restarts = restarts, .step = step};
     if (image_is_dirty(image)) /* it has set the mode of its temporary file */
-        image_save(image, op, look);
+        image_save(image, op, look_after_saves);
+    else if (wants_content)
+        look_after_saves(op, ERR_OK);
     else
-        look(op, ERR_OK);
+        handle_look(op, handle->node, false, on_looked_up);
     return true;
 }
 

@@ -231,6 +231,24 @@ static void the_last_close_may_overtake_the_marked_save(void **state)
     assert_finished(mount, "a");
 }
 
+static void a_temporary_file_is_read_while_its_mark_is_removed(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    assert_int_equal(sim_create(mount, "f", O_RDWR | O_CREAT | O_EXCL, 0600, P1, &file), 0);
+    struct sim_file command = open_as(mount, "f", O_WRONLY | O_TRUNC, 0);
+    assert_int_equal(sim_write(mount, &command, 0, "output"), 0);
+    assert_after_flush(mount, &command, 0, "output");
+    mount->direct.hold_writes = true;
+    sim_release(mount, &command);
+    struct sim_call *call = sim_mount_send(
+        mount, &(struct kernel_request){.kind = KERNEL_GETATTR, .node = file.node, .pid = P1});
+    sim_mount_settle(mount);
+    mount->direct.hold_writes = false;
+    assert_int_equal(sim_mount_wait(mount, call), 0);
+    assert_int_equal(mount->attr.st_size, 6);
+}
+
 static void a_killed_writer_leaves_the_mark(void **state)
 {
     struct sim_mount *mount = *state;
@@ -310,6 +328,7 @@ int main(void)
         WITH_FILES(a_marked_rewrite_still_replaces_the_whole_file),
         WITH_FILES(the_last_close_leaves_later_saves_alone),
         WITH_FILES(the_last_close_may_overtake_the_marked_save),
+        WITH_FILES(a_temporary_file_is_read_while_its_mark_is_removed),
         WITH_FILES(a_killed_writer_leaves_the_mark),
         WITH_FILES(orphans_keep_the_mark_for_their_second),
         cmocka_unit_test_setup_teardown(a_lower_level_saves_without_the_mark, setup,
