@@ -227,12 +227,12 @@ struct closer user_search_closer(const struct handle *handle, const struct fs_op
         return (struct closer){.process = process, .kind = CLOSER_EXITS};
     if (found.refused)
         invisible_note_refusal(op->task.fs, FS_SIGHT_NO_DESCRIPTORS);
-    bool has_new_descriptor = found.refused & ~users->refused_at_open;
-    bool may_stay =
-        found.scan == SCAN_PARTIAL && (user ? !is_plain || has_new_descriptor : found.refused != 0);
+    uint64_t added = found.refused & ~users->refused_at_open;
+    uint64_t low = descriptors_bit(DESCRIPTOR_LOW_MAX + 1) - 1;
+    bool may_stay = found.scan == SCAN_PARTIAL && (user ? !is_plain || added : found.refused != 0);
     return (struct closer){.process = process,
                            .kind = may_stay ? CLOSER_MAY_STAY : CLOSER_LEAVES,
-                           .has_new_descriptor = has_new_descriptor};
+                           .has_new_descriptor = added & low};
 }
 
 bool user_search_has_left(const struct handle *handle, const struct fs_op *op)

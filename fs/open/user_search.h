@@ -23,8 +23,8 @@
 struct closer {
     pid_t process; /* as in struct user */
     enum { CLOSER_STAYS, CLOSER_MAY_STAY, CLOSER_LEAVES, CLOSER_EXITS } kind;
-    int descriptor; /* STAYS: where it has the file */
-    bool has_new_descriptor;
+    int descriptor;          /* STAYS: where it has the file */
+    bool has_new_descriptor; /* a low one; the OPEN may have skipped the others */
 };
 
 /* Records the descriptors of the opener, which is still in open(2). */

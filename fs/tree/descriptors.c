@@ -250,7 +250,7 @@ static size_t list_descriptors(struct search *search, int ret[LISTED_MAX])
 static void examine_likeliest(struct search *search, size_t total)
 {
     search->found.scan = SCAN_PARTIAL;
-    for (int number = STDOUT_FILENO; number <= SHELL_DESCRIPTOR_MAX; number++)
+    for (int number = STDOUT_FILENO; number <= DESCRIPTOR_LOW_MAX; number++)
         examine_other(search, number);
     examine_other(search, (int)total - 1); /* the newest one, if the numbers have no gaps */
     examine_other(search, (int)total);     /* or only the one that this close has left */
