@@ -38,6 +38,12 @@ check_local root "" ""
 check_local hidden "$no_ptrace" ""
 check_local user "$no_root" "$no_root"
 
+say "without root, a file that the user may write but does not own"
+$no_root ./concordfs mount -o uid=0,fmask=0 --data user/data user/mnt
+echo old | ./concordfs put --data user/data /foreign/conf
+$no_root env python3 events.py foreign "$work/concordfs" "$work/user/mnt" || wrong "a foreign file"
+ends 0 ./concordfs umount user/mnt
+
 start_source
 check_remote cached "" "" reads=local
 check_remote strict-hidden "$no_ptrace" "" reads=strict

@@ -1,6 +1,7 @@
 """The situations of 51-events.sh.
 
 usage: events.py local PROGRAM MOUNT        changes by the watcher's own host
+       events.py foreign PROGRAM MOUNT      the same for foreign/conf, which another user owns
        events.py remote SOURCE MOUNT STALL  changes in SOURCE; MOUNT shows them, and has stall.so
 """
 
@@ -348,6 +349,10 @@ def enter_new_folder() -> None:
 
 
 def main() -> int:
+    if sys.argv[1] == "foreign":
+        os.chdir(MOUNT / "foreign")
+        service_reads()
+        return 0
     failures = 0
     for situation in SITUATIONS[sys.argv[1]]:
         enter_new_folder()
