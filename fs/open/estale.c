@@ -65,6 +65,16 @@ bool estale_may_answer(struct handles *handles, pid_t thread)
     return true;
 }
 
+/* Such callers cannot be told apart, so one of them gets it, and none while that one may walk. */
+bool estale_may_answer_invisible(struct handles *handles, uint64_t ino)
+{
+    int64_t now = fs_now_ms(), *until_ms = &handles->invisible_walks_ms[ino % INVISIBLE_WALKS];
+    if (now < *until_ms)
+        return false;
+    *until_ms = now + handles->fs->options.timeo_ms;
+    return true;
+}
+
 bool estale_walked_since(struct handles *handles, pid_t thread, const struct node *node)
 {
     const struct estale *found = estale_find(handles, thread);

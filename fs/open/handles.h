@@ -35,6 +35,7 @@
 #define UNUSED_CONTENT_SIZE_MAX (64 * KIB)
 #define HANDLES_MAX 65536 /* then ENFILE */
 #define ESTALE_THREADS_MAX 1024
+#define INVISIBLE_WALKS 1024
 
 /* One version's bytes, shared by every image that stands on it; a small one stays for a while
  * without any. */
@@ -91,6 +92,7 @@ struct handles {
     struct lineage lineages[LINEAGES_KEPT];
     struct estale estale[ESTALE_THREADS_MAX];
     uint32_t estale_count;
+    int64_t invisible_walks_ms[INVISIBLE_WALKS]; /* by inode number: when such a walk has ended */
     struct record estale_record;
     uint32_t saves; /* running */
     struct orphan_waits orphan_waits;
@@ -226,6 +228,8 @@ void image_update_all_pins(const struct node *node);
 /* ---- estale.c: ESTALE is answered to a thread once, because the kernel retries once ---- */
 
 bool estale_may_answer(struct handles *handles, pid_t thread);
+/* The same for an invisible caller that opens the file ino. */
+bool estale_may_answer_invisible(struct handles *handles, uint64_t ino);
 /* Whether this thread got ESTALE, has walked to node since, and has not arrived yet: it looks for
  * the file that stood there then. */
 bool estale_walked_since(struct handles *handles, pid_t thread, const struct node *node);

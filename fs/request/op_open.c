@@ -220,9 +220,10 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     struct fs_file compared = op->task.file;
     if (is_shared) /* its size changes with each write */
         compared.attr.st_size = node->told.attr.st_size;
+    bool has_older_reader = code == ERR_OK && node->pinned_revision &&
+                            node->pinned_revision != op->task.file.mod_revision;
     if (code == ERR_OK)
-        differs = cache_differs(node, &compared) ||
-                  (node->pinned_revision && node->pinned_revision != op->task.file.mod_revision);
+        differs = cache_differs(node, &compared) || has_older_reader;
     differs = differs ||
               (!op->task.is_replay && op->call.kind != CALL_OPEN_TRUNCATING && code == ERR_OK &&
                inode_is_taken(node, wants_writing(op) ? 0 : (uint64_t)op->task.file.attr.st_size) &&
@@ -235,6 +236,9 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     if (!(differs || needs_own_node) || node->kind != NODE_LIVE)
         return false;
     cache_forget_attr(fs, node);
+    if (op->request.pid == 0) /* it would get that reader's size */
+        return has_older_reader && !wants_writing(op) &&
+               estale_may_answer_invisible(fs->handles, op->task.file.attr.st_ino);
     if (!estale_may_answer(fs->handles, op->request.pid))
         return false;
     if (needs_own_node)

@@ -147,6 +147,17 @@ static void an_invisible_writer_opens_after_the_truncation_of_another(void **sta
     assert_after_flush(mount, &first, 0, "a");
 }
 
+static void an_invisible_reader_is_sent_away_from_an_older_one_once(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file older = open_as(mount, "f", O_RDONLY, 0), newer;
+    kv_direct_other_put(&mount->direct, "/f", "longer");
+    assert_int_equal(sim_open(mount, older.node, O_RDONLY, 0, &newer), -ESTALE);
+    assert_int_equal(sim_open(mount, older.node, O_RDONLY, 0, &newer), 0);
+    assert_reads(mount, &newer, "longer");
+}
+
 static void a_shell_that_moves_its_output_aside_leaves_no_orphans(void **state)
 {
     struct sim_mount *mount = *state;
@@ -322,6 +333,7 @@ int main(void)
         WITH_FILES(a_background_job_is_saved_by_its_own_close),
         WITH_FILES(only_a_plain_program_needs_no_mark),
         WITH_FILES(an_invisible_writer_opens_after_the_truncation_of_another),
+        WITH_FILES(an_invisible_reader_is_sent_away_from_an_older_one_once),
         WITH_FILES(a_shell_that_moves_its_output_aside_leaves_no_orphans),
         WITH_FILES(a_relative_continues_a_marked_rewrite),
         WITH_FILES(a_close_in_doubt_reports_its_failure),
