@@ -91,13 +91,20 @@ static bool is_superseded(const struct handle *handle)
            handle->node->open->own_last > image->file.mod_revision;
 }
 
-static bool depends_on_call(const struct fs_op *op)
+static bool has_unsaved_rewrite(const struct node *node)
 {
-    LIST_FOR_EACH(link, &op->node->open->images) {
+    LIST_FOR_EACH(link, &node->open->images) {
         const struct image *image = container_of(link, struct image, of_file);
         if (image_is_apart(image) && image_is_dirty(image))
             return true;
     }
+    return false;
+}
+
+static bool depends_on_call(const struct fs_op *op)
+{
+    if (has_unsaved_rewrite(op->node))
+        return true;
     for (const struct handle *own = NULL;
          (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
         if (own->descriptor >= 0 || is_superseded(own))
@@ -303,7 +310,8 @@ bool shown_prepare(struct fs_op *op, op_step step)
     struct handle *handle = choose(op).handle;
     if (!handle)
         return false;
-    bool is_certain = op->request.has_handle || !has_fellow_reader(handle) ||
+    bool may_be_writers = op->request.pid == 0 && has_unsaved_rewrite(op->node);
+    bool is_certain = op->request.has_handle || !(has_fellow_reader(handle) || may_be_writers) ||
                       (handle->descriptor >= 0 && handle->descriptor == op->call.descriptor);
     return catch_up_for_attr(op, handle, is_certain, step);
 }
