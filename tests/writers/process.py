@@ -105,6 +105,7 @@ class Process:
         """Without output, the exec closes the file."""
         if length := step.number("LENGTH"):
             os.dup2(self.fd, 1)
+            os.set_inheritable(1, True)  # dup2 does nothing if the file is there already
             os.execvp("printf", ["printf", f"{step.line}:%0{length}d", "0"])
         os.execvp("true", ["true"])
 
