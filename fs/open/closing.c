@@ -73,8 +73,11 @@ static void add_descendants(struct handle *handle, const struct closer *closer)
     struct buf found = {0};
     user_search_descendants(handle, closer, &found);
     const struct user *users = (const void *)found.data;
-    for (size_t i = 0; i < found.size / sizeof *users; i++)
-        users_add(handle, users[i].process, users[i].evidence)->descriptor = users[i].descriptor;
+    for (size_t i = 0; i < found.size / sizeof *users; i++) {
+        struct user *user = users_add(handle, users[i].process, users[i].evidence);
+        user->descriptor = users[i].descriptor;
+        user->seems_older = users[i].seems_older;
+    }
     buf_release(&found);
 }
 
@@ -266,7 +269,7 @@ static bool is_pid_file(const struct handle *handle, pid_t process)
 static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, pid_t process)
 {
     struct closer closer = user_search_closer(handle, op, process);
-    bool knows_all_users = finds_all_descendants(handle, process);
+    bool knows_all_users = finds_all_descendants(handle, process) && !handle->users.is_incomplete;
     update_users(handle, op, &closer);
     struct close_facts facts = find_holders(handle);
     if (closer.kind == CLOSER_MAY_STAY && handle->users.count == 1 && knows_all_users)

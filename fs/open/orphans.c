@@ -46,7 +46,7 @@ static enum orphans_state wanted_state(const struct image *image)
     if (!has_output_to_save(image))
         return ORPHANS_NONE;
     struct users_census census = users_count(image);
-    if (census.certain)
+    if (census.certain || census.jobs)
         return ORPHANS_NONE;
     if (state == ORPHANS_FAILED)
         return state;
@@ -59,7 +59,7 @@ static bool is_saved_beside_orphans(const struct image *image)
     if (!image_is_rewrite(image) || image_is_dirty(image) || image->early != EARLY_NONE)
         return false;
     struct users_census census = users_count(image);
-    return census.orphans && !census.certain;
+    return census.orphans && !census.certain && !census.jobs;
 }
 
 void orphans_update(struct image *image)

@@ -9,8 +9,9 @@
  *   NONE ──▶ WAITING ──▶ SAVING ──▶ NONE     only orphans remain; a write leads back to NONE
  *                          └──────▶ FAILED   the content is a conflict, until a close saves it
  *
- * Doubtful users count as gone from the wait on, because no RELEASE will show that. Their close has
- * saved the output already, so the save for the orphans only removes its mark (mark.h).
+ * A doubtful opener or writer counts as gone from the wait on, because no RELEASE will show that.
+ * Its close has saved the output already, so the save for the orphans only removes the mark
+ * (mark.h). A doubtful job prevents the wait, as a certain one does.
  *
  * Orphans stay users, so their later output makes one further version.
  *

@@ -97,17 +97,23 @@ struct descent {
     const struct handle *handle;
     pid_t ancestor;
     pid_t last_process; /* now; 0: unknown */
+    bool may_reuse_ids;
     enum descriptors_scope scope;
     struct buf *found;
 };
 
+static bool seems_older(const struct descent *descent, pid_t child)
+{
+    pid_t then = descent->handle->users.last_process, now = descent->last_process;
+    bool is_younger = then <= now ? child > then && child <= now : child > then || child <= now;
+    return then && now && !is_younger;
+}
+
 /* Returns true if child is no user, and was started after the OPEN, or may have been. */
 static bool is_candidate(const struct descent *descent, pid_t child)
 {
-    const struct users *users = &descent->handle->users;
-    pid_t then = users->last_process, now = descent->last_process;
-    bool is_younger = then <= now ? child > then && child <= now : child > then || child <= now;
-    return (is_younger || !then || !now) && !users_include(users, child);
+    return (descent->may_reuse_ids || !seems_older(descent, child)) &&
+           !users_include(&descent->handle->users, child);
 }
 
 static enum descriptors_scope scope_for_children(const struct handle *handle,
@@ -123,7 +129,10 @@ static enum descriptors_scope scope_for_children(const struct handle *handle,
 static void report(const struct descent *descent, pid_t process, enum user_evidence evidence,
                    int descriptor)
 {
-    struct user user = {.process = process, .descriptor = descriptor, .evidence = evidence};
+    struct user user = {.process = process,
+                        .descriptor = descriptor,
+                        .evidence = evidence,
+                        .seems_older = seems_older(descent, process)};
     buf_append(descent->found, bytes_of(&user, sizeof user));
 }
 
@@ -184,11 +193,12 @@ void user_search_descendants(const struct handle *handle, const struct closer *c
 {
     const struct users *users = &handle->users;
     struct process_door *door = door_of(handle);
-    pid_t now = fs_now_ms() - users->opened_ms < ID_REUSE_MS ? door->last_process(door) : 0;
-    if (closer->process <= 0 || (now && now == users->last_process))
+    pid_t now = door->last_process(door);
+    bool may_reuse_ids = fs_now_ms() - users->opened_ms >= ID_REUSE_MS;
+    if (closer->process <= 0 || (now && now == users->last_process && !may_reuse_ids))
         return;
-    struct descent descent = {handle, closer->process, now, scope_for_children(handle, closer),
-                              ret};
+    struct descent descent = {
+        handle, closer->process, now, may_reuse_ids, scope_for_children(handle, closer), ret};
     bool is_likely = descent.scope != SCOPE_STANDARD;
     if (examine_children(&descent, is_likely ? SHELL_DESCENDANTS_MAX : DESCENDANTS_MAX) ||
         !is_likely)

@@ -82,9 +82,11 @@ struct users_census users_count(const struct image *image)
 {
     struct users_census census = {0};
     LIST_FOR_EACH(link, &image->shown_by) {
-        const struct users *users = &container_of(link, struct handle, of_image)->users;
-        for (uint32_t i = 0; i < users->count; i++) {
-            const struct user *user = &users->items[i];
+        const struct handle *handle = container_of(link, struct handle, of_image);
+        for (uint32_t i = 0; i < handle->users.count; i++) {
+            const struct user *user = &handle->users.items[i];
+            census.jobs |=
+                user->role == USER_SILENT && user->process != handle->opener && !user->seems_older;
             census.orphans |= user->role == USER_ORPHAN;
             census.certain |= user->role != USER_ORPHAN && user->evidence == EVIDENCE_CERTAIN;
             census.doubtful |= user->role != USER_ORPHAN && user->evidence != EVIDENCE_CERTAIN;
@@ -100,7 +102,7 @@ void users_drop_doubtful(const struct image *image)
         for (uint32_t i = users->count; i-- > 0;)
             if (users->items[i].evidence == EVIDENCE_DOUBTFUL &&
                 users->items[i].role != USER_ORPHAN)
-                (void)users_drop(users, users->items[i].process);
+                users->is_incomplete = users_drop(users, users->items[i].process);
     }
 }
 

@@ -45,6 +45,7 @@ struct user {
     int descriptor; /* where it had the file last */
     enum user_role role;
     enum user_evidence evidence;
+    bool seems_older; /* by its id, it was started before the OPEN */
 };
 
 enum users_writers {
@@ -69,6 +70,7 @@ struct users {
     uint64_t writer;        /* the first one: its process, or else its lock owner */
     pid_t changer;          /* the thread of the last change, while its process is a user; else 0 */
     bool may_duplicate;     /* the opener is no plain program (user_search.h) */
+    bool is_incomplete;     /* a user that may have the file was removed */
     bool is_closer_killed;  /* the process of the last FLUSH */
     bool continues_rewrite; /* in place, together with the other such handles */
     uint64_t refused_at_open; /* descriptors of the opener (descriptors.h) */
@@ -103,6 +105,7 @@ const struct user *users_of_image(const struct image *image);
 struct users_census {
     bool orphans;
     bool certain, doubtful; /* others than orphans */
+    bool jobs; /* of those: processes that were started with the file, and have not written */
 };
 
 struct users_census users_count(const struct image *image);

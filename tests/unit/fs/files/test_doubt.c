@@ -296,6 +296,22 @@ static void orphans_keep_the_mark_for_their_second(void **state)
     assert_finished(mount, "ab");
 }
 
+static void a_job_beside_orphans_keeps_the_mark(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file shell = redirect(mount, P1);
+    refuse_descriptors(mount, P3, P2);
+    exit_process(mount, &shell, P2);
+    refuse_descriptors(mount, P3 + 100, P1);
+    assert_int_equal(sim_write(mount, &shell, 0, "a"), 0);
+    assert_after_flush(mount, &shell, P1, "a");
+    pass_time(mount);
+    assert_true(is_marked(mount));
+    exit_process(mount, &shell, P3 + 100);
+    pass_time(mount);
+    assert_finished(mount, "a");
+}
+
 static void a_lower_level_saves_without_the_mark(void **state)
 {
     struct sim_mount *mount = *state;
@@ -342,6 +358,7 @@ int main(void)
         WITH_FILES(the_last_close_may_overtake_the_marked_save),
         WITH_FILES(a_temporary_file_is_read_while_its_mark_is_removed),
         WITH_FILES(a_killed_writer_leaves_the_mark),
+        WITH_FILES(a_job_beside_orphans_keeps_the_mark),
         WITH_FILES(orphans_keep_the_mark_for_their_second),
         cmocka_unit_test_setup_teardown(a_lower_level_saves_without_the_mark, setup,
                                         teardown_files),
