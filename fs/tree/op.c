@@ -185,19 +185,32 @@ static void op_wait(struct fs_op *op)
     op->task.fs->kernel->ops->expect_interrupt(op->task.fs->kernel, op->request.token, op);
 }
 
+static bool may_save(const struct fs_op *op)
+{
+    enum kernel_kind kind = op->request.kind;
+    return kind == KERNEL_FSYNC || kind == KERNEL_WRITE || kind == KERNEL_FLUSH;
+}
+
 /* Returns true if op may end with EINTR in a program that goes on. On a disk no call does, so this is for calls that wait
  * for a quorum. PostgreSQL ends when fsync fails, and has a handler for SIGALRM. */
 static bool may_fail_with_eintr(const struct fs_op *op)
 {
-    enum kernel_kind kind = op->request.kind;
-    return !fs_status(op->task.fs)->has_quorum && kind != KERNEL_FSYNC && kind != KERNEL_WRITE && kind != KERNEL_FLUSH;
+    return !fs_status(op->task.fs)->has_quorum && !may_save(op);
+}
+
+/* The signal of an invisible caller may be any, such as SIGCHLD, so it does not end a save that can succeed. */
+static bool has_stopping_signal(const struct fs_op *op)
+{
+    if (op->request.pid == 0 && may_save(op))
+        return !fs_status(op->task.fs)->has_quorum;
+    return interrupt_means_stop(op->request.pid, may_fail_with_eintr(op));
 }
 
 void op_interrupt(struct fs_op *op)
 {
     if (op->ignores_signals)
         return;
-    if (!op->any_signal && !interrupt_means_stop(op->request.pid, may_fail_with_eintr(op))) {
+    if (!op->any_signal && !has_stopping_signal(op)) {
         fs_timer_set(op->task.fs, &op->signals, SIGNALS_MS);
         return;
     }

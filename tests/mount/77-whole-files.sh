@@ -101,6 +101,16 @@ before=$(count_versions)
 # shellcheck disable=SC2261
 env echo both >"$file" 2>"$file"
 is "both streams" "$(cat "$file") $(($(count_versions) - before))" "both 1"
+# Python itself would hide EINTR.
+is "failed saves beside a timer's signals" "$(python3 -c 'import ctypes, os, signal, sys
+libc, failures = ctypes.CDLL(None), 0
+signal.signal(signal.SIGALRM, lambda *_: None)
+for _ in range(20):
+    fd = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
+    os.write(fd, bytes(100000))
+    signal.setitimer(signal.ITIMER_REAL, 0.0002)
+    failures += libc.close(fd) != 0
+print(failures)' "$file")" 0
 kill "$(pgrep -P "$daemon")"
 wait "$daemon" || wrong "the daemon ended with status $?"
 daemon=
