@@ -233,7 +233,6 @@ static void note_exit(struct handle *handle, const struct fs_op *op, pid_t proce
 
 static void update_users(struct handle *handle, const struct fs_op *op, const struct closer *closer)
 {
-    bool is_exit_of_user = closer->kind == CLOSER_EXITS && !is_leftover(handle, closer->process);
     handle->users.is_closer_killed = false;
     if (closer->kind != CLOSER_STAYS) {
         drop_ended_users(handle->image);
@@ -244,8 +243,6 @@ static void update_users(struct handle *handle, const struct fs_op *op, const st
         keep_closer(handle, closer);
     else
         (void)users_drop(&handle->users, closer->process);
-    if (is_exit_of_user)
-        note_exit(handle, op, closer->process);
 }
 
 /* Returns true if no descendant of process can have the file without being found. An invisible
@@ -270,8 +267,13 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
 {
     struct closer closer = user_search_closer(handle, op, process);
     bool knows_all_users = finds_all_descendants(handle, process) && !handle->users.is_incomplete;
+    bool is_orphan = is_leftover(handle, process);
     update_users(handle, op, &closer);
+    if (closer.kind == CLOSER_EXITS && !is_orphan)
+        note_exit(handle, op, process);
     struct close_facts facts = find_holders(handle);
+    /* An orphan has no output to save in doubt, and must not get the error for that of others. */
+    facts.is_held |= is_orphan && facts.may_be_held;
     if (closer.kind == CLOSER_MAY_STAY && handle->users.count == 1 && knows_all_users)
         (void)users_add(handle, process, EVIDENCE_CERTAIN); /* or else RELEASE follows */
     /* The signal that has ended the process may still be pending, and must not end the wait. */

@@ -37,6 +37,11 @@ static bool has_output_to_save(const struct image *image)
            !image->is_interrupted;
 }
 
+static bool is_command_running(struct users_census census)
+{
+    return census.certain || census.jobs;
+}
+
 /* If the last orphan ends during the wait, its close saves, and the requests wait for that. */
 static enum orphans_state wanted_state(const struct image *image)
 {
@@ -46,7 +51,7 @@ static enum orphans_state wanted_state(const struct image *image)
     if (!has_output_to_save(image))
         return ORPHANS_NONE;
     struct users_census census = users_count(image);
-    if (census.certain || census.jobs)
+    if (is_command_running(census))
         return ORPHANS_NONE;
     if (state == ORPHANS_FAILED)
         return state;
@@ -59,7 +64,7 @@ static bool is_saved_beside_orphans(const struct image *image)
     if (!image_is_rewrite(image) || image_is_dirty(image) || image->early != EARLY_NONE)
         return false;
     struct users_census census = users_count(image);
-    return census.orphans && !census.certain && !census.jobs;
+    return census.orphans && !is_command_running(census);
 }
 
 void orphans_update(struct image *image)
