@@ -215,8 +215,8 @@ static void examine(struct search *search, int number)
     if (is_skipped || has_enough(search))
         return;
     enum proc_answer answer = may_be_file(search, name);
-    if (answer == PROC_YES)
-        answer = read_info(number, text, sizeof(text));
+    if (answer == PROC_YES) /* a refusal applies to the whole process */
+        answer = search->found.refused ? PROC_UNKNOWN : read_info(number, text, sizeof(text));
     if (answer == PROC_UNKNOWN)
         search->found.refused |= descriptors_bit(number);
     if (answer == PROC_YES && is_file(search, name, text) && search->found.count++ == 0)
@@ -288,7 +288,8 @@ static struct descriptors conclude(struct search *search)
 {
     if (!search->found.refused)
         return search->found;
-    if (is_exiting(search->thread))
+    bool waits_with_descriptors = search->query->holder != HOLDER_ANY && search->total > 0;
+    if (!waits_with_descriptors && is_exiting(search->thread))
         return (struct descriptors){.scan = SCAN_EXITING};
     search->found.scan = SCAN_PARTIAL;
     return search->found;

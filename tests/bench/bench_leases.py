@@ -16,7 +16,7 @@ from pathlib import Path
 
 FILES = 300
 ROUNDS = max(int(os.environ.get("BENCH_ROUNDS", "41")), 2)
-ROUNDS_OF_TAR = min(ROUNDS, 7)
+ROUNDS_OF_TAR = max(ROUNDS // 3, 2)
 REPEATS = 50
 IDLE_REQUESTS = 40  # above what reading the status of three mounts takes
 IDENTITY = ["-c", "user.name=bench", "-c", "user.email=bench@localhost"]
