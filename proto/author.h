@@ -42,8 +42,7 @@ struct author {
     /* Its session (getsid(2)); 0: unknown. Ansible, sudo, su and sshd start one for each command,
      * so theirs count as that of their caller, or of the ssh connection. */
     uint32_t session;
-    /* The revision of the marked save that this one continues or finishes (fs/open/mark.h), or 0.
-     */
+    /* The marked save that this revision continues or finishes (fs/open/mark.h), or 0. */
     kv_rev continues;
 };
 

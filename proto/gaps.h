@@ -7,13 +7,13 @@
  *
  * A gap belongs to one name.
  *   - It begins when an unfinished file is created or replaces a finished one (meta.h), or when a
- * revision only removes or renames one nonempty file. A name that a program has created within
- * GAP_YOUNG_MS is a lock or a temporary file, whose removal does not count. A replacement keeps the
- * age of its name.
+ *     revision only removes or renames one nonempty file. A name that a program has created within
+ *     GAP_YOUNG_MS is a lock or a temporary file, whose removal does not count. A replacement keeps
+ *     the age of its name.
  *   - It ends when the file is finished, or the new name is gone again. A replacement includes the
  *     changes of attributes in the next GAP_ATTRIBUTES_MS.
  *   - It is forgotten if it is still open after GAP_MS, unless an unfinished file has taken the
- * place of the old one. No gap counts for longer than GAP_MAX_MS.
+ *     place of the old one. No gap counts for longer than GAP_MAX_MS.
  *
  * A jump, publish, restore or undo begins no gap. A seed ends all of them.
  *
