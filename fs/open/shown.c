@@ -91,20 +91,13 @@ static bool is_superseded(const struct handle *handle)
            handle->node->open->own_last > image->file.mod_revision;
 }
 
-static bool has_unsaved_rewrite(const struct node *node)
+static bool depends_on_call(const struct fs_op *op)
 {
-    LIST_FOR_EACH(link, &node->open->images) {
+    LIST_FOR_EACH(link, &op->node->open->images) {
         const struct image *image = container_of(link, struct image, of_file);
         if (image_is_apart(image) && image_is_dirty(image))
             return true;
     }
-    return false;
-}
-
-static bool depends_on_call(const struct fs_op *op)
-{
-    if (has_unsaved_rewrite(op->node))
-        return true;
     for (const struct handle *own = NULL;
          (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
         if (own->descriptor >= 0 || is_superseded(own))
@@ -291,6 +284,18 @@ static struct choice choose(const struct fs_op *op)
     return choice;
 }
 
+/* Returns true if the name leads to a newer version, and no rewrite is under way. Until then, an
+ * invisible caller may be any program. */
+static bool is_left_to_reader(const struct handle *handle)
+{
+    LIST_FOR_EACH(link, &handle->node->open->images) {
+        const struct image *image = container_of(link, struct image, of_file);
+        if (image_is_apart(image) && (image_is_dirty(image) || image_is_marked_rewrite(image)))
+            return false;
+    }
+    return handle->rewritten.revision > handle->image->file.mod_revision;
+}
+
 static void on_call_known(struct fs_op *op, enum err_code code)
 {
     op_step step = op->keep.shown;
@@ -310,8 +315,8 @@ bool shown_prepare(struct fs_op *op, op_step step)
     struct handle *handle = choose(op).handle;
     if (!handle)
         return false;
-    bool may_be_writers = op->request.pid == 0 && has_unsaved_rewrite(op->node);
-    bool is_certain = op->request.has_handle || !(has_fellow_reader(handle) || may_be_writers) ||
+    bool may_be_strangers = op->request.pid == 0 && !is_left_to_reader(handle);
+    bool is_certain = op->request.has_handle || !(has_fellow_reader(handle) || may_be_strangers) ||
                       (handle->descriptor >= 0 && handle->descriptor == op->call.descriptor);
     return catch_up_for_attr(op, handle, is_certain, step);
 }
