@@ -37,7 +37,7 @@ BLOCKS = {
     "if": "if true; then %s; fi",
     "job": "{ %s; } & wait $!",
     "copied": "{ %s; } 6>&1",
-    "swapped": "{ { %s; } >&6; } 6>&1 >/dev/null",
+    "swapped": "{ { %s; } >&6; :; } 6>&1 >/dev/null",  # dash may drop a last ">&6"
 }
 LINGER = f"cat <&{LINGER_FD}"
 LEFTOVERS = {  # %s starts a background job
