@@ -193,7 +193,8 @@ void users_on_change(struct handle *handle, const struct fs_op *op)
     users_add(handle, process, EVIDENCE_CERTAIN)->role = USER_WRITER;
     for (struct user *orphan; (orphan = users_orphan_above(handle->image, process)) != NULL;) {
         orphan->role = USER_WRITER;
-        orphan->evidence = EVIDENCE_CERTAIN; /* it has passed the file on */
+        if (orphan == users_find(users, orphan->process)) /* it has passed this handle on */
+            orphan->evidence = EVIDENCE_CERTAIN;
     }
     orphans_update(handle->image);
     if (request->kind != KERNEL_WRITE)
