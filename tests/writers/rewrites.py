@@ -265,6 +265,8 @@ class Rewrite:
     def run(self, folder: str) -> None:
         try:
             self.run_and_check(folder)
+            if self.orphans.is_overdue():  # they may have opened after that second
+                self.readers.finish_all()
         except Mismatch as mismatch:
             if (self.orphans.is_overdue() or self.may_finish_drafts()) and mismatch.kind != "hang":
                 text = f"{mismatch} (after the orphans' second)"
