@@ -113,6 +113,10 @@ void save_fill_txn(struct image *image, struct tree *tree)
     } else {
         tree_compare(tree, key, BYTES_EMPTY, KV_COMPARE_MOD, KV_EQUAL, save->newest.mod_revision);
     }
+    /* The version may have been read by another link. Its record would not count for this name. */
+    if (save->puts_meta && save->newest.meta.links && save->basis == SAVE_ON_VERSION)
+        tree_compare(tree, key, BYTES_EMPTY, KV_COMPARE_CREATE, KV_EQUAL,
+                     save->newest.create_revision);
     if (save->puts_meta && save->basis != SAVE_ON_NOTHING)
         save_compare_meta(image, tree, key);
     if (save->puts_content)

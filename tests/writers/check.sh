@@ -18,7 +18,7 @@ for rights in $modes; do
     elif [ "$rights" = pid-namespace ]; then
         set -- "$recorded"/returned-*.txt "$recorded"/mapped-rewrite-*.txt \
             "$recorded/descriptor-3-written-twice.txt" "$recorded/rewriters-on-one-host.txt" \
-            "$recorded"/idle-reader-*.txt --layouts three
+            "$recorded"/idle-reader-*.txt "$recorded"/link-*.txt --layouts three
     else
         set -- --layouts one
     fi
