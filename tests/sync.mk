@@ -26,6 +26,12 @@ tests_unit_fs_sync_test_installer_model_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS
 tests_unit_fs_sync_test_installer_model_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs
 
+UNIT += tests/unit/fs/sync/test_installer_access
+tests_unit_fs_sync_test_installer_access_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_sync_test_installer_access_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
+tests_unit_fs_sync_test_installer_access_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=openat,--wrap=renameat2,--wrap=linkat
+
 FUZZ += tests/fuzz/fuzz_sync_manifest
 tests_fuzz_fuzz_sync_manifest_SOURCES = tests/fuzz/fuzz_sync_manifest.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_sync_manifest_LDADD = $(INSTALLER_LDADD)

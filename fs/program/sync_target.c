@@ -1,6 +1,5 @@
 #include "fs/program/sync_target.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include "cluster/platform/path.h"
 #include "cluster/platform/running_syncs.h"
 #include "fs/program/remembered.h"
+#include "fs/sync/trusted_path.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
@@ -140,25 +140,12 @@ static enum err_code check_roots(const struct sync_target *target, struct err *e
 /* Runs in bounded_call. A missing directory is created later, but not its parent. */
 static enum err_code resolve(const char *directory, char **ret, struct err *err)
 {
-    struct stat found;
-    char *real = path_resolve(directory);
-    if (!real)
-        return err_set(err, ERR_INVALID, "cannot resolve \"%s\"", directory);
-    *ret = mem_xstrdup(real[0] ? real : "/");
-    int error = lstat(*ret, &found) == 0 ? 0 : errno;
-    char *slash = strrchr(real, '/');
-    if (error == ENOENT && slash) {
-        slash[1] = '\0';
-        error = stat(real, &found) == 0 ? 0 : errno;
-    }
-    free(real);
-    if (error)
-        return err_set(err, ERR_INVALID, "cannot use \"%s\": %s", directory, strerror(error));
-    if (!S_ISDIR(found.st_mode))
-        return err_set(err, ERR_INVALID,
-                       "\"%s\" is not a folder: give its folder as DIR, and its name as PATH",
-                       directory);
-    return ERR_OK;
+    struct trusted_path path;
+    enum err_code code = trusted_path_open(directory, &path, err);
+    if (!code)
+        *ret = mem_xstrdup(path.resolved);
+    trusted_path_release(&path);
+    return code ? (err->code = ERR_INVALID) : ERR_OK;
 }
 
 static enum err_code take_paths(struct sync_target *target, const struct command_line *line,

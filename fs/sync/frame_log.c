@@ -17,7 +17,8 @@ static bool contains_frame(struct bytes rest, uint8_t format)
 {
     for (struct bytes payload; rest.size > STATE_FRAME_HEAD_SIZE; rest = bytes_skip(rest, 1)) {
         struct cursor cursor = cursor_of(rest);
-        if (rest.data[STATE_FRAME_HEAD_SIZE] == format && state_frame_next(&cursor, &payload))
+        uint8_t found = rest.data[STATE_FRAME_HEAD_SIZE];
+        if (found && found <= format && state_frame_next(&cursor, &payload))
             return true;
     }
     return false;
@@ -40,7 +41,7 @@ enum err_code frame_log_decode(struct frame_log *log, struct bytes file, frame_l
             return err_set_path(err, ERR_OUTDATED,
                                 "'%s/%s' was written by a newer version of concordfs", log->folder,
                                 log->name);
-        if (payload.data[0] != log->format || !visit(context, bytes_skip(payload, 1)))
+        if (!payload.data[0] || !visit(context, bytes_skip(payload, 1)))
             return damaged(log, intact_size, err);
         intact_size = file.size - frames.rest.size;
         if (!log->first_size)

@@ -10,9 +10,12 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "proto/base/hash.h"
+#include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
 #define ACL_NAME "system.posix_acl_access"
+#define DEFAULT_ACL_NAME "system.posix_acl_default"
 #define LABEL_NAME "security.selinux"
 #define VALUE_SIZE_MAX ((size_t)65536)
 
@@ -51,32 +54,108 @@ bool privileges_allow_owner(struct privileges privileges, struct file_owner owne
            (file_owner_matches(owner, geteuid(), owner.gid) && is_in_group(owner.gid));
 }
 
-/* ENODATA: old_fd has none. An equal value is not set, because that can need a permission. */
-static int copy_attribute(int fd, int old_fd, const char *name)
+void file_access_release(struct file_access *access)
 {
-    char *value = mem_xalloc(2 * VALUE_SIZE_MAX), *present = value + VALUE_SIZE_MAX;
-    ssize_t size = fgetxattr(old_fd, name, value, VALUE_SIZE_MAX);
-    int error = size < 0 ? errno : 0;
-    if (size >= 0) {
-        bool is_equal = fgetxattr(fd, name, present, VALUE_SIZE_MAX) == size &&
-                        memcmp(value, present, (size_t)size) == 0;
-        if (!is_equal && fsetxattr(fd, name, value, (size_t)size, 0) != 0)
-            error = errno;
-    }
-    free(value);
-    return error == EOPNOTSUPP || error == ENOSYS ? 0 : error;
+    buf_release(&access->acl);
+    *access = (struct file_access){0};
 }
 
-int attributes_inherit(int fd, int old_fd)
+void file_access_assign(struct file_access *to, const struct file_access *from)
 {
-    int error = copy_attribute(fd, old_fd, ACL_NAME);
-    if (error == ENODATA) {
-        bool has_default_acl = fgetxattr(fd, ACL_NAME, NULL, 0) > 0;
-        error = has_default_acl && fremovexattr(fd, ACL_NAME) != 0 ? errno : 0;
-    }
-    if (!error)
-        error = copy_attribute(fd, old_fd, LABEL_NAME);
-    return error == ENODATA ? 0 : error;
+    *to = (struct file_access){from->identity, from->owner, to->acl, from->is_planted};
+    buf_assign(&to->acl, buf_bytes(&from->acl));
+}
+
+bool file_access_equal(const struct file_access *left, const struct file_access *right)
+{
+    return file_owner_equal(left->owner, right->owner) &&
+           bytes_equal(buf_bytes(&left->acl), buf_bytes(&right->acl));
+}
+
+static int unless_unsupported(int error)
+{
+    return error == ENODATA || error == EOPNOTSUPP || error == ENOSYS ? 0 : error;
+}
+
+/* ret becomes empty if the file has no such attribute. */
+static int get_attribute(int fd, const char *name, struct buf *ret)
+{
+    buf_clear(ret);
+    if (fgetxattr(fd, name, NULL, 0) < 0)
+        return unless_unsupported(errno);
+    char *value = mem_xalloc(VALUE_SIZE_MAX);
+    ssize_t size = fgetxattr(fd, name, value, VALUE_SIZE_MAX);
+    int error = size < 0 ? unless_unsupported(errno) : 0;
+    buf_append(ret, bytes_of(value, size < 0 ? 0 : (size_t)size));
+    free(value);
+    return error;
+}
+
+/* An equal value is not set, because that can need a permission. */
+static int set_attribute(int fd, const char *name, struct bytes value)
+{
+    struct buf present = {0};
+    int error = get_attribute(fd, name, &present);
+    if (!error && !bytes_equal(buf_bytes(&present), value) &&
+        (value.size ? fsetxattr(fd, name, value.data, value.size, 0) : fremovexattr(fd, name)) != 0)
+        error = unless_unsupported(errno);
+    buf_release(&present);
+    return error;
+}
+
+/* A handle has the generation of the inode. Containers may forbid that call, and two files can be
+ * born in one tick of the clock, so the time of birth is only the second choice. */
+static uint64_t identity_of(int fd, const struct stat *about)
+{
+    _Alignas(struct file_handle) char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+    struct file_handle *handle = (struct file_handle *)space;
+    struct statx birth;
+    int mount_id;
+    uint64_t hash = hash_u64(about->st_ino);
+    handle->handle_bytes = MAX_HANDLE_SZ;
+    if (name_to_handle_at(fd, "", handle, &mount_id, AT_EMPTY_PATH) == 0)
+        hash = hash_bytes(hash, bytes_of(handle->f_handle, handle->handle_bytes));
+    else if (statx(fd, "", AT_EMPTY_PATH, STATX_BTIME, &birth) == 0 && birth.stx_mask & STATX_BTIME)
+        hash =
+            hash_u64(hash_u64(hash + (uint64_t)birth.stx_btime.tv_sec) + birth.stx_btime.tv_nsec);
+    else
+        return (hash & ~(uint64_t)IDENTITY_IS_UNIQUE) | IDENTITY_NEW;
+    return hash | IDENTITY_IS_UNIQUE | IDENTITY_NEW;
+}
+
+int attributes_read(int fd, struct file_access *ret)
+{
+    struct stat about;
+    if (fstat(fd, &about) != 0)
+        return errno;
+    ret->identity = identity_of(fd, &about);
+    ret->owner = (struct file_owner){about.st_uid, about.st_gid};
+    buf_clear(&ret->acl);
+    return S_ISREG(about.st_mode) ? get_attribute(fd, ACL_NAME, &ret->acl) : 0;
+}
+
+int attributes_verify(int fd, uint64_t identity)
+{
+    struct stat about;
+    if (fstat(fd, &about) != 0)
+        return errno;
+    return identity_of(fd, &about) == identity ? 0 : ESTALE;
+}
+
+int attributes_set_acl(int fd, struct bytes acl)
+{
+    int error = set_attribute(fd, ACL_NAME, acl);
+    return error ? error : set_attribute(fd, DEFAULT_ACL_NAME, BYTES_EMPTY);
+}
+
+int attributes_copy_label(int fd, int old_fd)
+{
+    struct buf label = {0};
+    int error = get_attribute(old_fd, LABEL_NAME, &label);
+    if (!error && label.size)
+        error = set_attribute(fd, LABEL_NAME, buf_bytes(&label));
+    buf_release(&label);
+    return error;
 }
 
 static int set_owner(int fd, const struct stat *about, struct file_owner owner)
@@ -104,7 +183,8 @@ int attributes_set(int fd, struct file_owner owner, mode_t mode, bool *ret_ignor
     return set_owner(fd, &about, owner);
 }
 
-int attributes_set_link(int folder, const char *name, struct file_owner owner)
+int attributes_set_link(int folder, const char *name, struct file_owner owner,
+                        struct file_access *ret)
 {
     struct stat about;
     int fd = openat(folder, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
@@ -112,6 +192,8 @@ int attributes_set_link(int folder, const char *name, struct file_owner owner)
         return errno;
     bool is_link = fstat(fd, &about) == 0 && S_ISLNK(about.st_mode);
     int error = is_link ? set_owner(fd, &about, owner) : ESTALE;
+    if (!error)
+        error = attributes_read(fd, ret);
     close(fd);
     return error;
 }

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
 /* As for chown, these stand for what a new file gets by itself. */
@@ -23,6 +24,24 @@ static inline bool file_owner_equal(struct file_owner left, struct file_owner ri
     return left.uid == right.uid && left.gid == right.gid;
 }
 
+/* Bits of an identity. */
+#define IDENTITY_NEW 1U       /* set in each; alone, it stands for a file that is yet to be made */
+#define IDENTITY_IS_UNIQUE 2U /* no later file with that inode number has the same one */
+
+/* Who may use one particular file, apart from its mode. Zeroed memory: it is unknown. */
+struct file_access {
+    uint64_t identity;
+    struct file_owner owner;
+    struct buf acl;  /* of a regular file; empty: it has none */
+    bool is_planted; /* install_access.h */
+};
+
+/* Leaves it unknown. */
+void file_access_release(struct file_access *access);
+void file_access_assign(struct file_access *to, const struct file_access *from);
+/* Compares owners and ACLs. */
+bool file_access_equal(const struct file_access *left, const struct file_access *right);
+
 /* Of this process. Root in a container may lack both. */
 struct privileges {
     bool overrides_modes, changes_owners;
@@ -35,10 +54,16 @@ bool file_owner_matches(struct file_owner owner, uid_t uid, gid_t gid);
 
 /* These return 0 or an errno. What the filesystem does not support is left out. */
 
-/* Copies the ACL and the label. Set the mode afterwards. */
-int attributes_inherit(int fd, int old_fd) MUST_USE;
+/* fd may be of O_PATH, unless it is of a regular file. */
+int attributes_read(int fd, struct file_access *ret) MUST_USE;
+/* ESTALE: fd has another identity. */
+int attributes_verify(int fd, uint64_t identity) MUST_USE;
+/* An empty acl removes what a file or folder has inherited. Set the mode afterwards. */
+int attributes_set_acl(int fd, struct bytes acl) MUST_USE;
+int attributes_copy_label(int fd, int old_fd) MUST_USE;
 /* Sets the owner and mode of a file or folder. */
 int attributes_set(int fd, struct file_owner owner, mode_t mode, bool *ret_ignores_mode) MUST_USE;
-int attributes_set_link(int folder, const char *name, struct file_owner owner) MUST_USE;
+int attributes_set_link(int folder, const char *name, struct file_owner owner,
+                        struct file_access *ret) MUST_USE;
 
 #endif

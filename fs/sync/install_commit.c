@@ -81,6 +81,8 @@ static int add(const struct commit *commit, struct install_step *step)
     int error = open_ends(commit, step, &ends);
     if (!error)
         error = rename_exclusively(&ends);
+    if (!error && step->wanted.kind == TARGET_FOLDER)
+        target_expect_folder(commit->target, step->path, step->record->staged.identity);
     if (!error)
         step->record->progress = PROGRESS_DONE;
     return error;
@@ -111,7 +113,11 @@ static int change_in_place(const struct commit *commit, struct install_step *ste
     if (error)
         return error;
     step->record->progress = PROGRESS_UNKNOWN;
-    error = attributes_set(fd, step->owner, step->wanted.mode, &step->record->ignores_mode);
+    error = attributes_verify(fd, step->identity);
+    if (!error)
+        error = attributes_set(fd, step->owner, step->wanted.mode, &step->record->ignores_mode);
+    if (!error)
+        error = attributes_read(fd, &step->record->staged);
     if (!error && !is_folder)
         error = overwrite(commit, step, fd);
     if (!error)

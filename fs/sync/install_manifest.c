@@ -8,24 +8,35 @@ enum {
     FLAG_PENDING = 2,
     FLAG_IGNORES_MODE = 4,
     FLAG_LOCAL_OWNER = 8,
-    FLAGS_ALL = 15
+    FLAG_ACCESS = 16,
+    FLAG_PLANTED = 32,
+    FLAGS_ALL = 63
 };
+
+enum { HEADER_HAS_INSTALLED = 1, HEADER_HAS_OWNER = 2 };
 
 void sync_manifest_init(struct sync_manifest *manifest, const char *folder, const char *directory)
 {
     *manifest = (struct sync_manifest){
         .directory = mem_xstrdup(directory),
         .token = rand_system_seed(),
-        .log = {.folder = folder, .name = "manifest", .format = 1},
+        .log = {.folder = folder, .name = "manifest", .format = 2},
     };
     list_init(&manifest->unsaved);
     list_init(&manifest->pending);
 }
 
+static void record_free(struct manifest_record *record)
+{
+    file_access_release(&record->access);
+    file_access_release(&record->staged);
+    free(record);
+}
+
 void sync_manifest_release(struct sync_manifest *manifest)
 {
     HASH_TABLE_FOR_EACH(link, &manifest->records)
-        free(container_of(link, struct manifest_record, by_path));
+        record_free(container_of(link, struct manifest_record, by_path));
     hash_table_release(&manifest->records);
     buf_release(&manifest->installed_scope);
     free(manifest->directory);
@@ -86,6 +97,10 @@ void sync_manifest_set(struct sync_manifest *manifest, struct manifest_record *r
     CHECK(is_consistent(ownership, &installed));
     manifest->owned_files -= file_version_has_content(&record->installed);
     manifest->owned_files += file_version_has_content(&installed);
+    bool has_lost_folder =
+        record->installed.kind == TARGET_FOLDER && installed.kind != TARGET_FOLDER;
+    if (ownership < OWNERSHIP_CLAIMED || has_lost_folder)
+        file_access_release(&record->access);
     record->ownership = ownership;
     record->installed = installed;
     record->stamp = 0;
@@ -190,6 +205,37 @@ static struct file_version decode_version(struct cursor *from)
     return version;
 }
 
+static void encode_owner(struct file_owner owner, struct buf *to)
+{
+    buf_append_le32(to, owner.uid);
+    buf_append_le32(to, owner.gid);
+}
+
+static struct file_owner decode_owner(struct cursor *from)
+{
+    uid_t uid = cursor_le32(from);
+    return (struct file_owner){uid, cursor_le32(from)};
+}
+
+static void encode_access(const struct file_access *access, struct buf *to)
+{
+    buf_append_le64(to, access->identity);
+    encode_owner(access->owner, to);
+    buf_append_varint(to, access->acl.size);
+    buf_append(to, buf_bytes(&access->acl));
+}
+
+static void decode_access(struct cursor *from, uint8_t flags, struct file_access *ret)
+{
+    file_access_release(ret);
+    if (!(flags & FLAG_ACCESS))
+        return;
+    ret->identity = cursor_le64(from) | IDENTITY_NEW;
+    ret->owner = decode_owner(from);
+    buf_assign(&ret->acl, cursor_take(from, cursor_varint(from)));
+    ret->is_planted = flags & FLAG_PLANTED;
+}
+
 static void encode_record(const struct manifest_record *record, struct buf *to)
 {
     bool is_settled = record->progress == PROGRESS_SETTLED;
@@ -199,15 +245,17 @@ static void encode_record(const struct manifest_record *record, struct buf *to)
     buf_append_u8(to, (is_settled ? 0 : FLAG_UNSETTLED) |
                           (list_is_empty(&record->in_pending) ? 0 : FLAG_PENDING) |
                           (record->ignores_mode ? FLAG_IGNORES_MODE : 0) |
-                          (has_owner ? FLAG_LOCAL_OWNER : 0));
+                          (has_owner ? FLAG_LOCAL_OWNER : 0) |
+                          (record->access.identity ? FLAG_ACCESS : 0) |
+                          (record->access.is_planted ? FLAG_PLANTED : 0));
     buf_append_varint(to, record->mode_limit);
     encode_version(&record->installed, to);
     if (!is_settled)
         encode_version(&record->intended, to);
-    if (has_owner) {
-        buf_append_le32(to, record->local_owner.uid);
-        buf_append_le32(to, record->local_owner.gid);
-    }
+    if (has_owner)
+        encode_owner(record->local_owner, to);
+    if (record->access.identity)
+        encode_access(&record->access, to);
 }
 
 static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
@@ -219,11 +267,8 @@ static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
     struct file_version installed = decode_version(from);
     struct file_version intended =
         flags & FLAG_UNSETTLED ? decode_version(from) : FILE_VERSION_ABSENT;
-    struct file_owner local_owner = FILE_OWNER_DEFAULT;
-    if (flags & FLAG_LOCAL_OWNER) {
-        local_owner.uid = cursor_le32(from);
-        local_owner.gid = cursor_le32(from);
-    }
+    struct file_owner local_owner =
+        flags & FLAG_LOCAL_OWNER ? decode_owner(from) : FILE_OWNER_DEFAULT;
     if (from->failed || flags > FLAGS_ALL || mode_limit > 0777 ||
         !is_consistent(ownership, &installed) || !file_path_is_valid(bytes_of_text(path)))
         return false;
@@ -236,7 +281,8 @@ static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
     record->mode_limit = (uint32_t)mode_limit;
     record->local_owner = local_owner;
     record->ignores_mode = flags & FLAG_IGNORES_MODE;
-    return true;
+    decode_access(from, flags, &record->access);
+    return !from->failed;
 }
 
 static void encode_header(const struct sync_manifest *manifest, struct buf *to)
@@ -245,7 +291,8 @@ static void encode_header(const struct sync_manifest *manifest, struct buf *to)
     buf_append_le64(to, manifest->directory_id);
     buf_append_le64(to, manifest->token);
     buf_append_varint(to, manifest->local_edits);
-    buf_append_u8(to, manifest->has_installed);
+    buf_append_u8(to, (manifest->has_installed ? HEADER_HAS_INSTALLED : 0) | HEADER_HAS_OWNER);
+    buf_append_le32(to, manifest->directory_owner);
     buf_append(to, buf_bytes(&manifest->installed_scope));
     append_text(to, "");
 }
@@ -257,7 +304,9 @@ static bool decode_header(struct sync_manifest *manifest, struct cursor *from)
     manifest->directory_id = cursor_le64(from);
     manifest->token = cursor_le64(from);
     manifest->local_edits = cursor_varint(from);
-    manifest->has_installed = cursor_u8(from);
+    uint8_t flags = cursor_u8(from);
+    manifest->has_installed = flags & HEADER_HAS_INSTALLED;
+    manifest->directory_owner = flags & HEADER_HAS_OWNER ? cursor_le32(from) : 0;
     buf_clear(&manifest->installed_scope);
     for (const char *given = take_text(from); *given; given = take_text(from))
         append_text(&manifest->installed_scope, given);
@@ -278,7 +327,7 @@ static void mark_all_saved(struct sync_manifest *manifest)
         list_init(link);
         if (is_empty(record)) {
             hash_table_remove(&manifest->records, &record->by_path);
-            free(record);
+            record_free(record);
         }
     }
     list_init(&manifest->unsaved);

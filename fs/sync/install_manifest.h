@@ -6,6 +6,7 @@
  * The local mode limit and owner of a path outlast its file, which an undo may bring back.
  *
  * Each frame of the file has the header, and the records that differ from the frames before it.
+ * Format 2 has added the access of records, and the owner of the directory.
  */
 #ifndef FS_SYNC_INSTALL_MANIFEST_H
 #define FS_SYNC_INSTALL_MANIFEST_H
@@ -37,8 +38,10 @@ struct manifest_record {
     struct file_version intended;  /* unless settled */
     uint32_t mode_limit;           /* the mode of the file that was taken over */
     struct file_owner local_owner; /* of its last file, where a new one would get another */
+    struct file_access access;     /* while it is owned or claimed (install_access.h) */
     bool ignores_mode;             /* its filesystem stores none */
     /* Not stored: */
+    struct file_access staged; /* of the intended version */
     bool needs_repair;
     uint64_t stamp; /* of the file when it was seen to have the installed content, or 0 */
     char path[];
@@ -47,6 +50,7 @@ struct manifest_record {
 struct sync_manifest {
     char *directory;
     uint64_t directory_id; /* target_open */
+    uid_t directory_owner; /* the last stranger that has owned it, or 0 */
     uint64_t token;        /* names the hidden folders */
     uint64_t local_edits;
     bool has_installed;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "fs/sync/folder_visit.h"
+#include "fs/sync/install_access.h"
 
 /* Without privileges, the installer could neither compare a file nor fill a folder whose mode
  * excludes its owner. */
@@ -36,7 +37,8 @@ static void add_path(struct buf *paths, const char *path)
 static bool is_installed(const struct installer *installer, const struct file_entry *entry)
 {
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, entry->path);
-    if (!record || record->needs_repair)
+    if (!record || record->needs_repair ||
+        (record->ownership == OWNERSHIP_OWNED && !record->access.identity))
         return false;
     struct file_version wanted = wanted_version(installer, entry, record->mode_limit);
     return manifest_record_matches(record, &wanted);
@@ -124,7 +126,8 @@ static bool may_take_over(const struct installer *installer, const struct instal
 
 static bool is_as_wanted(const struct install_step *step, const struct manifest_record *record)
 {
-    return file_version_same_content(&step->found.version, &step->wanted) &&
+    return !step->is_substitute && !step->is_withheld &&
+           file_version_same_content(&step->found.version, &step->wanted) &&
            (step->found.version.mode == step->wanted.mode || (record && record->ignores_mode)) &&
            file_owner_matches(step->owner, step->found.uid, step->found.gid);
 }
@@ -139,6 +142,9 @@ static const char *decide_folder(struct install_step *step, const struct manifes
                             "move it away"
                           : NULL;
     }
+    if (install_entry_is_private(step->entry) && (step->is_substitute || step->access.is_planted))
+        return "is published as a private folder, but another user may have put this one there; "
+               "move it away";
     if (is_foreign)
         step->action = INSTALL_SHARE;
     else
@@ -204,7 +210,7 @@ static uint32_t choose_mode_limit(const struct install_step *step,
         return 0777 & found->mode;
     if (step->origin == ORIGIN_FOREIGN)
         return limit & found->mode;
-    bool has_consent = step->entry && found->mode == step->entry->mode &&
+    bool has_consent = step->entry && !step->is_substitute && found->mode == step->entry->mode &&
                        file_version_same_content(found, &record->installed);
     return has_consent ? limit | found->mode : limit;
 }
@@ -220,36 +226,42 @@ static struct file_owner find_local_owner(struct installer *installer,
                                           const struct install_step *step,
                                           const struct manifest_record *record)
 {
-    const struct target_file *found = &step->found;
+    const struct file_owner *kept = &step->access.owner;
     int folder;
-    if (!file_version_has_content(&found->version) ||
+    if (!step->access.identity || step->access.is_planted ||
+        step->found.version.kind == TARGET_FOLDER ||
         target_folder(&installer->target, step->base, &folder) != 0)
         return record ? record->local_owner : FILE_OWNER_DEFAULT;
-    bool has_uid = installer->owner.uid == UID_DEFAULT && found->uid != geteuid();
-    bool has_gid = installer->owner.gid == GID_DEFAULT && found->gid != find_default_group(folder);
-    return (struct file_owner){has_uid ? found->uid : UID_DEFAULT,
-                               has_gid ? found->gid : GID_DEFAULT};
+    bool has_uid = installer->owner.uid == UID_DEFAULT && kept->uid != geteuid();
+    bool has_gid = installer->owner.gid == GID_DEFAULT && kept->gid != find_default_group(folder);
+    return (struct file_owner){has_uid ? kept->uid : UID_DEFAULT,
+                               has_gid ? kept->gid : GID_DEFAULT};
 }
 
 /* new_parent is the topmost folder above the step that does not exist yet, or NULL. */
 static enum err_code plan_step(struct installer *installer, struct install_step *step,
+                               const struct install_step *parent,
                                const struct install_step *new_parent, struct err *err)
 {
     struct target *target = &installer->target;
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, step->path);
     int error = new_parent ? 0 : target_stat(target, step->path, &step->found);
     bool owns_content = record && file_version_has_content(&record->installed);
-    if (!error && (owns_content || may_take_over(installer, step, record)))
+    step->is_read = owns_content || may_take_over(installer, step, record);
+    if (!error && step->is_read)
         error = target_digest(target, step->path, &step->found);
+    step->origin = origin_of(record, &step->found);
+    if (!error)
+        error = install_access_find(installer, step, parent, record);
     if (error)
         return target_error(target, error, "read", step->path, err);
 
-    step->origin = origin_of(record, &step->found);
     step->mode_limit = choose_mode_limit(step, record);
     step->wanted = wanted_version(installer, step->entry, step->mode_limit);
     step->owner = installer->owner;
     step->base = new_parent ? new_parent->base : target_path_parent(bytes_of_text(step->path));
     step->local_owner = find_local_owner(installer, step, record);
+    install_access_restrict(step, parent);
 
     const char *conflict = decide(installer, step, record);
     if (conflict)
@@ -328,10 +340,9 @@ static enum err_code choose_owner(const struct installer *installer, struct inst
         return refuse(installer, step, ERR_DENIED, "cannot get the owner of -o owner=; run as root",
                       err);
     bool is_new = step->found.version.kind == TARGET_ABSENT || step->action == INSTALL_CONVERT;
-    if (is_new && step->wanted.kind == TARGET_FOLDER)
+    if (!step->access.identity && step->wanted.kind == TARGET_FOLDER)
         return ERR_OK;
-    struct file_owner old =
-        is_new ? step->local_owner : (struct file_owner){step->found.uid, step->found.gid};
+    struct file_owner old = step->access.identity ? step->access.owner : step->local_owner;
     struct file_owner kept = {step->owner.uid == UID_DEFAULT ? old.uid : step->owner.uid,
                               step->owner.gid == GID_DEFAULT ? old.gid : step->owner.gid};
     /* An owned file that root has saved must not block its own repair. */
@@ -361,17 +372,32 @@ static enum err_code vet_permissions(struct installer *installer, struct install
     return step->entry ? choose_owner(installer, step, folder, err) : ERR_OK;
 }
 
+/* Returns the step of the folder that step lies in, or NULL for the directory. */
+static const struct install_step *find_parent(const struct install_plan *plan,
+                                              const struct install_step *step)
+{
+    char *path = bytes_to_text(target_path_parent(bytes_of_text(step->path)));
+    const struct install_step *parent =
+        bsearch(path, plan->steps, plan->count, sizeof *step, compare_with_step);
+    CHECK(parent || !path[0]);
+    free(path);
+    return parent;
+}
+
 enum err_code install_plan_init(struct install_plan *plan, struct installer *installer,
                                 struct file_set *files, struct err *err)
 {
     const struct install_step *new_parent = NULL;
-    enum err_code code = ERR_OK;
+    struct install_step root = {0};
+    enum err_code code = target_error(
+        &installer->target, target_stat(&installer->target, ".", &root.found), "read", "", err);
     create_steps(plan, installer, files);
     for (size_t i = 0; i < plan->count && !code; i++) {
         struct install_step *step = &plan->steps[i];
         if (new_parent && !file_path_is_within(step->path, new_parent->path))
             new_parent = NULL;
-        code = plan_step(installer, step, new_parent, err);
+        const struct install_step *parent = find_parent(plan, step);
+        code = plan_step(installer, step, parent ? parent : &root, new_parent, err);
         if (!new_parent && step->found.version.kind != TARGET_FOLDER)
             new_parent = step;
     }
@@ -388,8 +414,10 @@ enum err_code install_plan_init(struct install_plan *plan, struct installer *ins
 
 void install_plan_release(struct install_plan *plan)
 {
-    for (size_t i = 0; i < plan->count; i++)
+    for (size_t i = 0; i < plan->count; i++) {
         free(plan->steps[i].path);
+        file_access_release(&plan->steps[i].access);
+    }
     free(plan->steps);
     *plan = (struct install_plan){0};
 }

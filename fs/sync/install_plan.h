@@ -2,6 +2,8 @@
 #ifndef FS_SYNC_INSTALL_PLAN_H
 #define FS_SYNC_INSTALL_PLAN_H
 
+#include <sys/stat.h>
+
 #include "fs/sync/install_state.h"
 
 enum install_action {
@@ -28,6 +30,11 @@ struct install_step {
     enum install_action action;
     enum install_origin origin;
     struct target_file found;
+    bool is_read;              /* found has its digest */
+    uint64_t identity;         /* of what was found, or 0 */
+    bool is_substitute;        /* this and the next two: install_access.h */
+    bool is_withheld;          /* from whoever has planted it or its folder */
+    struct file_access access; /* that the path keeps; unknown: that of any new file there */
     struct file_version wanted;
     struct file_owner owner;
     uint32_t mode_limit; /* these two as in manifest_record */

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "fs/sync/flusher.h"
+#include "fs/sync/install_access.h"
 
 /* Reads the content only if the file may have changed. Programs can restore an mtime, but not the
  * ctime. Returns 0 or an errno. */
@@ -108,6 +109,9 @@ static int settle_record(struct installer *installer, struct manifest_record *re
         return error;
     if (record->progress == PROGRESS_DONE)
         record_outcome(manifest, record, record->intended);
+    if (record->progress == PROGRESS_DONE && record->ownership == OWNERSHIP_OWNED)
+        file_access_assign(&record->access, &record->staged);
+    file_access_release(&record->staged);
     if (record->progress != PROGRESS_UNTOUCHED)
         sync_manifest_set_pending(manifest, record, true);
     sync_manifest_edit(manifest, record->path)->progress = PROGRESS_SETTLED;
@@ -133,6 +137,21 @@ static bool is_in_scope(const struct scope *scope, const struct manifest_record 
                                                    : scope_contains(scope, record->path);
 }
 
+/* Records a chown or setfacl. Returns false for a substitute. */
+static bool follow_access(struct installer *installer, struct manifest_record *record,
+                          const struct target_file *found)
+{
+    struct file_access access = {0};
+    if (!record->access.identity || found->stamp == record->stamp)
+        return true;
+    bool is_own = target_read_access(&installer->target, record->path, found, &access) == 0 &&
+                  !install_access_is_substitute(record, &found->version, &access);
+    if (is_own)
+        install_access_note(&installer->manifest, record, &access);
+    file_access_release(&access);
+    return is_own;
+}
+
 /* An unreadable file counts as different. The repair then reports the error. */
 static bool needs_repair(struct installer *installer, struct manifest_record *record,
                          bool is_other_directory)
@@ -143,6 +162,8 @@ static bool needs_repair(struct installer *installer, struct manifest_record *re
     bool is_owned = record->ownership == OWNERSHIP_OWNED;
     if (look(&installer->target, record, &found) == 0 &&
         manifest_record_matches(record, &found.version)) {
+        if (!follow_access(installer, record, &found))
+            return true;
         record->stamp = found.is_recent ? 0 : found.stamp;
         return is_owned && !file_owner_matches(installer->owner, found.uid, found.gid);
     }

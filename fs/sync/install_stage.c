@@ -37,11 +37,15 @@ static int finish_file(const struct staged *staged, int fd)
         error = target_open_file(&staged->installer->target, step->path, O_RDONLY, &old_fd);
         if (error)
             return error;
-        error = attributes_inherit(fd, old_fd);
+        error = attributes_copy_label(fd, old_fd);
         close(old_fd);
     }
+    if (!error && step->access.identity)
+        error = attributes_set_acl(fd, buf_bytes(&step->access.acl));
     if (!error)
         error = attributes_set(fd, step->owner, step->wanted.mode, &step->record->ignores_mode);
+    if (!error)
+        error = attributes_read(fd, &step->record->staged);
     return error ? error : flusher_add(staged->flusher, fd);
 }
 
@@ -81,7 +85,8 @@ static int stage_link(const struct staged *staged, struct buf *text)
     buf_append_u8(text, '\0');
     if (symlinkat((const char *)text->data, staged->folder, staged->name) != 0)
         return errno;
-    int error = attributes_set_link(staged->folder, staged->name, staged->step->owner);
+    int error = attributes_set_link(staged->folder, staged->name, staged->step->owner,
+                                    &staged->step->record->staged);
     return error ? error : flusher_add_folder(staged->flusher, staged->folder, ".");
 }
 

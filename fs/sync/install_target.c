@@ -10,6 +10,7 @@
 #include "fs/sync/flusher.h"
 #include "fs/sync/folder_visit.h"
 #include "fs/sync/objects.h"
+#include "fs/sync/trusted_path.h"
 #include "proto/base/hash.h"
 #include "proto/base/libc.h"
 
@@ -45,18 +46,32 @@ const char *target_path_name(const char *path)
 
 /* ---- folders ---- */
 
-static int create_root(const char *directory)
+static int refuse_entry(void *context, int folder, const char *name)
 {
-    if (mkdir(directory, 0755) != 0)
-        return errno == EEXIST ? 0 : errno;
-    int fd = open(directory, O_RDONLY | FOLDER_FLAGS);
+    (void)context, (void)folder, (void)name;
+    return ENOTEMPTY;
+}
+
+bool target_is_empty(const struct target *target)
+{
+    return folder_visit(target->root, ".", refuse_entry, NULL) == 0;
+}
+
+static int create_root(struct target *target, const struct trusted_path *path, bool has_existed)
+{
+    const char *name = target_path_name(path->resolved);
+    bool is_created = mkdirat(path->fd, name, 0755) == 0;
+    if (!is_created && errno != EEXIST)
+        return errno;
+    int fd = target->root = openat(path->fd, name, O_RDONLY | FOLDER_FLAGS);
     if (fd < 0)
         return errno;
-    int error = fchmod(fd, 0755) != 0 ? errno : flusher_add_folder(NULL, fd, ".");
+    if (!is_created || (path->is_exposed && !target_is_empty(target))) /* replaced already */
+        return 0;
+    int error = path->is_exposed && has_existed ? attributes_set_acl(fd, BYTES_EMPTY) : 0;
     if (!error)
-        error = flusher_add_folder(NULL, fd, "..");
-    close(fd);
-    return error;
+        error = fchmod(fd, 0755) != 0 ? errno : flusher_add_folder(NULL, fd, ".");
+    return error ? error : flusher_add_folder(NULL, fd, "..");
 }
 
 /* Device numbers change with a reboot, and inode numbers are reused at once. */
@@ -76,20 +91,41 @@ static int identify(int fd, uint64_t *ret_id)
     return 0;
 }
 
-int target_open(struct target *target, const char *directory, uint64_t token, uint64_t *ret_id)
+enum err_code target_open(struct target *target, const char *directory, uint64_t token,
+                          bool has_existed, struct err *err)
 {
-    const int flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
-    *target = (struct target){.directory = directory, .folder.fd = -1, .hidden.fd = -1};
+    struct trusted_path path;
+    *target = (struct target){.directory = directory, .root = -1, .folder.fd = -1, .hidden.fd = -1};
     snprintf(target->hidden_name, sizeof target->hidden_name, FILE_RESERVED_PREFIX "-%016" PRIx64,
              token);
-    target->root = open(directory, flags);
-    if (target->root < 0 && errno == ENOENT) {
-        int error = create_root(directory);
-        if (error)
-            return error;
-        target->root = open(directory, flags);
+    enum err_code code = trusted_path_open(directory, &path, err);
+    int error = !code && path.is_missing ? create_root(target, &path, has_existed) : 0;
+    if (!code && !path.is_missing) {
+        target->root = path.fd;
+        path.fd = -1;
     }
-    return target->root < 0 ? errno : identify(target->root, ret_id);
+    target->is_exposed = path.is_exposed;
+    trusted_path_release(&path);
+    if (!code && !error)
+        error = identify(target->root, &target->id);
+    return error ? err_set_errno(err, error, "cannot open or create the folder \"%s\"", directory)
+                 : code;
+}
+
+struct known_folder {
+    struct hash_link by_path;
+    uint64_t identity;
+    char path[];
+};
+
+static struct known_folder *find_known(const struct target *target, struct bytes path)
+{
+    HASH_TABLE_FOR_HASH(link, &target->known_folders, hash_bytes(0, path)) {
+        struct known_folder *known = container_of(link, struct known_folder, by_path);
+        if (bytes_equal(bytes_of_text(known->path), path))
+            return known;
+    }
+    return NULL;
 }
 
 static void close_folder(struct open_folder *folder)
@@ -107,6 +143,9 @@ void target_close(struct target *target)
     if (target->root >= 0)
         close(target->root);
     target->root = -1;
+    HASH_TABLE_FOR_EACH(link, &target->known_folders)
+        free(container_of(link, struct known_folder, by_path));
+    hash_table_release(&target->known_folders);
 }
 
 static bool is_open(const struct open_folder *folder, struct bytes path)
@@ -131,9 +170,34 @@ static int walk(int root, struct bytes path, struct open_folder *folder)
     return error == ENOTDIR || error == ELOOP ? ENOENT : error;
 }
 
+void target_expect_folder(struct target *target, const char *path, uint64_t identity)
+{
+    struct bytes name = bytes_of_text(path);
+    struct known_folder *known = find_known(target, name);
+    if (!known) {
+        known = mem_xzalloc(sizeof *known + name.size + 1);
+        memcpy(known->path, path, name.size + 1);
+        hash_table_insert(&target->known_folders, &known->by_path, hash_bytes(0, name));
+    }
+    known->identity = identity;
+    if (is_open(&target->folder, name))
+        close_folder(&target->folder);
+}
+
+static int open_folder(struct target *target, struct bytes path)
+{
+    const struct known_folder *known = find_known(target, path);
+    int error = walk(target->root, path, &target->folder);
+    if (!error && known)
+        error = attributes_verify(target->folder.fd, known->identity);
+    if (error)
+        close_folder(&target->folder);
+    return error;
+}
+
 int target_folder(struct target *target, struct bytes path, int *ret_fd)
 {
-    int error = is_open(&target->folder, path) ? 0 : walk(target->root, path, &target->folder);
+    int error = is_open(&target->folder, path) ? 0 : open_folder(target, path);
     *ret_fd = target->folder.fd;
     return error;
 }
@@ -143,14 +207,27 @@ int target_parent(struct target *target, const char *path, int *ret_fd)
     return target_folder(target, target_path_parent(bytes_of_text(path)), ret_fd);
 }
 
-/* In a sticky folder, another user cannot replace the targets, but could prepare the hidden folder
- * and replace what is staged. Elsewhere the owner is not compared, since NFS and SMB may map it. */
-static bool is_trusted(int parent, int hidden)
+static bool is_private(const struct stat *about)
 {
-    struct stat outer, inner;
-    if (fstat(parent, &outer) != 0 || fstat(hidden, &inner) != 0)
+    return about->st_uid == geteuid() && !(about->st_mode & (S_IRWXG | S_IRWXO));
+}
+
+/* Another user could prepare the hidden folder, and read or replace what is staged. NFS, SMB and
+ * FAT may show other owners or modes, but then they do so for a new file too. */
+static bool is_trusted(int hidden)
+{
+    static const char name[] = FILE_RESERVED_PREFIX "-probe";
+    struct stat folder, probe;
+    if (fstat(hidden, &folder) != 0)
         return false;
-    return !(outer.st_mode & S_ISVTX) || inner.st_uid == geteuid();
+    if (is_private(&folder))
+        return true;
+    int fd = openat(hidden, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return false;
+    bool is_mapped = fstat(fd, &probe) == 0 && !is_private(&probe) && probe.st_uid == folder.st_uid;
+    close(fd);
+    return unlinkat(hidden, name, 0) == 0 && is_mapped;
 }
 
 static int open_hidden(struct target *target, struct bytes folder)
@@ -163,7 +240,7 @@ static int open_hidden(struct target *target, struct bytes folder)
     int fd = openat(parent, target->hidden_name, O_PATH | FOLDER_FLAGS);
     if (fd < 0 && errno == ENOENT && mkdirat(parent, target->hidden_name, 0700) == 0)
         fd = openat(parent, target->hidden_name, O_PATH | FOLDER_FLAGS);
-    if (fd >= 0 && !is_trusted(parent, fd)) {
+    if (fd >= 0 && !is_trusted(fd)) {
         close(fd);
         return ESTALE;
     }
@@ -259,6 +336,29 @@ int target_open_file(struct target *target, const char *path, int flags, int *re
     }
     *ret_fd = fd;
     return 0;
+}
+
+int target_read_access(struct target *target, const char *path, const struct target_file *file,
+                       struct file_access *ret)
+{
+    struct stat about;
+    int flags = file->version.kind == TARGET_REGULAR ? O_RDONLY | O_NONBLOCK | O_NOCTTY : O_PATH;
+    int parent, error = target_parent(target, path, &parent);
+    if (error)
+        return error;
+    if (file->version.kind == TARGET_FOLDER)
+        flags |= O_DIRECTORY;
+    int fd = openat(parent, target_path_name(path), flags | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ELOOP || errno == ENOTDIR ? ESTALE : errno;
+    bool is_unchanged = fstat(fd, &about) == 0 && about.st_uid == file->uid &&
+                        version_of(about.st_mode).kind == file->version.kind &&
+                        version_of(about.st_mode).mode == file->version.mode;
+    error = is_unchanged ? attributes_read(fd, ret) : ESTALE;
+    close(fd);
+    if (!error && file->version.kind == TARGET_FOLDER)
+        target_expect_folder(target, path, ret->identity);
+    return error;
 }
 
 int target_read_link(struct target *target, const char *path, struct buf *ret)

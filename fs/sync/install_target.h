@@ -1,7 +1,8 @@
 /* Access to the directory that receives the files, while other users may change it.
  *
- * Each name below it is resolved from a descriptor, and no link is followed. A target holds at most
- * three descriptors. Functions of type int return 0 or an errno.
+ * Each name below it is resolved from a descriptor, and no link is followed. A folder whose access
+ * was read must remain the same one until the target is closed. A target holds at most three
+ * descriptors. Functions of type int return 0 or an errno.
  */
 #ifndef FS_SYNC_INSTALL_TARGET_H
 #define FS_SYNC_INSTALL_TARGET_H
@@ -9,6 +10,8 @@
 #include <sys/types.h>
 
 #include "fs/sync/file_set.h"
+#include "fs/sync/install_attributes.h"
+#include "proto/base/hash_table.h"
 
 /* The numbers are stored. */
 enum target_kind {
@@ -44,6 +47,9 @@ struct target_file {
 struct target {
     const char *directory;
     int root;
+    uint64_t id;     /* changes if the directory is replaced, or a filesystem is mounted on it */
+    bool is_exposed; /* trusted_path.h */
+    struct hash_table known_folders;
     char hidden_name[sizeof FILE_RESERVED_PREFIX + 17];
     struct open_folder {
         struct buf path;
@@ -51,10 +57,11 @@ struct target {
     } folder, hidden; /* the last ones used */
 };
 
-/* Opens directory, and creates it if it is missing. ret_id changes if it is replaced, or another
- * filesystem is mounted on it. Call target_close also after an error. */
-int target_open(struct target *target, const char *directory, uint64_t token,
-                uint64_t *ret_id) MUST_USE;
+/* Opens directory, and creates it if it is missing. If it has_existed, it then inherits no ACL from
+ * a stranger. Call target_close also after an error. */
+enum err_code target_open(struct target *target, const char *directory, uint64_t token,
+                          bool has_existed, struct err *err) MUST_USE;
+bool target_is_empty(const struct target *target);
 void target_close(struct target *target);
 
 /* The root's path is empty. */
@@ -62,7 +69,7 @@ struct bytes target_path_parent(struct bytes path);
 const char *target_path_name(const char *path);
 
 /* These lend an O_PATH descriptor until the next call on the target. ENOENT: also if a file or a
- * link is in the place of a folder. */
+ * link is in the place of a folder. ESTALE: another folder is. */
 int target_folder(struct target *target, struct bytes path, int *ret_fd) MUST_USE;
 int target_parent(struct target *target, const char *path, int *ret_fd) MUST_USE;
 /* Lends the hidden subfolder of folder until its own next call, and creates it if necessary. */
@@ -74,6 +81,11 @@ int target_remove_hidden(struct target *target, struct bytes folder) MUST_USE;
 int target_stat(struct target *target, const char *path, struct target_file *ret) MUST_USE;
 /* Adds the digest to a result of target_stat. */
 int target_digest(struct target *target, const char *path, struct target_file *file) MUST_USE;
+/* Reads the access of a result of target_stat. ESTALE: it has changed since. */
+int target_read_access(struct target *target, const char *path, const struct target_file *file,
+                       struct file_access *ret) MUST_USE;
+/* Makes the target accept only the folder with this identity at path. */
+void target_expect_folder(struct target *target, const char *path, uint64_t identity);
 /* Opens a regular file, or with O_DIRECTORY a folder. ESTALE: it is something else. */
 int target_open_file(struct target *target, const char *path, int flags, int *ret_fd) MUST_USE;
 int target_read_link(struct target *target, const char *path, struct buf *ret) MUST_USE;

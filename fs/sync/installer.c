@@ -13,6 +13,7 @@
 #include "fs/hook/file_io.h"
 #include "fs/sync/install_recovery.h"
 #include "fs/sync/install_stage.h"
+#include "fs/sync/trusted_path.h"
 
 #define LOGGED_LIMITS_MAX 10
 
@@ -98,16 +99,63 @@ static enum err_code recover(struct installer *installer, uint64_t directory_id,
     return code;
 }
 
+static bool has_installed_file(struct installer *installer)
+{
+    struct target_file found;
+    HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (file_version_has_content(&record->installed) &&
+            target_stat(&installer->target, record->path, &found) == 0 &&
+            target_digest(&installer->target, record->path, &found) == 0 &&
+            manifest_record_matches(record, &found.version))
+            return true;
+    }
+    return false;
+}
+
+/* A stranger may have moved any folder into the place of the directory. That is harmless only if it
+ * was that user's before, or if the new one is this user's, and is empty or a copy. */
+static enum err_code accept_directory(struct installer *installer, struct err *err)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    const struct target *target = &installer->target;
+    struct stat about;
+    if (fstat(target->root, &about) != 0)
+        return target_error(target, errno, "read", "", err);
+    bool is_strangers = user_is_stranger(about.st_uid);
+    bool is_replaced = manifest->directory_id && target->id != manifest->directory_id;
+    if (is_replaced && target->is_exposed &&
+        !(is_strangers ? about.st_uid == manifest->directory_owner
+                       : target_is_empty(target) || has_installed_file(installer)))
+        return err_set(err, ERR_CONFLICT,
+                       "\"%s\" has been replaced, perhaps by another user; move it away, and sync "
+                       "creates it again",
+                       target->directory);
+    if (is_strangers && manifest->directory_owner != about.st_uid) {
+        manifest->directory_owner = about.st_uid;
+        manifest->has_unsaved_header = true;
+    }
+    return ERR_OK;
+}
+
 /* Each call opens the directory again, since it may have been replaced. */
 static enum err_code open_target(struct installer *installer, size_t *ret_edited, struct err *err)
 {
-    const char *directory = installer->options.directory;
-    uint64_t id = 0;
-    int error = target_open(&installer->target, directory, installer->manifest.token, &id);
-    if (error)
-        return err_set_errno(err, error, "cannot open or create the folder \"%s\"", directory);
-    bool is_current = !installer->needs_recovery && id == installer->manifest.directory_id;
-    return is_current ? ERR_OK : recover(installer, id, ret_edited, err);
+    const struct sync_manifest *manifest = &installer->manifest;
+    struct target *target = &installer->target;
+    enum err_code code = target_open(target, installer->options.directory, manifest->token,
+                                     manifest->directory_id != 0, err);
+    if (!code)
+        code = accept_directory(installer, err);
+    bool is_current = !installer->needs_recovery && target->id == manifest->directory_id;
+    return code || is_current ? code : recover(installer, target->id, ret_edited, err);
+}
+
+static void try_save(struct installer *installer)
+{
+    struct err err;
+    if (sync_manifest_save(&installer->manifest, &err) && installer->options.say)
+        installer->options.say(installer->options.context, LOG_LEVEL_WARNING, err.text);
 }
 
 enum err_code installer_inspect(struct installer *installer, size_t *ret_edited, struct err *err)
@@ -115,6 +163,8 @@ enum err_code installer_inspect(struct installer *installer, size_t *ret_edited,
     installer->needs_recovery = true;
     enum err_code code = open_target(installer, ret_edited, err);
     target_close(&installer->target);
+    if (!code && installer->installed) /* otherwise an installation follows */
+        try_save(installer);
     return code;
 }
 
@@ -211,6 +261,9 @@ static void record_intent(struct sync_manifest *manifest, struct install_step *s
     step->record->mode_limit = step->mode_limit;
     step->record->local_owner = step->local_owner;
     step->record->needs_repair = false;
+    step->record->staged.is_planted = step->access.is_planted;
+    if (step->entry && step->access.identity && step->action != INSTALL_CONVERT)
+        file_access_assign(&step->record->access, &step->access);
 }
 
 /* Records a step that changes no file. Returns true if its ownership changes. */
@@ -223,7 +276,10 @@ static bool record_ownership(struct installer *installer, const struct install_s
                                                                : OWNERSHIP_NONE;
     if (record)
         record->needs_repair = false;
-    if (record && record->ownership == ownership && record->mode_limit == step->mode_limit &&
+    bool has_access = record && (ownership != OWNERSHIP_OWNED ||
+                                 (record->access.identity == step->access.identity &&
+                                  file_access_equal(&record->access, &step->access)));
+    if (has_access && record->ownership == ownership && record->mode_limit == step->mode_limit &&
         file_owner_equal(record->local_owner, step->local_owner) &&
         manifest_record_matches(record, &step->found.version))
         return false;
@@ -235,7 +291,20 @@ static bool record_ownership(struct installer *installer, const struct install_s
     record->local_owner = step->local_owner;
     sync_manifest_set(manifest, record, ownership,
                       ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : step->found.version);
+    if (ownership == OWNERSHIP_OWNED)
+        file_access_assign(&record->access, &step->access);
     return true;
+}
+
+static void log_access(const struct installer *installer, const struct install_step *step)
+{
+    if (step->is_withheld)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "is private, and does not get the owner, group or ACL that another user has "
+                      "set up in a shared folder; to grant access, run chown on it");
+    else if (step->is_substitute && step->action == INSTALL_REPLACE)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "was replaced locally, and gets its earlier owner and ACL");
 }
 
 static enum err_code change_files(struct installer *installer, const struct install_plan *plan,
@@ -249,6 +318,7 @@ static enum err_code change_files(struct installer *installer, const struct inst
         if (step->origin == ORIGIN_EDITED)
             record_edit(installer, step);
         if (install_step_is_change(step)) {
+            log_access(installer, step);
             record_intent(&installer->manifest, step);
             records[count++] = step->record;
         }
@@ -280,13 +350,6 @@ static enum err_code record_success(struct installer *installer, const struct in
             must_save |= record_ownership(installer, step);
     }
     return must_save ? sync_manifest_save(manifest, err) : ERR_OK;
-}
-
-static void try_save(struct installer *installer)
-{
-    struct err err;
-    if (sync_manifest_save(&installer->manifest, &err) && installer->options.say)
-        installer->options.say(installer->options.context, LOG_LEVEL_WARNING, err.text);
 }
 
 /* Such a folder is not in the set, and each installation checks whether it has become empty. */

@@ -9,6 +9,8 @@
  *   I5  No target changes before all new files are written, so a full disk changes nothing.
  *   I6  A path is pending from before its change until installer_clear_pending, also after a crash.
  *   I7  Apart from inspection and recovery, its system calls depend only on what differs.
+ *   I8  Other users cannot lead it to another directory (trusted_path.h), or get a private file by
+ *       replacing something in it (install_access.h).
  *
  * A missing directory is created. A path that enters the scope has its own first installation; one
  * that leaves it keeps its files. Without privileges, files always get u+r, and folders u+rwx.

@@ -12,6 +12,7 @@ libfs_a_SOURCES += \
 
 # installation
 libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state.h \
+	fs/sync/install_access.c fs/sync/install_access.h fs/sync/trusted_path.c fs/sync/trusted_path.h \
 	fs/sync/install_attributes.c fs/sync/install_attributes.h \
 	fs/sync/install_commit.c fs/sync/install_commit.h \
 	fs/sync/install_copies.c fs/sync/install_copies.h \

@@ -15,6 +15,8 @@ static void check_copy(const struct sync_manifest *manifest, const struct sync_m
         CHECK(twin && twin->ownership == record->ownership && twin->progress == record->progress);
         CHECK(twin->mode_limit == record->mode_limit);
         CHECK(file_owner_equal(twin->local_owner, record->local_owner));
+        CHECK(twin->access.identity == record->access.identity);
+        CHECK(file_access_equal(&twin->access, &record->access));
         CHECK(manifest_record_matches(twin, &record->installed));
         CHECK(file_version_same_content(&twin->intended, &record->intended));
         CHECK(list_is_empty(&twin->in_pending) == list_is_empty(&record->in_pending));

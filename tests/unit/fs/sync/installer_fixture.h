@@ -191,4 +191,6 @@ static inline const char *take_pending(void)
     return end_text(&fixture.text);
 }
 
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
 #endif

@@ -364,8 +364,6 @@ static void test_mounts(void **state)
     CHECK(umount("dir/f") == 0 && umount("dir/m") == 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {

@@ -1,0 +1,39 @@
+/* Decides whose owner and ACL a path keeps. Strangers (trusted_path.h) may replace whatever their
+ * folders allow, so what is found there must not decide who reads a private file.
+ *
+ *   A1  The manifest has the identity, owner and ACL of each owned path. Changes of that very file
+ *       count. Another file with other attributes is a *substitute*, and gets the recorded ones.
+ *   A2  What a stranger owns in a shared folder of someone else is *planted*, unless the installer
+ *       has put it there. So is all that lies in a planted folder. A planted file that was taken
+ *       over keeps its owner and ACL only while the source lets everybody read it.
+ *   A3  A private file inherits neither group nor ACL from a planted folder.
+ *   A4  A private folder protects its files, so neither a substitute nor a planted one can stand
+ *       for it.
+ */
+#ifndef FS_SYNC_INSTALL_ACCESS_H
+#define FS_SYNC_INSTALL_ACCESS_H
+
+#include "fs/sync/install_plan.h"
+
+/* Returns true if found, which has that version, is a substitute of the owned path of record. */
+bool install_access_is_substitute(const struct manifest_record *record,
+                                  const struct file_version *version,
+                                  const struct file_access *found);
+/* Records the changes of the file or folder of record, which is no substitute. */
+void install_access_note(struct sync_manifest *manifest, struct manifest_record *record,
+                         const struct file_access *found);
+/* Sets the access that the path of step has had so far; its origin must be known. parent is the
+ * step of its folder. record may be NULL. Returns 0 or an errno. */
+int install_access_find(struct installer *installer, struct install_step *step,
+                        const struct install_step *parent,
+                        const struct manifest_record *record) MUST_USE;
+/* Reduces that to what the wanted version may keep. */
+void install_access_restrict(struct install_step *step, const struct install_step *parent);
+
+/* Returns true if the source keeps other users from reading entry. */
+static inline bool install_entry_is_private(const struct file_entry *entry)
+{
+    return entry && !(entry->mode & (entry->kind == FILE_FOLDER ? S_IXOTH : S_IROTH));
+}
+
+#endif
