@@ -53,8 +53,8 @@ dist_check_SCRIPTS += tests/script/sync-engine
 TESTS += tests/script/sync-engine
 
 # the command
-dist_check_SCRIPTS += tests/script/sync-command
-TESTS += tests/script/sync-command
+dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files
+TESTS += tests/script/sync-command tests/script/sync-local-files
 
 # real programs
 dist_check_SCRIPTS += tests/script/guide-sync tests/script/sync-haproxy tests/script/sync-preview

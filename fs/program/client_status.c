@@ -137,6 +137,8 @@ char *client_status_sync_warning(const struct engine_state *state)
 {
     if (!state->installed.revision || state->problem)
         return NULL;
+    if (state->files.unreadable[0])
+        return mem_xstrdup(state->files.unreadable);
     if (state->files.absent_path)
         return mem_xformat("the PATH \"%s/\" matches nothing", state->files.absent_path);
     return state->files.files

@@ -139,6 +139,8 @@ static const struct option_row sync_rows[] = {
     {.group = foreground_rows},
     {"once", 0, NULL, "install the newest files, run the commands, and exit",
      OPTION_FLAG(struct mount_arguments, is_once)},
+    {"delete", 0, NULL, "remove local files that are not published, and keep copies",
+     OPTION_FLAG(struct mount_arguments, deletes_strays), .since = 6},
     {NULL, 'o', "OPTION,...",
      "prefix=KEY/ owner=USER:GROUP timeo=5s; only for keys without a mode, as in etcd: fmask=022 "
      "dmask=022",

@@ -255,6 +255,7 @@ static void open_engine(struct sync_client *self)
                                              .on_change = options->on_change,
                                              .probe = options->probe,
                                              .check_uses_candidate = options->check_uses_candidate,
+                                             .deletes_strays = core->arguments->deletes_strays,
                                              .is_once = core->arguments->is_once,
                                              .timeout_ms = options->on_change_timeout_ms,
                                              .grace_ms = options->probe_grace_ms,

@@ -41,7 +41,7 @@ struct engine_options {
     const char *data_path, *data_route; /* the locked data folder: its absolute name; its route */
     const struct scope *scope;
     const char *render, *check, *on_change, *probe; /* each may be NULL */
-    bool check_uses_candidate;
+    bool check_uses_candidate, deletes_strays;
     bool is_once;                 /* the daemon ends when it has heard from the source */
     int64_t timeout_ms, grace_ms; /* as in hook_options */
     struct uv_loop_s *loop;

@@ -88,6 +88,9 @@ enum err_code engine_disk_open(struct engine_disk *disk, struct err *err)
                                               .data_path = disk->folder,
                                               .scope = disk->options->scope,
                                               .owner = disk->options->layout.owner,
+                                              .deletes_strays = disk->options->deletes_strays,
+                                              .is_rendered = disk->options->render != NULL,
+                                              .is_reviewed = disk->options->on_change != NULL,
                                               .objects = disk->objects,
                                               .say = add_line,
                                               .context = disk};
@@ -239,6 +242,20 @@ enum err_code engine_disk_withhold(struct engine_disk *disk, struct err *err)
     disk->accepted.is_withheld = true;
     try_save(disk);
     return install_tree(disk, err);
+}
+
+enum err_code engine_disk_review(struct engine_disk *disk, struct err *err)
+{
+    (void)err;
+    installer_review(disk->installer);
+    return ERR_OK;
+}
+
+enum err_code engine_disk_confirm(struct engine_disk *disk, struct err *err)
+{
+    (void)err;
+    installer_confirm(disk->installer);
+    return ERR_OK;
 }
 
 /* ---- old data ---- */

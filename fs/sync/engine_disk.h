@@ -66,6 +66,8 @@ engine_step engine_disk_accept;         /* cleans, and makes the tree the candid
 engine_step engine_disk_install;        /* the tree, and notes that */
 engine_step engine_disk_note_installed; /* the tree */
 engine_step engine_disk_withhold;       /* installs the tree, which is the confirmed one */
+engine_step engine_disk_review;         /* installer_review */
+engine_step engine_disk_confirm;        /* installer_confirm */
 engine_step engine_disk_collect;        /* unused objects */
 engine_step engine_disk_scrub;          /* erases all that the mirrors no longer have */
 

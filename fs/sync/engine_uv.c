@@ -3,7 +3,7 @@
  *     JUDGING     export received ─▶ make a tree ─▶ verdict
  *     FOLLOWING   export shown ─▶ [inspect] ─▶ find or make its tree ─▶ await the hook ─▶ install
  *                 or, by E8: [inspect] ─▶ await the hook ─▶ install the confirmed tree
- *     TIDYING     scrub, collect, or only clear the pending paths and the reserve
+ *     TIDYING     review, confirm, scrub, collect, or only clear the pending paths and the reserve
  *
  * The gate begins the first. engine_turn begins the others by comparing states, so there is no
  * event to lose. Any error ends the chain in fail. */
@@ -107,8 +107,12 @@ static void say(const struct engine *engine, enum log_level level, const char *l
     engine->options.say(engine->options.context, level, line);
 }
 
-static void warn_of_unfinished(void *context, const char *path)
+static void on_left_out(void *context, const char *path)
 {
+    struct engine *engine = context;
+    installer_spare(engine->disk.installer, path);
+    if (engine->disk.pass.side != SIDE_SHOWN)
+        return;
     char *line =
         mem_xformat("\"%s\" is still being written, and is left out until it is finished", path);
     say(context, LOG_LEVEL_WARNING, line);
@@ -370,6 +374,12 @@ static void on_installed(struct engine *engine)
     end_task(engine);
 }
 
+/* --on-change has run for the installed files. */
+static bool is_review_due(const struct engine *engine)
+{
+    return engine->state.files.awaits_review && !hook_has_run_pending(engine->reload.hook);
+}
+
 static void await_hook(struct engine *engine)
 {
     struct engine_disk *disk = &engine->disk;
@@ -380,6 +390,9 @@ static void await_hook(struct engine *engine)
         start_step(engine, engine_disk_note_installed, end_task);
     } else if (hook_needs_standstill(engine->reload.hook)) {
         engine->awaited = AWAITS_HOOK;
+    } else if (is_review_due(engine)) {
+        engine->state.files.awaits_review = false;
+        start_step(engine, engine_disk_review, await_hook);
     } else {
         reload_pause(&engine->reload);
         engine->trial.has_returned =
@@ -521,7 +534,7 @@ static void begin_export(struct engine *engine)
                                      .previous = disk->accepted.source,
                                      .offload = offload_export,
                                      .updated = on_exported,
-                                     .left_out = side == SIDE_SHOWN ? warn_of_unfinished : NULL,
+                                     .left_out = on_left_out,
                                      .context = engine});
     engine->awaited = AWAITS_EXPORT;
     export_update(disk->exporters[side]);
@@ -698,6 +711,15 @@ static bool is_return_due(const struct engine *engine)
            (can_withhold(engine) || !engine->trial.fallback);
 }
 
+static bool is_confirmation_due(const struct engine *engine)
+{
+    const struct engine_input *input = &engine->input;
+    bool shows_installed =
+        engine->is_current && !input->has_unsaved_change && !has_goal_changed(engine);
+    return engine->state.files.awaits_confirmation && shows_installed && !input->is_on_trial &&
+           engine->reload.has_succeeded;
+}
+
 static void begin_due_task(struct engine *engine)
 {
     const struct engine_input *input = &engine->input;
@@ -710,6 +732,10 @@ static void begin_due_task(struct engine *engine)
     if (engine->is_leaving) {
         if (may_follow && is_return_due(engine))
             begin_following(engine);
+    } else if (is_review_due(engine)) {
+        begin_tidying(engine, engine_disk_review);
+    } else if (is_confirmation_due(engine)) {
+        begin_tidying(engine, engine_disk_confirm);
     } else if (now >= follow_ms) {
         begin_following(engine);
     } else if (needs_scrub && may_follow && engine->is_current && now >= engine->scrub_ms) {

@@ -13,9 +13,8 @@ static bool is_same_file(const struct manifest_record *record, const struct file
 }
 
 /* A copy with equal attributes, as after a restore of the disk, gives nobody more access. */
-bool install_access_is_substitute(const struct manifest_record *record,
-                                  const struct file_version *version,
-                                  const struct file_access *found)
+static bool is_substitute(const struct manifest_record *record, const struct file_version *version,
+                          const struct file_access *found)
 {
     bool is_equal =
         file_access_equal(found, &record->access) && version->mode == record->installed.mode;
@@ -28,20 +27,36 @@ static bool stays_planted(const struct manifest_record *record, const struct fil
     return record->access.is_planted && found->owner.uid == record->access.owner.uid;
 }
 
-void install_access_note(struct sync_manifest *manifest, struct manifest_record *record,
-                         const struct file_access *found)
+static void record_access(struct sync_manifest *manifest, struct manifest_record *record,
+                          struct file_access *found)
 {
-    if (found->identity == record->access.identity && file_access_equal(found, &record->access))
+    if (!file_access_equal(found, &record->access))
+        sync_manifest_set_former_mode(manifest, record, 0);
+    else if (found->identity == record->access.identity)
         return;
-    bool is_planted = stays_planted(record, found);
+    found->is_planted = stays_planted(record, found);
+    found->granted = found->acl.size ? record->access.granted : 0;
     file_access_assign(&sync_manifest_edit(manifest, record->path)->access, found);
-    record->access.is_planted = is_planted;
+}
+
+bool install_access_follow(struct installer *installer, struct manifest_record *record,
+                           const struct target_file *found)
+{
+    struct file_access access = {0};
+    if (!record->access.identity || found->stamp == record->stamp)
+        return true;
+    bool is_own = target_read_access(&installer->target, record->path, found, &access) == 0 &&
+                  !is_substitute(record, &found->version, &access);
+    if (is_own)
+        record_access(&installer->manifest, record, &access);
+    file_access_release(&access);
+    return is_own;
 }
 
 static bool admits_strangers(const struct install_step *folder)
 {
     return folder_is_shared(folder->found.version.mode) || user_is_stranger(folder->found.uid) ||
-           folder->access.is_planted;
+           folder->access.is_planted || folder->is_substitute;
 }
 
 static bool looks_planted(const struct installer *installer, const struct install_step *step,
@@ -53,9 +68,25 @@ static bool looks_planted(const struct installer *installer, const struct instal
            (is_guest && uid != installer->owner.uid && user_is_stranger(uid));
 }
 
+/* Returns true if folder still has all its installed files, and some of them are private. */
+static bool has_all_secrets(struct installer *installer, const struct manifest_record *folder)
+{
+    bool has_secret = false;
+    HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (record->installed.kind != TARGET_REGULAR ||
+            !file_path_is_within(record->path, folder->path))
+            continue;
+        if (!target_has_content(&installer->target, record->path, &record->installed))
+            return false;
+        has_secret |= !(record->installed.mode & S_IROTH && folder->installed.mode & S_IXOTH);
+    }
+    return has_secret;
+}
+
 /* Release 0.5 has recorded no identity, and a crash can lose that of a new file. Private content
  * then shows that the owner could read it before. */
-static void choose_unrecorded(const struct installer *installer, struct install_step *step,
+static void choose_unrecorded(struct installer *installer, struct install_step *step,
                               const struct install_step *parent,
                               const struct manifest_record *record)
 {
@@ -67,10 +98,12 @@ static void choose_unrecorded(const struct installer *installer, struct install_
     bool has_known_owner =
         step->found.uid == record->local_owner.uid || !user_is_stranger(step->found.uid);
     step->is_substitute = admits_strangers(parent) && !has_content && !has_known_owner;
-    step->access.is_planted = !has_secret && looks_planted(installer, step, parent);
+    step->access.is_planted =
+        !has_secret && looks_planted(installer, step, parent) &&
+        !(installed->kind == TARGET_FOLDER && has_all_secrets(installer, record));
 }
 
-static void choose_for_found(const struct installer *installer, struct install_step *step,
+static void choose_for_found(struct installer *installer, struct install_step *step,
                              const struct install_step *parent,
                              const struct manifest_record *record)
 {
@@ -86,7 +119,7 @@ static void choose_for_found(const struct installer *installer, struct install_s
         choose_unrecorded(installer, step, parent, record);
     } else {
         step->is_substitute =
-            install_access_is_substitute(record, &step->found.version, &step->access);
+            admits_strangers(parent) && is_substitute(record, &step->found.version, &step->access);
         step->access.is_planted = step->is_substitute ? looks_planted(installer, step, parent)
                                                       : stays_planted(record, &step->access);
     }
@@ -129,7 +162,7 @@ int install_access_find(struct installer *installer, struct install_step *step,
 void install_access_restrict(struct install_step *step, const struct install_step *parent)
 {
     bool is_folder = step->found.version.kind == TARGET_FOLDER;
-    bool wants_folder = step->wanted.kind == TARGET_FOLDER;
+    bool wants_folder = step->entry && step->entry->kind == FILE_FOLDER;
     if (!step->entry || (is_folder && wants_folder))
         return;
     if (is_folder || wants_folder)

@@ -3,6 +3,8 @@
  *
  *   A1  The manifest has the identity, owner and ACL of each owned path. Changes of that very file
  *       count. Another file with other attributes is a *substitute*, and gets the recorded ones.
+ *       There is none in a folder that no stranger can write: it may be root's copy of the file,
+ *       after a chown that has taken access away.
  *   A2  What a stranger owns in a shared folder of someone else is *planted*, unless the installer
  *       has put it there. So is all that lies in a planted folder. A planted file that was taken
  *       over keeps its owner and ACL only while the source lets everybody read it.
@@ -15,13 +17,10 @@
 
 #include "fs/sync/install_plan.h"
 
-/* Returns true if found, which has that version, is a substitute of the owned path of record. */
-bool install_access_is_substitute(const struct manifest_record *record,
-                                  const struct file_version *version,
-                                  const struct file_access *found);
-/* Records the changes of the file or folder of record, which is no substitute. */
-void install_access_note(struct sync_manifest *manifest, struct manifest_record *record,
-                         const struct file_access *found);
+/* Records a chown or setfacl of the owned path of record. Returns false if found may be a
+ * substitute. */
+bool install_access_follow(struct installer *installer, struct manifest_record *record,
+                           const struct target_file *found);
 /* Sets the access that the path of step has had so far; its origin must be known. parent is the
  * step of its folder. record may be NULL. Returns 0 or an errno. */
 int install_access_find(struct installer *installer, struct install_step *step,

@@ -62,7 +62,8 @@ void file_access_release(struct file_access *access)
 
 void file_access_assign(struct file_access *to, const struct file_access *from)
 {
-    *to = (struct file_access){from->identity, from->owner, to->acl, from->is_planted};
+    *to =
+        (struct file_access){from->identity, from->owner, to->acl, from->granted, from->is_planted};
     buf_assign(&to->acl, buf_bytes(&from->acl));
 }
 

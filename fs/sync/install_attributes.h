@@ -32,8 +32,9 @@ static inline bool file_owner_equal(struct file_owner left, struct file_owner ri
 struct file_access {
     uint64_t identity;
     struct file_owner owner;
-    struct buf acl;  /* of a regular file; empty: it has none */
-    bool is_planted; /* install_access.h */
+    struct buf acl;   /* of a regular file; empty: it has none */
+    uint32_t granted; /* the bits of the mode that its mask adds to the published ones */
+    bool is_planted;  /* install_access.h */
 };
 
 /* Leaves it unknown. */

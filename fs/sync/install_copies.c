@@ -16,9 +16,9 @@
 #define NAMED_PATH_SIZE_MAX 200
 #define LINK_SUFFIX ".link"
 
-enum copy_kind { COPY_ORIGINAL, COPY_ADOPTED, COPY_EDIT, COPY_NONE };
+enum copy_kind { COPY_ORIGINAL, COPY_ADOPTED, COPY_EDIT, COPY_STRAY, COPY_NONE };
 
-static const char *const folder_names[COPY_NONE] = {"originals", "adopted", "edits"};
+static const char *const folder_names[COPY_NONE] = {"originals", "adopted", "edits", "deleted"};
 
 /* ---- removing ---- */
 
@@ -118,8 +118,10 @@ static enum err_code erase_kind(const char *data_path, enum copy_kind kind, stru
 
 enum err_code copies_scrub(const char *data_path, struct err *err)
 {
-    enum err_code code = erase_kind(data_path, COPY_EDIT, err);
-    return code ? code : erase_kind(data_path, COPY_ADOPTED, err);
+    enum err_code code = ERR_OK;
+    for (enum copy_kind kind = COPY_ADOPTED; kind < COPY_NONE && !code; kind++)
+        code = erase_kind(data_path, kind, err);
+    return code;
 }
 
 /* ---- saving ---- */
@@ -133,6 +135,8 @@ static enum copy_kind needed_copy(const struct installer *installer,
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, step->path);
     if (record && file_version_same_content(found, &record->installed))
         return COPY_NONE;
+    if (step->is_stray)
+        return COPY_STRAY;
     bool is_published = file_version_same_content(found, &step->wanted);
     if (step->origin == ORIGIN_FOREIGN)
         return is_published ? COPY_ADOPTED : COPY_ORIGINAL;
@@ -195,16 +199,18 @@ static int write_copy(struct target *target, const struct install_step *step, co
 }
 
 static int save_step(struct installer *installer, const struct install_step *step,
-                     const char *folder, struct flusher *flusher)
+                     enum copy_kind kind, const char *folder, struct flusher *flusher)
 {
     char *name = name_copy(step), *path = mem_xformat("%s/%s", folder, name);
     int error = write_copy(&installer->target, step, path, flusher);
-    if (!error && needed_copy(installer, step) != COPY_ADOPTED) {
-        bool is_edit = step->origin == ORIGIN_EDITED;
-        char *text =
-            mem_xformat("%s; a copy is in \"%s\"", is_edit ? "was edited locally" : "is taken over",
-                        anchor_show(path).text);
-        installer_log(installer, is_edit ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, step->path, text);
+    static const char *const reasons[COPY_NONE] = {[COPY_ORIGINAL] = "is taken over",
+                                                   [COPY_EDIT] = "was edited locally",
+                                                   [COPY_STRAY] =
+                                                       "is not published, and is deleted"};
+    if (!error && reasons[kind]) {
+        char *text = mem_xformat("%s; a copy is in \"%s\"", reasons[kind], anchor_show(path).text);
+        installer_log(installer, kind == COPY_ORIGINAL ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,
+                      step->path, text);
         free(text);
     }
     free(path);
@@ -221,10 +227,10 @@ static int fill_folder(struct installer *installer, const struct install_plan *p
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0)
         return errno;
-    int error = kind == COPY_EDIT ? prune(folder, COPIES_EDITS_MAX - 1) : 0;
+    int error = kind == COPY_EDIT || kind == COPY_STRAY ? prune(folder, COPIES_EDITS_MAX - 1) : 0;
     for (size_t i = 0; i < plan->count && !error; i++)
         if (needed_copy(installer, &plan->steps[i]) == kind)
-            error = save_step(installer, &plan->steps[i], path, &flusher);
+            error = save_step(installer, &plan->steps[i], kind, path, &flusher);
     if (!error)
         error = flusher_add(&flusher, folder);
     if (!error)

@@ -3,6 +3,7 @@
  *     originals/   files that were taken over; kept for ever
  *     adopted/     those that had the published content already; a scrub erases them
  *     edits/       local edits; the newest ones are kept, and the last one of each path
+ *     deleted/     stray files; kept like edits, and a scrub erases both
  *
  * A name consists of the path, with '%' for '/', and a hash of path and content. So a repeated
  * attempt or edit adds no file. The copy of a link is a file that contains its target.

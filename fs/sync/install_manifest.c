@@ -10,7 +10,8 @@ enum {
     FLAG_LOCAL_OWNER = 8,
     FLAG_ACCESS = 16,
     FLAG_PLANTED = 32,
-    FLAGS_ALL = 63
+    FLAG_EXCEPTIONS = 64,
+    FLAGS_ALL = 127
 };
 
 enum { HEADER_HAS_INSTALLED = 1, HEADER_HAS_OWNER = 2 };
@@ -24,12 +25,14 @@ void sync_manifest_init(struct sync_manifest *manifest, const char *folder, cons
     };
     list_init(&manifest->unsaved);
     list_init(&manifest->pending);
+    list_init(&manifest->unreadable);
 }
 
 static void record_free(struct manifest_record *record)
 {
     file_access_release(&record->access);
     file_access_release(&record->staged);
+    list_remove(&record->in_unreadable);
     free(record);
 }
 
@@ -71,6 +74,7 @@ struct manifest_record *sync_manifest_edit(struct sync_manifest *manifest, const
         record->local_owner = FILE_OWNER_DEFAULT;
         list_init(&record->in_unsaved);
         list_init(&record->in_pending);
+        list_init(&record->in_unreadable);
         hash_table_insert(&manifest->records, &record->by_path, hash_bytes(0, bytes_of_text(path)));
     }
     mark_unsaved(manifest, record);
@@ -101,6 +105,9 @@ void sync_manifest_set(struct sync_manifest *manifest, struct manifest_record *r
         record->installed.kind == TARGET_FOLDER && installed.kind != TARGET_FOLDER;
     if (ownership < OWNERSHIP_CLAIMED || has_lost_folder)
         file_access_release(&record->access);
+    if (ownership != record->ownership)
+        record->tolerated = 0;
+    record->is_borrowed &= ownership == OWNERSHIP_OWNED;
     record->ownership = ownership;
     record->installed = installed;
     record->stamp = 0;
@@ -113,6 +120,16 @@ void sync_manifest_set_pending(struct sync_manifest *manifest, struct manifest_r
     list_remove(&record->in_pending);
     if (is_pending)
         list_push_back(&manifest->pending, &record->in_pending);
+    mark_unsaved(manifest, record);
+}
+
+void sync_manifest_set_former_mode(struct sync_manifest *manifest, struct manifest_record *record,
+                                   uint32_t mode)
+{
+    record->former_mode = mode;
+    list_remove(&record->in_unreadable);
+    if (mode)
+        list_push_back(&manifest->unreadable, &record->in_unreadable);
     mark_unsaved(manifest, record);
 }
 
@@ -221,6 +238,7 @@ static void encode_access(const struct file_access *access, struct buf *to)
 {
     buf_append_le64(to, access->identity);
     encode_owner(access->owner, to);
+    buf_append_u8(to, (uint8_t)access->granted);
     buf_append_varint(to, access->acl.size);
     buf_append(to, buf_bytes(&access->acl));
 }
@@ -232,14 +250,33 @@ static void decode_access(struct cursor *from, uint8_t flags, struct file_access
         return;
     ret->identity = cursor_le64(from) | IDENTITY_NEW;
     ret->owner = decode_owner(from);
+    ret->granted = cursor_u8(from) & 070;
     buf_assign(&ret->acl, cursor_take(from, cursor_varint(from)));
     ret->is_planted = flags & FLAG_PLANTED;
+}
+
+static void encode_exceptions(const struct manifest_record *record, struct buf *to)
+{
+    buf_append_u8(to, record->is_borrowed);
+    buf_append_varint(to, record->former_mode);
+    buf_append_varint(to, record->tolerated);
+}
+
+static void decode_exceptions(struct sync_manifest *manifest, struct cursor *from, uint8_t flags,
+                              struct manifest_record *record)
+{
+    bool has_any = flags & FLAG_EXCEPTIONS;
+    record->is_borrowed = has_any && cursor_u8(from);
+    manifest->may_have_borrowed |= record->is_borrowed;
+    sync_manifest_set_former_mode(manifest, record, has_any ? cursor_varint(from) & 07777 : 0);
+    record->tolerated = has_any ? cursor_varint(from) : 0;
 }
 
 static void encode_record(const struct manifest_record *record, struct buf *to)
 {
     bool is_settled = record->progress == PROGRESS_SETTLED;
     bool has_owner = !file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
+    bool has_exceptions = record->is_borrowed || record->former_mode || record->tolerated;
     append_text(to, record->path);
     buf_append_u8(to, (uint8_t)record->ownership);
     buf_append_u8(to, (is_settled ? 0 : FLAG_UNSETTLED) |
@@ -247,7 +284,8 @@ static void encode_record(const struct manifest_record *record, struct buf *to)
                           (record->ignores_mode ? FLAG_IGNORES_MODE : 0) |
                           (has_owner ? FLAG_LOCAL_OWNER : 0) |
                           (record->access.identity ? FLAG_ACCESS : 0) |
-                          (record->access.is_planted ? FLAG_PLANTED : 0));
+                          (record->access.is_planted ? FLAG_PLANTED : 0) |
+                          (has_exceptions ? FLAG_EXCEPTIONS : 0));
     buf_append_varint(to, record->mode_limit);
     encode_version(&record->installed, to);
     if (!is_settled)
@@ -256,6 +294,8 @@ static void encode_record(const struct manifest_record *record, struct buf *to)
         encode_owner(record->local_owner, to);
     if (record->access.identity)
         encode_access(&record->access, to);
+    if (has_exceptions)
+        encode_exceptions(record, to);
 }
 
 static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
@@ -282,6 +322,7 @@ static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
     record->local_owner = local_owner;
     record->ignores_mode = flags & FLAG_IGNORES_MODE;
     decode_access(from, flags, &record->access);
+    decode_exceptions(manifest, from, flags, record);
     return !from->failed;
 }
 
@@ -316,7 +357,7 @@ static bool decode_header(struct sync_manifest *manifest, struct cursor *from)
 static bool is_empty(const struct manifest_record *record)
 {
     return record->ownership == OWNERSHIP_NONE && record->progress == PROGRESS_SETTLED &&
-           list_is_empty(&record->in_pending) && record->mode_limit == 0777 &&
+           list_is_empty(&record->in_pending) && record->mode_limit == 0777 && !record->tolerated &&
            file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
 }
 

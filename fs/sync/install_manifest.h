@@ -6,7 +6,7 @@
  * The local mode limit and owner of a path outlast its file, which an undo may bring back.
  *
  * Each frame of the file has the header, and the records that differ from the frames before it.
- * Format 2 has added the access of records, and the owner of the directory.
+ * Format 2 has added the access and the exceptions of records, and the owner of the directory.
  */
 #ifndef FS_SYNC_INSTALL_MANIFEST_H
 #define FS_SYNC_INSTALL_MANIFEST_H
@@ -31,7 +31,7 @@ enum progress { PROGRESS_SETTLED, PROGRESS_UNKNOWN, PROGRESS_UNTOUCHED, PROGRESS
 
 struct manifest_record {
     struct hash_link by_path;
-    struct list in_unsaved, in_pending;
+    struct list in_unsaved, in_pending, in_unreadable;
     enum ownership ownership;
     enum progress progress;
     struct file_version installed; /* absent unless shared or owned */
@@ -40,6 +40,10 @@ struct manifest_record {
     struct file_owner local_owner; /* of its last file, where a new one would get another */
     struct file_access access;     /* while it is owned or claimed (install_access.h) */
     bool ignores_mode;             /* its filesystem stores none */
+    /* Exceptions: */
+    bool is_borrowed;     /* adopted by a change that may still fail, so it is not removed */
+    uint32_t former_mode; /* before a renderer took read access away, or 0 */
+    uint64_t tolerated;   /* install_review.h; 0: nothing */
     /* Not stored: */
     struct file_access staged; /* of the intended version */
     bool needs_repair;
@@ -58,7 +62,8 @@ struct sync_manifest {
     bool has_unsaved_header;
 
     struct hash_table records;
-    struct list unsaved, pending;
+    struct list unsaved, pending, unreadable;
+    bool may_have_borrowed;
     uint64_t owned_files;
     struct frame_log log;
 };
@@ -77,12 +82,14 @@ void sync_manifest_encode(const struct sync_manifest *manifest, struct buf *ret)
 bool sync_manifest_decode(struct sync_manifest *manifest, struct bytes payload) MUST_USE;
 
 struct manifest_record *sync_manifest_find(const struct sync_manifest *manifest, const char *path);
-/* Finds or adds a record, and marks it as unsaved. The next two mark theirs too. */
+/* Finds or adds a record, and marks it as unsaved. The next three mark theirs too. */
 struct manifest_record *sync_manifest_edit(struct sync_manifest *manifest, const char *path);
 void sync_manifest_set(struct sync_manifest *manifest, struct manifest_record *record,
                        enum ownership ownership, struct file_version installed);
 void sync_manifest_set_pending(struct sync_manifest *manifest, struct manifest_record *record,
                                bool is_pending);
+void sync_manifest_set_former_mode(struct sync_manifest *manifest, struct manifest_record *record,
+                                   uint32_t mode);
 /* Returns all records in the order of their paths, and then NULL. The caller frees the array. */
 struct manifest_record **sync_manifest_list(const struct sync_manifest *manifest);
 

@@ -7,21 +7,9 @@
 
 #include "fs/sync/folder_visit.h"
 #include "fs/sync/install_access.h"
-
-/* Without privileges, the installer could neither compare a file nor fill a folder whose mode
- * excludes its owner. */
-static struct file_version wanted_version(const struct installer *installer,
-                                          const struct file_entry *entry, uint32_t mode_limit)
-{
-    if (!entry)
-        return FILE_VERSION_ABSENT;
-    struct file_version version = {(enum target_kind)entry->kind, entry->mode, entry->digest};
-    if (entry->kind == FILE_REGULAR)
-        version.mode &= mode_limit;
-    if (!installer->privileges.overrides_modes)
-        version.mode |= entry->kind == FILE_FOLDER ? S_IRWXU : S_IRUSR;
-    return version;
-}
+#include "fs/sync/install_modes.h"
+#include "fs/sync/install_review.h"
+#include "fs/sync/install_strays.h"
 
 /* ---- the paths that may change ---- */
 
@@ -40,7 +28,8 @@ static bool is_installed(const struct installer *installer, const struct file_en
     if (!record || record->needs_repair ||
         (record->ownership == OWNERSHIP_OWNED && !record->access.identity))
         return false;
-    struct file_version wanted = wanted_version(installer, entry, record->mode_limit);
+    struct file_version wanted =
+        modes_wanted_version(installer, entry, record->mode_limit, &record->access);
     return manifest_record_matches(record, &wanted);
 }
 
@@ -68,11 +57,24 @@ static int compare_paths(const void *left, const void *right)
     return file_path_compare(*(char *const *)left, *(char *const *)right);
 }
 
-static void create_steps(struct install_plan *plan, const struct installer *installer,
+static int compare_with_step(const void *path, const void *step)
+{
+    return file_path_compare(path, ((const struct install_step *)step)->path);
+}
+
+static struct install_step *find_step(const struct install_plan *plan, const char *path)
+{
+    return bsearch(path, plan->steps, plan->count, sizeof *plan->steps, compare_with_step);
+}
+
+static void create_steps(struct install_plan *plan, struct installer *installer,
                          struct file_set *files)
 {
-    struct buf collected = {0};
+    struct buf collected = {0}, strays = {0};
     collect_paths(installer, files, &collected);
+    strays_list(installer, files, &strays);
+    for (const char *path = NULL; (path = installer_next_path(&strays, path)) != NULL;)
+        add_path(&collected, path);
     char **paths = (void *)collected.data;
     size_t count = collected.size / sizeof *paths, unique = 0;
     if (count)
@@ -88,6 +90,9 @@ static void create_steps(struct install_plan *plan, const struct installer *inst
         plan->steps[i].path = paths[i];
         plan->steps[i].entry = file_set_find(files, paths[i]);
     }
+    for (const char *path = NULL; (path = installer_next_path(&strays, path)) != NULL;)
+        find_step(plan, path)->is_stray = true;
+    buf_release(&strays);
     buf_release(&collected);
 }
 
@@ -117,7 +122,11 @@ static enum install_origin origin_of(const struct manifest_record *record,
 static bool may_take_over(const struct installer *installer, const struct install_step *step,
                           const struct manifest_record *record)
 {
-    if (!step->entry || step->entry->kind == FILE_FOLDER)
+    if (!step->entry)
+        return step->is_stray;
+    if (strays_cover(installer, step->path))
+        return true;
+    if (step->entry->kind == FILE_FOLDER)
         return false;
     return (record && record->ownership == OWNERSHIP_CLAIMED) ||
            sync_manifest_is_first(&installer->manifest, step->path) ||
@@ -126,21 +135,27 @@ static bool may_take_over(const struct installer *installer, const struct instal
 
 static bool is_as_wanted(const struct install_step *step, const struct manifest_record *record)
 {
-    return !step->is_substitute && !step->is_withheld &&
-           file_version_same_content(&step->found.version, &step->wanted) &&
-           (step->found.version.mode == step->wanted.mode || (record && record->ignores_mode)) &&
+    if (step->is_substitute || step->is_withheld ||
+        !file_version_same_content(&step->found.version, &step->wanted))
+        return false;
+    if (record && step->is_tolerated)
+        return record->installed.mode == step->wanted.mode;
+    return (step->found.version.mode == step->wanted.mode || (record && record->ignores_mode)) &&
            file_owner_matches(step->owner, step->found.uid, step->found.gid);
 }
 
 /* These two set the action for what was found, or return the reason of a conflict. */
-static const char *decide_folder(struct install_step *step, const struct manifest_record *record)
+static const char *decide_folder(const struct installer *installer, struct install_step *step,
+                                 const struct manifest_record *record)
 {
     bool is_foreign = step->origin == ORIGIN_FOREIGN;
     if (step->wanted.kind != TARGET_FOLDER) {
         step->action = INSTALL_CONVERT;
-        return is_foreign ? "is a folder that sync did not create, and a file is published there; "
-                            "move it away"
-                          : NULL;
+        bool may_go =
+            !is_foreign || (strays_cover(installer, step->path) && !step->found.is_mount_point);
+        return !may_go ? "is a folder that sync did not create, and a file is published there; "
+                         "move it away"
+                       : NULL;
     }
     if (install_entry_is_private(step->entry) && (step->is_substitute || step->access.is_planted))
         return "is published as a private folder, but another user may have put this one there; "
@@ -156,7 +171,8 @@ static const char *decide_file(const struct installer *installer, struct install
                                const struct manifest_record *record)
 {
     bool wants_folder = step->wanted.kind == TARGET_FOLDER;
-    if (step->origin == ORIGIN_FOREIGN && !may_take_over(installer, step, record)) {
+    if (step->origin == ORIGIN_FOREIGN && !step->is_borrowed &&
+        !may_take_over(installer, step, record)) {
         if (!wants_folder)
             return "exists and does not belong to sync; move it away, or name it as a PATH";
         return step->found.version.kind == TARGET_LINK
@@ -180,8 +196,9 @@ static const char *decide(const struct installer *installer, struct install_step
 {
     enum target_kind kind = step->found.version.kind;
     if (!step->entry) {
-        bool is_removable =
-            step->origin != ORIGIN_FOREIGN && kind != TARGET_ABSENT && !step->found.is_mount_point;
+        bool is_own = step->origin != ORIGIN_FOREIGN && !step->is_borrowed;
+        bool is_removable = (is_own || step->is_stray) && kind != TARGET_ABSENT &&
+                            kind != TARGET_SPECIAL && !step->found.is_mount_point;
         step->action = is_removable ? INSTALL_REMOVE : INSTALL_FORGET;
         return NULL;
     }
@@ -192,27 +209,10 @@ static const char *decide(const struct installer *installer, struct install_step
     case TARGET_SPECIAL:
         return "is a device, socket or pipe; move it away";
     case TARGET_FOLDER:
-        return decide_folder(step, record);
+        return decide_folder(installer, step, record);
     default:
         return decide_file(installer, step, record);
     }
-}
-
-/* A takeover sets the limit. A local chmod to exactly the published mode raises it. */
-static uint32_t choose_mode_limit(const struct install_step *step,
-                                  const struct manifest_record *record)
-{
-    const struct file_version *found = &step->found.version;
-    uint32_t limit = record ? record->mode_limit : 0777;
-    if (found->kind != TARGET_REGULAR)
-        return limit;
-    if (!record || record->ownership == OWNERSHIP_NONE)
-        return 0777 & found->mode;
-    if (step->origin == ORIGIN_FOREIGN)
-        return limit & found->mode;
-    bool has_consent = step->entry && !step->is_substitute && found->mode == step->entry->mode &&
-                       file_version_same_content(found, &record->installed);
-    return has_consent ? limit | found->mode : limit;
 }
 
 /* Returns the group that a new file in folder gets. */
@@ -228,7 +228,7 @@ static struct file_owner find_local_owner(struct installer *installer,
 {
     const struct file_owner *kept = &step->access.owner;
     int folder;
-    if (!step->access.identity || step->access.is_planted ||
+    if (!step->access.identity || step->access.is_planted || step->is_stray ||
         step->found.version.kind == TARGET_FOLDER ||
         target_folder(&installer->target, step->base, &folder) != 0)
         return record ? record->local_owner : FILE_OWNER_DEFAULT;
@@ -236,6 +236,33 @@ static struct file_owner find_local_owner(struct installer *installer,
     bool has_gid = installer->owner.gid == GID_DEFAULT && kept->gid != find_default_group(folder);
     return (struct file_owner){has_uid ? kept->uid : UID_DEFAULT,
                                has_gid ? kept->gid : GID_DEFAULT};
+}
+
+/* found must have its digest. */
+static bool has_published_content(const struct install_step *step)
+{
+    const struct file_version *found = &step->found.version;
+    return step->entry && found->kind == (enum target_kind)step->entry->kind &&
+           file_version_has_content(found) &&
+           file_digest_equal(&found->digest, &step->entry->digest);
+}
+
+/* Finds out whose file was found. Returns 0 or an errno. */
+static int classify(struct installer *installer, struct install_step *step,
+                    const struct manifest_record *record)
+{
+    bool owns_content = record && file_version_has_content(&record->installed);
+    bool may_replace = owns_content || may_take_over(installer, step, record);
+    step->is_read = may_replace || (step->entry && step->entry->size == step->found.size);
+    int error = step->is_read ? target_digest(&installer->target, step->path, &step->found) : 0;
+    step->is_tolerated = install_is_tolerated(installer, record, &step->found);
+    step->origin = step->is_tolerated ? ORIGIN_INSTALLED : origin_of(record, &step->found);
+    step->is_stray &= step->origin == ORIGIN_FOREIGN;
+    if (owns_content && record->is_borrowed)
+        step->is_borrowed = !step->entry || has_published_content(step);
+    else
+        step->is_borrowed = !may_replace && has_published_content(step);
+    return error;
 }
 
 /* new_parent is the topmost folder above the step that does not exist yet, or NULL. */
@@ -246,22 +273,20 @@ static enum err_code plan_step(struct installer *installer, struct install_step 
     struct target *target = &installer->target;
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, step->path);
     int error = new_parent ? 0 : target_stat(target, step->path, &step->found);
-    bool owns_content = record && file_version_has_content(&record->installed);
-    step->is_read = owns_content || may_take_over(installer, step, record);
-    if (!error && step->is_read)
-        error = target_digest(target, step->path, &step->found);
-    step->origin = origin_of(record, &step->found);
+    if (!error)
+        error = classify(installer, step, record);
     if (!error)
         error = install_access_find(installer, step, parent, record);
     if (error)
         return target_error(target, error, "read", step->path, err);
 
-    step->mode_limit = choose_mode_limit(step, record);
-    step->wanted = wanted_version(installer, step->entry, step->mode_limit);
+    step->mode_limit = modes_choose_limit(step, record);
+    step->access.granted = modes_find_granted(step, record);
     step->owner = installer->owner;
     step->base = new_parent ? new_parent->base : target_path_parent(bytes_of_text(step->path));
     step->local_owner = find_local_owner(installer, step, record);
     install_access_restrict(step, parent);
+    step->wanted = modes_wanted_version(installer, step->entry, step->mode_limit, &step->access);
 
     const char *conflict = decide(installer, step, record);
     if (conflict)
@@ -279,20 +304,13 @@ struct emptying {
     char *last_path;
 };
 
-static int compare_with_step(const void *path, const void *step)
-{
-    return file_path_compare(path, ((const struct install_step *)step)->path);
-}
-
 static int require_removal(void *context, int folder, const char *name)
 {
     struct emptying *emptying = context;
     (void)folder;
     free(emptying->last_path);
     emptying->last_path = mem_xformat("%s/%s", emptying->folder, name);
-    const struct install_step *step =
-        bsearch(emptying->last_path, emptying->plan->steps, emptying->plan->count, sizeof *step,
-                compare_with_step);
+    const struct install_step *step = find_step(emptying->plan, emptying->last_path);
     return step && step->action == INSTALL_REMOVE ? 0 : ENOTEMPTY;
 }
 
@@ -309,7 +327,7 @@ static enum err_code vet_emptying(struct installer *installer, const struct inst
     if (error != ENOTEMPTY)
         code = target_error(target, error, "list", step->path, err);
     else if (step->action == INSTALL_REMOVE)
-        step->action = INSTALL_ADOPT;
+        step->action = step->is_stray ? INSTALL_FORGET : INSTALL_ADOPT;
     else
         code = err_set(err, ERR_CONFLICT,
                        "\"%s/%s\" cannot become a file, because it has files that do not belong to "
@@ -377,8 +395,7 @@ static const struct install_step *find_parent(const struct install_plan *plan,
                                               const struct install_step *step)
 {
     char *path = bytes_to_text(target_path_parent(bytes_of_text(step->path)));
-    const struct install_step *parent =
-        bsearch(path, plan->steps, plan->count, sizeof *step, compare_with_step);
+    const struct install_step *parent = find_step(plan, path);
     CHECK(parent || !path[0]);
     free(path);
     return parent;

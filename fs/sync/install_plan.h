@@ -31,6 +31,9 @@ struct install_step {
     enum install_origin origin;
     struct target_file found;
     bool is_read;              /* found has its digest */
+    bool is_stray;             /* install_strays.h */
+    bool is_tolerated;         /* install_review.h */
+    bool is_borrowed;          /* as in manifest_record */
     uint64_t identity;         /* of what was found, or 0 */
     bool is_substitute;        /* this and the next two: install_access.h */
     bool is_withheld;          /* from whoever has planted it or its folder */

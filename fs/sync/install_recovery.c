@@ -6,6 +6,7 @@
 
 #include "fs/sync/flusher.h"
 #include "fs/sync/install_access.h"
+#include "fs/sync/install_review.h"
 
 /* Reads the content only if the file may have changed. Programs can restore an mtime, but not the
  * ctime. Returns 0 or an errno. */
@@ -137,21 +138,6 @@ static bool is_in_scope(const struct scope *scope, const struct manifest_record 
                                                    : scope_contains(scope, record->path);
 }
 
-/* Records a chown or setfacl. Returns false for a substitute. */
-static bool follow_access(struct installer *installer, struct manifest_record *record,
-                          const struct target_file *found)
-{
-    struct file_access access = {0};
-    if (!record->access.identity || found->stamp == record->stamp)
-        return true;
-    bool is_own = target_read_access(&installer->target, record->path, found, &access) == 0 &&
-                  !install_access_is_substitute(record, &found->version, &access);
-    if (is_own)
-        install_access_note(&installer->manifest, record, &access);
-    file_access_release(&access);
-    return is_own;
-}
-
 /* An unreadable file counts as different. The repair then reports the error. */
 static bool needs_repair(struct installer *installer, struct manifest_record *record,
                          bool is_other_directory)
@@ -160,16 +146,27 @@ static bool needs_repair(struct installer *installer, struct manifest_record *re
     if (record->ownership == OWNERSHIP_NONE || record->ownership == OWNERSHIP_CLAIMED)
         return record->ownership == OWNERSHIP_CLAIMED;
     bool is_owned = record->ownership == OWNERSHIP_OWNED;
-    if (look(&installer->target, record, &found) == 0 &&
-        manifest_record_matches(record, &found.version)) {
-        if (!follow_access(installer, record, &found))
+    bool is_read = look(&installer->target, record, &found) == 0;
+    bool is_tolerated = is_read && install_is_tolerated(installer, record, &found);
+    if (is_tolerated || (is_read && manifest_record_matches(record, &found.version))) {
+        if (!install_access_follow(installer, record, &found))
             return true;
         record->stamp = found.is_recent ? 0 : found.stamp;
-        return is_owned && !file_owner_matches(installer->owner, found.uid, found.gid);
+        return is_owned && !is_tolerated &&
+               !file_owner_matches(installer->owner, found.uid, found.gid);
     }
     if (is_owned && is_other_directory)
         sync_manifest_set(&installer->manifest, record, OWNERSHIP_CLAIMED, FILE_VERSION_ABSENT);
     return true;
+}
+
+static void forget_absent_stray(struct installer *installer, const struct manifest_record *record)
+{
+    struct target_file found;
+    if (record->ownership == OWNERSHIP_NONE && record->tolerated &&
+        target_stat(&installer->target, record->path, &found) == 0 &&
+        found.version.kind == TARGET_ABSENT)
+        sync_manifest_edit(&installer->manifest, record->path)->tolerated = 0;
 }
 
 size_t install_inspect(struct installer *installer, struct manifest_record **records,
@@ -181,6 +178,7 @@ size_t install_inspect(struct installer *installer, struct manifest_record **rec
         CHECK(record->progress == PROGRESS_SETTLED);
         if (!is_in_scope(installer->options.scope, record))
             record_outcome(&installer->manifest, record, FILE_VERSION_ABSENT);
+        forget_absent_stray(installer, record);
         record->needs_repair = needs_repair(installer, record, is_other_directory);
         count += record->needs_repair;
     }

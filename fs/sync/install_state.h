@@ -14,8 +14,24 @@ struct installer {
     struct target target; /* open during a call */
     /* The set that the manifest is known to describe. NULL: all records have to be compared. */
     struct file_set *installed;
-    bool needs_recovery; /* records may be unsettled, or were not inspected */
+    bool needs_recovery;   /* records may be unsettled, or were not inspected */
+    struct buf unreviewed; /* the paths that await installer_review */
+    struct scope spared;   /* by installer_spare */
+    bool has_logged_strays;
 };
+
+/* For lists of paths, each with a NUL. An iteration begins and ends with NULL. */
+static inline void installer_append_path(struct buf *paths, const char *path)
+{
+    buf_append(paths, bytes_of(path, strlen(path) + 1));
+}
+
+static inline const char *installer_next_path(const struct buf *paths, const char *previous)
+{
+    const char *first = (const char *)paths->data;
+    size_t offset = previous ? (size_t)(previous - first) + strlen(previous) + 1 : 0;
+    return offset < paths->size ? first + offset : NULL;
+}
 
 /* Logs the quoted full name of path, followed by text. */
 static inline void installer_log(const struct installer *installer, enum log_level level,

@@ -309,6 +309,9 @@ int target_stat(struct target *target, const char *path, struct target_file *ret
     ret->version = version_of(about.st_mode);
     ret->uid = about.st_uid;
     ret->gid = about.st_gid;
+    ret->device = about.st_dev;
+    ret->inode = about.st_ino;
+    ret->size = (uint64_t)about.st_size;
     ret->stamp = hash_bytes(0, bytes_of(facts, sizeof facts)) | 1;
     ret->is_recent = about.st_ctim.tv_sec >= time(NULL) - TIMESTAMP_STEP_MAX_S;
     /* On older kernels, only the rename finds these. */
@@ -390,6 +393,13 @@ int target_digest(struct target *target, const char *path, struct target_file *f
         close(fd);
     }
     return error;
+}
+
+bool target_has_content(struct target *target, const char *path, const struct file_version *version)
+{
+    struct target_file found;
+    return target_stat(target, path, &found) == 0 && target_digest(target, path, &found) == 0 &&
+           file_version_same_content(&found.version, version);
 }
 
 enum err_code target_error(const struct target *target, int error, const char *verb,

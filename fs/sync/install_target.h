@@ -39,6 +39,9 @@ struct target_file {
     struct file_version version;
     uid_t uid;
     gid_t gid;
+    dev_t device;
+    ino_t inode;
+    uint64_t size;
     uint64_t stamp; /* a hash of the inode number, size, mtime and ctime */
     bool is_recent; /* a further edit might get the same ctime */
     bool is_mount_point, is_immutable;
@@ -81,6 +84,9 @@ int target_remove_hidden(struct target *target, struct bytes folder) MUST_USE;
 int target_stat(struct target *target, const char *path, struct target_file *ret) MUST_USE;
 /* Adds the digest to a result of target_stat. */
 int target_digest(struct target *target, const char *path, struct target_file *file) MUST_USE;
+/* Returns true if path certainly has the content of version. */
+bool target_has_content(struct target *target, const char *path,
+                        const struct file_version *version);
 /* Reads the access of a result of target_stat. ESTALE: it has changed since. */
 int target_read_access(struct target *target, const char *path, const struct target_file *file,
                        struct file_access *ret) MUST_USE;

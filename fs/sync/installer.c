@@ -11,11 +11,12 @@
 #include "fs/sync/install_commit.h"
 #include "fs/sync/install_copies.h"
 #include "fs/hook/file_io.h"
+#include "fs/sync/install_modes.h"
 #include "fs/sync/install_recovery.h"
+#include "fs/sync/install_review.h"
 #include "fs/sync/install_stage.h"
+#include "fs/sync/install_strays.h"
 #include "fs/sync/trusted_path.h"
-
-#define LOGGED_LIMITS_MAX 10
 
 static enum err_code create_data_folder(const char *path, struct err *err)
 {
@@ -70,6 +71,8 @@ void installer_close(struct installer *installer)
         return;
     sync_manifest_release(&installer->manifest);
     file_set_unref(installer->installed);
+    buf_release(&installer->unreviewed);
+    scope_release(&installer->spared);
     free(installer);
 }
 
@@ -101,13 +104,10 @@ static enum err_code recover(struct installer *installer, uint64_t directory_id,
 
 static bool has_installed_file(struct installer *installer)
 {
-    struct target_file found;
     HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
         const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
         if (file_version_has_content(&record->installed) &&
-            target_stat(&installer->target, record->path, &found) == 0 &&
-            target_digest(&installer->target, record->path, &found) == 0 &&
-            manifest_record_matches(record, &found.version))
+            target_has_content(&installer->target, record->path, &record->installed))
             return true;
     }
     return false;
@@ -162,6 +162,8 @@ enum err_code installer_inspect(struct installer *installer, size_t *ret_edited,
 {
     installer->needs_recovery = true;
     enum err_code code = open_target(installer, ret_edited, err);
+    if (!code)
+        *ret_edited += strays_count(installer);
     target_close(&installer->target);
     if (!code && installer->installed) /* otherwise an installation follows */
         try_save(installer);
@@ -253,14 +255,23 @@ static void record_edit(struct installer *installer, const struct install_step *
     sync_manifest_set_pending(manifest, record, true);
 }
 
+static void record_loan(struct sync_manifest *manifest, struct manifest_record *record,
+                        const struct install_step *step)
+{
+    record->is_borrowed = step->is_borrowed && step->entry;
+    manifest->may_have_borrowed |= record->is_borrowed;
+}
+
 static void record_intent(struct sync_manifest *manifest, struct install_step *step)
 {
-    step->record = sync_manifest_edit(manifest, step->path);
+    record_loan(manifest, step->record, step);
+    step->record->tolerated = 0;
     step->record->progress = PROGRESS_UNTOUCHED;
     step->record->intended = step->wanted;
     step->record->mode_limit = step->mode_limit;
     step->record->local_owner = step->local_owner;
     step->record->needs_repair = false;
+    step->record->staged.granted = step->access.granted;
     step->record->staged.is_planted = step->access.is_planted;
     if (step->entry && step->access.identity && step->action != INSTALL_CONVERT)
         file_access_assign(&step->record->access, &step->access);
@@ -274,6 +285,8 @@ static bool record_ownership(struct installer *installer, const struct install_s
     enum ownership ownership = step->action == INSTALL_ADOPT   ? OWNERSHIP_OWNED
                                : step->action == INSTALL_SHARE ? OWNERSHIP_SHARED
                                                                : OWNERSHIP_NONE;
+    const struct file_version found =
+        record && step->is_tolerated ? record->installed : step->found.version;
     if (record)
         record->needs_repair = false;
     bool has_access = record && (ownership != OWNERSHIP_OWNED ||
@@ -281,22 +294,28 @@ static bool record_ownership(struct installer *installer, const struct install_s
                                   file_access_equal(&record->access, &step->access)));
     if (has_access && record->ownership == ownership && record->mode_limit == step->mode_limit &&
         file_owner_equal(record->local_owner, step->local_owner) &&
-        manifest_record_matches(record, &step->found.version))
+        manifest_record_matches(record, &found))
         return false;
     if (ownership == OWNERSHIP_NONE && step->origin != ORIGIN_FOREIGN && step->found.is_mount_point)
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
                       "is a mount point, and is not removed");
+    else if (ownership == OWNERSHIP_NONE && step->is_borrowed && found.kind != TARGET_ABSENT)
+        installer_log(installer, LOG_LEVEL_NOTICE, step->path,
+                      "is no longer published, but stays: it was here before that change");
     record = sync_manifest_edit(manifest, step->path);
     record->mode_limit = step->mode_limit;
     record->local_owner = step->local_owner;
     sync_manifest_set(manifest, record, ownership,
-                      ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : step->found.version);
+                      ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : found);
+    record_loan(manifest, record, step);
+    if (!has_access)
+        sync_manifest_set_former_mode(manifest, record, 0);
     if (ownership == OWNERSHIP_OWNED)
         file_access_assign(&record->access, &step->access);
     return true;
 }
 
-static void log_access(const struct installer *installer, const struct install_step *step)
+static void log_change(const struct installer *installer, const struct install_step *step)
 {
     if (step->is_withheld)
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
@@ -305,6 +324,8 @@ static void log_access(const struct installer *installer, const struct install_s
     else if (step->is_substitute && step->action == INSTALL_REPLACE)
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
                       "was replaced locally, and gets its earlier owner and ACL");
+    else if (step->is_stray && step->found.version.kind == TARGET_FOLDER) /* it has no copy */
+        installer_log(installer, LOG_LEVEL_WARNING, step->path, "is not published, and is deleted");
 }
 
 static enum err_code change_files(struct installer *installer, const struct install_plan *plan,
@@ -315,10 +336,14 @@ static enum err_code change_files(struct installer *installer, const struct inst
     size_t count = 0;
     for (size_t i = 0; i < plan->count; i++) {
         struct install_step *step = &plan->steps[i];
+        if (install_step_is_change(step)) {
+            step->record = sync_manifest_edit(&installer->manifest, step->path);
+            modes_note_change(installer, step); /* before an edit counts as installed */
+        }
         if (step->origin == ORIGIN_EDITED)
             record_edit(installer, step);
-        if (install_step_is_change(step)) {
-            log_access(installer, step);
+        if (step->record) {
+            log_change(installer, step);
             record_intent(&installer->manifest, step);
             records[count++] = step->record;
         }
@@ -361,26 +386,6 @@ static bool keeps_obsolete_folder(const struct install_plan *plan)
     return false;
 }
 
-static void log_limited_modes(const struct installer *installer, const struct file_set *files)
-{
-    struct file_set_diff diff = {.from = installer->installed, .to = files};
-    for (size_t count = 0; count < LOGGED_LIMITS_MAX && file_set_diff_next(&diff);) {
-        const struct file_entry *entry = diff.after;
-        if (!entry || (diff.before && diff.before->mode == entry->mode))
-            continue;
-        const struct manifest_record *record =
-            sync_manifest_find(&installer->manifest, entry->path);
-        if (!record || !(entry->mode & ~record->installed.mode & ~record->mode_limit))
-            continue;
-        char *text = mem_xformat("has mode %o, since the file that was taken over allowed no more; "
-                                 "to accept the published mode, run \"chmod %o\" on it",
-                                 (unsigned)record->installed.mode, (unsigned)entry->mode);
-        installer_log(installer, LOG_LEVEL_NOTICE, entry->path, text);
-        free(text);
-        count++;
-    }
-}
-
 static enum err_code execute(struct installer *installer, const struct install_plan *plan,
                              struct file_set *files, struct err *err)
 {
@@ -390,7 +395,7 @@ static enum err_code execute(struct installer *installer, const struct install_p
     else
         code = record_success(installer, plan, err);
     if (!code)
-        log_limited_modes(installer, files);
+        modes_log_limited(installer, files);
     installer->needs_recovery = code != ERR_OK;
     set_installed(installer, code || keeps_obsolete_folder(plan) ? NULL : files);
     return code;
@@ -405,27 +410,24 @@ enum err_code installer_install(struct installer *installer, struct file_set *fi
         code = copies_save(installer, &plan, err);
     if (!code)
         code = execute(installer, &plan, files, err);
+    if (!code && installer->options.is_reviewed)
+        installer_list_pending(installer, &installer->unreviewed);
     end_plan(installer, &plan);
     return code;
 }
 
 /* ---- reloads and status ---- */
 
-static void append_path(const struct manifest_record *record, struct buf *to)
-{
-    buf_append(to, bytes_of(record->path, strlen(record->path) + 1));
-}
-
 void installer_list_pending(const struct installer *installer, struct buf *ret)
 {
     LIST_FOR_EACH(link, &installer->manifest.pending)
-        append_path(container_of(link, struct manifest_record, in_pending), ret);
+        installer_append_path(ret, container_of(link, struct manifest_record, in_pending)->path);
     if (!installer->needs_recovery)
         return;
     HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
         const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
         if (record->progress != PROGRESS_SETTLED && list_is_empty(&record->in_pending))
-            append_path(record, ret);
+            installer_append_path(ret, record->path);
     }
 }
 
@@ -436,6 +438,36 @@ void installer_clear_pending(struct installer *installer)
         sync_manifest_set_pending(manifest, container_of(link, struct manifest_record, in_pending),
                                   false);
     try_save(installer);
+}
+
+void installer_review(struct installer *installer)
+{
+    const struct buf *paths = &installer->unreviewed;
+    size_t edited;
+    if (open_target(installer, &edited, NULL) == ERR_OK)
+        for (const char *path = NULL; (path = installer_next_path(paths, path)) != NULL;)
+            install_review(installer, path);
+    target_close(&installer->target);
+    buf_release(&installer->unreviewed);
+    try_save(installer);
+}
+
+void installer_confirm(struct installer *installer)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    HASH_TABLE_FOR_EACH(link, &manifest->records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (record->is_borrowed)
+            sync_manifest_edit(manifest, record->path)->is_borrowed = false;
+    }
+    manifest->may_have_borrowed = false;
+    try_save(installer);
+}
+
+void installer_spare(struct installer *installer, const char *path)
+{
+    if (!scope_names(&installer->spared, path) && file_path_is_valid(bytes_of_text(path)))
+        CHECK(scope_add(&installer->spared, "", path, NULL) == ERR_OK);
 }
 
 static const char *find_absent_path(const struct installer *installer)
@@ -449,9 +481,13 @@ static const char *find_absent_path(const struct installer *installer)
 
 struct installer_status installer_status_get(const struct installer *installer)
 {
-    return (struct installer_status){.files = installer->manifest.owned_files,
-                                     .local_edits = installer->manifest.local_edits,
-                                     .absent_path = find_absent_path(installer)};
+    struct installer_status status = {.files = installer->manifest.owned_files,
+                                      .local_edits = installer->manifest.local_edits,
+                                      .absent_path = find_absent_path(installer),
+                                      .awaits_review = installer->unreviewed.size > 0,
+                                      .awaits_confirmation = installer->manifest.may_have_borrowed};
+    modes_describe_unreadable(installer, status.unreadable, sizeof status.unreadable);
+    return status;
 }
 
 enum err_code installer_scrub(struct installer *installer, struct err *err)

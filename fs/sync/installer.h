@@ -3,12 +3,13 @@
  * Invariants
  *   I1  It writes only below the directory and within the given paths, and follows no link there.
  *   I2  It replaces and removes only what its manifest lists. It takes an existing file over only
- *       at the first installation, or if that is a given path. Existing folders are not changed.
+ *       at the first installation, if that is a given path, or if it has the published content.
+ *       Existing folders are not changed. deletes_strays lifts this within the given folders.
  *   I3  A content that was never published is copied aside, durably, before it goes.
  *   I4  Each file is whole at any time, also after a power loss, unless it is a mount point.
  *   I5  No target changes before all new files are written, so a full disk changes nothing.
  *   I6  A path is pending from before its change until installer_clear_pending, also after a crash.
- *   I7  Apart from inspection and recovery, its system calls depend only on what differs.
+ *   I7  Apart from inspection, recovery and strays, its system calls depend only on what differs.
  *   I8  Other users cannot lead it to another directory (trusted_path.h), or get a private file by
  *       replacing something in it (install_access.h).
  *
@@ -33,6 +34,9 @@ struct installer_options {
     const char *data_path;     /* the route of a folder for the manifest and the copies */
     const struct scope *scope; /* the given paths (scope.h) */
     struct layout_owner owner;
+    bool deletes_strays; /* install_strays.h; the parent of data_path is the data folder */
+    bool is_rendered;    /* so modes may be those of a umask */
+    bool is_reviewed;    /* installer_review follows each installation */
     struct objects *objects;
     void (*say)(void *context, enum log_level level, const char *line); /* on the caller's thread */
     void *context;
@@ -44,7 +48,8 @@ enum err_code installer_open(struct installer **ret, const struct installer_opti
                              struct err *err) MUST_USE;
 void installer_close(struct installer *installer);
 
-/* Compares the owned files with the manifest. The next installation repairs those that differ. */
+/* Compares the owned files with the manifest. The next installation repairs those that differ.
+ * Stray files count too. */
 enum err_code installer_inspect(struct installer *installer, size_t *ret_edited,
                                 struct err *err) MUST_USE;
 /* Finds what would prevent the installation of files, and changes nothing. CONFLICT: a foreign
@@ -77,10 +82,20 @@ void installer_list_pending(const struct installer *installer, struct buf *ret);
  */
 void installer_clear_pending(struct installer *installer);
 
+/* Call it when --on-change has run for the last installations (install_review.h). */
+void installer_review(struct installer *installer);
+/* Notes that the installed set will not be taken back. Until then, an equal file that was adopted
+ * after the first installation stays if it leaves the set. */
+void installer_confirm(struct installer *installer);
+/* Makes path no stray file, because it may be published although the set lacks it. */
+void installer_spare(struct installer *installer, const char *path);
+
 struct installer_status {
     uint64_t files;          /* that it owns */
     uint64_t local_edits;    /* that it has ever replaced */
     const char *absent_path; /* the first given path that the installed set lacks, or NULL */
+    char unreadable[1024];   /* a warning if a renderer has taken read access away, or empty */
+    bool awaits_review, awaits_confirmation;
 };
 struct installer_status installer_status_get(const struct installer *installer);
 /* Erases the copies that may have published content, for a scrub. Other originals stay. */

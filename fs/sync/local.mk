@@ -18,6 +18,9 @@ libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state
 	fs/sync/install_copies.c fs/sync/install_copies.h \
 	fs/sync/flusher.c fs/sync/flusher.h fs/sync/folder_visit.c fs/sync/folder_visit.h \
 	fs/sync/install_manifest.c fs/sync/install_manifest.h \
+	fs/sync/install_modes.c fs/sync/install_modes.h \
+	fs/sync/install_review.c fs/sync/install_review.h \
+	fs/sync/install_strays.c fs/sync/install_strays.h \
 	fs/sync/install_plan.c fs/sync/install_plan.h \
 	fs/sync/install_recovery.c fs/sync/install_recovery.h \
 	fs/sync/install_stage.c fs/sync/install_stage.h \

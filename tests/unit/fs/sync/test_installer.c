@@ -78,7 +78,7 @@ static void test_takeover(void **state)
     shell("rm dir/a");
     assert_installs("a=2:666", "a=2:640 d/:700");
     shell("printf 1 >dir/late");
-    assert_refuses("a=3 late=1", ERR_CONFLICT, "dir/late\" exists");
+    assert_refuses("a=3 late=3", ERR_CONFLICT, "dir/late\" exists");
     restart_with_path("late");
     assert_installs("late=2", "a=2:640 d/:700 late=2");
 }
@@ -198,6 +198,109 @@ static void test_takeover_of_equal_file(void **state)
     shell("[ $(cat data/adopted/a.*) = 1 ]");
     assert_ok(installer_scrub(fixture.installer, NULL));
     shell("rmdir data/adopted");
+}
+
+static void test_late_equal_file_stays_until_confirmed(void **state)
+{
+    (void)state;
+    assert_ok(install("a=1"));
+    shell("cd dir; printf 1 | tee b >c; ln -s a l");
+    assert_installs("a=2 b=1 c=1:600 l>a", "a=2 b=1 c=1:600 l>a");
+    restart();
+    assert_installs("a=1", "a=1 b=1 c=1:600 l>a");
+    assert_ok(install("b=1 c=1:600 l>a"));
+    restart();
+    assert_true(installer_status_get(fixture.installer).awaits_confirmation);
+    installer_confirm(fixture.installer);
+    restart();
+    assert_installs("", "");
+}
+
+static void test_strays(void **state)
+{
+    (void)state;
+    shell("mkdir out; printf x >out/f; cd dir; printf x >other; mkdir p; cd p; mkdir -p a/a b/c "
+          "lost+found; printf 1 >a/a/f; printf 2 >b/c/f; ln -s ../../out d; ln -s ../../out l");
+    fixture.options.deletes_strays = true;
+    restart_with_path("p/");
+    assert_ok(install(""));
+    shell("[ -e dir/p/l ]");
+    assert_installs("p/ p/a=1 p/d/", "other=x p/ p/a=1 p/d/ p/lost+found/");
+    shell("[ $(cat data/deleted/*) = 12../../out ] && [ -e out/f ]");
+    take_pending();
+    assert_null(sync_manifest_find(&fixture.installer->manifest, "p/b/c/f"));
+    assert_int_equal(inspect(), 0);
+    shell("cd dir/p; rmdir lost+found; mkdir s; mkfifo s/pipe; touch s/f d/f new unfinished");
+    installer_spare(fixture.installer, "p/unfinished");
+    assert_int_equal(inspect(), 3);
+    assert_installs("p/ p/new=1", "other=x p/ p/new=1 p/s/ p/s/pipe= p/unfinished=");
+    assert_int_equal(inspect(), 0);
+    assert_ok(installer_scrub(fixture.installer, NULL));
+    shell("rmdir data/deleted");
+}
+
+static void test_strays_stay_without_a_copy(void **state)
+{
+    (void)state;
+    fixture.options.deletes_strays = true;
+    restart();
+    shell("printf x >dir/stray");
+    fixture.failing_flush = 1;
+    assert_refuses("a=1", ERR_NO_SPACE, "cannot copy");
+}
+
+static void test_strays_spare_the_data_folder(void **state)
+{
+    (void)state;
+    shell("mkdir dir/state; touch dir/state/credential dir/stray; ln -s dir/state route");
+    fixture.options.deletes_strays = true;
+    fixture.options.data_path = "route/sync";
+    restart();
+    assert_ok(install("a=1"));
+    shell("[ -e dir/state/credential ] && [ ! -e dir/stray ]");
+}
+
+static void test_changes_by_the_hook(void **state)
+{
+    (void)state;
+    const char *hook = "cd dir; chmod 750 d; chmod 640 d/key; printf x >cache";
+    fixture.options.deletes_strays = fixture.options.is_reviewed = true;
+    restart();
+    shell("touch dir/cache");
+    assert_ok(install("d/:700 d/key=1:600"));
+    take_pending();
+    shell(hook);
+    installer_review(fixture.installer);
+    restart();
+    assert_int_equal(inspect(), 0);
+    assert_installs("d/:700 d/key=1:600 d/new=1", "cache=x d/:750 d/key=1:640 d/new=1");
+    assert_string_equal(take_pending(), " d/new ");
+    shell("chmod 644 dir/d/key");
+    assert_int_equal(inspect(), 1);
+    assert_installs("d/:711 d/key=1:600", "cache=x d/:711 d/key=1:600");
+}
+
+static void assert_warns(const char *tree, const char *text)
+{
+    assert_ok(install(tree));
+    restart();
+    assert_int_equal(inspect(), 0);
+    const struct installer_status status = installer_status_get(fixture.installer);
+    if (text ? !strstr(status.unreadable, text) : status.unreadable[0])
+        fail_msg("the warning after %s is '%s'", tree, status.unreadable);
+}
+
+static void test_render_takes_read_access(void **state)
+{
+    (void)state;
+    fixture.options.is_rendered = true;
+    restart();
+    shell("touch dir/hosts");
+    assert_warns("hosts=1:600 key=1:600", "dir/hosts\" loses read access");
+    assert_warns("hosts=2:600 key=2:600", "chmod 644");
+    assert_warns("hosts=2", NULL);
+    assert_warns("hosts=3:600", "chmod 400");
+    assert_warns("hosts=3:400", NULL);
 }
 
 static void test_chmod_raises_mode_limit(void **state)
@@ -361,6 +464,10 @@ static void test_mounts(void **state)
     assert_refuses("a=2 b=2 f>a", ERR_IO, "dir/f"); /* the renames are undone */
     lacking = LACKS_NOTHING;
     assert_installs("", "f=2 m/");
+    fixture.options.deletes_strays = true;
+    restart();
+    shell("touch dir/m/inner dir/stray");
+    assert_installs("a=1", "a=1 f=2 m/ m/inner=");
     CHECK(umount("dir/f") == 0 && umount("dir/m") == 0);
 }
 
@@ -376,6 +483,12 @@ int main(void)
         TEST(test_other_paths),
         TEST(test_replaced_directory),
         TEST(test_takeover_of_equal_file),
+        TEST(test_late_equal_file_stays_until_confirmed),
+        TEST(test_strays),
+        TEST(test_strays_stay_without_a_copy),
+        TEST(test_strays_spare_the_data_folder),
+        TEST(test_changes_by_the_hook),
+        TEST(test_render_takes_read_access),
         TEST(test_chmod_raises_mode_limit),
         TEST(test_deleted_file_returns_as_it_was),
         TEST(test_two_installers),

@@ -86,6 +86,45 @@ static void a_substitute_gets_what_root_gave_the_installed_file(void **state)
     assert_owner("dir/key", 8, 8);
 }
 
+static void a_copy_by_root_does_not_bring_back_a_former_owner(void **state)
+{
+    (void)state;
+    begin("install -o 7 /dev/null dir/key", "dir");
+    assert_installs("key=1:600");
+    shell("chown 8 dir/key; sed -i s/1/x/ dir/key");
+    assert_installs("key=2:600");
+    assert_owner("dir/key", 8, 0);
+}
+
+static void setfacl_opens_a_private_file_until_the_acl_goes(void **state)
+{
+    (void)state;
+    begin("chmod 755 dir", "dir");
+    assert_installs("key=1:600");
+    shell("setfacl -m u:7:r dir/key");
+    assert_installs("key=1:600");
+    assert_installs("key=2:600");
+    restart();
+    assert_installs("key=3:600");
+    shell(AS_USER("grep -q 3 dir/key") " && setfacl -b dir/key");
+    assert_installs("key=4:600");
+    assert_string_equal(tree_of("dir"), "key=4:600");
+}
+
+static void an_upgrade_keeps_the_chown_of_a_private_folder(void **state)
+{
+    (void)state;
+    begin("chmod 777 dir", "dir");
+    assert_installs("d/:700 d/key=1 e/:700 e/key=1");
+    file_access_release(&sync_manifest_edit(&fixture.installer->manifest, "d")->access);
+    file_access_release(&sync_manifest_edit(&fixture.installer->manifest, "e")->access);
+    shell("chown -R 8 dir/d; " AS_USER("mv dir/e dir/old; mkdir -m 700 dir/e; : >dir/e/key"));
+    assert_err(install("d/:700 d/key=2 e/:700 e/key=2"), CONFLICT);
+    shell("rm -r dir/e");
+    assert_installs("d/:700 d/key=2 e/:700 e/key=2");
+    assert_owner("dir/d/key", 8, 0);
+}
+
 static void a_planted_file_keeps_its_owner_only_while_it_is_public(void **state)
 {
     (void)state;
@@ -232,6 +271,8 @@ static bool install_version(unsigned version)
 /* Returns how many installations have succeeded. */
 static unsigned play_round(void)
 {
+    fixture.options.deletes_strays = rand_chance(&generator, 1, 3);
+    fixture.options.is_reviewed = true;
     begin("rm -rf home data; install -d -o 7 home home/up; mkdir -m 777 home/up/dir; "
           "mkdir -m 700 home/up/closed; printf secret >home/up/closed/key",
           "home/up/dir");
@@ -246,6 +287,7 @@ static unsigned play_round(void)
         bool is_usable = rand_chance(&generator, 1, 2) ||
                          installer_inspect(fixture.installer, &(size_t){0}, NULL) == ERR_OK;
         installed += is_usable && install_version(version);
+        installer_review(fixture.installer);
         act_as_user(false);
     }
     calls_per_act = 0;
@@ -276,6 +318,9 @@ int main(void)
         TEST(only_links_that_no_stranger_controls_are_followed),
         TEST(a_user_may_renew_an_own_directory_but_not_move_in_another),
         TEST(a_substitute_gets_what_root_gave_the_installed_file),
+        TEST(a_copy_by_root_does_not_bring_back_a_former_owner),
+        TEST(setfacl_opens_a_private_file_until_the_acl_goes),
+        TEST(an_upgrade_keeps_the_chown_of_a_private_folder),
         TEST(a_planted_file_keeps_its_owner_only_while_it_is_public),
         TEST(a_service_keeps_its_files_in_its_own_folder),
         TEST(an_upgrade_keeps_a_chown_and_no_substitute),

@@ -1,0 +1,129 @@
+#include "fs/sync/install_modes.h"
+
+#include <stdio.h>
+
+#define LOGGED_LIMITS_MAX 10
+
+/* Without privileges, the installer could neither compare a file nor fill a folder whose mode
+ * excludes its owner. */
+struct file_version modes_wanted_version(const struct installer *installer,
+                                         const struct file_entry *entry, uint32_t mode_limit,
+                                         const struct file_access *access)
+{
+    if (!entry)
+        return FILE_VERSION_ABSENT;
+    struct file_version version = {(enum target_kind)entry->kind, entry->mode, entry->digest};
+    if (entry->kind == FILE_REGULAR)
+        version.mode = (version.mode & mode_limit) | access->granted;
+    if (!installer->privileges.overrides_modes)
+        version.mode |= entry->kind == FILE_FOLDER ? S_IRWXU : S_IRUSR;
+    return version;
+}
+
+/* A takeover sets the limit. A local chmod to exactly the published mode raises it. */
+uint32_t modes_choose_limit(const struct install_step *step, const struct manifest_record *record)
+{
+    const struct file_version *found = &step->found.version;
+    uint32_t limit = record ? record->mode_limit : 0777;
+    if (found->kind != TARGET_REGULAR || step->is_stray)
+        return limit;
+    if (!record || record->ownership == OWNERSHIP_NONE)
+        return 0777 & found->mode;
+    if (step->origin == ORIGIN_FOREIGN)
+        return limit & found->mode;
+    bool has_consent = step->entry && !step->is_substitute && found->mode == step->entry->mode &&
+                       file_version_same_content(found, &record->installed);
+    return has_consent ? limit | found->mode : limit;
+}
+
+/* The bits of the group show the mask. */
+uint32_t modes_find_granted(const struct install_step *step, const struct manifest_record *record)
+{
+    const struct file_version *found = &step->found.version;
+    if (!record || !step->access.acl.size)
+        return 0;
+    bool shows_mask = step->origin == ORIGIN_EDITED && !step->is_substitute &&
+                      found->kind == TARGET_REGULAR &&
+                      !((found->mode ^ record->installed.mode) & ~(uint32_t)S_IRWXG);
+    uint32_t granted = record->access.granted;
+    return shows_mask ? found->mode & (granted | ~record->installed.mode) : granted;
+}
+
+/* ---- explanations ---- */
+
+static bool loses_readers(uint32_t before, uint32_t after)
+{
+    return before & ~after & (S_IRGRP | S_IROTH);
+}
+
+static char *describe_loss(const struct installer *installer, unsigned before, unsigned after)
+{
+    if (!installer->options.is_rendered)
+        return mem_xformat("loses read access: its mode was %o, and is published as %o; if a "
+                           "service needs it, publish another mode, or run chown or setfacl on it",
+                           before, after);
+    return mem_xformat("loses read access: its mode was %o, and --render makes it %o; let the "
+                       "renderer run \"chmod %o\" on it, or \"chmod %o\" if it is a secret",
+                       before, after, before, after ^ S_IWUSR);
+}
+
+void modes_note_change(struct installer *installer, const struct install_step *step)
+{
+    struct manifest_record *record = step->record;
+    const struct file_version *before =
+        step->origin == ORIGIN_FOREIGN ? &step->found.version : &record->installed;
+    bool is_comparable = before->kind == step->wanted.kind && !record->ignores_mode;
+    if (is_comparable && before->mode == step->wanted.mode)
+        return;
+    bool is_loss = is_comparable && loses_readers(before->mode, step->wanted.mode);
+    sync_manifest_set_former_mode(&installer->manifest, record,
+                                  is_loss && installer->options.is_rendered ? before->mode : 0);
+    if (!is_loss)
+        return;
+    char *text = describe_loss(installer, before->mode, step->wanted.mode);
+    installer_log(installer, LOG_LEVEL_WARNING, step->path, text);
+    free(text);
+}
+
+void modes_describe_unreadable(const struct installer *installer, char *ret, size_t size)
+{
+    const struct manifest_record *first = NULL;
+    size_t count = 0;
+    LIST_FOR_EACH(link, &installer->manifest.unreadable) {
+        const struct manifest_record *record =
+            container_of(link, struct manifest_record, in_unreadable);
+        if (record->ownership == OWNERSHIP_OWNED &&
+            loses_readers(record->former_mode, record->installed.mode) && count++ == 0)
+            first = record;
+    }
+    ret[0] = '\0';
+    if (!first)
+        return;
+    char *text = describe_loss(installer, first->former_mode, first->installed.mode);
+    char more[64] = "";
+    if (count > 1)
+        snprintf(more, sizeof more, "; the log names %zu more", count - 1);
+    snprintf(ret, size, "\"%.300s/%.300s\" %s%s", installer->options.directory, first->path, text,
+             more);
+    free(text);
+}
+
+void modes_log_limited(const struct installer *installer, const struct file_set *files)
+{
+    struct file_set_diff diff = {.from = installer->installed, .to = files};
+    for (size_t count = 0; count < LOGGED_LIMITS_MAX && file_set_diff_next(&diff);) {
+        const struct file_entry *entry = diff.after;
+        if (!entry || (diff.before && diff.before->mode == entry->mode))
+            continue;
+        const struct manifest_record *record =
+            sync_manifest_find(&installer->manifest, entry->path);
+        if (!record || !(entry->mode & ~record->installed.mode & ~record->mode_limit))
+            continue;
+        char *text = mem_xformat("has mode %o, since the file that was taken over allowed no more; "
+                                 "to accept the published mode, run \"chmod %o\" on it",
+                                 (unsigned)record->installed.mode, (unsigned)entry->mode);
+        installer_log(installer, LOG_LEVEL_NOTICE, entry->path, text);
+        free(text);
+        count++;
+    }
+}
