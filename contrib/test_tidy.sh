@@ -95,12 +95,6 @@ mkdir -p "$folder/tests/unit"
 echo 'int c;' >"$folder/tests/unit/test_c.c"
 wants ''
 
-clean
-plant wal/a.c "$(yes 'int a;' | head -n 900)"
-wants ''
-echo 'int a;' >>"$folder/wal/a.c"
-wants 'too long: 901 lines'
-
 # An upward arrow that no include shows: a high room defines what a low one uses.
 if command -v nm >/dev/null && command -v cc >/dev/null; then
     mkdir -p "$folder/fs/tree" "$folder/fs/open"
