@@ -39,6 +39,7 @@ include cluster/local.mk
 include fs/local.mk
 include fs/hook/local.mk
 include fs/sync/local.mk
+include fs/host/local.mk
 include tests/local.mk
 include contrib/local.mk
 include contrib/static.mk

@@ -51,6 +51,10 @@ finds fs/op.c '#include "proto/kv.h"' ''
 finds fs/op.c '#include "cluster/node.h"' direction
 finds fs/op.c '#include "mvcc/store.h"' direction
 finds fs/web/a.c '#include "cluster/node.h"' direction
+finds fs/host/a.c '#include "cluster/mirror/gate.h"\n#include "cluster/platform/clock.h"\n#include "fs/sync/engine.h"' ''
+finds fs/host/a.c '#include "cluster/platform/datadir.h"' direction
+finds fs/host/a.c '#include "fs/tree/fs.h"' direction
+finds fs/sync/a.c '#include "fs/host/host.h"' 'fs/host is above it'
 finds fs/program/main.c '#include "cluster/node.h"' ''
 finds fs/program/cmd_mount.c '#include "cluster/node.h"' ''
 finds wal/a.c '#include "tests/test.h"' direction

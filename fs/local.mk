@@ -115,7 +115,6 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/receiver.c fs/program/receiver.h \
 	fs/program/sync_client.c fs/program/sync_client.h \
 	fs/program/sync_target.c fs/program/sync_target.h \
-	fs/program/one_shot.c fs/program/one_shot.h \
 	fs/program/cmd_sync.c fs/program/covered.c fs/program/covered.h \
 	fs/program/remembered.c fs/program/remembered.h \
 	fs/program/cmd_remount.c fs/program/mount_remount.c fs/program/mount_remount.h \

@@ -17,7 +17,8 @@ enum stage { IDLE, RUNNING, ENDED /* its candidate is being closed */ };
 
 struct checker {
     struct mount *mount;
-    struct receiver *receiver;
+    struct host *host;
+    const struct datadir *folder;
     struct runner *runner; /* NULL: it is closed */
     char *files_path;      /* the name of FILES */
     bool is_stopping;
@@ -33,7 +34,7 @@ struct checker {
 /* On a full disk this fails. The check reports that, and the next one tries again. */
 static void make_folder(const struct checker *checker)
 {
-    char *files = datadir_route(checker->receiver->folder, FILES);
+    char *files = datadir_route(checker->folder, FILES);
     (void)mkdir(files, S_IRWXU);
     free(files);
 }
@@ -70,7 +71,7 @@ void checker_begin(struct checker *checker, kv_rev revision, bool is_repeat)
     checker->is_repeat = is_repeat;
     checker->stage = RUNNING;
     make_folder(checker);
-    if (candidate_open(&checker->candidate, mount->events, mirror_kv(checker->receiver->mirror),
+    if (candidate_open(&checker->candidate, mount->events, mirror_kv(checker->host->received),
                        options, checker->files_path, &err) != ERR_OK) {
         struct hook_status result = {.outcome = HOOK_FAILED,
                                      .first = revision,
@@ -95,21 +96,20 @@ void checker_begin(struct checker *checker, kv_rev revision, bool is_repeat)
                  NULL);
 }
 
-int64_t checker_turn(struct checker *checker, bool may_check)
+struct output_turn checker_turn(struct checker *checker, bool may_check)
 {
-    int64_t due_ns = receiver_turn_mirror(checker->receiver);
     if (checker->stage == ENDED) {
         if (!candidate_close(checker->candidate))
-            return clock_monotonic_ns(clock_system()) + CLOSE_POLL_NS;
+            return (struct output_turn){OUTPUT_SKIPS_GATE,
+                                        clock_monotonic_ns(clock_system()) + CLOSE_POLL_NS};
         checker->candidate = NULL;
         checker->stage = IDLE;
         if (!checker->is_stopping)
-            gate_decide(checker->receiver->gate, &checker->result);
+            gate_decide(checker->host->gate, &checker->result);
     }
     if (checker->is_stopping)
-        return due_ns;
-    int64_t gate_due_ns = receiver_turn_gate(checker->receiver, may_check);
-    return gate_due_ns < due_ns ? gate_due_ns : due_ns;
+        return (struct output_turn){OUTPUT_SKIPS_GATE, INT64_MAX};
+    return (struct output_turn){may_check ? OUTPUT_ALLOWS_CHECK : OUTPUT_DEFERS_CHECK, INT64_MAX};
 }
 
 /* ---- life ---- */
@@ -124,12 +124,12 @@ void checker_clear(const struct datadir *folder)
     free(parent);
 }
 
-struct checker *checker_new(struct mount *mount, struct receiver *receiver)
+struct checker *checker_new(struct mount *mount, struct host *host, const struct datadir *folder)
 {
-    const struct datadir *folder = receiver->folder;
     struct checker *checker = mem_xzalloc(sizeof *checker);
     checker->mount = mount;
-    checker->receiver = receiver;
+    checker->host = host;
+    checker->folder = folder;
     checker->files_path = datadir_path(folder, FILES);
     checker->runner = runner_new(&(struct runner_options){.name = "check",
                                                           .data_path = folder->anchor->route,
@@ -147,7 +147,7 @@ static void on_runner_closed(void *context)
     checker->runner = NULL;
     if (checker->stage == RUNNING)
         checker->stage = ENDED;
-    mirror_stop(checker->receiver->mirror);
+    mirror_stop(checker->host->received);
 }
 
 void checker_stop(struct checker *checker)

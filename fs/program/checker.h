@@ -8,6 +8,7 @@
 #ifndef FS_PROGRAM_CHECKER_H
 #define FS_PROGRAM_CHECKER_H
 
+#include "fs/host/host.h"
 #include "fs/program/mount.h"
 #include "fs/program/receiver.h"
 
@@ -15,15 +16,15 @@ struct checker;
 
 /* Takes away the dead candidate that a killed daemon may have left in folder. */
 void checker_clear(const struct datadir *folder);
-/* Both are borrowed, and receiver is open. */
-struct checker *checker_new(struct mount *mount, struct receiver *receiver);
+/* All are borrowed, and host has a gate. */
+struct checker *checker_new(struct mount *mount, struct host *host, const struct datadir *folder);
 
-/* Performs receiver.check. */
+/* Performs host_output.check. */
 void checker_begin(struct checker *checker, kv_rev revision, bool is_repeat);
-/* Turns the receiver too. No check begins unless may_check is set. Returns as mirror_turn does. */
-int64_t checker_turn(struct checker *checker, bool may_check);
+/* Performs host_output.before_gate. No check begins unless may_check is set. */
+struct output_turn checker_turn(struct checker *checker, bool may_check);
 
-/* Kills a running check, and then stops the receiver's mirror. Turn until it is idle, and then free
+/* Kills a running check, and then stops the received mirror. Turn until it is idle, and then free
  * it. These three accept NULL. */
 void checker_stop(struct checker *checker);
 bool checker_is_idle(const struct checker *checker);

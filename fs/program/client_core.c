@@ -12,9 +12,7 @@
 #include "cluster/platform/founding.h"
 #include "cluster/mirror/etcd_feeder.h"
 #include "cluster/mirror/member_feeder.h"
-#include "cluster/mirror/self_test.h"
 #include "cluster/platform/path.h"
-#include "config.h"
 #include "fs/program/candidate.h"
 #include "fs/program/remembered.h"
 #include "proto/base/mem.h"
@@ -34,43 +32,30 @@ static void fail(const struct client_core *self, const struct err *why)
     self->owner->fail(self->context, why);
 }
 
-static struct mirror *fed_mirror(const struct client_core *self)
-{
-    return self->receiver.gate ? self->receiver.mirror : self->shown;
-}
-
-struct gate_state client_core_state(const struct client_core *self)
-{
-    struct gate_state state = {0};
-    if (self->receiver.gate)
-        gate_state_get(self->receiver.gate, &state);
-    else
-        mirror_state_get(self->shown, &state.mirror);
-    return state;
-}
-
 /* ---- status and socket ---- */
 
-void client_core_write_status(const struct client_core *self, struct client_status status,
+void client_core_write_status(const struct client_core *self, bool shows_output,
                               const struct status_writer *to)
 {
-    struct gate_state state = client_core_state(self);
-    status.data_path = self->folder.path;
-    status.kv = mirror_kv(self->shown);
-    status.state = &state;
-    status.options = self->options;
-    status.feeder = self->feeder;
-    status.refusal = self->refusal.code ? self->refusal.text : NULL;
+    const struct host *host = &self->host;
+    const struct gate_state state = host_gate_state(host);
+    const struct client_status status = {.data_path = self->folder.path,
+                                         .kv = mirror_kv(host->shown),
+                                         .state = &state,
+                                         .options = self->options,
+                                         .problem = self->output->problem(self->output),
+                                         .feeder = host->feeder,
+                                         .hook = self->output->hook(self->output),
+                                         .refusal = host->refusal.code ? host->refusal.text : NULL,
+                                         .shows_output = shows_output};
     client_status_write(to, &status);
 }
 
 enum err_code client_core_adopt(struct client_core *self, struct buf *ret, struct err *err)
 {
-    if (!self->feeder)
-        return err_set(err, ERR_INVALID, "the client has no source; see \"concordfs status\"");
-    mirror_adopt(fed_mirror(self));
-    self->feeder->reconnect(self->feeder);
-    say(self, LOG_LEVEL_NOTICE, "the next copy is accepted, whatever its revision");
+    enum err_code code = host_adopt(&self->host, err);
+    if (code)
+        return code;
     buf_append_format(ret, "the copy will be replaced by the present state of its source\n");
     return ERR_OK;
 }
@@ -93,85 +78,18 @@ static void open_socket(struct client_core *self)
     struct socket_options options = self->owner->socket;
     options.path = path;
     options.budgets = event_loop_budgets(self->events);
-    options.kv = mirror_kv(self->shown);
+    options.kv = mirror_kv(self->host.shown);
     options.context = self->context;
     if (socket_open(&self->socket, event_loop_uv(self->events), &options, &err) != ERR_OK)
         say(self, LOG_LEVEL_WARNING, err.text);
     free(path);
 }
 
-/* ---- reports ---- */
+/* ---- memory ---- */
 
-static void pass_report(const struct client_core *self)
+static void trim_later(void *context)
 {
-    if (self->feeder && self->feeder->report)
-        self->feeder->report(self->feeder, &self->sent);
-}
-
-void client_core_send_report(struct client_core *self, const char *problem)
-{
-    struct host_report report = self->report;
-    if (problem)
-        snprintf(report.problem, sizeof report.problem, "%s", problem);
-    report.has_stopped = self->sent.has_stopped;
-    self->sent = report;
-    if (self->feeder && mirror_note_report(fed_mirror(self), &report))
-        self->feeder->reconnect(self->feeder);
-    pass_report(self);
-}
-
-void client_core_say_goodbye(struct client_core *self)
-{
-    self->sent.has_stopped = true;
-    pass_report(self);
-}
-
-static bool is_same_rejection(const struct hook_status *left, const struct hook_status *right)
-{
-    return left->outcome == right->outcome && left->first == right->first &&
-           left->last == right->last && left->is_running == right->is_running &&
-           strcmp(left->message, right->message) == 0;
-}
-
-enum client_news client_core_update_report(struct client_core *self, const struct gate_state *gate,
-                                           struct hook *hook)
-{
-    const struct mirror_state *state = &gate->mirror;
-    struct host_report *report = &self->report;
-    const char *problem = state->problem ? state->problem : "";
-    bool is_new_revision =
-        report->revision != state->durable || report->cluster_id != state->source.cluster_id;
-    bool has_test_news = (state->test && state->test != report->tested) ||
-                         !is_same_rejection(&self->test_failure, &gate->test_failure);
-    if (!is_new_revision && !has_test_news && report->through == state->durable_through &&
-        !self->is_report_stale && report->oldest_stored == state->oldest_stored &&
-        is_same_rejection(&report->rejection, &gate->rejection) &&
-        strncmp(report->problem, problem, sizeof report->problem - 1) == 0)
-        return CLIENT_NO_NEWS;
-    *report = (struct host_report){.cluster_id = state->source.cluster_id,
-                                   .revision = state->durable,
-                                   .through = state->durable_through,
-                                   .oldest_stored = state->oldest_stored,
-                                   .version = PACKAGE_VERSION,
-                                   .has_probe = self->options->probe != NULL,
-                                   .is_one_shot = self->arguments->is_once,
-                                   .tested = report->tested,
-                                   .rejection = gate->rejection,
-                                   .rejected_cluster_id = gate->rejected_cluster_id};
-    snprintf(report->problem, sizeof report->problem, "%.*s", HOST_REPORT_TEXT_SIZE - 1, problem);
-    self->is_report_stale = false;
-    hook_status_get(hook, &report->hook);
-    if (self->receiver.gate && hook)
-        gate_note_hook(self->receiver.gate, &report->hook);
-    self->test_failure = gate->test_failure;
-    self_test_report(gate, hook_is_testing(hook), report);
-    if (is_new_revision)
-        client_core_trim_later(self);
-    return is_new_revision ? CLIENT_NEW_REVISION : CLIENT_NEW_STATUS;
-}
-
-void client_core_trim_later(struct client_core *self)
-{
+    struct client_core *self = context;
     event_alarm_set(self->events, &self->trim_alarm, TRIM_DELAY_MS);
 }
 
@@ -198,8 +116,8 @@ static void fail_without_copy(struct client_core *self, enum err_code code, cons
 static void on_fetch_alarm(struct event_alarm *alarm)
 {
     struct client_core *self = container_of(alarm, struct client_core, fetch_alarm);
-    bool is_checking = client_core_state(self).is_checking;
-    struct mirror_state state = client_core_state(self).mirror;
+    bool is_checking = host_gate_state(&self->host).is_checking;
+    struct mirror_state state = host_gate_state(&self->host).mirror;
     char line[64];
     if (state.seed_bytes > self->fetched_bytes || is_checking) {
         self->fetched_bytes = state.seed_bytes;
@@ -207,7 +125,7 @@ static void on_fetch_alarm(struct event_alarm *alarm)
         if (self->owner->progressed)
             self->owner->progressed(self->context);
     }
-    if (fs_now_ms() - self->fetched_ms > CLIENT_STALL_MS)
+    if (fs_now_ms() - self->fetched_ms > HOST_STALL_MS)
         fail_without_copy(self, ERR_NO_LEADER,
                           state.problem ? state.problem : "the source sends nothing");
     snprintf(line, sizeof line, "fetching the first copy: %" PRIu64 " KiB", state.seed_bytes / KIB);
@@ -219,8 +137,8 @@ static void on_fetch_alarm(struct event_alarm *alarm)
 
 static void keep_enrolment(const struct client_core *self)
 {
-    if (self->feeder && self->feeder->keep_enrolment)
-        self->feeder->keep_enrolment(self->feeder);
+    if (self->host.feeder && self->host.feeder->keep_enrolment)
+        self->host.feeder->keep_enrolment(self->host.feeder);
 }
 
 /* A service manager tries again, and no user sees the error. So the cluster has to show it. */
@@ -231,8 +149,7 @@ static void fail_without_accepted_copy(struct client_core *self, const struct ga
     struct err err;
     if (supervisor_is_present())
         keep_enrolment(self);
-    self->sent.rejection = *rejection;
-    self->sent.rejected_cluster_id = gate->rejected_cluster_id;
+    report_add_rejection(&self->host);
     hook_failure_format(rejection, &text);
     err_set(&err, ERR_CONFLICT, "there is no accepted copy yet, and revision %" PRId64 " %s%.*s",
             rejection->first, rejection->command == HOOK_VET ? "" : "was ", (int)text.size,
@@ -245,28 +162,17 @@ static void on_unreachable(void *context, const struct err *why)
 {
     struct client_core *self = context;
     struct mirror_state state;
-    mirror_state_get(self->shown, &state);
-    if (!state.has_copy) {
+    mirror_state_get(self->host.shown, &state);
+    if (state.has_copy)
+        host_note_outage(&self->host, why);
+    else
         fail_without_copy(self, why->code, why->text);
-        return;
-    }
-    self->outage = *why;
-    event_loop_want_turn(self->events);
-    if (why->code != ERR_DENIED && why->code != ERR_CONFLICT && why->code != ERR_OUTDATED)
-        return;
-    if (why->code != self->refusal.code) {
-        char *line = mem_xformat("the copy is not updated until an operator acts: %s", why->text);
-        say(context, LOG_LEVEL_ERROR, line);
-        free(line);
-    }
-    self->refusal = *why;
 }
 
-void client_core_note_state(struct client_core *self, const struct gate_state *gate)
+static void await_first_copy(void *context, const struct gate_state *gate)
 {
+    struct client_core *self = context;
     const struct mirror_state *state = &gate->mirror;
-    if (state->is_connected)
-        self->refusal.code = self->outage.code = ERR_OK;
     if (state->has_copy)
         event_alarm_stop(&self->fetch_alarm);
     else if (state->fault)
@@ -306,16 +212,13 @@ void client_core_commit(struct client_core *self)
 
 static int64_t turn(void *context)
 {
-    struct client_core *self = context;
-    return self->owner->turn(self->context);
+    return host_turn(&((struct client_core *)context)->host);
 }
 
 static void check(void *context)
 {
     struct client_core *self = context;
-    const struct mirror *received = self->receiver.mirror;
-    if (self->has_stopped && !self->closing_count && mirror_is_idle(self->shown) &&
-        self->owner->is_idle(self->context) && (!received || mirror_is_idle(received)))
+    if (host_is_idle(&self->host) && !self->socket && self->owner->is_idle(self->context))
         event_loop_stop(self->events);
 }
 
@@ -331,28 +234,35 @@ static void wake(void *context)
     event_loop_want_turn(((struct client_core *)context)->events);
 }
 
-static void on_closed(void *context)
+static struct bytes get_prefix(void *context)
+{
+    return bytes_of_text(((struct client_core *)context)->options->fs.prefix);
+}
+
+static void store_unapplied(void *context, uint64_t unapplied)
+{
+    receiver_store_unapplied(&((struct client_core *)context)->receiver, unapplied);
+}
+
+static void prepare_seed(void *context)
+{
+    receiver_make_folder(&((struct client_core *)context)->receiver);
+}
+
+static void on_socket_closed(void *context)
 {
     struct client_core *self = context;
-    self->closing_count--;
+    self->socket = NULL;
     event_loop_want_turn(self->events);
 }
 
 void client_core_stop(struct client_core *self, bool says_goodbye)
 {
-    struct feeder *feeder = self->feeder;
-    self->sent.has_stopped = says_goodbye || self->is_first;
-    pass_report(self);
-    self->has_stopped = true;
-    self->feeder = NULL;
-    self->closing_count = (unsigned)(feeder != NULL) + (self->socket != NULL);
     event_alarm_stop(&self->fetch_alarm);
     event_alarm_stop(&self->trim_alarm);
-    if (feeder)
-        feeder->close(feeder, on_closed, self);
     if (self->socket)
-        socket_close(self->socket, on_closed, self);
-    mirror_stop(self->shown);
+        socket_close(self->socket, on_socket_closed, self);
+    host_stop(&self->host, says_goodbye || self->is_first);
 }
 
 /* ---- starting ---- */
@@ -365,11 +275,12 @@ static enum err_code open_folder(const struct client_core *self, const char *pat
                               options->is_of_sync_client ? self->directory : NULL, err);
 }
 
-static enum err_code open_feeder(struct client_core *self, struct bytes invitation, struct err *err)
+static enum err_code open_feeder(struct client_core *self, struct bytes invitation,
+                                 struct feeder **ret, struct err *err)
 {
     const struct mount_options *options = self->options;
     const struct feeder_context context = {.loop = event_loop_uv(self->events),
-                                           .mirror = fed_mirror(self),
+                                           .mirror = host_fed_mirror(&self->host),
                                            .data_path = self->folder.anchor->route,
                                            .say = say,
                                            .unreachable = on_unreachable,
@@ -385,43 +296,39 @@ static enum err_code open_feeder(struct client_core *self, struct bytes invitati
                                              .key = self->key,
                                              .user = options->login,
                                              .password_file = self->password_file};
-    return options->endpoints ? etcd_feeder_open(&self->feeder, &context, &etcd, err)
-                              : member_feeder_open(&self->feeder, &context, &member, err);
+    return options->endpoints ? etcd_feeder_open(ret, &context, &etcd, err)
+                              : member_feeder_open(ret, &context, &member, err);
 }
 
-static enum err_code open_receiver(struct client_core *self, struct err *err)
+static enum err_code open_gate(struct client_core *self, struct err *err)
 {
-    self->receiver = (struct receiver){.options = self->options,
-                                       .daemon = &self->daemon,
-                                       .folder = &self->folder,
-                                       .events = self->events,
-                                       .check = self->owner->check,
-                                       .context = self->context};
-    if (self->options->check || self->options->is_of_sync_client)
-        return receiver_open(&self->receiver, self->shown, err);
-    receiver_remove(&self->folder);
-    return ERR_OK;
+    struct receiver *receiver = &self->receiver;
+    if (!host_needs_gate(&self->host)) {
+        receiver_remove(&self->folder);
+        return ERR_OK;
+    }
+    receiver_open(receiver, &self->folder, self->options->is_of_sync_client);
+    return host_open_gate(&self->host, receiver->slots, receiver_load_unapplied(receiver), err);
 }
 
 /* Applies C1. */
-static enum err_code open_source(struct client_core *self, struct err *err)
+static enum err_code open_source(struct client_core *self, struct feeder **ret, struct err *err)
 {
-    enum err_code code = open_receiver(self, err);
+    enum err_code code = open_gate(self, err);
     bool may_feed = !code;
     if (may_feed)
-        code = open_feeder(self, self->invitation, err);
+        code = open_feeder(self, self->invitation, ret, err);
     if (!code || self->is_first)
         return code;
     if (may_feed && self->invitation.size) {
         err_wrap(err, code, "--join is ignored");
         daemon_announce(&self->daemon, err->text);
-        code = open_feeder(self, BYTES_EMPTY, err);
+        code = open_feeder(self, BYTES_EMPTY, ret, err);
     }
     if (code) {
         err_wrap(err, code, "the copy is not updated until it is %s again",
                  self->options->is_of_sync_client ? "started" : "mounted");
-        mirror_disconnect(fed_mirror(self), err->text);
-        self->refusal = self->outage = *err;
+        host_abandon_source(&self->host, err);
     }
     return ERR_OK;
 }
@@ -441,24 +348,34 @@ static enum err_code complete_options(struct client_core *self, struct err *err)
     return code;
 }
 
-static enum err_code open_mirror(struct client_core *self, struct err *err)
+static enum err_code open_host(struct client_core *self, struct err *err)
 {
-    const struct fs_options *fs = &self->options->fs;
-    self->slots =
-        mirror_slots_leveldb_new(self->folder.anchor->route, self->options->is_of_sync_client);
-    return mirror_open(&self->shown,
-                       &(struct mirror_options){.slots = self->slots,
-                                                .worker = event_loop_worker(self->events),
-                                                .clock = clock_system(),
-                                                .is_strict = fs->reads == FS_READS_STRICT,
-                                                .avoids_gaps = fs->reads != FS_READS_STRICT,
-                                                .saves_at_once = self->options->is_of_sync_client,
-                                                .timeo_ms = fs->timeo_ms,
-                                                .wake = wake,
-                                                .say = say,
-                                                .adopted = on_adopted,
-                                                .context = self},
-                       err);
+    static const struct host_owner owner = {.wake = wake,
+                                            .say = say,
+                                            .prefix = get_prefix,
+                                            .store_unapplied = store_unapplied,
+                                            .prepare_seed = prepare_seed,
+                                            .observe = await_first_copy,
+                                            .adopted = on_adopted,
+                                            .worked = trim_later};
+    const struct mount_options *options = self->options;
+    self->slots = mirror_slots_leveldb_new(self->folder.anchor->route, options->is_of_sync_client);
+    return host_open(&self->host,
+                     &(struct host_options){.owner = &owner,
+                                            .context = self,
+                                            .output = self->output,
+                                            .slots = self->slots,
+                                            .worker = event_loop_worker(self->events),
+                                            .clock = clock_system(),
+                                            .is_strict = options->fs.reads == FS_READS_STRICT,
+                                            .timeo_ms = options->fs.timeo_ms,
+                                            .is_sync = options->is_of_sync_client,
+                                            .is_once = self->arguments->is_once,
+                                            .has_render = options->render != NULL,
+                                            .has_check = options->check != NULL,
+                                            .has_on_change = options->on_change != NULL,
+                                            .has_probe = options->probe != NULL},
+                     err);
 }
 
 enum err_code client_core_open(struct client_core *self, struct err *err)
@@ -473,8 +390,8 @@ enum err_code client_core_open(struct client_core *self, struct err *err)
     if (!code)
         code = complete_options(self, err);
     if (!code)
-        code = open_mirror(self, err);
-    self->is_first = !code && !client_core_state(self).mirror.has_copy;
+        code = open_host(self, err);
+    self->is_first = !code && !host_gate_state(&self->host).mirror.has_copy;
     if (self->is_first)
         remembered_store_first(&self->folder, &self->daemon, self->options);
     return code;
@@ -482,19 +399,16 @@ enum err_code client_core_open(struct client_core *self, struct err *err)
 
 void client_core_start(struct client_core *self)
 {
-    struct event_loop *events = self->events;
+    struct feeder *feeder = NULL;
     struct err err = {0};
     self->fetch_alarm.fire = on_fetch_alarm;
     self->trim_alarm.fire = on_trim_alarm;
     self->fetched_ms = fs_now_ms();
-    event_alarm_set(events, &self->fetch_alarm, FETCH_POLL_MS);
+    event_alarm_set(self->events, &self->fetch_alarm, FETCH_POLL_MS);
     open_socket(self);
-    if (open_source(self, &err) != ERR_OK)
+    if (open_source(self, &feeder, &err) != ERR_OK)
         fail(self, &err);
-    self->sent = (struct host_report){
-        .version = PACKAGE_VERSION, .takes_tests = true, .is_one_shot = self->arguments->is_once};
-    pass_report(self);
-    event_loop_want_turn(events);
+    host_start(&self->host, feeder);
 }
 
 /* ---- ending ---- */
@@ -531,8 +445,8 @@ int client_core_conclude(struct client_core *self)
 void client_core_close(struct client_core *self)
 {
     event_loop_end_workers(self->events);
+    host_close(&self->host);
     receiver_close(&self->receiver);
-    mirror_close(self->shown);
     if (self->is_first) {
         discard_copy(self);
         tell_end(self);

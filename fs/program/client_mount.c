@@ -12,13 +12,18 @@
 struct client_mount {
     struct mount mount; /* the context of all callbacks */
     struct client_core core;
-    struct checker *checker; /* NULL: the receiver is not open */
-    bool is_settling;        /* the report is held back */
+    struct host_output output;
+    struct checker *checker; /* NULL: there is no gate */
 };
 
 static struct client_mount *self_of(struct mount *mount)
 {
     return container_of(mount, struct client_mount, mount);
+}
+
+static struct mount *mount_of(struct host_output *output)
+{
+    return &container_of(output, struct client_mount, output)->mount;
 }
 
 static void fail(void *context, const struct err *why)
@@ -31,24 +36,16 @@ static void fail(void *context, const struct err *why)
 
 /* ---- status and socket ---- */
 
-static void write_status_for(struct client_mount *self, uid_t uid, const struct status_writer *to)
-{
-    client_core_write_status(&self->core,
-                             (struct client_status){.problem = mount_problem(&self->mount),
-                                                    .hook = self->mount.hook,
-                                                    .shows_output = uid == 0 || uid == geteuid()},
-                             to);
-}
-
 /* Only root and the daemon's user can use the socket. */
 static void write_status(void *context, const struct status_writer *to)
 {
-    write_status_for(self_of(context), 0, to);
+    client_core_write_status(&self_of(context)->core, true, to);
 }
 
 static void append_status(struct mount *mount, uid_t uid, struct buf *ret)
 {
-    write_status_for(self_of(mount), uid, &(struct status_writer){.text = ret});
+    client_core_write_status(&self_of(mount)->core, uid == 0 || uid == geteuid(),
+                             &(struct status_writer){.text = ret});
 }
 
 static enum err_code act(void *context, const struct socket_mount *request, struct buf *ret,
@@ -61,40 +58,42 @@ static enum err_code act(void *context, const struct socket_mount *request, stru
 
 static bool retry_check(struct mount *mount)
 {
-    struct gate *gate = self_of(mount)->core.receiver.gate;
+    struct gate *gate = self_of(mount)->core.host.gate;
     return gate && gate_retry(gate);
 }
 
 /* ---- reports ---- */
 
-static void send_report(void *context)
+static struct hook *get_hook(struct host_output *output)
+{
+    return mount_of(output)->hook;
+}
+
+static const char *get_problem(struct host_output *output)
+{
+    return mount_problem(mount_of(output));
+}
+
+static void on_settled(void *context)
 {
     struct client_mount *self = self_of(context);
-    if (self->mount.is_stopping)
-        return;
-    if (self->is_settling)
-        event_loop_want_turn(self->mount.events); /* there may be a newer one */
-    self->is_settling = false;
-    client_core_send_report(&self->core, mount_problem(&self->mount));
+    if (!self->mount.is_stopping)
+        report_send(&self->core.host);
 }
 
 /* A revision is reported when it is durable and the kernel has forgotten what it replaces. */
-static void update_report(struct client_mount *self, const struct gate_state *gate)
+static bool settle(struct host_output *output)
 {
-    if (self->is_settling)
-        return;
-    enum client_news news = client_core_update_report(&self->core, gate, self->mount.hook);
-    self->is_settling = news == CLIENT_NEW_REVISION && !mount_is_settled(&self->mount);
-    if (self->is_settling)
-        mount_settle_kernel(&self->mount, send_report, &self->mount);
-    else if (news != CLIENT_NO_NEWS)
-        send_report(&self->mount);
+    struct mount *mount = mount_of(output);
+    if (mount_is_settled(mount))
+        return false;
+    mount_settle_kernel(mount, on_settled, mount);
+    return true;
 }
 
 static void on_hook_changed(struct mount *mount)
 {
-    self_of(mount)->core.is_report_stale = true;
-    event_loop_want_turn(mount->events);
+    report_invalidate(&self_of(mount)->core.host);
 }
 
 /* ---- mounting ---- */
@@ -108,12 +107,13 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
         daemon_announce(&self->core.daemon, warning);
     covered_warn_of_files(&self->mount);
     if (client_core_choose_prefix(&self->core, state->source.prefix, &err) != ERR_OK ||
-        mount_open(&self->mount, mirror_kv(self->core.shown), &err) != ERR_OK) {
+        mount_open(&self->mount, mirror_kv(self->core.host.shown), &err) != ERR_OK) {
         fail(&self->mount, &err);
         return;
     }
     client_core_commit(&self->core);
-    mount_serve(&self->mount, NULL, self->core.refusal.code ? self->core.refusal.text : NULL);
+    mount_serve(&self->mount, NULL,
+                self->core.host.refusal.code ? self->core.host.refusal.text : NULL);
 }
 
 static void on_adopted(void *context)
@@ -123,15 +123,15 @@ static void on_adopted(void *context)
         fs_forget_versions(self->mount.fs);
 }
 
-/* ---- the loop ---- */
+/* ---- the steps of a turn ---- */
 
 /* The first check precedes the mount. Later ones wait for --on-change. */
 static bool prepare_check(struct client_mount *self)
 {
     struct mirror_state shown, received;
     struct err err;
-    mirror_state_get(self->core.shown, &shown);
-    mirror_state_get(self->core.receiver.mirror, &received);
+    mirror_state_get(self->core.host.shown, &shown);
+    mirror_state_get(self->core.host.received, &received);
     if (self->mount.is_stopping || !received.has_copy)
         return false;
     if (shown.has_copy)
@@ -141,37 +141,37 @@ static bool prepare_check(struct client_mount *self)
     return !self->mount.is_stopping;
 }
 
-static int64_t turn_mirrors(struct client_mount *self)
+static bool begin_turn(struct host_output *output)
 {
-    bool is_strict = self->mount.options->fs.reads == FS_READS_STRICT;
-    mirror_hold(self->core.shown, !is_strict && hook_needs_standstill(self->mount.hook));
-    int64_t due_ns = mirror_turn(self->core.shown);
-    int64_t checker_due_ns =
-        self->checker ? checker_turn(self->checker, prepare_check(self)) : due_ns;
-    return checker_due_ns < due_ns ? checker_due_ns : due_ns;
+    const struct mount *mount = mount_of(output);
+    return mount->options->fs.reads != FS_READS_STRICT && hook_needs_standstill(mount->hook);
 }
 
-static int64_t turn(void *context)
+static struct output_turn before_gate(struct host_output *output)
 {
-    struct client_mount *self = self_of(context);
-    int64_t due_ns = turn_mirrors(self);
+    struct client_mount *self = self_of(mount_of(output));
+    return checker_turn(self->checker, prepare_check(self));
+}
+
+static void begin_check(struct host_output *output, kv_rev revision, bool is_repeat)
+{
+    checker_begin(self_of(mount_of(output))->checker, revision, is_repeat);
+}
+
+static bool after_gate(struct host_output *output)
+{
+    struct client_mount *self = self_of(mount_of(output));
     if (self->mount.is_stopping)
-        return due_ns;
-    const struct gate_state gate = client_core_state(&self->core);
-    const struct mirror_state *state = &gate.mirror;
-    client_core_note_state(&self->core, &gate);
-    if (state->has_copy && !self->mount.fs)
-        mount_copy(self, state);
-    hook_set_rollout(self->mount.hook, state->rollout, state->test);
-    if (state->has_copy && !self->mount.is_stopping)
-        update_report(self, &gate);
-    return due_ns;
+        return false;
+    host_note_source(&self->core.host);
+    const struct mirror_state state = host_gate_state(&self->core.host).mirror;
+    if (state.has_copy && !self->mount.fs)
+        mount_copy(self, &state);
+    hook_set_rollout(self->mount.hook, state.rollout, state.test);
+    return state.has_copy && !self->mount.is_stopping;
 }
 
-static void begin_check(void *context, kv_rev revision, bool is_repeat)
-{
-    checker_begin(self_of(context)->checker, revision, is_repeat);
-}
+/* ---- stopping ---- */
 
 static bool is_idle(void *context)
 {
@@ -195,8 +195,8 @@ static void serve(struct client_mount *self)
         covered_inherit_label(&self->mount);
     checker_clear(&core->folder);
     client_core_start(core);
-    if (core->receiver.gate)
-        self->checker = checker_new(&self->mount, &core->receiver);
+    if (core->host.gate)
+        self->checker = checker_new(&self->mount, &core->host, &core->folder);
     event_loop_run(core->events);
     mount_end(&self->mount);
 }
@@ -230,10 +230,8 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
                                              .status = append_status,
                                              .retry = retry_check,
                                              .always_reports = true};
-    static const struct client_owner core_owner = {.turn = turn,
-                                                   .is_idle = is_idle,
+    static const struct client_owner core_owner = {.is_idle = is_idle,
                                                    .fail = fail,
-                                                   .check = begin_check,
                                                    .adopted = on_adopted,
                                                    .progressed = mount_progress,
                                                    .socket = {.refusal = DATADIR_CLIENT_REFUSAL,
@@ -248,9 +246,17 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
                                           .mountpoint = mountpoint},
                                 .core = {.owner = &core_owner,
                                          .context = &self.mount,
+                                         .output = &self.output,
                                          .arguments = arguments,
                                          .directory = mountpoint,
-                                         .invitation = invitation}};
+                                         .invitation = invitation},
+                                .output = {.begin_turn = begin_turn,
+                                           .before_gate = before_gate,
+                                           .check = begin_check,
+                                           .after_gate = after_gate,
+                                           .hook = get_hook,
+                                           .problem = get_problem,
+                                           .settle = settle}};
     struct err err = {0};
     bool is_successor = mount_is_successor(&self.mount);
     if (!is_successor && client_core_check_rights(&arguments->options, &err) != ERR_OK)

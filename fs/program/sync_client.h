@@ -1,8 +1,4 @@
-/* The daemon of "concordfs sync": a client (client_core.h) that feeds fs/sync/engine.h.
- *
- * It is ready when the accepted files are installed, whatever the state of the source. If that
- * fails, a first start ends; a later one is ready with a warning, and keeps trying.
- */
+/* The daemon of "concordfs sync": a client (client_core.h) with fs/host/sync_output.h. */
 #ifndef FS_PROGRAM_SYNC_CLIENT_H
 #define FS_PROGRAM_SYNC_CLIENT_H
 

@@ -1,4 +1,4 @@
-#include "fs/program/one_shot.h"
+#include "fs/host/one_shot.h"
 
 #include <inttypes.h>
 
@@ -13,22 +13,22 @@ static void describe_failure(const struct hook_status *failure, struct err *ret)
 }
 
 /* Returns why the source will not confirm the copy, or NULL. */
-static const char *find_obstacle(const struct client_core *core, const struct mirror_state *state,
+static const char *find_obstacle(const struct host *host, const struct mirror_state *state,
                                  bool has_stalled)
 {
     if (state->fault)
         return state->fault->text;
-    if (core->outage.code)
-        return core->outage.text;
+    if (host->outage.code)
+        return host->outage.text;
     if (!has_stalled)
         return NULL;
     return state->problem ? state->problem : "the source sends nothing";
 }
 
-int64_t one_shot_turn(struct one_shot *shot, const struct client_core *core, struct engine *engine)
+int64_t one_shot_turn(struct one_shot *shot, const struct host *host, struct engine *engine)
 {
-    const struct gate_state gate = client_core_state(core);
-    int64_t now_ns = clock_monotonic_ns(clock_system());
+    const struct gate_state gate = host_gate_state(host);
+    int64_t now_ns = clock_monotonic_ns(host->options.clock);
     struct mirror_state shown;
     struct hook_status hook;
     hook_status_get(engine_hook(engine), &hook);
@@ -37,11 +37,11 @@ int64_t one_shot_turn(struct one_shot *shot, const struct client_core *core, str
         return INT64_MAX;
     bool is_working = gate.is_checking || !engine_may_check(engine);
     if (!shot->stall_ns || is_working || gate.mirror.seed_bytes > shot->seed_bytes) {
-        shot->stall_ns = now_ns + CLIENT_STALL_MS * NS_PER_MS;
+        shot->stall_ns = now_ns + HOST_STALL_MS * NS_PER_MS;
         shot->seed_bytes = gate.mirror.seed_bytes;
     }
-    const char *obstacle = find_obstacle(core, &gate.mirror, now_ns >= shot->stall_ns);
-    mirror_state_get(core->shown, &shown); /* the gate confirms it only after a verdict */
+    const char *obstacle = find_obstacle(host, &gate.mirror, now_ns >= shot->stall_ns);
+    mirror_state_get(host->shown, &shown); /* the gate confirms it only after a verdict */
     if (gate.rejection.outcome == HOOK_FAILED)
         describe_failure(&gate.rejection, &shot->failure);
     else if (obstacle && !shown.is_connected && !gate.is_checking)

@@ -6,10 +6,10 @@
  *
  * Loop thread only.
  */
-#ifndef FS_PROGRAM_ONE_SHOT_H
-#define FS_PROGRAM_ONE_SHOT_H
+#ifndef FS_HOST_ONE_SHOT_H
+#define FS_HOST_ONE_SHOT_H
 
-#include "fs/program/client_core.h"
+#include "fs/host/host.h"
 #include "fs/sync/engine.h"
 
 /* Zero it first. */
@@ -24,7 +24,7 @@ struct one_shot {
 };
 
 /* Call it before each turn of the gate, once shown has a copy. Returns as mirror_turn does. */
-int64_t one_shot_turn(struct one_shot *shot, const struct client_core *core, struct engine *engine);
+int64_t one_shot_turn(struct one_shot *shot, const struct host *host, struct engine *engine);
 /* Returns true at the end, and then sets *ret, whose code is OK after a success. hook may be NULL.
  */
 bool one_shot_is_over(struct one_shot *shot, const struct engine_state *state, struct hook *hook,
