@@ -52,23 +52,26 @@ static void unescape(char *text)
     *to = '\0';
 }
 
-void commands_text_parse(char *text, struct mount_options *ret)
+enum err_code commands_text_parse(char *text, struct mount_options *ret, struct err *err)
 {
     static const char *const names[] = {
         "check",       "on_change", "probe", "check_uses_candidate", "on_change_timeout",
         "probe_grace", "render"};
-    commands_text_parse_options(text, names, ARRAY_COUNT(names), ret);
+    return commands_text_parse_options(text, names, ARRAY_COUNT(names), ret, err);
 }
 
-void commands_text_parse_options(char *text, const char *const *names, size_t count,
-                                 struct mount_options *ret)
+enum err_code commands_text_parse_options(char *text, const char *const *names, size_t count,
+                                          struct mount_options *ret, struct err *err)
 {
     char *rest = NULL;
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
         unescape(line);
         const char *name = strsep(&line, "=");
+        bool is_known = false;
         for (size_t i = 0; i < count; i++)
-            if (strcmp(name, names[i]) == 0)
-                (void)!mount_options_set(ret, name, line, NULL);
+            is_known |= strcmp(name, names[i]) == 0;
+        if (!is_known || mount_options_set(ret, name, line, NULL) != ERR_OK)
+            return err_set(err, ERR_OUTDATED, "the option \"%s\" is from a newer version", name);
     }
+    return ERR_OK;
 }

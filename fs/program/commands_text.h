@@ -6,13 +6,13 @@
 #include "fs/program/mount_options.h"
 
 void commands_text_format(const struct mount_options *options, struct buf *ret);
-/* Changes text, from which ret borrows. Lines of later releases are skipped. */
-void commands_text_parse(char *text, struct mount_options *ret);
+/* Changes text, from which ret borrows. OUTDATED: an option or its value is unknown. */
+enum err_code commands_text_parse(char *text, struct mount_options *ret, struct err *err) MUST_USE;
 
 /* These do the same for the count options in names. */
 void commands_text_format_options(const struct mount_options *options, const char *const *names,
                                   size_t count, struct buf *ret);
-void commands_text_parse_options(char *text, const char *const *names, size_t count,
-                                 struct mount_options *ret);
+enum err_code commands_text_parse_options(char *text, const char *const *names, size_t count,
+                                          struct mount_options *ret, struct err *err) MUST_USE;
 
 #endif

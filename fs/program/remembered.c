@@ -1,5 +1,7 @@
 #include "fs/program/remembered.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,6 +10,7 @@
 #include "fs/hook/state_file.h"
 #include "fs/program/commands_text.h"
 #include "fs/program/shown_owner.h"
+#include "fs/sync/install_attributes.h"
 #include "proto/base/mem.h"
 #include "proto/host_report.h"
 
@@ -16,29 +19,58 @@
 #define PATHS_FILE_NAME "paths"
 #define VIEW_FILE_NAME "view"
 
-/* Takes line. */
+/* Takes line. daemon is NULL in a dry run. */
 static void announce(const struct daemon *daemon, char *line)
 {
-    daemon_announce(daemon, line);
+    if (daemon)
+        daemon_announce(daemon, line);
     free(line);
 }
 
-/* ---- recalling ---- */
+/* ---- reading ---- */
 
-/* Root must not run what another user has written. */
+/* Root must not run what another user has written. Other users trust their own groups, because
+ * Kubernetes makes a whole volume writable for the fsGroup whenever a pod starts. */
+static bool is_protected(const struct stat *file)
+{
+    const struct file_owner owner = {file->st_uid, file->st_gid};
+    bool trusts_group = geteuid() != 0 && privileges_allow_owner((struct privileges){0}, owner);
+    return file->st_uid == geteuid() && !(file->st_mode & S_IWOTH) &&
+           (trusts_group || !(file->st_mode & S_IWGRP));
+}
+
+/* As textfile_read. DENIED: *ret has the text, but another user may have written it. */
 static enum err_code read_own(const struct datadir *folder, const char *name, struct buf *ret,
                               struct err *err)
 {
-    char *path = datadir_route(folder, name);
     struct stat file, parent;
-    bool is_foreign = lstat(path, &file) == 0 && stat(folder->anchor->route, &parent) == 0 &&
-                      (file.st_uid != geteuid() || parent.st_uid != geteuid() ||
-                       ((file.st_mode | parent.st_mode) & (S_IWGRP | S_IWOTH)));
-    free(path);
-    if (is_foreign)
-        return err_set(err, ERR_DENIED, "another user can write to \"%s\"", folder->path);
-    return textfile_read(folder->disk, name, ret, err);
+    if (fstatat(folder->anchor->fd, name, &file, AT_SYMLINK_NOFOLLOW) != 0 ||
+        fstat(folder->anchor->fd, &parent) != 0)
+        return err_set_errno(err, errno, "read \"%s/%s\"", folder->path, name);
+    if (!S_ISREG(file.st_mode))
+        return err_set(err, ERR_CORRUPT, "\"%s/%s\" is not a file", folder->path, name);
+    enum err_code code = textfile_read(folder->disk, name, ret, err);
+    if (code || (is_protected(&file) && is_protected(&parent)))
+        return code;
+    return err_set(err, ERR_DENIED, "another user can write to \"%s\"", folder->path);
 }
+
+typedef enum err_code options_parser(char *text, struct mount_options *ret, struct err *err);
+
+/* As read_own, for a file of options. ret borrows from owner. */
+static enum err_code read_options(const struct datadir *folder, const char *name,
+                                  options_parser *parse, struct mount_options *owner,
+                                  struct mount_options *ret, struct err *err)
+{
+    struct buf text = {0};
+    enum err_code code = read_own(folder, name, &text, err);
+    enum err_code parsed =
+        parse(mount_options_keep(owner, bytes_to_text(buf_bytes(&text))), ret, err);
+    buf_release(&text);
+    return parsed ? parsed : code;
+}
+
+/* ---- recalling ---- */
 
 /* Returns true if it has set *command. */
 static bool recall(const struct daemon *daemon, enum hook_command kind, const char *stored,
@@ -53,7 +85,8 @@ static bool recall(const struct daemon *daemon, enum hook_command kind, const ch
     return true;
 }
 
-static void merge(const struct daemon *daemon, const struct mount_options *stored,
+/* Returns true if it has added a command to options. */
+static bool merge(const struct daemon *daemon, const struct mount_options *stored,
                   struct mount_options *options)
 {
     bool has_recalled = recall(daemon, HOOK_CHECK, stored->check, &options->check);
@@ -66,6 +99,7 @@ static void merge(const struct daemon *daemon, const struct mount_options *store
     has_recalled |= recall(daemon, HOOK_PROBE, stored->probe, &options->probe);
     if (has_recalled && !options->on_change_timeout_ms)
         options->on_change_timeout_ms = stored->on_change_timeout_ms;
+    return has_recalled;
 }
 
 /* Release 0.3 has stored no commands, but the state of --on-change. */
@@ -82,32 +116,32 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
                                 struct mount_options *options, bool names_source, struct err *err)
 {
     struct mount_options stored = {0};
-    struct buf text = {0};
     bool lacks_render = options->is_of_sync_client && !options->render && !options->forgets_render;
     if (options->forgets_commands && !lacks_render)
         return ERR_OK;
-    enum err_code code = read_own(folder, FILE_NAME, &text, err);
+    enum err_code code =
+        read_options(folder, FILE_NAME, commands_text_parse, options, &stored, err);
     if (code == ERR_NOT_FOUND && !names_source)
-        code = read_own(folder, FIRST_FILE_NAME, &text, err);
-    if (!code)
-        commands_text_parse(mount_options_keep(options, bytes_to_text(buf_bytes(&text))), &stored);
-    buf_release(&text);
+        code = read_options(folder, FIRST_FILE_NAME, commands_text_parse, options, &stored, err);
     if (options->forgets_render)
         stored.render = NULL;
     if (options->forgets_commands)
         stored = (struct mount_options){.render = stored.render};
-    merge(daemon, &stored, options);
     if (code == ERR_NOT_FOUND && !options->on_change && !options->is_of_sync_client)
         warn_of_unknown(folder, daemon);
-    if (!code || code == ERR_NOT_FOUND)
+    if (!code || code == ERR_NOT_FOUND) {
+        merge(daemon, &stored, options);
         return ERR_OK;
-    err_wrap(err, code,
-             "cannot read the remembered commands; give them all, or --forget-commands%s",
-             lacks_render ? " and --forget-render" : "");
-    if (!mount_options_has_commands(options) || lacks_render)
-        return code;
-    daemon_announce(daemon, err->text);
-    return ERR_OK;
+    }
+    struct mount_options trial = *options;
+    if (code == ERR_DENIED && mount_options_has_commands(options) &&
+        !merge(NULL, &stored, &trial)) {
+        announce(daemon, mem_xformat("warning: %s, so only the given commands run", err->text));
+        return ERR_OK;
+    }
+    return err_wrap(
+        err, code, "cannot read the remembered commands; give them all, %s --forget-commands%s",
+        code == ERR_DENIED ? "or" : "with", lacks_render ? " and --forget-render" : "");
 }
 
 /* ---- storing ---- */
@@ -149,10 +183,19 @@ void remembered_store_first(const struct datadir *folder, const struct daemon *d
         announce_failure(daemon, &err);
 }
 
+/* The folder also has the host's key, and copies of private files. */
+static void restore_privacy(const struct datadir *folder)
+{
+    struct stat found;
+    if (fstat(folder->anchor->fd, &found) == 0 && (found.st_mode & (S_IWGRP | S_IWOTH)))
+        (void)chmod(folder->anchor->route, S_IRWXU);
+}
+
 void remembered_store(const struct datadir *folder, const struct daemon *daemon,
                       const struct mount_options *options)
 {
     struct err err = {0};
+    restore_privacy(folder);
     enum err_code code = store(folder, FILE_NAME, options, &err);
     if (!code)
         code = store(folder, FIRST_FILE_NAME, &(struct mount_options){0}, &err);
@@ -181,7 +224,7 @@ static bool recall_option(const struct daemon *daemon, const struct mount_option
         return false;
     if (is_complete && !is_label && !selects_synced_files) {
         announce(daemon, mem_xformat("warning: the last %s had -o %s%s%s, and this one does not",
-                                     daemon->command, name, equals, value));
+                                     options->is_of_sync_client ? "sync" : "mount", name, equals, value));
         return false;
     }
     mount_options_copy(options, stored, name);
@@ -189,26 +232,41 @@ static bool recall_option(const struct daemon *daemon, const struct mount_option
     return true;
 }
 
+/* Returns true if it has added an option. */
+static bool merge_view(const struct daemon *daemon, const struct mount_options *stored,
+                       bool is_complete, struct mount_options *options)
+{
+    bool has_recalled = false;
+    for (size_t i = 0; i < ARRAY_COUNT(view_names); i++)
+        has_recalled |= recall_option(daemon, stored, view_names[i], is_complete, options);
+    return has_recalled;
+}
+
+static enum err_code parse_view(char *text, struct mount_options *ret, struct err *err)
+{
+    return commands_text_parse_options(text, view_names, ARRAY_COUNT(view_names), ret, err);
+}
+
 enum err_code remembered_recall_view(const struct datadir *folder, const struct daemon *daemon,
                                      struct mount_options *options, bool is_complete,
                                      struct err *err)
 {
     struct mount_options stored = {0};
-    struct buf text = {0};
-    struct err unread = {0};
-    bool has_recalled = false;
-    enum err_code code = read_own(folder, VIEW_FILE_NAME, &text, &unread);
-    if (!code)
-        commands_text_parse_options(mount_options_keep(options, bytes_to_text(buf_bytes(&text))),
-                                    view_names, ARRAY_COUNT(view_names), &stored);
-    else if (code != ERR_NOT_FOUND)
-        announce(daemon,
-                 mem_xformat("warning: cannot read the remembered options, such as owner=: %s",
-                             unread.text));
-    buf_release(&text);
-    for (size_t i = 0; i < ARRAY_COUNT(view_names); i++)
-        has_recalled |= recall_option(daemon, &stored, view_names[i], is_complete, options);
-    return has_recalled ? shown_owner_resolve(options, err) : ERR_OK;
+    enum err_code code = read_options(folder, VIEW_FILE_NAME, parse_view, options, &stored, err);
+    if (!code || code == ERR_NOT_FOUND)
+        return merge_view(daemon, &stored, is_complete, options) ? shown_owner_resolve(options, err)
+                                                                 : ERR_OK;
+    struct mount_options trial = *options;
+    bool lacks_prefix = options->is_of_sync_client && !options->has_prefix;
+    bool is_repeated = code == ERR_DENIED && !merge_view(NULL, &stored, is_complete, &trial);
+    if (is_repeated || (is_complete && !lacks_prefix)) {
+        announce(daemon, mem_xformat("warning: %s, so only the given options apply", err->text));
+        return ERR_OK;
+    }
+    return err_wrap(err, code,
+                    "cannot read the remembered options, such as owner=; give all options and "
+                    "commands, with --forget-commands%s",
+                    lacks_prefix ? " and -o prefix=" : "");
 }
 
 void remembered_store_view(const struct datadir *folder, const struct daemon *daemon,

@@ -6,6 +6,11 @@
  *
  * DATA/view has, in the same format, the options that decide which files a service finds and may
  * read, such as owner=.
+ *
+ * A start never lacks an option because its file is unusable. It fails instead:
+ *   DENIED       another user can write the file, and it has something that is not given again
+ *   CORRUPT, IO  it cannot be read
+ *   OUTDATED     it has an unknown option
  */
 #ifndef FS_PROGRAM_REMEMBERED_H
 #define FS_PROGRAM_REMEMBERED_H
@@ -16,13 +21,12 @@
 
 /* Adds each stored command that options lack, unless forgets_commands is set, and announces it.
  * Only forgets_render drops --render, because that replaces the files by their sources.
- * CORRUPT, DENIED, IO: the file is damaged or not this user's, and options have no command, or do
- * not say whether a sync client has a renderer. */
+ * With both, the file is not needed. */
 enum err_code remembered_recall(const struct datadir *folder, const struct daemon *daemon,
                                 struct mount_options *options, bool names_source,
                                 struct err *err) MUST_USE;
-/* These store the commands of options: before a first mount, and after any that has succeeded. A
- * failure is announced. */
+/* These store the commands of options: before a first mount, and after any that has succeeded. The
+ * latter makes the folder private again if others can write to it. A failure is announced. */
 void remembered_store_first(const struct datadir *folder, const struct daemon *daemon,
                             const struct mount_options *options);
 void remembered_store(const struct datadir *folder, const struct daemon *daemon,
@@ -30,7 +34,8 @@ void remembered_store(const struct datadir *folder, const struct daemon *daemon,
 
 /* Adds the stored options of the view that options lack. If is_complete, the command line is meant
  * as it is: only SELinux labels and a sync client's prefix are added, and the loss of any other
- * option is announced. So is a file that cannot be read. Errors: those of shown_owner_resolve. */
+ * option is announced. The file is then needed only for that prefix. Further errors: those of
+ * shown_owner_resolve. */
 enum err_code remembered_recall_view(const struct datadir *folder, const struct daemon *daemon,
                                      struct mount_options *options, bool is_complete,
                                      struct err *err) MUST_USE;

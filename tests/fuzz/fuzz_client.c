@@ -14,8 +14,8 @@ static void rewrite_commands(struct bytes from, struct buf *ret)
 {
     struct mount_options options = {0};
     char *text = bytes_to_text(from);
-    commands_text_parse(text, &options);
-    commands_text_format(&options, ret);
+    if (commands_text_parse(text, &options, NULL) == ERR_OK)
+        commands_text_format(&options, ret);
     free(text);
 }
 
@@ -50,7 +50,7 @@ static void try_command(const char *command)
     struct buf stored = {0};
     commands_text_format(&(struct mount_options){.on_change = command}, &stored);
     char *text = bytes_to_text(buf_bytes(&stored));
-    commands_text_parse(text, &options);
+    CHECK(commands_text_parse(text, &options, NULL) == ERR_OK);
     CHECK(!command[0] || is_same_text(options.on_change, command));
     CHECK(!options.check && !options.probe && !options.check_uses_candidate);
     free(text);
