@@ -384,7 +384,7 @@ static void on_run_ended(void *context, const struct hook_status *result)
     else
         say(hook, LOG_LEVEL_WARNING,
             "on-change failed at revision %" PRId64 " with exit status %d; it runs again after the "
-            "next change, or \"concordfs host retry\"",
+            "next change or start, or \"concordfs host retry\"",
             result->first, result->exit_status);
     if (hook->tracker)
         tracker_note_reader(hook->tracker);
@@ -490,6 +490,7 @@ static void load(struct hook *hook)
     setup = hash_bytes(setup, bytes_of_text(options->command ? options->command : ""));
     ledger_init(&hook->ledger, prefix, setup, buf_bytes(&file));
     buf_release(&file);
+    hook->ledger.is_due |= hook->ledger.result.outcome == HOOK_FAILED && !options->defers_retry;
     hook->status = hook->ledger.result;
     hook->status.first = 0;
     hook->status.is_running = hook->ledger.is_due;
