@@ -2,7 +2,11 @@
 
 Compares "concordfs sync" with a local rsync. The sides take turns; times are medians. A change
 lasts from the start of a put until its file is in place, and a first copy from the start of a new
-client until it is ready. COPIES and CHANGES set the numbers of rounds.
+client until it is ready. COPIES and CHANGES set the numbers of rounds, and IDLE the seconds
+before memory is measured. A rendered change counts the client's CPU time, without the renderer's.
+
+BASELINE=PROGRAM adds the clients of another build; the goal for a rendered change is for release
+0.5. WORKLOADS selects "files" or "render".
 """
 
 import base64
@@ -14,18 +18,23 @@ import select
 import subprocess
 import sys
 import time
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from statistics import mean, median
 
-SMALL, LARGE = 1000, 10000
+SMALL, LARGE, RENDERED = 1000, 10000, 2000
 FILES_PER_FOLDER = 100
 FILE_SIZE = 256
 IN_MOVED_TO = 0x80
 PAUSE_S = 0.3  # for what a client does after a change
-IDLE_S = 15
+IDLE_S = int(os.getenv("IDLE", "15"))
+COPIES, CHANGES = int(os.getenv("COPIES", "3")), int(os.getenv("CHANGES", "21"))
+LINE_SIZE = 32  # of the output for one key, like a server of a load balancer
+RENDER = f'cd "$CONCORDFS_SOURCE" && cut -b -{LINE_SIZE} */* >"$CONCORDFS_CANDIDATE/all"'
 TIMEOUT_S = 60
 
 program, work, member = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
+programs = [program, *filter(None, [os.getenv("BASELINE")])]
 gateway = http.client.HTTPConnection(sys.argv[4], timeout=TIMEOUT_S)
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -60,10 +69,12 @@ def put(key: str, value: bytes) -> None:
 class Tree:
     """A published folder, with its newest client and its newest copy by rsync."""
 
-    def __init__(self, count: int) -> None:
+    def __init__(self, count: int, side: int) -> None:
         self.count = count
-        self.prefix = f"/{count}/"
-        self.source = work / f"source-{count}"
+        self.client = programs[side]
+        self.name = f"{count}-{side}"
+        self.prefix = f"/{self.name}/"
+        self.source = work / f"source-{self.name}"
         self.generation = 0
         for number in range(count):
             file = self.source / path_of(number)
@@ -72,9 +83,9 @@ class Tree:
         run(program, "publish", "--data", member, self.source, self.prefix)
 
     def place(self, role: str) -> Path:
-        return work / f"{role}-{self.count}-{self.generation}"
+        return work / f"{role}-{self.name}-{self.generation}"
 
-    def start_client(self) -> float:
+    def start_client(self, *options: str) -> float:
         if self.generation:
             run(program, "stop", "--data", self.place("data"))
         self.generation += 1
@@ -83,7 +94,7 @@ class Tree:
         invitation.write_bytes(
             run(program, "host", "invite", name, "--data", member, "--prefix", self.prefix))
         os.sync()
-        took = timed(program, "sync", "--join", invitation, "--name", name,
+        took = timed(self.client, "sync", "--join", invitation, "--name", name, *options,
                      "--data", self.place("data"), self.place("synced"))
         self.verify()
         os.sync()
@@ -95,15 +106,18 @@ class Tree:
     def rsync(self, *options: str) -> float:
         return timed("rsync", "-a", *options, f"{self.source}/", self.place("rsynced"))
 
+    def target_of(self, path: str) -> Path:
+        return self.place("synced") / path
+
     def change(self, number: int) -> float:
         path, content = path_of(number % self.count), new_content()
-        target = self.place("synced") / path
+        target = self.target_of(path)
         events = libc.inotify_init()
         watch = libc.inotify_add_watch(events, bytes(target.parent), IN_MOVED_TO)
         assert watch >= 0, os.strerror(ctypes.get_errno())
         start = time.monotonic()
         put(self.prefix + path, content)
-        while target.read_bytes() != content:
+        while content[:LINE_SIZE] not in target.read_bytes():
             if not select.select([events], [], [], TIMEOUT_S)[0]:
                 sys.exit(f"{target} has not changed")
             os.read(events, 4096)
@@ -113,10 +127,31 @@ class Tree:
         (self.source / path).write_bytes(content)
         return took
 
+    def pid(self) -> int:
+        return int((self.place("data") / "lock").read_text())
+
     def resident_mib(self) -> float:
-        pid = int((self.place("data") / "lock").read_text())
-        pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+        pages = int(Path(f"/proc/{self.pid()}/statm").read_text().split()[1])
         return pages * os.sysconf("SC_PAGE_SIZE") / 2**20
+
+
+class RenderedTree(Tree):
+    """Its client renders one file, with a line for each key."""
+
+    def target_of(self, path: str) -> Path:
+        return self.place("synced") / "all"
+
+    def verify(self) -> None:
+        files = sorted(self.source.glob("*/*"), key=str)
+        lines = self.target_of("").read_bytes().splitlines()
+        assert lines == [file.read_bytes()[:LINE_SIZE] for file in files]
+
+    def cpu_of_change(self, number: int) -> float:
+        clock = ctypes.c_int()
+        assert libc.clock_getcpuclockid(self.pid(), ctypes.byref(clock)) == 0
+        start = time.clock_gettime(clock.value)
+        self.change(number)
+        return time.clock_gettime(clock.value) - start
 
 
 def report(name: str, figures: str, value: float, limit: float) -> None:
@@ -124,29 +159,77 @@ def report(name: str, figures: str, value: float, limit: float) -> None:
     print(f"{name:38} {figures:>24} {value:6.2f}  goal {limit:g}: {verdict}", flush=True)
 
 
-def compare(name: str, pairs: list[tuple[float, float]], limit: float) -> None:
-    ours, theirs = (1000 * median(side) for side in zip(*pairs))
-    report(name, f"{ours:.1f} / {theirs:.1f} ms =", ours / theirs, limit)
-    ours, theirs = (1000 * mean(side) for side in zip(*pairs))
-    print(f"    means: {ours:.1f} / {theirs:.1f} ms = {ours / theirs:.2f}", flush=True)
+def compare(name: str, ours: Sequence[float], theirs: Sequence[float], limit: float) -> None:
+    left, right = 1000 * median(ours), 1000 * median(theirs)
+    report(name, f"{left:.1f} / {right:.1f} ms =", left / right, limit)
+    left, right = 1000 * mean(ours), 1000 * mean(theirs)
+    print(f"    means: {left:.1f} / {right:.1f} ms = {left / right:.2f}", flush=True)
 
 
-def main() -> None:
-    small, large = Tree(SMALL), Tree(LARGE)
-    copies, changes = int(os.getenv("COPIES", "3")), int(os.getenv("CHANGES", "21"))
-    compare("first copy / rsync -a --fsync",
-            [(large.start_client(), large.rsync("--fsync")) for _ in range(copies)], 1.5)
-    small.start_client()
+def report_baseline(name: str, sides: Sequence[Sequence[float]]) -> None:
+    ours, *others = (1000 * median(times) for times in sides)
+    for theirs in others:
+        print(f"    {name} / baseline: {ours:.1f} / {theirs:.1f} ms = {ours / theirs:.2f}")
+
+
+def report_memory(name: str, trees: list[Tree]) -> None:
+    report(name, "MiB resident:", trees[0].resident_mib(), 20)
+    for tree in trees[1:]:
+        print(f"    baseline: {tree.resident_mib():.2f} MiB")
+
+
+def turns(rounds: int) -> Iterator[tuple[int, int]]:
+    """Yields a side and the number of a file. Each round begins with another side."""
+    for number in range(rounds):
+        for side in range(len(programs)):
+            yield (side + number) % len(programs), number * FILES_PER_FOLDER
+
+
+def new_times() -> list[list[float]]:
+    return [[] for _ in programs]
+
+
+def measure_files() -> None:
+    small, large = ([Tree(count, side) for side in range(len(programs))] for count in (SMALL, LARGE))
+    copies, rsync = new_times(), new_times()
+    for side, _ in turns(COPIES):
+        copies[side].append(large[side].start_client())
+        rsync[side].append(large[side].rsync("--fsync"))
+    compare("first copy / rsync -a --fsync", copies[0], rsync[0], 1.5)
+    report_baseline("first copy", copies)
+    for tree in small:
+        tree.start_client()
     time.sleep(IDLE_S)
-    report("an idle client after its first copy", "MiB resident:", large.resident_mib(), 20)
-    rounds = [(small.change(number), large.change(number), large.rsync())
-              for number in range(0, changes * FILES_PER_FOLDER, FILES_PER_FOLDER)]
-    compare(f"a change of {LARGE} files / of {SMALL}", [(many, few) for few, many, _ in rounds], 2)
-    compare(f"a change of {LARGE} files / rsync -a", [times[1:] for times in rounds], 0.2)
+    report_memory("an idle client after its first copy", large)
+    few, many, rsync = new_times(), new_times(), new_times()
+    for side, number in turns(CHANGES):
+        few[side].append(small[side].change(number))
+        many[side].append(large[side].change(number))
+        rsync[side].append(large[side].rsync())
+    compare(f"a change of {LARGE} files / of {SMALL}", many[0], few[0], 2)
+    report_baseline(f"of {SMALL}", few)
+    compare(f"a change of {LARGE} files / rsync -a", many[0], rsync[0], 0.2)
+    report_baseline(f"of {LARGE}", many)
     time.sleep(IDLE_S)
-    for tree in small, large:
+    for tree in small + large:
         tree.verify()
-        report(f"after the changes, {tree.count} files", "MiB resident:", tree.resident_mib(), 20)
+    for trees in small, large:
+        report_memory(f"after the changes, {trees[0].count} files", trees)
 
 
-main()
+def measure_render() -> None:
+    trees = [RenderedTree(RENDERED, side) for side in range(len(programs))]
+    for tree in trees:
+        tree.start_client("--render", RENDER)
+    cpu = new_times()
+    for side, number in turns(CHANGES):
+        cpu[side].append(trees[side].cpu_of_change(number))
+    for tree in trees:
+        tree.verify()
+    print(f"a rendered change among {RENDERED} keys: {1000 * median(cpu[0]):.1f} ms of CPU")
+    for theirs in cpu[1:]:
+        compare("its CPU time / baseline", cpu[0], theirs, 0.1)
+
+
+for workload in os.getenv("WORKLOADS", "files render").split():
+    {"files": measure_files, "render": measure_render}[workload]()
