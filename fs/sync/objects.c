@@ -256,6 +256,12 @@ enum err_code object_writer_end(struct object_writer *writer, struct file_entry 
 enum err_code objects_add_file(struct objects *objects, int fd, struct file_entry *entry,
                                struct err *err)
 {
+    /* Most outputs of a renderer are small and unchanged, and then need no temporary file. */
+    uint8_t block[READ_SIZE];
+    struct stat status;
+    ssize_t size = pread(fd, block, sizeof block, 0);
+    if (size >= 0 && fstat(fd, &status) == 0 && status.st_size == size)
+        return objects_add(objects, bytes_of(block, (size_t)size), entry, err);
     struct object_writer *writer = object_writer_begin(objects);
     struct sink sink = {.fd = &writer->fd, .error = writer->error};
     int error = transfer(fd, &writer->hasher, &sink);

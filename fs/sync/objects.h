@@ -17,7 +17,7 @@ struct object_writer;
 struct objects *objects_open(const char *path);
 void objects_close(struct objects *objects);
 
-/* These store a content, and set the size and digest of entry. */
+/* These store a content, and set the size and digest of entry. fd is at the start of its file. */
 enum err_code objects_add(struct objects *objects, struct bytes content, struct file_entry *entry,
                           struct err *err) MUST_USE;
 enum err_code objects_add_file(struct objects *objects, int fd, struct file_entry *entry,
