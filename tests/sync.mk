@@ -48,6 +48,13 @@ EXTRA_DIST += tests/lossy/sync_faults.py
 sync-faults: all tests/lossy/install-subject tests/lossy/lossy-restore tests/lossy/liblossy.so
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FULL=1 $(srcdir)/tests/script/sync-faults
 
+# a renderer's input
+UNIT += tests/unit/fs/sync/test_source_folder
+tests_unit_fs_sync_test_source_folder_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_sync_test_source_folder_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
+tests_unit_fs_sync_test_source_folder_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=fstat,--wrap=fstatat,--wrap=objects_copy
+
 # the engine
 dist_check_SCRIPTS += tests/script/sync-engine
 TESTS += tests/script/sync-engine

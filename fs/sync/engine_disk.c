@@ -44,6 +44,7 @@ void engine_disk_init(struct engine_disk *disk, const struct engine_options *opt
                                  .candidate_path = mem_xformat(CANDIDATE, options->data_path),
                                  .objects = objects_open(objects)};
     free(objects);
+    disk->source_folder = source_folder_new(disk->source_route, disk->objects);
     reserve_init(&disk->reserve, disk->folder, options->directory);
 }
 
@@ -56,6 +57,7 @@ void engine_disk_release(struct engine_disk *disk)
     if (disk->installer)
         installer_close(disk->installer);
     accepted_release(&disk->accepted);
+    source_folder_free(disk->source_folder);
     objects_close(disk->objects);
     reserve_release(&disk->reserve);
     buf_release(&disk->pending);
@@ -74,12 +76,6 @@ static enum err_code make_folder(const struct engine_disk *disk, struct err *err
     if (parent >= 0)
         close(parent);
     return error ? err_set_errno(err, error, "cannot create \"%s\"", disk->folder) : ERR_OK;
-}
-
-static enum err_code remove_work_folders(const struct engine_disk *disk, struct err *err)
-{
-    enum err_code code = work_folder_remove(disk->source_route, err);
-    return code ? code : work_folder_remove(disk->candidate_route, err);
 }
 
 enum err_code engine_disk_open(struct engine_disk *disk, struct err *err)
@@ -122,8 +118,7 @@ enum err_code engine_disk_export(struct engine_disk *disk, struct err *err)
 
 enum err_code engine_disk_prepare_render(struct engine_disk *disk, struct err *err)
 {
-    enum err_code code =
-        work_folder_write_source(disk->source_route, disk->pass.source, disk->objects, err);
+    enum err_code code = source_folder_prepare(disk->source_folder, disk->pass.source, err);
     return code ? code : work_folder_write(disk->candidate_route, NULL, disk->objects, err);
 }
 
@@ -155,9 +150,16 @@ enum err_code engine_disk_clean(struct engine_disk *disk, struct err *err)
     if (disk->pass.overlay_fd)
         close(disk->pass.overlay_fd);
     disk->pass.overlay_fd = 0;
-    if (remove_work_folders(disk, err) != ERR_OK)
+    if (work_folder_remove(disk->candidate_route, err) != ERR_OK)
         add_line(disk, LOG_LEVEL_WARNING, err->text);
     return ERR_OK;
+}
+
+enum err_code engine_disk_close(struct engine_disk *disk, struct err *err)
+{
+    if (source_folder_remove(disk->source_folder, err) != ERR_OK)
+        add_line(disk, LOG_LEVEL_WARNING, err->text);
+    return engine_disk_clean(disk, err);
 }
 
 /* Without commands, E2 makes the same tree after a crash, so nothing has to be flushed. */
@@ -270,6 +272,8 @@ enum err_code engine_disk_collect(struct engine_disk *disk, struct err *err)
     for (enum engine_side side = 0; side < SIDE_COUNT; side++)
         if (disk->exporters[side])
             sets[count++] = export_files(disk->exporters[side]);
+    if (source_folder_clean(disk->source_folder, err) != ERR_OK)
+        add_line(disk, LOG_LEVEL_WARNING, err->text);
     enum err_code code = objects_collect(disk->objects, sets, count, err);
     if (!code)
         code = objects_flush(disk->objects, err);
@@ -280,7 +284,9 @@ enum err_code engine_disk_scrub(struct engine_disk *disk, struct err *err)
 {
     CHECK(!disk->exporters[SIDE_RECEIVED]);
     accepted_forget_old(&disk->accepted, disk->pass.installation.fallback);
-    enum err_code code = remove_work_folders(disk, err);
+    enum err_code code = source_folder_remove(disk->source_folder, err);
+    if (!code)
+        code = work_folder_remove(disk->candidate_route, err);
     if (!code)
         code = installer_scrub(disk->installer, err);
     if (!code)

@@ -4,7 +4,7 @@
  *     DATA/sync/trees       accepted.h
  *     DATA/sync/objects     objects.h. Those that an export can restore are flushed late
  *     DATA/sync/reserve     reserve.h
- *     DATA/sync/source      CONCORDFS_SOURCE, during a run
+ *     DATA/sync/source      CONCORDFS_SOURCE (source_folder.h), until a scrub or the stop
  *     DATA/sync/candidate   CONCORDFS_CANDIDATE, during a run
  *
  * The installer has its files there too.
@@ -16,6 +16,7 @@
 #include "fs/sync/engine.h"
 #include "fs/sync/export.h"
 #include "fs/sync/reserve.h"
+#include "fs/sync/source_folder.h"
 
 enum engine_side { SIDE_RECEIVED, SIDE_SHOWN, SIDE_COUNT };
 
@@ -27,6 +28,7 @@ struct engine_disk {
     struct installer *installer; /* NULL until engine_disk_open has succeeded */
     struct accepted accepted;
     struct reserve reserve;
+    struct source_folder *source_folder;
     struct exporter *exporters[SIDE_COUNT]; /* each is NULL until it is needed */
     struct buf lines;                       /* for the log: a level, a text and a NUL each */
 
@@ -61,14 +63,15 @@ engine_step engine_disk_inspect;        /* sets edited and is_bare */
 engine_step engine_disk_prepare_render; /* makes the two folders */
 engine_step engine_disk_read_output;    /* sets the tree */
 engine_step engine_disk_vet;            /* the tree; prepares the check if it needs one */
-engine_step engine_disk_clean;          /* removes what the commands have seen */
+engine_step engine_disk_clean;          /* removes the candidate folder and the preview */
 engine_step engine_disk_accept;         /* cleans, and makes the tree the candidate */
 engine_step engine_disk_install;        /* the tree, and notes that */
 engine_step engine_disk_note_installed; /* the tree */
 engine_step engine_disk_withhold;       /* installs the tree, which is the confirmed one */
 engine_step engine_disk_review;         /* installer_review */
 engine_step engine_disk_confirm;        /* installer_confirm */
-engine_step engine_disk_collect;        /* unused objects */
+engine_step engine_disk_collect;        /* unused objects, and what a renderer has left */
 engine_step engine_disk_scrub;          /* erases all that the mirrors no longer have */
+engine_step engine_disk_close;          /* cleans, and removes the source folder */
 
 #endif

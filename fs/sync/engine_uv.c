@@ -902,7 +902,7 @@ static void release(void *context)
 {
     struct engine *engine = context;
     if (--engine->open_count == 0)
-        start_step(engine, engine_disk_clean, destroy);
+        start_step(engine, engine_disk_close, destroy);
 }
 
 static void on_timer_closed(uv_handle_t *handle)

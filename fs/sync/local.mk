@@ -27,7 +27,8 @@ libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state
 	fs/sync/install_target.c fs/sync/install_target.h
 
 # what --render and --check see
-libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/sync/work_folder.h
+libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/sync/work_folder.h \
+	fs/sync/source_folder.c fs/sync/source_folder.h
 
 # the engine
 libfs_a_SOURCES += \

@@ -30,6 +30,11 @@ static int remove_tree(void *context, int parent, const char *name)
     return error || unlinkat(parent, name, AT_REMOVEDIR) == 0 ? error : errno;
 }
 
+int work_folder_remove_at(int parent, const char *name)
+{
+    return remove_tree(NULL, parent, name);
+}
+
 enum err_code work_folder_remove(const char *path, struct err *err)
 {
     int error = remove_tree(NULL, AT_FDCWD, path);
@@ -72,6 +77,16 @@ enum err_code work_folder_add(int root, const struct file_entry *entry, struct o
     return code;
 }
 
+enum err_code work_folder_add_with_mode(int root, const struct file_entry *entry,
+                                        struct objects *objects, struct err *err)
+{
+    mode_t mode = entry->mode | (entry->kind == FILE_FOLDER ? S_IRWXU : S_IRUSR);
+    enum err_code code = work_folder_add(root, entry, objects, err);
+    if (!code && entry->kind != FILE_LINK && fchmodat(root, entry->path, mode, 0) != 0)
+        code = fail_to_write(entry->path, err);
+    return code;
+}
+
 enum err_code work_folder_write(const char *path, const struct file_set *files,
                                 struct objects *objects, struct err *err)
 {
@@ -82,13 +97,8 @@ enum err_code work_folder_write(const char *path, const struct file_set *files,
     if (root < 0)
         return err_set_errno(err, errno, "cannot create \"%s\"", path);
     (void)fremovexattr(root, "system.posix_acl_default"); /* it would override the umask */
-    for (size_t i = 0; !code && i < file_set_count(files); i++) {
-        const struct file_entry *entry = file_set_at(files, i);
-        mode_t mode = entry->mode | (entry->kind == FILE_FOLDER ? S_IRWXU : S_IRUSR);
-        code = work_folder_add(root, entry, objects, err);
-        if (!code && entry->kind != FILE_LINK && fchmodat(root, entry->path, mode, 0) != 0)
-            code = fail_to_write(entry->path, err);
-    }
+    for (size_t i = 0; !code && i < file_set_count(files); i++)
+        code = work_folder_add_with_mode(root, file_set_at(files, i), objects, err);
     close(root);
     return code;
 }
@@ -115,8 +125,8 @@ static char *read_target(void *context, const char *path)
     return text;
 }
 
-enum err_code work_folder_write_source(const char *path, const struct file_set *source,
-                                       struct objects *objects, struct err *err)
+enum err_code work_folder_validate_links(const struct file_set *source, struct objects *objects,
+                                         struct err *err)
 {
     struct input input = {.files = source, .objects = objects, .err = err};
     const struct link_reader reader = {read_target, &input};
@@ -131,7 +141,7 @@ enum err_code work_folder_write_source(const char *path, const struct file_set *
                            "--render create it",
                            entry->path);
     }
-    return work_folder_write(path, source, objects, err);
+    return ERR_OK;
 }
 
 bool work_folder_is_private(const struct file_set *source)

@@ -1,7 +1,7 @@
 /* The private folders that --render and --check-uses-candidate read and fill.
  *
- * They hold copies, and each run gets new ones, so a command may do anything to them. No link in
- * them is followed. Nothing is flushed.
+ * They hold copies, so a command may do anything to them. No link in them is followed. Nothing is
+ * flushed. Only a renderer's input is kept between runs (source_folder.h).
  *
  * Errors: IO, NO_SPACE. Blocking; any thread.
  */
@@ -14,20 +14,25 @@
  * begins with the empty set. CORRUPT: an object is damaged. */
 enum err_code work_folder_write(const char *path, const struct file_set *files,
                                 struct objects *objects, struct err *err) MUST_USE;
-/* Does the same for a renderer's input. INVALID: a link leads out of it, so a publisher could make
- * the renderer read or write any file of the host. */
-enum err_code work_folder_write_source(const char *path, const struct file_set *source,
-                                       struct objects *objects, struct err *err) MUST_USE;
 /* Adds a renderer's output to objects. INVALID: it has no file, a special one, or a bad name. */
 enum err_code work_folder_read(const char *path, struct objects *objects, struct file_set **ret,
                                struct err *err) MUST_USE;
 /* Removes whatever is at path, which may be nothing. */
 enum err_code work_folder_remove(const char *path, struct err *err) MUST_USE;
+/* Does the same below the folder parent. Returns 0 or an errno. */
+int work_folder_remove_at(int parent, const char *name) MUST_USE;
 
+/* INVALID: a link leads out of source, so a publisher could make its renderer read or write any
+ * file of the host. */
+enum err_code work_folder_validate_links(const struct file_set *source, struct objects *objects,
+                                         struct err *err) MUST_USE;
 /* Returns true if some user may not read all of source. Its renderer needs launch.is_private. */
 bool work_folder_is_private(const struct file_set *source);
 /* Creates entry below the folder root, whose parent exists, for this user alone. */
 enum err_code work_folder_add(int root, const struct file_entry *entry, struct objects *objects,
                               struct err *err) MUST_USE;
+/* Also gives it its mode, with the access that this user needs. */
+enum err_code work_folder_add_with_mode(int root, const struct file_entry *entry,
+                                        struct objects *objects, struct err *err) MUST_USE;
 
 #endif

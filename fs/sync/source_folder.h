@@ -1,0 +1,34 @@
+/* The private folder that --render reads. It is kept between runs, so that only changes are
+ * written.
+ *
+ * Invariants
+ *   S1  A run finds exactly its source, whatever an earlier run has done to the folder. Only the
+ *       times of files, and their order in a listing, depend on earlier sources.
+ *   S2  What a run has written there, such as a decrypted file, stays only until the next call.
+ *   S3  Nothing is flushed, so the folder of an earlier process is never used.
+ *
+ * An unchanged file costs a stat in each call. On a tmpfs, it is also read once after each run.
+ *
+ * Errors: IO, NO_SPACE. Blocking; one thread at a time.
+ */
+#ifndef FS_SYNC_SOURCE_FOLDER_H
+#define FS_SYNC_SOURCE_FOLDER_H
+
+#include "fs/sync/objects.h"
+
+struct source_folder;
+
+/* Borrows path and objects. Neither function accesses the disk. */
+struct source_folder *source_folder_new(const char *path, struct objects *objects);
+void source_folder_free(struct source_folder *self);
+
+/* Makes the folder equal to source, for one run. CORRUPT: an object is damaged. INVALID: as for
+ * work_folder_validate_links. */
+enum err_code source_folder_prepare(struct source_folder *self, struct file_set *source,
+                                    struct err *err) MUST_USE;
+/* Removes what a run or an earlier process has left, if anything. */
+enum err_code source_folder_clean(struct source_folder *self, struct err *err) MUST_USE;
+/* Removes the whole folder. */
+enum err_code source_folder_remove(struct source_folder *self, struct err *err) MUST_USE;
+
+#endif
