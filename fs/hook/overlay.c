@@ -108,9 +108,13 @@ static bool show_tree(const struct mount_table *table, const char *mountpoint)
  * may have the commas and colons that separate options. The process ends or executes next, which
  * closes the descriptors. */
 
+#define PATH_FLAGS (O_PATH | O_NOFOLLOW | O_CLOEXEC)
+
 struct part {
     const char *path;
     int real;
+    int changes; /* -1: none */
+    int work;    /* the empty folder that overlayfs needs, if changes is a folder */
 };
 
 static int compare_parts(const void *left, const void *right)
@@ -138,45 +142,107 @@ static size_t open_parts(const struct mount_table *table, const char *folder, st
     return count;
 }
 
-static bool bind_descriptor(int fd, const char *target)
+static bool bind_descriptor(int fd, const char *target, unsigned long flags)
 {
     char source[16];
     snprintf(source, sizeof source, "%d", fd);
-    return mount(source, target, NULL, MS_BIND, NULL) == 0;
+    return mount(source, target, NULL, MS_BIND | flags, NULL) == 0;
 }
 
-static bool merge_part(int layer, const char *folder, const struct part *part)
+/* Upper layers must not contain each other, so a folder of changes moves to the top of layer. */
+static bool take_changes(int layer, const char *folder, struct part *part)
+{
+    char upper[32], work[32];
+    struct stat status;
+    snprintf(upper, sizeof upper, "upper-%d", part->real);
+    snprintf(work, sizeof work, "work-%d", part->real);
+    char *path = join(OVERLAY_CHANGES, path_below(part->path, folder));
+    part->changes = openat(layer, path, PATH_FLAGS);
+    bool is_done = part->changes < 0 ? errno == ENOENT : fstat(part->changes, &status) == 0;
+    if (is_done && part->changes >= 0 && S_ISDIR(status.st_mode)) {
+        part->work = mkdirat(layer, work, S_IRWXU) == 0 ? openat(layer, work, PATH_FLAGS) : -1;
+        is_done = part->work >= 0 && renameat(layer, path, layer, upper) == 0;
+    }
+    free(path);
+    return is_done;
+}
+
+static bool merge_part(const struct part *part)
 {
     struct stat status;
-    char options[48];
-    const char *below = path_below(part->path, folder);
-    below += below[0] == '/';
-    int changes = openat(layer, below[0] ? below : ".", O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    if (changes < 0)
-        return errno == ENOENT && bind_descriptor(part->real, part->path);
-    if (fstat(changes, &status) != 0)
+    char options[64];
+    if (part->changes < 0)
+        return bind_descriptor(part->real, part->path, 0);
+    if (fstat(part->changes, &status) != 0)
         return false;
     if (!S_ISDIR(status.st_mode))
-        return !S_ISREG(status.st_mode) || bind_descriptor(changes, part->path);
-    snprintf(options, sizeof options, "lowerdir=%d:%d", changes, part->real);
-    return mount("overlay", part->path, "overlay", MS_RDONLY, options) == 0;
+        return !S_ISREG(status.st_mode) || bind_descriptor(part->changes, part->path, 0);
+    snprintf(options, sizeof options, "lowerdir=%d,upperdir=%d,workdir=%d", part->real,
+             part->changes, part->work);
+    return mount("overlay", part->path, "overlay", 0, options) == 0;
 }
 
-static bool merge_parts(const struct part *parts, size_t count)
+/* Opens path below root, or returns -1. It follows no link: another user may own these folders. */
+static int open_below(int root, const char *path)
+{
+    char *names = mem_xstrdup(path), *rest = names;
+    int fd = openat(root, strsep(&rest, "/"), PATH_FLAGS);
+    while (rest && fd >= 0) {
+        int parent = fd;
+        fd = openat(parent, strsep(&rest, "/"), PATH_FLAGS);
+        close(parent);
+    }
+    free(names);
+    return fd;
+}
+
+/* If this fails, the command still sees path, through the overlay. */
+static void uncover(int real_root, int merged_root, const char *path)
+{
+    char target[16];
+    int real = open_below(real_root, path), merged = open_below(merged_root, path);
+    snprintf(target, sizeof target, "%d", merged);
+    if (real >= 0 && merged >= 0)
+        (void)bind_descriptor(real, target, MS_REC);
+    if (real >= 0)
+        close(real);
+    if (merged >= 0)
+        close(merged);
+}
+
+static bool uncover_exempt(int layer, const struct part *top)
+{
+    int merged = open(top->path, PATH_FLAGS);
+    int fd = openat(layer, OVERLAY_EXEMPT, O_RDONLY | O_CLOEXEC);
+    FILE *list = merged < 0 || fd < 0 ? NULL : fdopen(fd, "r");
+    if (!list)
+        return false;
+    char *path = NULL;
+    for (size_t capacity = 0; getdelim(&path, &capacity, '\0', list) > 0;)
+        uncover(top->real, merged, path);
+    free(path);
+    return fclose(list) == 0;
+}
+
+static bool merge_parts(struct part *parts, size_t count)
 {
     const char *folder = parts[0].path;
     int layer = fcntl(OVERLAY_FD, F_DUPFD_CLOEXEC, 0);
     /* Before Linux 6.15, a layer has to be attached somewhere. */
-    if (layer < 0 || chdir("/proc/self/fd") != 0 || !remount_attach(OVERLAY_FD, folder) ||
-        !merge_part(layer, folder, &parts[0]))
+    if (layer < 0 || chdir("/proc/self/fd") != 0 || !remount_attach(OVERLAY_FD, folder))
+        return false;
+    for (size_t i = count; i-- > 0;)
+        if (!take_changes(layer, folder, &parts[i]))
+            return false;
+    if (!merge_part(&parts[0]))
         return false;
     /* Only ".." leads into a mount over the root. */
     if (strcmp(folder, "/") == 0 && chroot("/..") != 0)
         return false;
     for (size_t i = 1; i < count; i++)
-        if (!merge_part(layer, folder, &parts[i]))
+        if (!merge_part(&parts[i]))
             return false;
-    return chdir("/") == 0;
+    return uncover_exempt(layer, &parts[0]) && chdir("/") == 0;
 }
 
 static bool show_layer(const struct mount_table *table, const char *directory)

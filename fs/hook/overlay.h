@@ -10,9 +10,14 @@
 #define OVERLAY_PROGRAM "concordfs-check"
 #define OVERLAY_FD 4
 
+/* What the mount of an OVERLAY_LAYER contains. */
+#define OVERLAY_CHANGES                                                                            \
+    "changes"                   /* the upper layer of an overlayfs; it takes the command's writes */
+#define OVERLAY_EXEMPT "exempt" /* relative paths that are not covered, each with a NUL */
+
 enum overlay_kind {
     OVERLAY_TREE,  /* the mount has all files, and hides the others */
-    OVERLAY_LAYER, /* it has changes, as a layer of overlayfs does; the result is read-only */
+    OVERLAY_LAYER, /* it has changes, which are merged with the others */
 };
 
 /* Returns KIND. */

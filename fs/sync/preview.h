@@ -1,6 +1,9 @@
 /* What an installation would change, as a layer that --check sees over the directory
  * (OVERLAY_LAYER in fs/hook/overlay.h). It is in memory, and serves one run.
  *
+ * The check may write anywhere. In a folder with managed files, its writes go to the layer and are
+ * discarded. Local subfolders, mounts, special files and logs there are the real ones.
+ *
  * Needs the right to mount. Blocking; the installer's thread.
  */
 #ifndef FS_SYNC_PREVIEW_H
