@@ -10,6 +10,8 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/rollout/verdicts.c cluster/fleet/rollout/rollback.c cluster/fleet/rollout/verdict.c \
 	tests/sim/rollout/operator.c tests/sim/rollout/rollouts.c tests/sim/rollout/world.h \
 	tests/sim/service/cluster.c tests/sim/service/daemon.c tests/sim/service/machine.c \
+	tests/sim/service/connection.c tests/sim/service/daemon.h tests/sim/service/mount_client.c \
+	tests/sim/service/sync_client.c fs/host/report.c fs/sync/engine_uv.c \
 	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
 	tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
 	tests/sim/door/kv_direct.c fs/hook/probe_schedule.c cluster/mirror/trial.c \

@@ -5,6 +5,7 @@
 #include "cluster/mirror/self_test.h"
 #include "config.h"
 #include "fs/host/host.h"
+#include "proto/base/mutant.h"
 
 /* ---- sending ---- */
 
@@ -26,12 +27,13 @@ static void send_built(struct host *host)
     struct host_output *output = host->options.output;
     struct host_report report = host->report.built;
     const char *problem = output->problem(output);
-    if (problem)
+    if (problem && !MUTANT(REPORT_HIDES_PROBLEM))
         snprintf(report.problem, sizeof report.problem, "%s", problem);
     report.has_stopped = host->report.sent.has_stopped;
     host->report.sent = report;
     host->report.is_settling = false;
-    if (host->feeder && mirror_note_report(host_fed_mirror(host), &report))
+    if (host->feeder && mirror_note_report(host_fed_mirror(host), &report) &&
+        !MUTANT(REPORT_SKIPS_RECONNECT))
         host->feeder->reconnect(host->feeder);
     pass_to_feeder(host);
 }
@@ -118,7 +120,7 @@ static void build(struct host *host, const struct gate_state *gate,
     host->report.is_stale = false;
     host->report.test_failure = gate->test_failure;
     hook_status_get(hook, &report->hook);
-    if (host->gate && hook)
+    if (host->gate && hook && !MUTANT(REPORT_SKIPS_GATE))
         gate_note_hook(host->gate, &report->hook);
     self_test_report(gate, hook_is_testing(hook), report);
     report->returned_to = position->returned_to; /* the output may be behind shown */

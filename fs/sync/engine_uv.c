@@ -22,6 +22,7 @@
 #include "proto/base/backoff.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 #define PAUSE_MIN_MS 1000 /* before a problem is repeated; it doubles */
 #define PAUSE_MAX_MS 30000
@@ -294,8 +295,9 @@ static bool needs_check(const struct engine *engine, const struct file_set *file
     const struct engine_disk *disk = &engine->disk;
     bool is_repair = engine->task.kind == FOLLOWING && disk->edited;
     bool is_unchanged = accepted_has_files(&disk->accepted, TREE_INSTALLED, files);
-    bool is_undo =
-        !engine->reload.has_succeeded && accepted_has_files(&disk->accepted, TREE_APPLIED, files);
+    bool is_undo = !engine->reload.has_succeeded &&
+                   accepted_has_files(&disk->accepted, TREE_APPLIED, files) &&
+                   !MUTANT(ENGINE_CHECKS_UNDO);
     return engine->options.check &&
            (engine->task.is_test || is_repair || !(is_unchanged || is_undo));
 }
@@ -724,7 +726,8 @@ static void begin_due_task(struct engine *engine)
 {
     const struct engine_input *input = &engine->input;
     int64_t now = now_ms(engine);
-    bool may_follow = input->has_copy && (!input->has_unsaved_change || must_withhold(engine));
+    bool is_durable = !input->has_unsaved_change || MUTANT(ENGINE_INSTALLS_UNSAVED);
+    bool may_follow = input->has_copy && (is_durable || must_withhold(engine));
     int64_t repeat_ms = engine->is_postponed ? engine->patience_ms : engine->inspect_ms;
     int64_t follow_ms = !may_follow ? NEVER : has_goal_changed(engine) ? now : repeat_ms;
     bool needs_scrub =

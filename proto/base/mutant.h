@@ -221,7 +221,13 @@
     /* commands of hosts */ \
     X(GATE_CHECKS_APPLIED_FILES, "a check can reject the files that were last applied") \
     X(GATE_NEVER_REPEATS, "a failed check is not repeated") \
-    X(PROBE_NEVER_REPEATS, "a probe is not repeated")
+    X(PROBE_NEVER_REPEATS, "a probe is not repeated") \
+    /* reports, and the engine of sync */ \
+    X(REPORT_SKIPS_RECONNECT, "a host does not connect again after a reload") \
+    X(REPORT_SKIPS_GATE, "the gate does not learn the result of the hook") \
+    X(REPORT_HIDES_PROBLEM, "the problem of the engine is not reported") \
+    X(ENGINE_INSTALLS_UNSAVED, "the engine installs a state that is not durable") \
+    X(ENGINE_CHECKS_UNDO, "a check can reject the output that was last applied")
 
 /* These are for the simulation of waits and guards. */
 #define VERDICT_MUTANTS(X) \

@@ -366,7 +366,7 @@ void host_crash(struct host *host)
     }
 }
 
-void host_stop(struct host *host)
+void host_stop_cleanly(struct host *host)
 {
     if (!host->mirror)
         return;

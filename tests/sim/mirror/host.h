@@ -50,7 +50,7 @@ void host_release(struct host *host);
 void host_step(struct host *host);
 void host_disconnect(struct host *host);
 void host_crash(struct host *host);
-void host_stop(struct host *host);
+void host_stop_cleanly(struct host *host);
 void host_fill_disk(struct host *host, bool is_full);
 void host_read_strictly(struct host *host);
 bool host_is_current(struct host *host);

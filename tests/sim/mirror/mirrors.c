@@ -56,7 +56,7 @@ static void inject(struct run *run, enum fault fault)
         host_crash(host);
         break;
     case FAULT_stops:
-        host_stop(host);
+        host_stop_cleanly(host);
         break;
     case FAULT_cuts:
         host_disconnect(host);

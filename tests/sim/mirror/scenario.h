@@ -5,13 +5,14 @@
 #include "cluster/platform/clock.h"
 #include "proto/base/mutant.h"
 
-#define SCENARIO_TOTALS_MAX 32
+#define SCENARIO_TOTALS_MAX 40
 #define SCENARIO_MUTANTS_MAX 32
 #define SCENARIO_MUTANT(name, text) {MUTANT_##name, #name},
 
 /* Both lists end at the first NULL name. */
 struct scenario {
     void (*run)(uint64_t seed, uint64_t *totals, bool is_verbose);
+    bool needs_folder; /* a run gets an empty working directory, in memory if possible */
     const char *totals[SCENARIO_TOTALS_MAX]; /* the names of what all runs count */
     struct {
         enum mutant mutant;

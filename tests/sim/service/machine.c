@@ -4,23 +4,33 @@
 #define START_DELAY_MAX_MS SECONDS(8) /* within the default of --probe-grace */
 #define BIT(harm) (1U << (harm))
 
+bool machine_uses(const struct machine *machine, size_t file)
+{
+    return !(machine->unused & BIT(file));
+}
+
 unsigned machine_harms(const struct machine *machine, struct files files)
 {
     unsigned harms = 0;
     for (size_t i = 0; i < FILE_COUNT; i++) {
         const struct version *version = &machine->site->versions[files.versions[i]];
-        if (version->victims >> machine->number & 1 && !(machine->unused & BIT(i)))
+        if (version->victims >> machine->number & 1 && machine_uses(machine, i))
             harms |= BIT(version->harm);
     }
     return harms;
 }
 
-bool machine_is_affected(const struct machine *machine, struct files from, struct files to)
+bool machine_sees_equal(const struct machine *machine, struct files left, struct files right)
 {
     for (size_t i = 0; i < FILE_COUNT; i++)
-        if (from.versions[i] != to.versions[i] && !(machine->unused & BIT(i)))
-            return true;
-    return !machine->unused;
+        if (left.versions[i] != right.versions[i] && machine_uses(machine, i))
+            return false;
+    return true;
+}
+
+bool machine_is_affected(const struct machine *machine, struct files from, struct files to)
+{
+    return machine->kind == CLIENT_MOUNT || !machine_sees_equal(machine, from, to);
 }
 
 bool machine_is_reachable(const struct machine *machine, bool is_new_connection)
@@ -59,40 +69,72 @@ static bool reload(struct machine *machine, struct files files)
     return !(machine_harms(machine, files) & BIT(HARM_TYPO));
 }
 
+static bool probe(struct machine *machine)
+{
+    bool passes = machine->defect != DEFECT_SERVICE && !machine_is_dead(machine) &&
+                  machine->site->now_ms >= machine->ready_ms;
+    if (passes)
+        promises_note_passed_probe(machine);
+    return passes;
+}
+
+static bool check(struct machine *machine, struct files files)
+{
+    bool passes = machine->defect != DEFECT_CHECK &&
+                  !(machine_harms(machine, files) & BIT(HARM_TYPO)) &&
+                  !(machine->check_needs_service && machine_is_dead(machine));
+    if (!passes)
+        promises_note_failed_check(machine, files);
+    return passes;
+}
+
 bool machine_run(struct machine *machine, enum hook_command command, struct files files)
 {
     if (command == HOOK_ON_CHANGE)
         return reload(machine, files);
-    if (command == HOOK_PROBE)
-        return machine->defect != DEFECT_SERVICE && !machine_is_dead(machine) &&
-               machine->site->now_ms >= machine->ready_ms;
-    return machine->defect != DEFECT_CHECK && !(machine_harms(machine, files) & BIT(HARM_TYPO)) &&
-           !(machine->check_needs_service && machine_is_dead(machine));
+    return command == HOOK_PROBE ? probe(machine) : check(machine, files);
+}
+
+void machine_note_exit(struct machine *machine)
+{
+    if (machine->connected_ms == NEVER) /* no member learns that it was clean */
+        promises_note_accident(machine);
+    else if (machine->kind != CLIENT_MOUNT)
+        promises_note_goodbye(machine);
 }
 
 void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_ms)
 {
     CHECK(machine->state == MACHINE_RUNNING);
-    if (!is_clean || machine->connected_ms == NEVER) /* no member learns that it was clean */
+    if (!is_clean)
         promises_note_accident(machine);
-    else if (machine->unused)
-        promises_note_goodbye(machine);
-    daemon_halt(machine->daemon, is_clean);
     machine->state = MACHINE_OFF;
+    daemon_halt(machine->daemon, is_clean);
     machine->boot_ms = machine->site->now_ms + duration_ms;
+}
+
+/* Some boots run "sync --once" before the daemon, like a pod with an init container. */
+static void boot(struct machine *machine)
+{
+    bool is_once = machine->kind != CLIENT_MOUNT && draw(machine->site, 4) == 0;
+    site_trace(machine->site, "host%zu boots%s", machine->number, is_once ? " with --once" : "");
+    machine->state = MACHINE_RUNNING;
+    machine->boot_ms = machine->site->now_ms;
+    daemon_boot(machine->daemon, is_once);
+    machine_start_service(machine);
 }
 
 void machine_tick(struct machine *machine)
 {
-    if (machine->state == MACHINE_OFF && machine->site->now_ms >= machine->boot_ms) {
-        site_trace(machine->site, "host%zu boots", machine->number);
-        machine->state = MACHINE_RUNNING;
-        machine->boot_ms = machine->site->now_ms;
-        daemon_boot(machine->daemon);
-        machine_start_service(machine);
-    }
-    if (machine->daemon)
-        daemon_tick(machine->daemon);
+    struct daemon *daemon = machine->daemon;
+    if (!daemon)
+        return;
+    if (machine->state == MACHINE_OFF && machine->site->now_ms >= machine->boot_ms &&
+        !daemon_is_running(daemon))
+        boot(machine);
+    daemon_tick(daemon);
+    if (machine->state == MACHINE_RUNNING && !daemon_is_running(daemon))
+        daemon_boot(daemon, false);
 }
 
 void machine_init(struct machine *machine, struct site *site)
@@ -100,6 +142,7 @@ void machine_init(struct machine *machine, struct site *site)
     *machine = (struct machine){.site = site,
                                 .number = (size_t)(machine - site->machines),
                                 .reload_starts_service = machine->reload_starts_service,
+                                .kind = machine->kind,
                                 .unused = machine->unused,
                                 .dies_ms = NEVER,
                                 .connected_ms = NEVER};

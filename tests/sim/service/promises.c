@@ -41,6 +41,7 @@ struct last_write {
 struct host_history {
     const struct attempt *attempt; /* whose files it has loaded; NULL: confirmed ones */
     const struct attempt *killer;  /* that its service has died of, or will */
+    struct files applied;          /* on which its last probe has passed */
     bool may_be_lost;
     int64_t reloaded_ms, accident_ms, unfit_ms, goodbye_ms;
 };
@@ -54,7 +55,7 @@ struct observations {
     struct last_write writes[FILE_COUNT], newest;
     kv_rev other_job_revision; /* the last write before the newest job's */
     unsigned saved_withdrawals;
-    int64_t retried_ms;
+    int64_t retried_ms, confirmed_ms;
     struct host_history hosts[MACHINE_COUNT];
 };
 
@@ -89,10 +90,11 @@ static int64_t later(int64_t left, int64_t right)
     return left > right ? left : right;
 }
 
-static bool was_confirmed(const struct observations *seen, struct files files)
+static bool was_confirmed(const struct machine *machine, struct files files)
 {
+    const struct observations *seen = machine->site->seen;
     for (size_t i = 0; i < seen->confirmed_count; i++)
-        if (files_equal(seen->confirmed[i], files))
+        if (machine_sees_equal(machine, seen->confirmed[i], files))
             return true;
     return false;
 }
@@ -344,12 +346,13 @@ static void admit(struct machine *machine, struct attempt *attempt)
     promises_require(site, !attempt->withdrawn, "P5: a host was admitted to a withdrawn change");
     check_repeat_delay(site, attempt);
     attempt->admitted |= 1U << machine->number;
-    attempt->updates_stale_host |= machine->unused && !has_proven_host(site, attempt) &&
+    attempt->updates_stale_host |= machine->kind != CLIENT_MOUNT &&
+                                   !has_proven_host(site, attempt) &&
                                    machine_is_affected(machine, machine->loaded, site->confirmed);
     attempt->had_no_choice |=
         !is_fit(machine) && (host->may_be_lost || !has_proven_host(site, attempt));
     site->totals[SITE_UNAFFECTED] += !has_bit(attempt->affected, machine->number);
-    if (host->attempt && files_equal(machine->loaded, attempt->files))
+    if (host->attempt && machine_sees_equal(machine, machine->loaded, attempt->files))
         host->attempt = attempt;
 }
 
@@ -391,9 +394,10 @@ static void note_confirmation(struct site *site)
     CHECK(seen->confirmed_count < ATTEMPTS_MAX);
     site->confirmed = folder_files_at(site->store.store, site->record.confirmed);
     seen->confirmed[seen->confirmed_count++] = site->confirmed;
+    seen->confirmed_ms = site->now_ms;
     lift_lockouts(site);
     FOR_EACH_MACHINE(machine, site)
-        if (files_equal(machine->loaded, site->confirmed))
+        if (machine_sees_equal(machine, machine->loaded, site->confirmed))
             history_of(machine)->attempt = NULL;
 }
 
@@ -466,7 +470,7 @@ static struct attempt *find_admission(const struct machine *machine, struct file
     struct observations *seen = machine->site->seen;
     for (size_t i = seen->attempt_count; i-- > 0;)
         if (has_bit(seen->attempts[i].admitted, machine->number) &&
-            files_equal(seen->attempts[i].files, files))
+            machine_sees_equal(machine, seen->attempts[i].files, files))
             return &seen->attempts[i];
     return NULL;
 }
@@ -477,7 +481,7 @@ void promises_note_reload(struct machine *machine, struct files files)
     struct host_history *host = history_of(machine);
     site_trace(site, "host%zu loads " FILES_FORMAT, machine->number, FILES_ARGUMENTS(files));
     host->reloaded_ms = site->now_ms;
-    if (was_confirmed(site->seen, files)) {
+    if (was_confirmed(machine, files)) {
         if (host->attempt)
             site->totals[machine_is_reachable(machine, true) ? SITE_RETURNS : SITE_LONE_RETURNS]++;
         host->attempt = NULL;
@@ -491,6 +495,36 @@ void promises_note_reload(struct machine *machine, struct files files)
     host->attempt = attempt;
     if (machine->dies_ms == NEVER && !machine->defect)
         host->killer = attempt;
+}
+
+void promises_note_passed_probe(struct machine *machine)
+{
+    history_of(machine)->applied = machine->loaded;
+}
+
+void promises_note_failed_check(struct machine *machine, struct files files)
+{
+    if (machine->kind != CLIENT_RENDERER || directory_has_edit(machine->daemon))
+        return;
+    bool is_undo = files_equal(files, history_of(machine)->applied) &&
+                   !files_equal(files, directory_files(machine->daemon));
+    promises_require(machine->site, !is_undo, "S4: a check rejects the output that last worked");
+}
+
+void promises_note_sync_end(struct machine *machine, bool is_once, bool has_succeeded)
+{
+    struct site *site = machine->site;
+    const struct files files = directory_files(machine->daemon);
+    site->totals[is_once ? SITE_ONE_SHOTS : SITE_SYNC_STOPS]++;
+    promises_require(site, is_once || machine->state == MACHINE_OFF, "S1: a daemon ends by itself");
+    promises_require(site, was_confirmed(machine, files) || files_equal(files, (struct files){0}),
+                     "S2: a sync client leaves unconfirmed files behind");
+    if (!is_once || !has_succeeded)
+        return;
+    bool is_current = machine_sees_equal(machine, files, site->confirmed) ||
+                      site->seen->confirmed_ms >= machine->boot_ms;
+    promises_require(site, is_current && files_equal(files, machine->loaded),
+                     "S3: --once succeeds before the service has the confirmed files");
 }
 
 void promises_note_accident(struct machine *machine)
@@ -515,8 +549,10 @@ void promises_tick(struct site *site)
 {
     FOR_EACH_MACHINE(machine, site) {
         struct host_history *host = history_of(machine);
-        if (machine->state == MACHINE_UNENROLLED)
+        if (machine->state == MACHINE_UNENROLLED) {
             host->attempt = host->killer = NULL;
+            host->applied = (struct files){0};
+        }
         if (machine->dies_ms == NEVER)
             host->killer = NULL;
         bool dies_now = machine_is_dead(machine) && site->now_ms - machine->dies_ms < TICK_MS;

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "proto/base/mem.h"
 #include "tests/sim/service/site.h"
@@ -12,6 +13,7 @@
 #define ROLLOUT_MAX_MS SECONDS(420) /* three steps, after an outage */
 #define DELIVERY_MS SECONDS(15)     /* until broken hosts have failed on the last change too */
 #define RECOVERY_MAX_MS SECONDS(60)
+#define INSPECTION_MAX_MS SECONDS(70) /* each minute, and then the commands */
 
 /* With the highest number of times that it happens in an average run. */
 /* clang-format off */
@@ -19,7 +21,7 @@
     X(good_changes, 6) X(bad_changes, 5) X(repeats, 10) X(reverts, 5) X(heartbeats, 10) \
     X(swap_files, 5) X(elections, 3) X(member_restarts, 2) X(outages, 2) \
     X(enrolments, 8) X(departures, 2) X(reboots, 5) X(crashes, 2) X(cuts, 2) X(defects, 4) \
-    X(repairs, 4)
+    X(repairs, 4) X(edits, 8)
 /* clang-format on */
 
 enum event {
@@ -61,6 +63,9 @@ static void enrol(struct machine *machine, struct site *site)
     site_trace(site, "host%zu: check %d, which needs the service %d; start in %" PRId64 " ms",
                machine->number, machine->has_check, machine->check_needs_service,
                machine->start_delay_ms);
+    if (machine->kind != CLIENT_MOUNT)
+        site_trace(site, "  sync, render %d, unused %#x", machine->kind == CLIENT_RENDERER,
+                   machine->unused);
     write_enrolment(machine, true);
     daemon_install(machine);
     machine->state = MACHINE_OFF;
@@ -70,6 +75,8 @@ static void leave(struct machine *machine)
 {
     machine_shut_down(machine, true, NEVER);
     if (draw(machine->site, 2)) {
+        while (daemon_is_running(machine->daemon))
+            tick(machine->site);
         write_enrolment(machine, false);
         daemon_uninstall(machine);
         machine->state = MACHINE_UNENROLLED;
@@ -87,7 +94,7 @@ static void repair(struct machine *machine)
 static struct machine *pick_machine(struct site *site)
 {
     FOR_EACH_MACHINE(machine, site)
-        if (!files_equal(machine->loaded, site->confirmed) && draw(site, 3) == 0)
+        if (!machine_sees_equal(machine, machine->loaded, site->confirmed) && draw(site, 3) == 0)
             return machine;
     return &site->machines[draw(site, MACHINE_COUNT)];
 }
@@ -111,6 +118,8 @@ static bool strike_machine(struct site *site, enum event event)
     } else if (event == EVENT_defects) {
         machine->defect = machine->has_check && draw(site, 3) ? DEFECT_CHECK : DEFECT_SERVICE;
         promises_note_accident(machine);
+    } else if (event == EVENT_edits) {
+        return directory_edit(machine->daemon, (size_t)draw(site, FILE_COUNT));
     } else {
         repair(machine);
     }
@@ -163,7 +172,7 @@ static void change_during_partition(struct site *site)
     int64_t change_ms = site->now_ms + SECONDS(45);
     site_trace(site, "the users of file %zu are cut off", file);
     FOR_EACH_MACHINE(machine, site) {
-        if (machine->state != MACHINE_RUNNING || machine->unused >> file & 1)
+        if (machine->state != MACHINE_RUNNING || !machine_uses(machine, file))
             continue;
         machine->cut_until_ms = change_ms + draw(site, EVENTS_MS);
         promises_note_accident(machine);
@@ -240,7 +249,8 @@ static bool are_all_serving(struct site *site)
         if (machine->state != MACHINE_RUNNING)
             continue;
         const struct hook_status *result = host_report_result(daemon_report(machine->daemon));
-        if (!files_equal(machine->loaded, site->confirmed) || result->outcome != HOOK_SUCCEEDED)
+        if (!machine_sees_equal(machine, machine->loaded, site->confirmed) ||
+            result->outcome != HOOK_SUCCEEDED)
             return false;
     }
     return true;
@@ -312,19 +322,70 @@ static void finish(struct site *site)
                      "P4: a repaired host does not report success with the confirmed files");
 }
 
+/* ---- the directories of sync clients, after that ---- */
+
+static bool are_all_intact(struct site *site)
+{
+    FOR_EACH_MACHINE(machine, site) {
+        const struct daemon *daemon = machine->daemon;
+        if (machine->state != MACHINE_RUNNING || machine->kind == CLIENT_MOUNT)
+            continue;
+        if (daemon_report(daemon)->problem[0] || directory_has_edit(daemon) ||
+            !machine_sees_equal(machine, directory_files(daemon), site->confirmed))
+            return false;
+    }
+    return are_all_serving(site);
+}
+
+static void await_repairs(struct site *site)
+{
+    promises_require(site, reaches(site, are_all_intact, INSPECTION_MAX_MS),
+                     "S5: a directory is not repaired");
+}
+
+static void block_path(struct site *site)
+{
+    const struct machine *machine = pick_machine(site);
+    size_t file = (size_t)draw(site, FILE_COUNT);
+    if (machine->state != MACHINE_RUNNING || machine->kind == CLIENT_MOUNT ||
+        !machine_uses(machine, file))
+        return;
+    site_trace(site, "file %zu of host%zu is blocked", file, machine->number);
+    site->totals[SITE_BLOCKED]++;
+    directory_block(machine->daemon, file);
+    for (int64_t end_ms = site->now_ms + INSPECTION_MAX_MS;
+         !daemon_report(machine->daemon)->problem[0]; tick(site))
+        promises_require(site, site->now_ms < end_ms, "S5: a blocked path is not reported");
+    directory_unblock(machine->daemon, file);
+    await_repairs(site);
+}
+
+/* ---- a run ---- */
+
+static void choose_client(struct machine *machine, struct site *site)
+{
+    int64_t lot = draw(site, 12);
+    machine->kind = lot == 0 ? CLIENT_MOUNT : lot == 1 ? CLIENT_SYNC : CLIENT_RENDERER;
+    if (machine->kind == CLIENT_RENDERER)
+        machine->unused = (unsigned)draw(site, (1 << FILE_COUNT) - 1);
+}
+
 static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
 {
     struct site *site = mem_xzalloc(sizeof *site);
     verify_is_on = false; /* the other scenarios verify the same structures */
     site->totals = totals;
     site->is_verbose = is_verbose;
+    site->scratch = getcwd(NULL, 0);
+    CHECK(site->scratch);
     site->now_ms = START_MS;
     rand_init(&site->rand, seed);
     cluster_init(site);
     promises_init(site);
     bool reload_starts_service = draw(site, 2), has_renderers = draw(site, 2);
     FOR_EACH_MACHINE(machine, site) {
-        machine->unused = has_renderers ? (unsigned)draw(site, (1 << FILE_COUNT) - 1) : 0;
+        if (has_renderers)
+            choose_client(machine, site);
         machine->reload_starts_service = reload_starts_service;
         machine_init(machine, site);
     }
@@ -339,6 +400,8 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
         change_during_partition(site);
     run_events(site);
     finish(site);
+    await_repairs(site);
+    block_path(site);
 
     FOR_EACH_MACHINE(machine, site) {
         if (machine->state == MACHINE_RUNNING)
@@ -348,14 +411,17 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     }
     cluster_release(site);
     free(site->seen);
+    free(site->scratch);
     free(site);
 }
 
 const struct scenario service_scenario = {
     .run = run_seed,
+    .needs_folder = true,
 #define X(name, rate) #name,
     .totals = {"attempts", "confirmed", "failed", "of them good", "undone", "withdrawn", "returns",
                "returns without a network", "retries", "unaffected hosts",
-               "confirmed without effect", EVENTS(X)},
+               "confirmed without effect", "stops of sync", "runs of --once", "blocked paths",
+               EVENTS(X)},
 #undef X
     .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};

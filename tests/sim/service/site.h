@@ -33,6 +33,9 @@ enum site_total {
     SITE_RETRIES,
     SITE_UNAFFECTED,
     SITE_WITHOUT_EFFECT,
+    SITE_SYNC_STOPS,
+    SITE_ONE_SHOTS,
+    SITE_BLOCKED,
     SITE_EVENTS
 };
 
@@ -65,10 +68,11 @@ struct machine {
     size_t number;
     enum { MACHINE_UNENROLLED, MACHINE_RUNNING, MACHINE_OFF } state;
     int64_t boot_ms; /* the last one; while it is off, the next */
-    struct daemon *daemon;
+    enum { CLIENT_MOUNT, CLIENT_SYNC, CLIENT_RENDERER /* sync with --render */ } kind;
+    struct daemon *daemon; /* it may still be stopping while the machine is off */
 
     /* its service */
-    unsigned unused; /* a bit for each file that its renderer ignores; 0: it has a mount */
+    unsigned unused; /* a bit for each file that its renderer ignores */
     bool has_check, check_needs_service, reload_starts_service;
     int64_t start_delay_ms;
     enum defect defect;
@@ -101,6 +105,8 @@ struct site {
     struct rand rand;
     uint64_t *totals;
     bool is_verbose;
+    char *scratch;       /* the real folder of this run */
+    unsigned sync_count; /* of the clients that have got folders in it */
 
     struct kv_direct store;
     struct feeds *feeds;
@@ -154,11 +160,13 @@ void cluster_tick(struct site *site);
 void cluster_stop_member(struct site *site, size_t member, int64_t duration_ms);
 bool cluster_has_member(const struct site *site, size_t member);
 
-/* ---- daemon.c: the client mount of a machine ---- */
+/* ---- daemon.c: the client of a machine ---- */
 
 void daemon_install(struct machine *machine);
 void daemon_uninstall(struct machine *machine);
-void daemon_boot(struct daemon *daemon);
+void daemon_boot(struct daemon *daemon, bool is_once);
+bool daemon_is_running(const struct daemon *daemon);
+/* After a clean stop, a sync client may run for some more ticks. */
 void daemon_halt(struct daemon *daemon, bool is_clean);
 /* Call it also while the machine is off. */
 void daemon_tick(struct daemon *daemon);
@@ -166,11 +174,27 @@ void daemon_tick(struct daemon *daemon);
 void daemon_lose_member(struct daemon *daemon, size_t member, int64_t pause_ms);
 const struct host_report *daemon_report(const struct daemon *daemon);
 
+/* ---- sync_client.c: the directory of a sync client ---- */
+
+struct files directory_files(const struct daemon *daemon);
+/* Appends a comment, which means nothing to the service. Returns false without such a file. These
+ * two accept a mount. */
+bool directory_edit(const struct daemon *daemon, size_t file);
+bool directory_has_edit(const struct daemon *daemon);
+/* Replaces a file with a foreign folder, and removes that. */
+void directory_block(const struct daemon *daemon, size_t file);
+void directory_unblock(const struct daemon *daemon, size_t file);
+
 /* ---- machine.c: a host with its service ---- */
 
 void machine_init(struct machine *machine, struct site *site);
 void machine_tick(struct machine *machine);
 void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_ms);
+/* Its client ends cleanly, and is about to close the connection. */
+void machine_note_exit(struct machine *machine);
+bool machine_uses(const struct machine *machine, size_t file);
+/* Compares only the files that machine uses. */
+bool machine_sees_equal(const struct machine *machine, struct files left, struct files right);
 /* Returns a bit for each enum harm that files do to machine. */
 unsigned machine_harms(const struct machine *machine, struct files files);
 /* Returns true if a change between these files makes machine reload. */
@@ -208,6 +232,10 @@ void promises_require(const struct site *site, bool holds, const char *promise);
 void promises_note_write(struct site *site, enum origin origin, unsigned job, unsigned written);
 /* The service of machine is about to load files. */
 void promises_note_reload(struct machine *machine, struct files files);
+void promises_note_failed_check(struct machine *machine, struct files files);
+void promises_note_passed_probe(struct machine *machine);
+/* The sync client of machine ends without a crash. */
+void promises_note_sync_end(struct machine *machine, bool is_once, bool has_succeeded);
 /* machine has crashed, was cut off, or has got a defect. */
 void promises_note_accident(struct machine *machine);
 void promises_note_goodbye(struct machine *machine);

@@ -3,9 +3,10 @@
 #include <stdlib.h>
 #include <uv.h>
 
-#include "fs/hook/runner.h"
 #include "fs/hook/state_file.h"
 #include "proto/base/mem.h"
+
+#define EXIT_TIMED_OUT 124
 
 struct call {
     struct list link;
@@ -17,6 +18,7 @@ struct call {
 struct runner {
     struct runner_options options;
     struct hook_status result;
+    int64_t began_ms, ends_ms; /* of the last run */
     void (*closed)(void *context);
 };
 
@@ -53,6 +55,11 @@ static void schedule(uv_loop_t *loop, int64_t delay_ms, void (*function)(void *)
     while (later != &system->calls && call_of(later)->due_ms <= call->due_ms)
         later = later->next;
     list_push_back(later, &call->link);
+}
+
+void system_post(struct system *system, void (*function)(void *object), void *object)
+{
+    schedule(system_loop(system), 0, function, object);
 }
 
 bool system_step(struct system *system)
@@ -136,14 +143,17 @@ void runner_start(struct runner *runner, const struct run *run, struct buf *inpu
 {
     struct system *system = system_of(runner->options.loop);
     int64_t duration_ms;
-    bool succeeds = system->run(system, run->kind, &duration_ms);
+    bool succeeds = system->run(system, run, &duration_ms);
     if (input)
         buf_release(input);
     runner->result = (struct hook_status){.outcome = succeeds ? HOOK_SUCCEEDED : HOOK_FAILED,
                                           .exit_status = !succeeds,
                                           .first = run->launch.revision,
                                           .command = run->kind};
+    runner->began_ms = *system->now_ms;
+    runner->ends_ms = runner->began_ms + duration_ms;
     schedule(runner->options.loop, duration_ms, end_run, runner);
+    runner_shorten(runner, run->timeout_ms);
 }
 
 static void free_runner(void *object)
@@ -153,12 +163,16 @@ static void free_runner(void *object)
     runner.closed(runner.options.context);
 }
 
-/* Only the stop of a sync client calls it, which is not simulated. */
 void runner_shorten(struct runner *runner, int64_t timeout_ms)
 {
-    (void)runner;
-    (void)timeout_ms;
-    CHECK(false);
+    int64_t now_ms = *system_of(runner->options.loop)->now_ms;
+    int64_t limit_ms = runner->began_ms + timeout_ms;
+    if (runner->ends_ms <= now_ms || runner->ends_ms <= limit_ms)
+        return;
+    runner->ends_ms = limit_ms;
+    runner->result.outcome = HOOK_FAILED;
+    runner->result.exit_status = EXIT_TIMED_OUT;
+    schedule(runner->options.loop, limit_ms - now_ms, end_run, runner);
 }
 
 void runner_close(struct runner *runner, void (*closed)(void *context))

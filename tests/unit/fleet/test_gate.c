@@ -74,7 +74,7 @@ static void strict_reads_wait_until_the_first_state_after_a_start_is_stored(void
     host->checked = NULL;
     publish(&fixture, "only received");
     host->checked = &fixture.checked;
-    host_stop(host);
+    host_stop_cleanly(host);
     host_fill_disk(host, true);
     run_for_a_minute(&fixture);
     assert_true(fixture.checked.accepted != fixture.checked.content);
