@@ -32,8 +32,9 @@
 #define RESTARTS_MAX 10         /* in a row, because of compactions */
 #define PROOF_PAUSE_MAX_MS                                                                         \
     4000 /* a proof costs etcd a read of all values: 1 ms of pause for each */
-#define ADOPT_ADVICE "; the copy stays until \"concordfs host adopt DIR\" accepts etcd's state"
-#define ROLLBACK_TEXT "has lost revisions that this host has seen" ADOPT_ADVICE
+/* A format for err_set_path. It names the data folder, by which a stopped client is found too. */
+#define ADOPT_ADVICE "; the copy stays until \"concordfs host adopt %s\" accepts etcd's state"
+#define ROLLBACK_TEXT "has lost revisions that this host has seen"
 
 struct etcd_feeder;
 typedef void page_handler(struct etcd_feeder *etcd, const struct etcd_page *page);
@@ -95,6 +96,13 @@ static void fail(struct etcd_feeder *etcd, enum err_code code, const char *text)
     grpc_link_fail(etcd->link.grpc, &why, NULL);
 }
 
+static void fail_until_adopted(struct etcd_feeder *etcd, const char *reason)
+{
+    struct err why;
+    err_set_path(&why, ERR_CONFLICT, "%s" ADOPT_ADVICE, reason, etcd->daemon.data_path);
+    grpc_link_fail(etcd->link.grpc, &why, NULL);
+}
+
 /* A compaction that overtakes the start of a connection is no failure of etcd, so the feeder begins
  * again at the newest revision. Only one that does so every time is reported. */
 static void on_compacted(struct etcd_feeder *etcd)
@@ -127,7 +135,7 @@ static void fail_for_rollback(struct etcd_feeder *etcd)
         etcd_rollback_write(etcd->daemon.data_path, rollback, &err) != ERR_OK)
         etcd->daemon.say(etcd->daemon.context, LOG_LEVEL_WARNING, err.text);
     etcd->rollback = rollback;
-    fail(etcd, ERR_CONFLICT, "it " ROLLBACK_TEXT);
+    fail_until_adopted(etcd, "it " ROLLBACK_TEXT);
 }
 
 /* A call of the link may end the session, so it comes last in each step. */
@@ -493,11 +501,11 @@ static void on_newest(struct etcd_feeder *etcd, const struct etcd_page *page)
         position->adopted = clock_wall_ns(clock_system());
         start_feed(etcd, false);
     } else if (position->cluster_id != page->cluster_id) {
-        err_set(&why, ERR_CONFLICT, "its cluster id is %" PRIx64 ", not %" PRIx64 ADOPT_ADVICE,
-                page->cluster_id, position->cluster_id);
-        grpc_link_fail(etcd->link.grpc, &why, NULL);
+        err_set(&why, ERR_CONFLICT, "its cluster id is %" PRIx64 ", not %" PRIx64, page->cluster_id,
+                position->cluster_id);
+        fail_until_adopted(etcd, why.text);
     } else if (!bytes_equal(state.source.prefix, etcd->items.prefix)) {
-        fail(etcd, ERR_CONFLICT, "the copy is of another prefix" ADOPT_ADVICE);
+        fail_until_adopted(etcd, "the copy is of another prefix");
     } else if (page->newest < position->point.revision || was_rolled_back(etcd)) {
         fail_for_rollback(etcd);
     } else {
@@ -537,7 +545,7 @@ static void on_response(void *context, struct bytes message, const struct err *e
     else if (!etcd_decode_page(message, &arena, &page))
         fail(etcd, ERR_CORRUPT, "its response to a range is malformed");
     else if (on_page != on_newest && page.cluster_id != etcd->session.position.cluster_id)
-        fail(etcd, ERR_CONFLICT, "its cluster id has changed" ADOPT_ADVICE);
+        fail_until_adopted(etcd, "its cluster id has changed");
     else
         on_page(etcd, &page);
     arena_release(&arena);
@@ -559,7 +567,8 @@ static void on_lost(void *context, const struct err *why)
     struct etcd_feeder *etcd = of_link(context);
     struct err verdict;
     if (why && why->code == ERR_NO_LEADER && was_rolled_back(etcd)) {
-        err_set(&verdict, ERR_CONFLICT, "etcd is unreachable, and " ROLLBACK_TEXT);
+        err_set_path(&verdict, ERR_CONFLICT, "etcd is unreachable, and " ROLLBACK_TEXT ADOPT_ADVICE,
+                     etcd->daemon.data_path);
         why = &verdict;
     }
     end_session(etcd, why ? why->text : NULL);

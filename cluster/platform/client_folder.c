@@ -2,9 +2,11 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cluster/platform/textfile.h"
 #include "proto/base/check.h"
@@ -12,6 +14,7 @@
 #include "proto/base/mem.h"
 
 #define NAME_SIZE_KEPT 200 /* a longer name is cut, and gets a hash */
+#define ADOPTION_FILE "adopt"
 #define MOUNT_HEAD "concordfs client mount\nformat 1\n"
 #define SYNC_HEAD "concordfs sync client\nformat 1\n"
 #define DIRECTORY_FIELD "\ndirectory " /* the last one, since a path can have line breaks */
@@ -186,4 +189,30 @@ enum err_code client_folder_open(struct datadir *dir, const char *path, enum cli
     if (code)
         datadir_close(dir);
     return code;
+}
+
+/* ---- adoption ---- */
+
+/* The client never opens the file, so root may create it for another user. */
+enum err_code client_folder_request_adoption(const char *path, struct err *err)
+{
+    char *file = mem_xformat("%s/" ADOPTION_FILE, path);
+    int fd = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    bool exists = fd >= 0 ? fsync(fd) == 0 : errno == EEXIST;
+    enum err_code code = exists ? ERR_OK : err_set_errno(err, errno, "create \"%s\"", file);
+    if (fd >= 0)
+        close(fd);
+    free(file);
+    return code;
+}
+
+bool client_folder_wants_adoption(const struct datadir *dir)
+{
+    struct stat found;
+    return fstatat(dir->anchor->fd, ADOPTION_FILE, &found, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+enum err_code client_folder_end_adoption(const struct datadir *dir, struct err *err)
+{
+    return textfile_remove(dir->disk, ADOPTION_FILE, err);
 }

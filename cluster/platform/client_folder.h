@@ -4,6 +4,7 @@
  *   DATA/lock, mount, sock, log   as in a member's folder (datadir.h)
  *   DATA/copy-*, reserve          the copy (mvcc/mirror/slots.h)
  *   DATA/enrolment, etcd-rollback, on-change*   the files of the feeders and of --on-change
+ *   DATA/adopt          empty: "host adopt" was run while the client was stopped
  *
  * A folder becomes a client's only while it is empty, and datadir_open refuses it from then on.
  *
@@ -35,5 +36,11 @@ enum err_code client_folder_open(struct datadir *dir, const char *path, enum cli
 /* Returns the directory of the sync client that has this folder, or NULL. The caller frees it. */
 char *client_folder_synced(const char *path);
 bool client_folder_is_of_sync(const char *path);
+
+/* Has the next starts of the client accept any state of its source, until one of them has done so
+ * and calls client_folder_end_adoption. Needs no lock. IO, NO_SPACE. */
+enum err_code client_folder_request_adoption(const char *path, struct err *err) MUST_USE;
+bool client_folder_wants_adoption(const struct datadir *dir);
+enum err_code client_folder_end_adoption(const struct datadir *dir, struct err *err) MUST_USE;
 
 #endif

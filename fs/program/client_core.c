@@ -169,9 +169,8 @@ static void on_unreachable(void *context, const struct err *why)
         fail_without_copy(self, why->code, why->text);
 }
 
-static void await_first_copy(void *context, const struct gate_state *gate)
+static void await_first_copy(struct client_core *self, const struct gate_state *gate)
 {
-    struct client_core *self = context;
     const struct mirror_state *state = &gate->mirror;
     if (state->has_copy)
         event_alarm_stop(&self->fetch_alarm);
@@ -220,6 +219,22 @@ static void check(void *context)
     struct client_core *self = context;
     if (host_is_idle(&self->host) && !self->socket && self->owner->is_idle(self->context))
         event_loop_stop(self->events);
+}
+
+static void end_adoption(struct client_core *self)
+{
+    struct err err;
+    self->is_adopting = false;
+    if (client_folder_end_adoption(&self->folder, &err) != ERR_OK)
+        say(self, LOG_LEVEL_WARNING, err.text);
+}
+
+static void observe(void *context, const struct gate_state *gate)
+{
+    struct client_core *self = context;
+    if (self->is_adopting && gate->mirror.is_connected)
+        end_adoption(self);
+    await_first_copy(self, gate);
 }
 
 static void on_adopted(void *context)
@@ -316,6 +331,9 @@ static enum err_code open_source(struct client_core *self, struct feeder **ret, 
 {
     enum err_code code = open_gate(self, err);
     bool may_feed = !code;
+    self->is_adopting = may_feed && client_folder_wants_adoption(&self->folder);
+    if (self->is_adopting)
+        mirror_adopt(host_fed_mirror(&self->host));
     if (may_feed)
         code = open_feeder(self, self->invitation, ret, err);
     if (!code || self->is_first)
@@ -355,7 +373,7 @@ static enum err_code open_host(struct client_core *self, struct err *err)
                                             .prefix = get_prefix,
                                             .store_unapplied = store_unapplied,
                                             .prepare_seed = prepare_seed,
-                                            .observe = await_first_copy,
+                                            .observe = observe,
                                             .adopted = on_adopted,
                                             .worked = trim_later};
     const struct mount_options *options = self->options;

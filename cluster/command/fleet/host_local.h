@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-/* Lets a client mount replace its copy with the present state of its source. */
+/* Lets a client replace its copy with the state of its source: now, or at its next start. */
 int host_adopt_mount(const char *dir);
 /* Runs a mount's --on-change command again, if it has failed or if forces is set. */
 int host_retry_mount(const char *dir, bool forces);
