@@ -27,6 +27,17 @@ static void say(void *context, enum log_level level, const char *line)
     daemon_say(&((struct client_core *)context)->daemon, level, line);
 }
 
+/* The command that waits for the start of a sync client also prints warnings about its files. */
+static void say_for_host(void *context, enum log_level level, const char *line)
+{
+    const struct client_core *self = context;
+    bool is_awaited = self->options->is_of_sync_client && self->daemon.ready_fd >= 0;
+    if (is_awaited && level == LOG_LEVEL_WARNING)
+        daemon_announce(&self->daemon, line);
+    else
+        say(context, level, line);
+}
+
 static void fail(const struct client_core *self, const struct err *why)
 {
     self->owner->fail(self->context, why);
@@ -369,7 +380,7 @@ static enum err_code complete_options(struct client_core *self, struct err *err)
 static enum err_code open_host(struct client_core *self, struct err *err)
 {
     static const struct host_owner owner = {.wake = wake,
-                                            .say = say,
+                                            .say = say_for_host,
                                             .prefix = get_prefix,
                                             .store_unapplied = store_unapplied,
                                             .prepare_seed = prepare_seed,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "fs/sync/preview.h"
+#include "fs/sync/removals.h"
 #include "fs/sync/work_folder.h"
 #include "proto/base/mem.h"
 
@@ -234,7 +235,11 @@ static enum err_code install_tree(struct engine_disk *disk, struct err *err)
 enum err_code engine_disk_install(struct engine_disk *disk, struct err *err)
 {
     enum err_code code = install_tree(disk, err);
-    return code ? code : engine_disk_note_installed(disk, err);
+    if (code)
+        return code;
+    removals_log(&disk->accepted.trees[TREE_INSTALLED], &disk->pass.tree, disk->options->scope,
+                 add_line, disk);
+    return engine_disk_note_installed(disk, err);
 }
 
 /* It saves first, so that the start after a crash completes it. */
