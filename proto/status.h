@@ -57,6 +57,8 @@ static inline bool status_is_of_client(struct bytes text)
 
 /* A sync client has that role too, and this line. */
 #define STATUS_SYNCED "directory"
+#define STATUS_SYNCED_ID "directory id" /* these two are absent up to release 0.5 */
+#define STATUS_UP_TO_DATE "up to date"
 static inline bool status_is_of_sync_client(struct bytes text)
 {
     return status_is_of_client(text) && status_find(text, STATUS_SYNCED).size;

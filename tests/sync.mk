@@ -60,8 +60,8 @@ dist_check_SCRIPTS += tests/script/sync-engine
 TESTS += tests/script/sync-engine
 
 # the command
-dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files
-TESTS += tests/script/sync-command tests/script/sync-local-files
+dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts
+TESTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts
 
 # real programs
 dist_check_SCRIPTS += tests/script/guide-sync tests/script/sync-haproxy tests/script/sync-preview

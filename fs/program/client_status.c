@@ -146,16 +146,27 @@ char *client_status_sync_warning(const struct engine_state *state)
                : mem_xstrdup("there is no file to install; check the prefix and the PATHs");
 }
 
+/* Returns true if the newest files are installed, whatever --on-change has made of them. */
+static bool is_up_to_date(const struct gate_state *gate, const struct engine_state *state)
+{
+    bool is_accepted = !gate->is_checking && gate->rejection.outcome != HOOK_FAILED;
+    bool is_installed = state->installed.revision && state->is_settled && !state->problem;
+    return gate->mirror.is_connected && is_accepted && is_installed;
+}
+
 void client_status_write_sync(const struct status_writer *to, const struct sync_target *target,
-                              const struct engine_state *state)
+                              const struct gate_state *gate, const struct engine_state *state)
 {
     struct buf paths = {0};
     sync_target_format_paths(target, " ", &paths);
     status_write_text(to, STATUS_SYNCED, target->directory);
+    write_taken(to, STATUS_SYNCED_ID, sync_target_directory_id(target));
     if (paths.size)
         write_taken(to, "paths", bytes_to_text(buf_bytes(&paths)));
     buf_release(&paths);
     status_write_number(to, "installed", (uint64_t)state->installed.through);
+    bool is_newest = is_up_to_date(gate, state);
+    status_write_flag(to, STATUS_UP_TO_DATE, is_newest, is_newest ? "yes" : "no");
     status_write_number(to, "files", state->files.files);
     status_write_number(to, "local edits", state->files.local_edits);
     if (state->files.local_edits)

@@ -31,6 +31,6 @@ void client_status_write(const struct status_writer *to, const struct client_sta
 char *client_status_sync_warning(const struct engine_state *state);
 /* Adds the lines of a sync client. */
 void client_status_write_sync(const struct status_writer *to, const struct sync_target *target,
-                              const struct engine_state *state);
+                              const struct gate_state *gate, const struct engine_state *state);
 
 #endif

@@ -11,6 +11,7 @@
 #include "fs/program/client_core.h"
 #include "fs/program/cmd_mount.h"
 #include "fs/program/shown_owner.h"
+#include "fs/program/standby.h"
 #include "fs/program/sync_client.h"
 #include "fs/request/filesystem.h"
 
@@ -61,8 +62,12 @@ static int start(struct mount_arguments *arguments, const struct command_line *l
         code = sync_target_init(&target, line, options->data_path, &err);
     if (!code)
         code = read_invitation(arguments, target.data_path, &invitation, &err);
-    int status = code ? supervisor_status(code, cmd_fail("sync", code, &err))
-                      : sync_client_start(arguments, &target, buf_bytes(&invitation));
+    bool is_done = false;
+    if (!code && arguments->foreground)
+        code = standby_wait(arguments, &target, &is_done, &err);
+    int status = code ? supervisor_status(code, cmd_fail("sync", code, &err)) : CMD_OK;
+    if (!code && !is_done)
+        status = sync_client_start(arguments, &target, buf_bytes(&invitation));
     buf_release(&invitation);
     sync_target_release(&target);
     return status;

@@ -102,6 +102,14 @@ static bool merge(const struct daemon *daemon, const struct mount_options *store
     return has_recalled;
 }
 
+static void drop_forgotten(const struct mount_options *options, struct mount_options *stored)
+{
+    if (options->forgets_render)
+        stored->render = NULL;
+    if (options->forgets_commands)
+        *stored = (struct mount_options){.render = stored->render};
+}
+
 /* Release 0.3 has stored no commands, but the state of --on-change. */
 static void warn_of_unknown(const struct datadir *folder, const struct daemon *daemon)
 {
@@ -123,10 +131,7 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
         read_options(folder, FILE_NAME, commands_text_parse, options, &stored, err);
     if (code == ERR_NOT_FOUND && !names_source)
         code = read_options(folder, FIRST_FILE_NAME, commands_text_parse, options, &stored, err);
-    if (options->forgets_render)
-        stored.render = NULL;
-    if (options->forgets_commands)
-        stored = (struct mount_options){.render = stored.render};
+    drop_forgotten(options, &stored);
     if (code == ERR_NOT_FOUND && !options->on_change && !options->is_of_sync_client)
         warn_of_unknown(folder, daemon);
     if (!code || code == ERR_NOT_FOUND) {
@@ -139,9 +144,9 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
         announce(daemon, mem_xformat("warning: %s, so only the given commands run", err->text));
         return ERR_OK;
     }
-    return err_wrap(
-        err, code, "cannot read the remembered commands; give them all, %s --forget-commands%s",
-        code == ERR_DENIED ? "or" : "with", lacks_render ? " and --forget-render" : "");
+    return err_wrap(err, code,
+                    "cannot read the remembered commands; give them all, %s --forget-commands%s",
+                    code == ERR_DENIED ? "or" : "with", lacks_render ? " and --forget-render" : "");
 }
 
 /* ---- storing ---- */
@@ -223,8 +228,9 @@ static bool recall_option(const struct daemon *daemon, const struct mount_option
     if (!value || mount_options_decides(options, name))
         return false;
     if (is_complete && !is_label && !selects_synced_files) {
-        announce(daemon, mem_xformat("warning: the last %s had -o %s%s%s, and this one does not",
-                                     options->is_of_sync_client ? "sync" : "mount", name, equals, value));
+        announce(daemon,
+                 mem_xformat("warning: the last %s had -o %s%s%s, and this one does not",
+                             options->is_of_sync_client ? "sync" : "mount", name, equals, value));
         return false;
     }
     mount_options_copy(options, stored, name);
@@ -299,12 +305,44 @@ enum err_code remembered_store_paths(const struct datadir *folder, struct bytes 
     return code ? err_wrap(err, code, "cannot remember the PATHs") : ERR_OK;
 }
 
-bool remembered_peek_paths(const char *data_path, struct buf *ret)
+/* ---- without the lock ---- */
+
+static bool peek(const char *data_path, const char *name, struct buf *ret)
 {
     struct disk *disk = NULL;
     if (disk_posix_new(data_path, &disk, NULL) != ERR_OK)
         return false;
-    enum err_code code = textfile_read(disk, PATHS_FILE_NAME, ret, NULL);
+    enum err_code code = textfile_read(disk, name, ret, NULL);
     disk_posix_free(disk);
     return !code || code == ERR_NOT_FOUND;
+}
+
+bool remembered_peek_paths(const char *data_path, struct buf *ret)
+{
+    return peek(data_path, PATHS_FILE_NAME, ret);
+}
+
+bool remembered_has_options(const char *data_path, const struct mount_options *options)
+{
+    struct mount_options commands = {0}, view = {0}, merged = *options;
+    struct buf before = {0}, after = {0};
+    bool is_known = peek(data_path, FILE_NAME, &before);
+    size_t view_offset = before.size;
+    char *commands_text = bytes_to_text(buf_bytes(&before));
+    is_known &= peek(data_path, VIEW_FILE_NAME, &before);
+    char *view_text = bytes_to_text(bytes_skip(buf_bytes(&before), view_offset));
+    is_known &= commands_text_parse(commands_text, &commands, NULL) == ERR_OK &&
+                parse_view(view_text, &view, NULL) == ERR_OK;
+    drop_forgotten(options, &commands);
+    merge(NULL, &commands, &merged);
+    merge_view(NULL, &view, options->forgets_commands, &merged);
+    if (mount_options_has_commands(&merged))
+        commands_text_format(&merged, &after);
+    commands_text_format_options(&merged, view_names, ARRAY_COUNT(view_names), &after);
+    bool is_same = is_known && bytes_equal(buf_bytes(&before), buf_bytes(&after));
+    free(commands_text);
+    free(view_text);
+    buf_release(&before);
+    buf_release(&after);
+    return is_same;
 }

@@ -49,7 +49,10 @@ enum err_code remembered_recall_paths(const struct datadir *folder, struct buf *
                                       struct err *err) MUST_USE;
 enum err_code remembered_store_paths(const struct datadir *folder, struct bytes paths,
                                      struct err *err) MUST_USE;
-/* Reads them without a lock, only for a message. Returns false if they are unknown. */
+/* Reads them without a lock, only to compare them. Returns false if they are unknown. */
 bool remembered_peek_paths(const char *data_path, struct buf *ret);
+/* Returns true if a sync client that started with options would store the same commands and view as
+ * the folder has. Needs no lock. */
+bool remembered_has_options(const char *data_path, const struct mount_options *options);
 
 #endif

@@ -65,6 +65,28 @@ void sync_target_format_paths(const struct sync_target *target, const char *sepa
     }
 }
 
+bool sync_target_changes_paths(const struct sync_target *target)
+{
+    struct sync_target before = {.directory = target->directory};
+    struct buf given = {0}, stored = {0};
+    bool is_known = peek_paths(&before, target->data_path);
+    sync_target_format_paths(target, "\n", &given);
+    sync_target_format_paths(&before, "\n", &stored);
+    bool is_same = is_known && bytes_equal(buf_bytes(&given), buf_bytes(&stored));
+    buf_release(&given);
+    buf_release(&stored);
+    scope_release(&before.scope);
+    return target->has_given_paths && !is_same;
+}
+
+char *sync_target_directory_id(const struct sync_target *target)
+{
+    struct stat found;
+    if (stat(target->directory, &found) != 0)
+        return mem_xstrdup("none");
+    return mem_xformat("%ju:%ju", (uintmax_t)found.st_dev, (uintmax_t)found.st_ino);
+}
+
 /* ---- refusals ---- */
 
 static enum err_code check_outside_mounts(const char *root, struct err *err)

@@ -23,6 +23,11 @@ enum err_code sync_target_prepare(struct sync_target *target, const struct datad
 /* Appends the PATHs as they are typed, with separator between them. */
 void sync_target_format_paths(const struct sync_target *target, const char *separator,
                               struct buf *ret);
+/* Returns true if PATHs are given, and are not the remembered ones. Needs no lock. */
+bool sync_target_changes_paths(const struct sync_target *target);
+/* Returns the device and inode of DIR, which are the same in all containers that share it. The
+ * caller frees the text. */
+char *sync_target_directory_id(const struct sync_target *target);
 void sync_target_release(struct sync_target *target);
 
 #endif
