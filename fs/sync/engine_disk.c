@@ -84,6 +84,7 @@ enum err_code engine_disk_open(struct engine_disk *disk, struct err *err)
     const struct installer_options options = {.directory = disk->options->directory,
                                               .data_path = disk->folder,
                                               .scope = disk->options->scope,
+                                              .prefix = disk->options->layout.prefix,
                                               .owner = disk->options->layout.owner,
                                               .deletes_strays = disk->options->deletes_strays,
                                               .is_rendered = disk->options->render != NULL,

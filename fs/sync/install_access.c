@@ -92,9 +92,8 @@ static void choose_unrecorded(struct installer *installer, struct install_step *
 {
     const struct file_version *installed = &record->installed;
     bool has_content = file_version_same_content(&step->found.version, installed);
-    bool has_secret = has_content && installed->kind == TARGET_REGULAR &&
-                      install_entry_is_private(step->entry) &&
-                      file_digest_equal(&installed->digest, &step->entry->digest);
+    bool has_secret =
+        has_content && installed->kind == TARGET_REGULAR && !(installed->mode & S_IROTH);
     bool has_known_owner =
         step->found.uid == record->local_owner.uid || !user_is_stranger(step->found.uid);
     step->is_substitute = admits_strangers(parent) && !has_content && !has_known_owner;
@@ -155,6 +154,10 @@ int install_access_find(struct installer *installer, struct install_step *step,
         file_access_release(&step->access);
         if (record && record->installed.kind != TARGET_FOLDER)
             file_access_assign(&step->access, &record->access);
+        /* Its content is about to count as installed, and must then prove nothing. */
+        if (record && step->is_substitute && !step->access.identity)
+            step->access = (struct file_access){
+                .identity = IDENTITY_NEW, .owner = record->local_owner, .acl = step->access.acl};
     }
     return 0;
 }
@@ -165,7 +168,7 @@ void install_access_restrict(struct install_step *step, const struct install_ste
     bool wants_folder = step->entry && step->entry->kind == FILE_FOLDER;
     if (!step->entry || (is_folder && wants_folder))
         return;
-    if (is_folder || wants_folder)
+    if (step->access.is_folder != wants_folder)
         file_access_release(&step->access);
     if (!step->access.identity)
         step->access.is_planted = parent->access.is_planted;
@@ -174,7 +177,5 @@ void install_access_restrict(struct install_step *step, const struct install_ste
     file_access_release(&step->access);
     step->is_withheld = true;
     step->local_owner = FILE_OWNER_DEFAULT;
-    if (parent->access.is_planted)
-        step->access =
-            (struct file_access){.identity = IDENTITY_NEW, .owner = {geteuid(), getegid()}};
+    step->access = (struct file_access){.identity = IDENTITY_NEW, .owner = {geteuid(), getegid()}};
 }

@@ -8,7 +8,7 @@
  *   A2  What a stranger owns in a shared folder of someone else is *planted*, unless the installer
  *       has put it there. So is all that lies in a planted folder. A planted file that was taken
  *       over keeps its owner and ACL only while the source lets everybody read it.
- *   A3  A private file inherits neither group nor ACL from a planted folder.
+ *   A3  A private file in its place, or in a planted folder, inherits neither group nor ACL.
  *   A4  A private folder protects its files, so neither a substitute nor a planted one can stand
  *       for it.
  */

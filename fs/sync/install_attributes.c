@@ -62,8 +62,8 @@ void file_access_release(struct file_access *access)
 
 void file_access_assign(struct file_access *to, const struct file_access *from)
 {
-    *to =
-        (struct file_access){from->identity, from->owner, to->acl, from->granted, from->is_planted};
+    *to = (struct file_access){from->identity, from->owner,     to->acl,
+                               from->granted,  from->is_folder, from->is_planted};
     buf_assign(&to->acl, buf_bytes(&from->acl));
 }
 
@@ -131,8 +131,19 @@ int attributes_read(int fd, struct file_access *ret)
         return errno;
     ret->identity = identity_of(fd, &about);
     ret->owner = (struct file_owner){about.st_uid, about.st_gid};
+    ret->is_folder = S_ISDIR(about.st_mode);
     buf_clear(&ret->acl);
     return S_ISREG(about.st_mode) ? get_attribute(fd, ACL_NAME, &ret->acl) : 0;
+}
+
+bool attributes_may_inherit_acl(int folder)
+{
+    int fd = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return true;
+    bool has_none = fgetxattr(fd, DEFAULT_ACL_NAME, NULL, 0) < 0 && !unless_unsupported(errno);
+    close(fd);
+    return !has_none;
 }
 
 int attributes_verify(int fd, uint64_t identity)

@@ -34,7 +34,8 @@ struct file_access {
     struct file_owner owner;
     struct buf acl;   /* of a regular file; empty: it has none */
     uint32_t granted; /* the bits of the mode that its mask adds to the published ones */
-    bool is_planted;  /* install_access.h */
+    bool is_folder;
+    bool is_planted; /* install_access.h */
 };
 
 /* Leaves it unknown. */
@@ -57,6 +58,8 @@ bool file_owner_matches(struct file_owner owner, uid_t uid, gid_t gid);
 
 /* fd may be of O_PATH, unless it is of a regular file. */
 int attributes_read(int fd, struct file_access *ret) MUST_USE;
+/* Returns true unless folder, which may be of O_PATH, certainly has no default ACL. */
+bool attributes_may_inherit_acl(int folder);
 /* ESTALE: fd has another identity. */
 int attributes_verify(int fd, uint64_t identity) MUST_USE;
 /* An empty acl removes what a file or folder has inherited. Set the mode afterwards. */

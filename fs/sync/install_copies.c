@@ -206,7 +206,7 @@ static int save_step(struct installer *installer, const struct install_step *ste
     static const char *const reasons[COPY_NONE] = {[COPY_ORIGINAL] = "is taken over",
                                                    [COPY_EDIT] = "was edited locally",
                                                    [COPY_STRAY] =
-                                                       "is not published, and is deleted"};
+                                                       "is not published, and will be deleted"};
     if (!error && reasons[kind]) {
         char *text = mem_xformat("%s; a copy is in \"%s\"", reasons[kind], anchor_show(path).text);
         installer_log(installer, kind == COPY_ORIGINAL ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,

@@ -239,6 +239,7 @@ static void encode_access(const struct file_access *access, struct buf *to)
     buf_append_le64(to, access->identity);
     encode_owner(access->owner, to);
     buf_append_u8(to, (uint8_t)access->granted);
+    buf_append_u8(to, access->is_folder);
     buf_append_varint(to, access->acl.size);
     buf_append(to, buf_bytes(&access->acl));
 }
@@ -251,6 +252,7 @@ static void decode_access(struct cursor *from, uint8_t flags, struct file_access
     ret->identity = cursor_le64(from) | IDENTITY_NEW;
     ret->owner = decode_owner(from);
     ret->granted = cursor_u8(from) & 070;
+    ret->is_folder = cursor_u8(from);
     buf_assign(&ret->acl, cursor_take(from, cursor_varint(from)));
     ret->is_planted = flags & FLAG_PLANTED;
 }
@@ -258,6 +260,10 @@ static void decode_access(struct cursor *from, uint8_t flags, struct file_access
 static void encode_exceptions(const struct manifest_record *record, struct buf *to)
 {
     buf_append_u8(to, record->is_borrowed);
+    if (record->is_borrowed) {
+        buf_append_varint(to, record->lent_mode);
+        encode_owner(record->lent_owner, to);
+    }
     buf_append_varint(to, record->former_mode);
     buf_append_varint(to, record->tolerated);
 }
@@ -267,7 +273,11 @@ static void decode_exceptions(struct sync_manifest *manifest, struct cursor *fro
 {
     bool has_any = flags & FLAG_EXCEPTIONS;
     record->is_borrowed = has_any && cursor_u8(from);
-    manifest->may_have_borrowed |= record->is_borrowed;
+    if (record->is_borrowed) {
+        manifest->may_have_borrowed = true;
+        record->lent_mode = cursor_varint(from) & 0777;
+        record->lent_owner = decode_owner(from);
+    }
     sync_manifest_set_former_mode(manifest, record, has_any ? cursor_varint(from) & 07777 : 0);
     record->tolerated = has_any ? cursor_varint(from) : 0;
 }
@@ -358,7 +368,7 @@ static bool is_empty(const struct manifest_record *record)
 {
     return record->ownership == OWNERSHIP_NONE && record->progress == PROGRESS_SETTLED &&
            list_is_empty(&record->in_pending) && record->mode_limit == 0777 && !record->tolerated &&
-           file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
+           !record->access.identity && file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
 }
 
 static void mark_all_saved(struct sync_manifest *manifest)

@@ -3,7 +3,7 @@
  * Invariant: before a path changes, a record with its old and new version is durable. So after a
  * crash, the content of a file shows whether the installer wrote it.
  *
- * The local mode limit and owner of a path outlast its file, which an undo may bring back.
+ * The local mode limit, owner and ACL of a path outlast its file, which an undo may bring back.
  *
  * Each frame of the file has the header, and the records that differ from the frames before it.
  * Format 2 has added the access and the exceptions of records, and the owner of the directory.
@@ -38,10 +38,12 @@ struct manifest_record {
     struct file_version intended;  /* unless settled */
     uint32_t mode_limit;           /* the mode of the file that was taken over */
     struct file_owner local_owner; /* of its last file, where a new one would get another */
-    struct file_access access;     /* while it is owned or claimed (install_access.h) */
+    struct file_access access;     /* install_access.h */
     bool ignores_mode;             /* its filesystem stores none */
     /* Exceptions: */
-    bool is_borrowed;     /* adopted by a change that may still fail, so it is not removed */
+    bool is_borrowed;   /* adopted by a change that may still fail, so it is not removed */
+    uint32_t lent_mode; /* of that file, like the next */
+    struct file_owner lent_owner;
     uint32_t former_mode; /* before a renderer took read access away, or 0 */
     uint64_t tolerated;   /* install_review.h; 0: nothing */
     /* Not stored: */

@@ -8,6 +8,7 @@
 #include "fs/sync/folder_visit.h"
 #include "fs/sync/install_access.h"
 #include "fs/sync/install_modes.h"
+#include "fs/sync/install_peers.h"
 #include "fs/sync/install_review.h"
 #include "fs/sync/install_strays.h"
 
@@ -119,7 +120,7 @@ static enum install_origin origin_of(const struct manifest_record *record,
     return manifest_record_matches(record, version) ? ORIGIN_INSTALLED : ORIGIN_EDITED;
 }
 
-static bool may_take_over(const struct installer *installer, const struct install_step *step,
+static bool may_take_over(struct installer *installer, const struct install_step *step,
                           const struct manifest_record *record)
 {
     if (!step->entry)
@@ -130,7 +131,7 @@ static bool may_take_over(const struct installer *installer, const struct instal
         return false;
     return (record && record->ownership == OWNERSHIP_CLAIMED) ||
            sync_manifest_is_first(&installer->manifest, step->path) ||
-           scope_names(installer->options.scope, step->path);
+           scope_names(installer->options.scope, step->path) || peers_have_written(installer, step);
 }
 
 static bool is_as_wanted(const struct install_step *step, const struct manifest_record *record)
@@ -167,12 +168,10 @@ static const char *decide_folder(const struct installer *installer, struct insta
     return NULL;
 }
 
-static const char *decide_file(const struct installer *installer, struct install_step *step,
-                               const struct manifest_record *record)
+static const char *decide_file(struct install_step *step, const struct manifest_record *record)
 {
     bool wants_folder = step->wanted.kind == TARGET_FOLDER;
-    if (step->origin == ORIGIN_FOREIGN && !step->is_borrowed &&
-        !may_take_over(installer, step, record)) {
+    if (step->origin == ORIGIN_FOREIGN && !step->is_borrowed && !step->may_take_over) {
         if (!wants_folder)
             return "exists and does not belong to sync; move it away, or name it as a PATH";
         return step->found.version.kind == TARGET_LINK
@@ -211,7 +210,7 @@ static const char *decide(const struct installer *installer, struct install_step
     case TARGET_FOLDER:
         return decide_folder(installer, step, record);
     default:
-        return decide_file(installer, step, record);
+        return decide_file(step, record);
     }
 }
 
@@ -222,20 +221,27 @@ static gid_t find_default_group(int folder)
     return fstat(folder, &about) == 0 && (about.st_mode & S_ISGID) ? about.st_gid : getegid();
 }
 
-static struct file_owner find_local_owner(struct installer *installer,
-                                          const struct install_step *step,
-                                          const struct manifest_record *record)
+/* Finds what a new file would not get by itself, so that it outlasts a removal. */
+static void find_local_access(struct installer *installer, struct install_step *step,
+                              const struct manifest_record *record)
 {
-    const struct file_owner *kept = &step->access.owner;
+    const struct file_access *kept = &step->access;
     int folder;
-    if (!step->access.identity || step->access.is_planted || step->is_stray ||
-        step->found.version.kind == TARGET_FOLDER ||
+    step->local_owner = record ? record->local_owner : FILE_OWNER_DEFAULT;
+    if (!kept->identity || kept->is_planted || step->is_stray || (kept->is_folder && step->entry) ||
         target_folder(&installer->target, step->base, &folder) != 0)
-        return record ? record->local_owner : FILE_OWNER_DEFAULT;
-    bool has_uid = installer->owner.uid == UID_DEFAULT && kept->uid != geteuid();
-    bool has_gid = installer->owner.gid == GID_DEFAULT && kept->gid != find_default_group(folder);
-    return (struct file_owner){has_uid ? kept->uid : UID_DEFAULT,
-                               has_gid ? kept->gid : GID_DEFAULT};
+        return;
+    bool has_uid = installer->owner.uid == UID_DEFAULT && kept->owner.uid != geteuid();
+    bool has_gid =
+        installer->owner.gid == GID_DEFAULT && kept->owner.gid != find_default_group(folder);
+    if (kept->is_folder) {
+        step->keeps_access = has_uid || has_gid;
+        return;
+    }
+    step->local_owner = (struct file_owner){has_uid ? kept->owner.uid : UID_DEFAULT,
+                                            has_gid ? kept->owner.gid : GID_DEFAULT};
+    step->keeps_access =
+        !step->entry && kept->acl.size && (kept->granted || !attributes_may_inherit_acl(folder));
 }
 
 /* found must have its digest. */
@@ -252,8 +258,8 @@ static int classify(struct installer *installer, struct install_step *step,
                     const struct manifest_record *record)
 {
     bool owns_content = record && file_version_has_content(&record->installed);
-    bool may_replace = owns_content || may_take_over(installer, step, record);
-    step->is_read = may_replace || (step->entry && step->entry->size == step->found.size);
+    step->may_take_over = owns_content || may_take_over(installer, step, record);
+    step->is_read = step->may_take_over || (step->entry && step->entry->size == step->found.size);
     int error = step->is_read ? target_digest(&installer->target, step->path, &step->found) : 0;
     step->is_tolerated = install_is_tolerated(installer, record, &step->found);
     step->origin = step->is_tolerated ? ORIGIN_INSTALLED : origin_of(record, &step->found);
@@ -261,7 +267,7 @@ static int classify(struct installer *installer, struct install_step *step,
     if (owns_content && record->is_borrowed)
         step->is_borrowed = !step->entry || has_published_content(step);
     else
-        step->is_borrowed = !may_replace && has_published_content(step);
+        step->is_borrowed = !step->may_take_over && has_published_content(step);
     return error;
 }
 
@@ -284,7 +290,7 @@ static enum err_code plan_step(struct installer *installer, struct install_step 
     step->access.granted = modes_find_granted(step, record);
     step->owner = installer->owner;
     step->base = new_parent ? new_parent->base : target_path_parent(bytes_of_text(step->path));
-    step->local_owner = find_local_owner(installer, step, record);
+    find_local_access(installer, step, record);
     install_access_restrict(step, parent);
     step->wanted = modes_wanted_version(installer, step->entry, step->mode_limit, &step->access);
 

@@ -31,6 +31,8 @@ struct install_step {
     enum install_origin origin;
     struct target_file found;
     bool is_read;              /* found has its digest */
+    bool keeps_access;         /* for the return of a removed path */
+    bool may_take_over;        /* a foreign file */
     bool is_stray;             /* install_strays.h */
     bool is_tolerated;         /* install_review.h */
     bool is_borrowed;          /* as in manifest_record */

@@ -108,10 +108,10 @@ static int settle_record(struct installer *installer, struct manifest_record *re
     int error = record->progress == PROGRESS_UNKNOWN ? find_outcome(installer, record) : 0;
     if (error || record->progress == PROGRESS_SETTLED)
         return error;
-    if (record->progress == PROGRESS_DONE)
+    if (record->progress == PROGRESS_DONE) {
         record_outcome(manifest, record, record->intended);
-    if (record->progress == PROGRESS_DONE && record->ownership == OWNERSHIP_OWNED)
         file_access_assign(&record->access, &record->staged);
+    }
     file_access_release(&record->staged);
     if (record->progress != PROGRESS_UNTOUCHED)
         sync_manifest_set_pending(manifest, record, true);

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "fs/sync/flusher.h"
+#include "fs/sync/install_peers.h"
 #include "proto/base/libc.h"
 
 struct staged_names install_staged_names(const struct install_plan *plan,
@@ -40,7 +41,7 @@ static int finish_file(const struct staged *staged, int fd)
         error = attributes_copy_label(fd, old_fd);
         close(old_fd);
     }
-    if (!error && step->access.identity)
+    if (!error && step->access.identity && !step->access.is_folder)
         error = attributes_set_acl(fd, buf_bytes(&step->access.acl));
     if (!error)
         error = attributes_set(fd, step->owner, step->wanted.mode, &step->record->ignores_mode);
@@ -55,6 +56,7 @@ static enum err_code stage_file(const struct staged *staged, struct err *err)
     int fd = openat(staged->folder, staged->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return check_write(staged, errno, err);
+    peers_tag(staged->installer, staged->step, fd);
     enum err_code code = objects_copy(options->objects, staged->step->entry, fd, err);
     if (code)
         code = err_wrap(err, code, "cannot install into \"%s\"", options->directory);

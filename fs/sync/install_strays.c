@@ -2,18 +2,53 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "fs/sync/folder_visit.h"
+#include "proto/base/hash.h"
+
+#define SPARE_BYTES_MAX ((uint64_t)256 << 20) /* that copies leave free on the data disk */
 
 struct search {
     struct installer *installer;
     bool uses_manifest; /* instead of files */
     const struct file_set *files;
     struct stat data_folder;
+    uint64_t space; /* for further copies */
     struct buf *paths;
     size_t count;
 };
+
+/* ---- paths that were met; their hashes are enough ---- */
+
+static bool was_met(const struct installer *installer, const char *path)
+{
+    return hash_table_find(&installer->met_strays, hash_bytes(0, bytes_of_text(path))) != NULL;
+}
+
+static void note_met(struct installer *installer, const char *path)
+{
+    if (!was_met(installer, path))
+        hash_table_insert(&installer->met_strays, mem_xzalloc(sizeof(struct hash_link)),
+                          hash_bytes(0, bytes_of_text(path)));
+}
+
+void strays_note_removed(struct installer *installer, const struct install_plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].is_stray)
+            note_met(installer, plan->steps[i].path);
+}
+
+void strays_forget(struct installer *installer)
+{
+    HASH_TABLE_FOR_EACH(link, &installer->met_strays)
+        free(link);
+    hash_table_release(&installer->met_strays);
+}
+
+/* ---- the search ---- */
 
 bool strays_cover(const struct installer *installer, const char *path)
 {
@@ -86,15 +121,21 @@ static bool search_path(struct search *search, const char *path, const struct ta
     bool is_emptied = found.version.kind != TARGET_FOLDER || search_folder(search, path, &found);
     if (is_published)
         return false;
-    if (!can_remove(installer, path, folder, &found)) {
-        if (!installer->has_logged_strays)
-            installer_log(installer, LOG_LEVEL_WARNING, path,
-                          "is not published, but stays: --delete cannot copy or remove it");
+    uint64_t size = found.version.kind == TARGET_REGULAR && !is_intact_file ? found.size : 0;
+    if (size > search->space || !can_remove(installer, path, folder, &found)) {
+        if (!was_met(installer, path))
+            installer_log(
+                installer, LOG_LEVEL_WARNING, path,
+                size > search->space
+                    ? "is not published, but stays: the data folder has no space for its copy"
+                    : "is not published, but stays: --delete cannot copy or remove it");
+        note_met(installer, path);
         return false;
     }
+    search->space -= size;
     if (is_emptied && search->paths)
         installer_append_path(search->paths, path);
-    search->count += is_emptied;
+    search->count += is_emptied && !was_met(installer, path);
     return is_emptied;
 }
 
@@ -128,6 +169,17 @@ static void search_root(struct search *search, const char *path)
         (void)search_folder(search, path, &root);
 }
 
+static uint64_t measure_space(const char *data_path)
+{
+    struct statvfs disk;
+    if (statvfs(data_path, &disk) != 0 || !disk.f_blocks)
+        return UINT64_MAX;
+    uint64_t available = (uint64_t)disk.f_bavail * disk.f_frsize,
+             half = (uint64_t)disk.f_blocks * disk.f_frsize / 2;
+    uint64_t spare = half < SPARE_BYTES_MAX ? half : SPARE_BYTES_MAX;
+    return available > spare ? available - spare : 0;
+}
+
 static void search_scope(struct search *search)
 {
     const struct installer_options *options = &search->installer->options;
@@ -137,12 +189,12 @@ static void search_scope(struct search *search)
     char *data_folder = mem_xformat("%s/..", options->data_path);
     bool knows_data = stat(data_folder, &search->data_folder) == 0;
     free(data_folder);
+    search->space = measure_space(options->data_path);
     if (knows_data && !options->scope->count)
         search_root(search, "");
     for (size_t i = 0; knows_data && i < options->scope->count; i++)
         if (options->scope->paths[i].is_folder)
             search_root(search, options->scope->paths[i].path);
-    search->installer->has_logged_strays = true;
 }
 
 void strays_list(struct installer *installer, const struct file_set *files, struct buf *ret)

@@ -5,6 +5,7 @@
 #include "fs/sync/installer.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,6 +13,7 @@
 #include "fs/sync/install_copies.h"
 #include "fs/hook/file_io.h"
 #include "fs/sync/install_modes.h"
+#include "fs/sync/install_peers.h"
 #include "fs/sync/install_recovery.h"
 #include "fs/sync/install_review.h"
 #include "fs/sync/install_stage.h"
@@ -73,6 +75,7 @@ void installer_close(struct installer *installer)
     file_set_unref(installer->installed);
     buf_release(&installer->unreviewed);
     scope_release(&installer->spared);
+    strays_forget(installer);
     free(installer);
 }
 
@@ -183,12 +186,15 @@ static bool finds_lost_folder(const struct installer *installer, const struct in
     return false;
 }
 
-static enum err_code begin_plan(struct installer *installer, struct file_set *files,
+/* ret_lock is NULL if nothing will be changed. */
+static enum err_code begin_plan(struct installer *installer, struct file_set *files, int *ret_lock,
                                 struct install_plan *ret, struct err *err)
 {
     size_t edited;
     *ret = (struct install_plan){0};
     enum err_code code = open_target(installer, &edited, err);
+    if (!code && ret_lock)
+        *ret_lock = peers_take_turn(&installer->target);
     if (!code)
         code = install_plan_init(ret, installer, files, err);
     if (code || !finds_lost_folder(installer, ret))
@@ -207,7 +213,7 @@ static void end_plan(struct installer *installer, struct install_plan *plan)
 enum err_code installer_vet(struct installer *installer, struct file_set *files, struct err *err)
 {
     struct install_plan plan;
-    enum err_code code = begin_plan(installer, files, &plan, err);
+    enum err_code code = begin_plan(installer, files, NULL, &plan, err);
     end_plan(installer, &plan);
     return code;
 }
@@ -219,7 +225,7 @@ enum err_code installer_preview(struct installer *installer, struct file_set *fi
                                 void *context, struct err *err)
 {
     struct install_plan plan;
-    enum err_code code = begin_plan(installer, files, &plan, err);
+    enum err_code code = begin_plan(installer, files, NULL, &plan, err);
     for (size_t i = 0; i < plan.count && !code; i++) {
         const struct install_step *step = &plan.steps[i];
         struct installer_change change = {
@@ -259,7 +265,28 @@ static void record_loan(struct sync_manifest *manifest, struct manifest_record *
                         const struct install_step *step)
 {
     record->is_borrowed = step->is_borrowed && step->entry;
-    manifest->may_have_borrowed |= record->is_borrowed;
+    if (!record->is_borrowed || step->origin != ORIGIN_FOREIGN)
+        return;
+    manifest->may_have_borrowed = true;
+    record->lent_mode = step->found.version.mode & 0777;
+    record->lent_owner = (struct file_owner){step->found.uid, step->found.gid};
+}
+
+/* The published mode or owner may be why the change has failed. */
+static void give_back(struct installer *installer, const struct install_step *step,
+                      struct manifest_record *record)
+{
+    int fd;
+    installer_log(installer, LOG_LEVEL_NOTICE, step->path,
+                  "is no longer published, but stays: it was here before that change");
+    if (step->origin != ORIGIN_INSTALLED || step->is_substitute ||
+        target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)
+        return;
+    if (attributes_verify(fd, step->identity) != 0 ||
+        attributes_set(fd, record->lent_owner, record->lent_mode, &record->ignores_mode) != 0)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "cannot get its earlier mode and owner");
+    close(fd);
 }
 
 static void record_intent(struct sync_manifest *manifest, struct install_step *step)
@@ -273,7 +300,9 @@ static void record_intent(struct sync_manifest *manifest, struct install_step *s
     step->record->needs_repair = false;
     step->record->staged.granted = step->access.granted;
     step->record->staged.is_planted = step->access.is_planted;
-    if (step->entry && step->access.identity && step->action != INSTALL_CONVERT)
+    if (step->keeps_access)
+        file_access_assign(&step->record->staged, &step->access);
+    if (step->access.identity && !step->is_stray && step->action != INSTALL_CONVERT)
         file_access_assign(&step->record->access, &step->access);
 }
 
@@ -299,9 +328,8 @@ static bool record_ownership(struct installer *installer, const struct install_s
     if (ownership == OWNERSHIP_NONE && step->origin != ORIGIN_FOREIGN && step->found.is_mount_point)
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
                       "is a mount point, and is not removed");
-    else if (ownership == OWNERSHIP_NONE && step->is_borrowed && found.kind != TARGET_ABSENT)
-        installer_log(installer, LOG_LEVEL_NOTICE, step->path,
-                      "is no longer published, but stays: it was here before that change");
+    else if (record && !step->entry && step->is_borrowed && found.kind != TARGET_ABSENT)
+        give_back(installer, step, record);
     record = sync_manifest_edit(manifest, step->path);
     record->mode_limit = step->mode_limit;
     record->local_owner = step->local_owner;
@@ -325,7 +353,8 @@ static void log_change(const struct installer *installer, const struct install_s
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
                       "was replaced locally, and gets its earlier owner and ACL");
     else if (step->is_stray && step->found.version.kind == TARGET_FOLDER) /* it has no copy */
-        installer_log(installer, LOG_LEVEL_WARNING, step->path, "is not published, and is deleted");
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "is not published, and will be deleted");
 }
 
 static enum err_code change_files(struct installer *installer, const struct install_plan *plan,
@@ -394,8 +423,10 @@ static enum err_code execute(struct installer *installer, const struct install_p
         try_save(installer);
     else
         code = record_success(installer, plan, err);
-    if (!code)
+    if (!code) {
         modes_log_limited(installer, files);
+        strays_note_removed(installer, plan);
+    }
     installer->needs_recovery = code != ERR_OK;
     set_installed(installer, code || keeps_obsolete_folder(plan) ? NULL : files);
     return code;
@@ -405,13 +436,18 @@ enum err_code installer_install(struct installer *installer, struct file_set *fi
                                 struct err *err)
 {
     struct install_plan plan;
-    enum err_code code = begin_plan(installer, files, &plan, err);
+    int lock = -1;
+    if (installer->installed && !file_set_equal(installer->installed, files))
+        strays_forget(installer);
+    enum err_code code = begin_plan(installer, files, &lock, &plan, err);
     if (!code)
         code = copies_save(installer, &plan, err);
     if (!code)
         code = execute(installer, &plan, files, err);
     if (!code && installer->options.is_reviewed)
         installer_list_pending(installer, &installer->unreviewed);
+    if (lock >= 0)
+        close(lock);
     end_plan(installer, &plan);
     return code;
 }

@@ -33,6 +33,7 @@ struct installer_options {
     const char *directory;     /* absolute */
     const char *data_path;     /* the route of a folder for the manifest and the copies */
     const struct scope *scope; /* the given paths (scope.h) */
+    struct bytes prefix;       /* of the source (install_peers.h) */
     struct layout_owner owner;
     bool deletes_strays; /* install_strays.h; the parent of data_path is the data folder */
     bool is_rendered;    /* so modes may be those of a umask */

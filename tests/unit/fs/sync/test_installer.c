@@ -186,6 +186,7 @@ static void test_other_paths(void **state)
     assert_installs("", "b/ b/f=1 b/g=1");
     restart_with_path("b/");
     assert_installs("b/ b/f=2", "b/ b/f=2 b/g=1");
+    shell("printf x >dir/b/g");
     assert_refuses("b/ b/g=2", ERR_CONFLICT, "exists");
 }
 
@@ -207,7 +208,7 @@ static void test_late_equal_file_stays_until_confirmed(void **state)
     shell("cd dir; printf 1 | tee b >c; ln -s a l");
     assert_installs("a=2 b=1 c=1:600 l>a", "a=2 b=1 c=1:600 l>a");
     restart();
-    assert_installs("a=1", "a=1 b=1 c=1:600 l>a");
+    assert_installs("a=1", "a=1 b=1 c=1 l>a");
     assert_ok(install("b=1 c=1:600 l>a"));
     restart();
     assert_true(installer_status_get(fixture.installer).awaits_confirmation);
@@ -235,6 +236,9 @@ static void test_strays(void **state)
     assert_int_equal(inspect(), 3);
     assert_installs("p/ p/new=1", "other=x p/ p/new=1 p/s/ p/s/pipe= p/unfinished=");
     assert_int_equal(inspect(), 0);
+    shell("touch dir/p/s/f; truncate -s 8T dir/p/huge");
+    assert_int_equal(inspect(), 0);
+    assert_installs("p/ p/new=2", "other=x p/ p/huge= p/new=2 p/s/ p/s/pipe= p/unfinished=");
     assert_ok(installer_scrub(fixture.installer, NULL));
     shell("rmdir data/deleted");
 }
@@ -351,12 +355,30 @@ static void test_two_installers(void **state)
     (void)state;
     assert_ok(install("d/ d/a=1"));
     fixture.options.data_path = "second";
+    fixture.options.prefix = BYTES_LITERAL("/other/");
     restart();
     assert_installs("d/:700 d/b=2", "d/ d/a=1 d/b=2");
     fixture.options.data_path = "data";
+    fixture.options.prefix = BYTES_EMPTY;
     restart();
     assert_refuses("d/ d/b=1", ERR_CONFLICT, "exists");
     assert_installs("", "d/ d/b=2");
+}
+
+static void test_two_pods(void **state)
+{
+    (void)state;
+    if (setxattr("dir", "user.test", "", 0, 0) != 0)
+        skip();
+    assert_ok(install("a=1"));
+    fixture.options.data_path = "second";
+    restart();
+    fixture.race = "! flock -n dir true";
+    assert_ok(install("a=1 equal=1 missed=1"));
+    fixture.options.data_path = "data";
+    restart();
+    assert_installs("a=1 equal=1 missed=2", "a=1 equal=1 missed=2");
+    assert_installs("a=1", "a=1");
 }
 
 static void test_costs(void **state)
@@ -492,6 +514,7 @@ int main(void)
         TEST(test_chmod_raises_mode_limit),
         TEST(test_deleted_file_returns_as_it_was),
         TEST(test_two_installers),
+        TEST(test_two_pods),
         TEST(test_costs),
         TEST(test_owners_and_labels),
         TEST(test_without_root),

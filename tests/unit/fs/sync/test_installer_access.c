@@ -104,6 +104,7 @@ static void setfacl_opens_a_private_file_until_the_acl_goes(void **state)
     shell("setfacl -m u:7:r dir/key");
     assert_installs("key=1:600");
     assert_installs("key=2:600");
+    assert_installs("");
     restart();
     assert_installs("key=3:600");
     shell(AS_USER("grep -q 3 dir/key") " && setfacl -b dir/key");
@@ -123,12 +124,17 @@ static void an_upgrade_keeps_the_chown_of_a_private_folder(void **state)
     shell("rm -r dir/e");
     assert_installs("d/:700 d/key=2 e/:700 e/key=2");
     assert_owner("dir/d/key", 8, 0);
+    assert_installs("");
+    restart();
+    assert_installs("d/:700 d/key=2");
+    assert_owner("dir/d", 8, 0);
 }
 
 static void a_planted_file_keeps_its_owner_only_while_it_is_public(void **state)
 {
     (void)state;
-    begin("chmod 1777 dir; " AS_USER("cd dir; mkdir -m 2755 d; touch key later d/key"), "dir");
+    begin("chgrp 7 dir; chmod 3777 dir; " AS_USER("cd dir; mkdir -m 2755 d; touch key later d/key"),
+          "dir");
     assert_installs("d/ d/key=1:600 d/new=1:640 key=1:600 later=1");
     assert_owner("dir/key", 0, 0);
     assert_owner("dir/d/key", 0, 0);
@@ -166,7 +172,9 @@ static void an_upgrade_keeps_a_chown_and_no_substitute(void **state)
     shell("chown 8 dir/given; " AS_USER(
         "rm -f dir/key dir/public; : >dir/key; printf 1 >dir/public"));
     restart();
-    assert_installs("given=1:600 key=1:600 public=1");
+    fixture.failing_flush = 6; /* after the manifest has the edits */
+    assert_err(install("given=2:600 key=2:600 public=1"), NO_SPACE);
+    restart();
     assert_installs("given=2:600 key=2:600 public=2:600");
     assert_owner("dir/given", 8, 0);
     assert_owner("dir/key", 0, 0);

@@ -1,0 +1,55 @@
+#include "fs/sync/install_peers.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "proto/base/hash.h"
+
+#define TAG_NAME "user.concordfs.sync"
+#define WAIT_MAX_MS 5000
+#define POLL_MS 10
+
+int peers_take_turn(const struct target *target)
+{
+    int fd = openat(target->root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    for (int waited_ms = 0; fd >= 0 && waited_ms < WAIT_MAX_MS; waited_ms += POLL_MS) {
+        if (flock(fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK)
+            break;
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    return fd;
+}
+
+/* Only those who can read a file can read its tag. */
+static uint64_t tag_of(const struct installer *installer, const char *path,
+                       const struct file_digest *content)
+{
+    uint64_t hash = hash_bytes(get_le64(content->bytes), installer->options.prefix);
+    return hash_bytes(hash, bytes_of_text(path));
+}
+
+void peers_tag(const struct installer *installer, const struct install_step *step, int fd)
+{
+    uint8_t tag[sizeof(uint64_t)];
+    put_le64(tag, tag_of(installer, step->path, &step->wanted.digest));
+    (void)fsetxattr(fd, TAG_NAME, tag, sizeof tag, 0);
+}
+
+bool peers_have_written(struct installer *installer, const struct install_step *step)
+{
+    uint8_t tag[sizeof(uint64_t)];
+    struct file_digest content;
+    int fd;
+    if (step->found.version.kind != TARGET_REGULAR ||
+        target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)
+        return false;
+    bool is_tagged = fgetxattr(fd, TAG_NAME, tag, sizeof tag) == (ssize_t)sizeof tag &&
+                     file_digest_read(fd, &content) == 0 &&
+                     get_le64(tag) == tag_of(installer, step->path, &content);
+    close(fd);
+    return is_tagged;
+}
