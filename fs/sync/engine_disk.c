@@ -238,8 +238,8 @@ enum err_code engine_disk_install(struct engine_disk *disk, struct err *err)
     enum err_code code = install_tree(disk, err);
     if (code)
         return code;
-    removals_log(&disk->accepted.trees[TREE_INSTALLED], &disk->pass.tree, disk->options->scope,
-                 add_line, disk);
+    removals_log(&disk->accepted.trees[TREE_INSTALLED], &disk->pass.tree, disk->options->directory,
+                 disk->options->scope, add_line, disk);
     return engine_disk_note_installed(disk, err);
 }
 

@@ -36,7 +36,8 @@ void peers_tag(const struct installer *installer, const struct install_step *ste
 {
     uint8_t tag[sizeof(uint64_t)];
     put_le64(tag, tag_of(installer, step->path, &step->wanted.digest));
-    (void)fsetxattr(fd, TAG_NAME, tag, sizeof tag, 0);
+    if (!step->is_borrowed) /* it may become a local file again */
+        (void)fsetxattr(fd, TAG_NAME, tag, sizeof tag, 0);
 }
 
 bool peers_have_written(struct installer *installer, const struct install_step *step)

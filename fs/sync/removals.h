@@ -1,5 +1,5 @@
 /* Names the files that an installation removes. That is a warning if the cause is on this host,
- * such as another renderer on the same data folder. No I/O. */
+ * such as another renderer on the same data folder. Blocking. */
 #ifndef FS_SYNC_REMOVALS_H
 #define FS_SYNC_REMOVALS_H
 
@@ -7,9 +7,10 @@
 #include "fs/sync/scope.h"
 #include "proto/base/log.h"
 
-/* Logs the files within scope that before has and after lacks. Beyond a limit, it counts them. */
+/* Logs the files within scope that before has, and that after and directory lack. Beyond a limit,
+ * it counts them. */
 void removals_log(const struct accepted_tree *before, const struct accepted_tree *after,
-                  const struct scope *scope,
+                  const char *directory, const struct scope *scope,
                   void (*say)(void *context, enum log_level level, const char *line),
                   void *context);
 

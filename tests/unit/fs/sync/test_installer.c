@@ -209,6 +209,8 @@ static void test_late_equal_file_stays_until_confirmed(void **state)
     assert_installs("a=2 b=1 c=1:600 l>a", "a=2 b=1 c=1:600 l>a");
     restart();
     assert_installs("a=1", "a=1 b=1 c=1 l>a");
+    assert_ok(install("a=3 c=1:600"));
+    assert_installs("a=1", "a=1 b=1 c=1 l>a");
     assert_ok(install("b=1 c=1:600 l>a"));
     restart();
     assert_true(installer_status_get(fixture.installer).awaits_confirmation);
