@@ -131,7 +131,10 @@ bool orphans_await(struct fs_op *op, const struct node *node, op_step step)
         return false;
     LIST_FOR_EACH(link, &node->open->images) {
         struct image *image = container_of(link, struct image, of_file);
-        if (!is_waiting(image) || rewrite_has_relative(image, callers_process(op))) /* O1 */
+        /* Its caller may be a doubtful writer, whose wait would finish half of the file. */
+        bool has_response = op->request.kind == KERNEL_GETATTR && !image_is_dirty(image);
+        if (has_response || !is_waiting(image) ||
+            rewrite_has_relative(image, callers_process(op))) /* O1 */
             continue;
         op->step = step;
         op_park(op, &waits->ops, op_cancel_with_eintr);
