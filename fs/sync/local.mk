@@ -29,7 +29,7 @@ libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state
 
 # what --render and --check see
 libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/sync/work_folder.h \
-	fs/sync/source_folder.c fs/sync/source_folder.h
+	fs/sync/source_folder.c fs/sync/source_folder.h fs/sync/folder_watch.c fs/sync/folder_watch.h
 
 # the engine
 libfs_a_SOURCES += \

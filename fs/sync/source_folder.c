@@ -4,6 +4,8 @@
  * No program can set a ctime, but two kinds of modification leave it as it is: those in the same
  * tick of the filesystem's clock, and on a tmpfs those through a mapping. Where one of them is
  * possible, the sweep also compares the content. So no result depends on the clock.
+ *
+ * A large folder is also watched, which saves the sweep before a run if nothing has modified it.
  */
 #include "fs/sync/source_folder.h"
 
@@ -16,6 +18,7 @@
 #include <unistd.h>
 
 #include "fs/sync/folder_visit.h"
+#include "fs/sync/folder_watch.h"
 #include "fs/sync/work_folder.h"
 #include "proto/base/hash.h"
 #include "proto/base/limits.h"
@@ -24,6 +27,7 @@
 #define OPEN_FLAGS (O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
 #define FILESYSTEM_TMPFS 0x01021994
 #define FILESYSTEM_RAMFS 0x858458f6
+#define WATCHED_COUNT_MIN 100 /* fewer entries are not worth one of the few inotify instances */
 
 struct stamp {
     uint64_t identity;   /* a hash of the inode's number, mode and owner; 0: the entry is missing */
@@ -46,6 +50,7 @@ struct source_folder {
     struct stamp root_stamp, *stamps; /* one for each entry of files */
     int64_t updated_ns;               /* the filesystem's time at the end of the last update */
     bool is_in_memory;
+    struct folder_watch *watch; /* may be NULL */
 };
 
 static const struct file_entry root_entry = {.path = ".", .kind = FILE_FOLDER};
@@ -68,15 +73,24 @@ static void set_files(struct source_folder *self, struct file_set *files, struct
     self->stamps = stamps;
 }
 
+static void stop_watching(struct source_folder *self)
+{
+    folder_watch_free(self->watch);
+    self->watch = NULL;
+}
+
 void source_folder_free(struct source_folder *self)
 {
-    if (self)
-        set_files(self, NULL, NULL);
+    if (!self)
+        return;
+    stop_watching(self);
+    set_files(self, NULL, NULL);
     free(self);
 }
 
 enum err_code source_folder_remove(struct source_folder *self, struct err *err)
 {
+    stop_watching(self);
     enum err_code code = work_folder_remove(self->path, err);
     set_files(self, NULL, NULL);
     self->state = code ? SOURCE_UNKNOWN : SOURCE_ABSENT;
@@ -287,9 +301,17 @@ static enum err_code write_changed(struct source_folder *self, int root, struct 
         code = (exists ? overwrite : work_folder_add_with_mode)(root, entry, self->objects, err);
         if (!code && !read_stamp(root, entry, &stamps[i]))
             code = fail_to_update(entry->path, err);
+        folder_watch_add(self->watch, entry->path);
     }
     set_files(self, file_set_ref(source), stamps);
     return code;
+}
+
+static void start_watching(struct source_folder *self)
+{
+    self->watch = folder_watch_new(self->path);
+    for (size_t i = 0; i < file_set_count(self->files); i++)
+        folder_watch_add(self->watch, file_set_at(self->files, i)->path);
 }
 
 /* Touching the root reads the filesystem's clock. */
@@ -312,23 +334,31 @@ static enum err_code update(struct source_folder *self, struct file_set *source,
     int root = open(self->path, O_RDONLY | O_DIRECTORY | OPEN_FLAGS);
     if (root < 0)
         return fail_to_update("", err);
+    size_t count = file_set_count(source);
+    bool is_watched = count >= WATCHED_COUNT_MIN && count <= folder_watch_count_max();
+    if (!is_watched)
+        stop_watching(self);
     enum err_code code = remove_outdated(self, root, source, err);
     if (!code)
         code = write_changed(self, root, source, err);
     if (!code)
         code = finish_update(self, root, err);
+    if (!code && is_watched && !self->watch)
+        start_watching(self);
+    (void)folder_watch_take_events(self->watch); /* those of this update */
     close(root);
     return code;
 }
 
-/* It sweeps even a swept folder: a cleaner of old files may have run meanwhile. */
+/* Even a swept folder may be modified: a cleaner of old files may have run meanwhile. */
 enum err_code source_folder_prepare(struct source_folder *self, struct file_set *source,
                                     struct err *err)
 {
     enum err_code code = work_folder_validate_links(source, self->objects, err);
     if (code)
         return code;
-    code = sweep(self, err);
+    if (folder_watch_take_events(self->watch))
+        code = sweep(self, err);
     if (!code && self->state == SOURCE_ABSENT)
         code = work_folder_write(self->path, NULL, self->objects, err);
     if (!code)

@@ -7,7 +7,8 @@
  *   S2  What a run has written there, such as a decrypted file, stays only until the next call.
  *   S3  Nothing is flushed, so the folder of an earlier process is never used.
  *
- * An unchanged file costs a stat in each call. On a tmpfs, it is also read once after each run.
+ * An unchanged file costs a stat, and on a tmpfs a read, in each cleaning. It costs the same in a
+ * preparation, unless the folder is watched (folder_watch.h) and nothing has modified it.
  *
  * Errors: IO, NO_SPACE. Blocking; one thread at a time.
  */

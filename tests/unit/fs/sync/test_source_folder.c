@@ -1,5 +1,5 @@
-/* The invariants of fs/sync/source_folder.h. Each test runs on a disk, on a tmpfs, and with a clock
- * that never ticks. */
+/* The invariants of fs/sync/source_folder.h. Each test runs on a disk, on a tmpfs, with a clock
+ * that never ticks, and with enough entries for a watch. */
 #include "fs/sync/source_folder.h"
 
 #include <fcntl.h>
@@ -16,8 +16,8 @@ static struct {
     struct objects *objects;
     struct source_folder *folder;
     struct file_set *files;
-    bool is_clock_stopped;
-    unsigned copies;
+    bool is_clock_stopped, is_large;
+    unsigned copies, stats;
 } the;
 
 static int apply_clock(int result, struct stat *status)
@@ -39,6 +39,7 @@ int __wrap_fstat(int fd, struct stat *ret)
 
 int __wrap_fstatat(int at, const char *path, struct stat *ret, int flags)
 {
+    the.stats++;
     return apply_clock(__real_fstatat(at, path, ret, flags), ret);
 }
 
@@ -81,6 +82,8 @@ static int set_up(void **state)
     assert_int_equal(chdir(the.top), 0);
     shell("umask 022; mkdir -p outside published/d/e && cd published && ln -s a link && "
           "for file in a b d/c d/e/f ../outside/c; do echo ${file##*/} >$file; done");
+    if (the.is_large)
+        shell("cd published && mkdir $(seq 100)");
     the.objects = objects_open("objects");
     the.folder = source_folder_new("source", the.objects);
     the.files = NULL;
@@ -209,6 +212,19 @@ static void nothing_is_kept_after_a_failure_or_restart(void **state)
     shell("[ ! -e source ]");
 }
 
+static void an_unmodified_folder_is_not_swept(void **state)
+{
+    (void)state;
+    the.stats = 1;
+    for (int i = 0; the.stats && i < 100; i++) { /* any new mount of the host causes a sweep */
+        shell("cat source/a source/d/c >published/b");
+        read_published();
+        the.stats = 0;
+        assert_ok(source_folder_prepare(the.folder, the.files, NULL));
+    }
+    assert_int_equal(the.stats, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -222,11 +238,14 @@ int main(void)
         TEST(cleaning_removes_what_a_run_has_written),
         TEST(nothing_is_kept_after_a_failure_or_restart),
     };
+    const struct CMUnitTest large_tests[] = {TEST(an_unmodified_folder_is_not_swept)};
     int failures = cmocka_run_group_tests_name("disk", tests, NULL, NULL);
     the.is_clock_stopped = true;
     failures += cmocka_run_group_tests_name("stopped clock", tests, NULL, NULL);
     the.is_clock_stopped = false;
     if (access("/dev/shm", W_OK) == 0 && setenv("TMPDIR", "/dev/shm", 1) == 0)
         failures += cmocka_run_group_tests_name("tmpfs", tests, NULL, NULL);
-    return failures;
+    the.is_large = true;
+    failures += cmocka_run_group_tests_name("watched", tests, NULL, NULL);
+    return failures + cmocka_run_group_tests(large_tests, NULL, NULL);
 }
