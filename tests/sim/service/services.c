@@ -271,18 +271,29 @@ static const struct machine *provide_host(struct site *site)
     return machine;
 }
 
-static bool correct(struct site *site)
+/* Returns true if the last write is confirmed. */
+static bool await_verdict(struct site *site)
 {
-    write_correction(site);
     struct files files = site->folder;
     site->corrected = store_revision(site->store.store);
     return reaches(site, is_decided, ROLLOUT_MAX_MS) && files_equal(site->confirmed, files);
 }
 
-static void repair_all(struct site *site)
+static bool correct(struct site *site)
+{
+    write_correction(site);
+    return await_verdict(site);
+}
+
+static void await_delivery(struct site *site)
 {
     for (int64_t end_ms = site->now_ms + DELIVERY_MS; site->now_ms < end_ms;)
         tick(site);
+}
+
+static void repair_all(struct site *site)
+{
+    await_delivery(site);
     site_trace(site, "all hosts are repaired");
     FOR_EACH_MACHINE(machine, site) {
         machine->reload_starts_service = true;
@@ -330,7 +341,9 @@ static bool are_all_intact(struct site *site)
         const struct daemon *daemon = machine->daemon;
         if (machine->state != MACHINE_RUNNING || machine->kind == CLIENT_MOUNT)
             continue;
-        if (daemon_report(daemon)->problem[0] || directory_has_edit(daemon) ||
+        const struct host_report *report = daemon_report(daemon);
+        bool is_settled = !report->problem[0] && report->hook.last >= report->revision;
+        if (!is_settled || directory_has_edit(daemon) ||
             !machine_sees_equal(machine, directory_files(daemon), site->confirmed))
             return false;
     }
@@ -358,6 +371,33 @@ static void block_path(struct site *site)
         promises_require(site, site->now_ms < end_ms, "S5: a blocked path is not reported");
     directory_unblock(machine->daemon, file);
     await_repairs(site);
+}
+
+/* A dead service gets new files, and then only those that it uses are reverted. The gate sees no
+ * undo in that. Independent events rarely do it. */
+static void revert_output(struct site *site)
+{
+    struct machine *machine = pick_machine(site);
+    struct files files = site->confirmed;
+    if (machine->state != MACHINE_RUNNING || !machine->unused || !machine->has_check)
+        return;
+    site_trace(site, "the service of host%zu dies", machine->number);
+    machine->dies_ms = site->now_ms;
+    machine->reload_starts_service = false;
+    promises_note_accident(machine);
+    if (!correct(site))
+        return;
+    await_delivery(site);
+    machine->check_needs_service = true;
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        if (!machine_uses(machine, i))
+            files.versions[i] = site->folder.versions[i];
+    write_files(site, files);
+    if (!await_verdict(site))
+        return;
+    await_delivery(site);
+    promises_require(site, machine_sees_equal(machine, machine->loaded, files),
+                     "S4: the output that last worked does not return");
 }
 
 /* ---- a run ---- */
@@ -402,6 +442,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     finish(site);
     await_repairs(site);
     block_path(site);
+    revert_output(site);
 
     FOR_EACH_MACHINE(machine, site) {
         if (machine->state == MACHINE_RUNNING)

@@ -215,6 +215,8 @@ void writer_change(struct site *site, struct writer *writer, enum harm harm);
 void writer_change_file(struct site *site, struct writer *writer, size_t file, enum harm harm);
 void writer_repeat(struct site *site, struct writer *writer);
 void writer_revert(struct site *site, struct writer *writer);
+/* Publishes files as the whole folder. */
+void write_files(struct site *site, struct files files);
 /* Publishes a new, good version of each file. */
 void write_correction(struct site *site);
 void write_heartbeat(struct site *site);

@@ -176,12 +176,17 @@ void writers_tick(struct site *site)
     }
 }
 
+void write_files(struct site *site, struct files files)
+{
+    publish(site, site->writers, files);
+}
+
 void write_correction(struct site *site)
 {
     struct files files;
     for (size_t i = 0; i < FILE_COUNT; i++)
         files.versions[i] = new_version(site, HARM_NONE);
-    publish(site, site->writers, files);
+    write_files(site, files);
 }
 
 void write_heartbeat(struct site *site)
