@@ -102,14 +102,6 @@ static bool merge(const struct daemon *daemon, const struct mount_options *store
     return has_recalled;
 }
 
-static void drop_forgotten(const struct mount_options *options, struct mount_options *stored)
-{
-    if (options->forgets_render)
-        stored->render = NULL;
-    if (options->forgets_commands)
-        *stored = (struct mount_options){.render = stored->render};
-}
-
 /* Release 0.3 has stored no commands, but the state of --on-change. */
 static void warn_of_unknown(const struct datadir *folder, const struct daemon *daemon)
 {
@@ -131,7 +123,10 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
         read_options(folder, FILE_NAME, commands_text_parse, options, &stored, err);
     if (code == ERR_NOT_FOUND && !names_source)
         code = read_options(folder, FIRST_FILE_NAME, commands_text_parse, options, &stored, err);
-    drop_forgotten(options, &stored);
+    if (options->forgets_render)
+        stored.render = NULL;
+    if (options->forgets_commands)
+        stored = (struct mount_options){.render = stored.render};
     if (code == ERR_NOT_FOUND && !options->on_change && !options->is_of_sync_client)
         warn_of_unknown(folder, daemon);
     if (!code || code == ERR_NOT_FOUND) {
@@ -333,7 +328,8 @@ bool remembered_has_options(const char *data_path, const struct mount_options *o
     char *view_text = bytes_to_text(bytes_skip(buf_bytes(&before), view_offset));
     is_known &= commands_text_parse(commands_text, &commands, NULL) == ERR_OK &&
                 parse_view(view_text, &view, NULL) == ERR_OK;
-    drop_forgotten(options, &commands);
+    if (options->forgets_render)
+        commands.render = NULL;
     merge(NULL, &commands, &merged);
     merge_view(NULL, &view, options->forgets_commands, &merged);
     if (mount_options_has_commands(&merged))

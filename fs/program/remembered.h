@@ -52,7 +52,7 @@ enum err_code remembered_store_paths(const struct datadir *folder, struct bytes 
 /* Reads them without a lock, only to compare them. Returns false if they are unknown. */
 bool remembered_peek_paths(const char *data_path, struct buf *ret);
 /* Returns true if a sync client that started with options would store the same commands and view as
- * the folder has. Needs no lock. */
+ * the folder has, apart from those that --forget-commands drops. Needs no lock. */
 bool remembered_has_options(const char *data_path, const struct mount_options *options);
 
 #endif

@@ -107,12 +107,13 @@ static void choose_for_found(struct installer *installer, struct install_step *s
                              const struct manifest_record *record)
 {
     bool is_folder = step->found.version.kind == TARGET_FOLDER;
-    bool was_owned = step->origin != ORIGIN_FOREIGN ||
-                     (!is_folder && record && record->ownership == OWNERSHIP_CLAIMED);
+    bool is_known =
+        step->origin != ORIGIN_FOREIGN ||
+        (record && record->ownership == (is_folder ? OWNERSHIP_SHARED : OWNERSHIP_CLAIMED));
     /* Only root mounts, and a folder is never replaced. */
     if (step->found.is_mount_point || (is_folder && !admits_strangers(parent))) {
         step->access.is_planted = parent->access.is_planted;
-    } else if (!record || !was_owned) {
+    } else if (!record || !is_known) {
         step->access.is_planted = looks_planted(installer, step, parent);
     } else if (!record->access.identity) {
         choose_unrecorded(installer, step, parent, record);
@@ -152,7 +153,7 @@ int install_access_find(struct installer *installer, struct install_step *step,
         step->origin = ORIGIN_FOREIGN;
     if (!is_folder && (!is_found || step->is_substitute)) {
         file_access_release(&step->access);
-        if (record && record->installed.kind != TARGET_FOLDER)
+        if (record && !(record->access.is_folder && record->access.is_planted))
             file_access_assign(&step->access, &record->access);
         /* Its content is about to count as installed, and must then prove nothing. */
         if (record && step->is_substitute && !step->access.identity)
@@ -166,6 +167,9 @@ void install_access_restrict(struct install_step *step, const struct install_ste
 {
     bool is_folder = step->found.version.kind == TARGET_FOLDER;
     bool wants_folder = step->entry && step->entry->kind == FILE_FOLDER;
+    bool is_untrusted = is_folder && wants_folder && install_entry_is_private(step->entry) &&
+                        (step->is_substitute || step->access.is_planted);
+    step->untrusted_folder = is_untrusted ? step->path : parent->untrusted_folder;
     if (!step->entry || (is_folder && wants_folder))
         return;
     if (step->access.is_folder != wants_folder)
@@ -178,4 +182,10 @@ void install_access_restrict(struct install_step *step, const struct install_ste
     step->is_withheld = true;
     step->local_owner = FILE_OWNER_DEFAULT;
     step->access = (struct file_access){.identity = IDENTITY_NEW, .owner = {geteuid(), getegid()}};
+}
+
+bool install_access_would_expose(const struct install_step *step)
+{
+    return step->untrusted_folder && install_step_is_change(step) &&
+           step->wanted.kind == TARGET_REGULAR && step->entry->mode & (S_IRGRP | S_IROTH);
 }

@@ -1,8 +1,8 @@
 /* Decides whose owner and ACL a path keeps. Strangers (trusted_path.h) may replace whatever their
  * folders allow, so what is found there must not decide who reads a private file.
  *
- *   A1  The manifest has the identity, owner and ACL of each owned path. Changes of that very file
- *       count. Another file with other attributes is a *substitute*, and gets the recorded ones.
+ *   A1  The manifest has the identity, owner and ACL of each of its paths. Changes of that very
+ * file count. Another file with other attributes is a *substitute*, and gets the recorded ones.
  *       There is none in a folder that no stranger can write: it may be root's copy of the file,
  *       after a chown that has taken access away.
  *   A2  What a stranger owns in a shared folder of someone else is *planted*, unless the installer
@@ -10,7 +10,7 @@
  *       over keeps its owner and ACL only while the source lets everybody read it.
  *   A3  A private file in its place, or in a planted folder, inherits neither group nor ACL.
  *   A4  A private folder protects its files, so neither a substitute nor a planted one can stand
- *       for it.
+ *       for it where a file has no other protection.
  */
 #ifndef FS_SYNC_INSTALL_ACCESS_H
 #define FS_SYNC_INSTALL_ACCESS_H
@@ -28,6 +28,9 @@ int install_access_find(struct installer *installer, struct install_step *step,
                         const struct manifest_record *record) MUST_USE;
 /* Reduces that to what the wanted version may keep. */
 void install_access_restrict(struct install_step *step, const struct install_step *parent);
+
+/* Returns true if the action of step would break A4. */
+bool install_access_would_expose(const struct install_step *step);
 
 /* Returns true if the source keeps other users from reading entry. */
 static inline bool install_entry_is_private(const struct file_entry *entry)

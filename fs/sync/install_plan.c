@@ -26,8 +26,7 @@ static void add_path(struct buf *paths, const char *path)
 static bool is_installed(const struct installer *installer, const struct file_entry *entry)
 {
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, entry->path);
-    if (!record || record->needs_repair ||
-        (record->ownership == OWNERSHIP_OWNED && !record->access.identity))
+    if (!record || record->needs_repair || !record->access.identity)
         return false;
     struct file_version wanted =
         modes_wanted_version(installer, entry, record->mode_limit, &record->access);
@@ -158,9 +157,6 @@ static const char *decide_folder(const struct installer *installer, struct insta
                          "move it away"
                        : NULL;
     }
-    if (install_entry_is_private(step->entry) && (step->is_substitute || step->access.is_planted))
-        return "is published as a private folder, but another user may have put this one there; "
-               "move it away";
     if (is_foreign)
         step->action = INSTALL_SHARE;
     else
@@ -297,6 +293,11 @@ static enum err_code plan_step(struct installer *installer, struct install_step 
     const char *conflict = decide(installer, step, record);
     if (conflict)
         return refuse(installer, step, ERR_CONFLICT, conflict, err);
+    if (install_access_would_expose(step))
+        return err_set(err, ERR_CONFLICT,
+                       "only its private folder protects \"%s/%s\", and another user may have put "
+                       "\"%s\" there; move that away, or publish the file with mode 600",
+                       target->directory, step->path, step->untrusted_folder);
     if (step->action == INSTALL_ADD && new_parent && new_parent->action == INSTALL_CONVERT)
         step->action = INSTALL_ADD_LATER;
     return ERR_OK;

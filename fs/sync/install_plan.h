@@ -30,16 +30,17 @@ struct install_step {
     enum install_action action;
     enum install_origin origin;
     struct target_file found;
-    bool is_read;              /* found has its digest */
-    bool keeps_access;         /* for the return of a removed path */
-    bool may_take_over;        /* a foreign file */
-    bool is_stray;             /* install_strays.h */
-    bool is_tolerated;         /* install_review.h */
-    bool is_borrowed;          /* as in manifest_record */
-    uint64_t identity;         /* of what was found, or 0 */
-    bool is_substitute;        /* this and the next two: install_access.h */
-    bool is_withheld;          /* from whoever has planted it or its folder */
-    struct file_access access; /* that the path keeps; unknown: that of any new file there */
+    bool is_read;                 /* found has its digest */
+    bool keeps_access;            /* for the return of a removed path */
+    bool may_take_over;           /* a foreign file */
+    bool is_stray;                /* install_strays.h */
+    bool is_tolerated;            /* install_review.h */
+    bool is_borrowed;             /* as in manifest_record */
+    uint64_t identity;            /* of what was found, or 0 */
+    bool is_substitute;           /* this and the next two: install_access.h */
+    bool is_withheld;             /* from whoever has planted it or its folder */
+    const char *untrusted_folder; /* at or above it, in the place of a private one; or NULL */
+    struct file_access access;    /* that the path keeps; unknown: that of any new file there */
     struct file_version wanted;
     struct file_owner owner;
     uint32_t mode_limit; /* these two as in manifest_record */

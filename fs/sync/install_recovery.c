@@ -149,7 +149,7 @@ static bool needs_repair(struct installer *installer, struct manifest_record *re
     bool is_read = look(&installer->target, record, &found) == 0;
     bool is_tolerated = is_read && install_is_tolerated(installer, record, &found);
     if (is_tolerated || (is_read && manifest_record_matches(record, &found.version))) {
-        if (!install_access_follow(installer, record, &found))
+        if (!install_access_follow(installer, record, &found) && !is_tolerated)
             return true;
         record->stamp = found.is_recent ? 0 : found.stamp;
         return is_owned && !is_tolerated &&

@@ -25,9 +25,9 @@ static void review_owned(struct installer *installer, struct manifest_record *re
 {
     bool is_unchanged = (record->ignores_mode || found->version.mode == record->installed.mode) &&
                         file_owner_matches(record->access.owner, found->uid, found->gid);
-    if (is_unchanged || found->version.kind != record->installed.kind ||
-        !install_access_follow(installer, record, found))
+    if (is_unchanged || found->version.kind != record->installed.kind)
         return;
+    (void)install_access_follow(installer, record, found); /* a substitute passes nothing on */
     sync_manifest_edit(&installer->manifest, record->path)->tolerated =
         hash_attributes(installer, found);
     sync_manifest_set_former_mode(&installer->manifest, record, 0);

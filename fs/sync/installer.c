@@ -318,7 +318,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
         record && step->is_tolerated ? record->installed : step->found.version;
     if (record)
         record->needs_repair = false;
-    bool has_access = record && (ownership != OWNERSHIP_OWNED ||
+    bool has_access = record && (ownership == OWNERSHIP_NONE ||
                                  (record->access.identity == step->access.identity &&
                                   file_access_equal(&record->access, &step->access)));
     if (has_access && record->ownership == ownership && record->mode_limit == step->mode_limit &&
@@ -338,7 +338,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
     record_loan(manifest, record, step);
     if (!has_access)
         sync_manifest_set_former_mode(manifest, record, 0);
-    if (ownership == OWNERSHIP_OWNED)
+    if (ownership != OWNERSHIP_NONE)
         file_access_assign(&record->access, &step->access);
     return true;
 }
@@ -346,10 +346,11 @@ static bool record_ownership(struct installer *installer, const struct install_s
 static void log_change(const struct installer *installer, const struct install_step *step)
 {
     if (step->is_withheld)
-        installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                      "is private, and does not get the owner, group or ACL that another user has "
-                      "set up in a shared folder; to grant access, run chown on it");
-    else if (step->is_substitute && step->action == INSTALL_REPLACE)
+        installer_log(
+            installer, LOG_LEVEL_WARNING, step->path,
+            "is private, and does not get the owner, group or ACL that another user has "
+            "set up in a shared folder; to grant access, run chown on it, or use -o owner=");
+    else if (step->is_substitute && step->action == INSTALL_REPLACE && !step->is_tolerated)
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
                       "was replaced locally, and gets its earlier owner and ACL");
     else if (step->is_stray && step->found.version.kind == TARGET_FOLDER) /* it has no copy */

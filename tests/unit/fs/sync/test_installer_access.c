@@ -130,6 +130,31 @@ static void an_upgrade_keeps_the_chown_of_a_private_folder(void **state)
     assert_owner("dir/d", 8, 0);
 }
 
+static void an_upgrade_keeps_filling_the_folder_of_a_service(void **state)
+{
+    (void)state;
+    begin("install -d -m 700 -o 8 dir/d", "dir");
+    assert_installs("d/:700 d/key=1");
+    file_access_release(&sync_manifest_edit(&fixture.installer->manifest, "d")->access);
+    shell("chmod 777 dir");
+    assert_installs("d/:700 d/key=2");
+    restart();
+    assert_installs("d/:700 d/key=3");
+}
+
+static void a_substitute_by_the_hook_stays_but_passes_nothing_on(void **state)
+{
+    (void)state;
+    fixture.options.is_reviewed = true;
+    begin("chmod 777 dir", "dir");
+    assert_installs("key=1:600");
+    shell("install -o 7 -m 400 dir/key new; mv new dir/key");
+    installer_review(fixture.installer);
+    assert_int_equal(inspect(), 0);
+    assert_installs("key=2:600");
+    assert_owner("dir/key", 0, 0);
+}
+
 static void a_planted_file_keeps_its_owner_only_while_it_is_public(void **state)
 {
     (void)state;
@@ -146,6 +171,9 @@ static void a_planted_file_keeps_its_owner_only_while_it_is_public(void **state)
     assert_owner("dir/key", USER, 0);
     assert_owner("dir/later", 0, 0);
     assert_err(install("d/:700 d/key=1"), CONFLICT);
+    assert_installs("d/:700 d/key=1:600");
+    assert_owner("dir/d/key", 0, 0);
+    assert_err(install("d/:700 d/key=2"), CONFLICT);
 }
 
 static void a_service_keeps_its_files_in_its_own_folder(void **state)
@@ -154,6 +182,9 @@ static void a_service_keeps_its_files_in_its_own_folder(void **state)
     begin("chown 7:7 dir; chmod 775 dir; " AS_USER("mkdir dir/d; touch dir/key dir/d/key"), "dir");
     assert_installs("d/:700 d/key=1:600 key=1:600");
     assert_installs("d/:700 d/key=2:600 key=2:600");
+    shell(AS_USER("rm -r dir/d"));
+    assert_installs("d/:700 d/key=2:600 key=2:600");
+    assert_owner("dir/d", USER, USER);
     assert_owner("dir/key", USER, USER);
     assert_owner("dir/d/key", USER, USER);
 }
@@ -329,6 +360,8 @@ int main(void)
         TEST(a_copy_by_root_does_not_bring_back_a_former_owner),
         TEST(setfacl_opens_a_private_file_until_the_acl_goes),
         TEST(an_upgrade_keeps_the_chown_of_a_private_folder),
+        TEST(an_upgrade_keeps_filling_the_folder_of_a_service),
+        TEST(a_substitute_by_the_hook_stays_but_passes_nothing_on),
         TEST(a_planted_file_keeps_its_owner_only_while_it_is_public),
         TEST(a_service_keeps_its_files_in_its_own_folder),
         TEST(an_upgrade_keeps_a_chown_and_no_substitute),
