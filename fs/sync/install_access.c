@@ -109,7 +109,8 @@ static void choose_for_found(struct installer *installer, struct install_step *s
     bool is_folder = step->found.version.kind == TARGET_FOLDER;
     bool is_known =
         step->origin != ORIGIN_FOREIGN ||
-        (record && record->ownership == (is_folder ? OWNERSHIP_SHARED : OWNERSHIP_CLAIMED));
+        (record && (is_folder ? record->ownership == OWNERSHIP_SHARED || record->access.is_folder
+                              : record->ownership == OWNERSHIP_CLAIMED));
     /* Only root mounts, and a folder is never replaced. */
     if (step->found.is_mount_point || (is_folder && !admits_strangers(parent))) {
         step->access.is_planted = parent->access.is_planted;

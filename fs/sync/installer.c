@@ -338,7 +338,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
     record_loan(manifest, record, step);
     if (!has_access)
         sync_manifest_set_former_mode(manifest, record, 0);
-    if (ownership != OWNERSHIP_NONE)
+    if (ownership != OWNERSHIP_NONE || (step->keeps_access && step->access.is_folder))
         file_access_assign(&record->access, &step->access);
     return true;
 }

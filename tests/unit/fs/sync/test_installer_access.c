@@ -138,6 +138,7 @@ static void an_upgrade_keeps_filling_the_folder_of_a_service(void **state)
     file_access_release(&sync_manifest_edit(&fixture.installer->manifest, "d")->access);
     shell("chmod 777 dir");
     assert_installs("d/:700 d/key=2");
+    assert_installs("");
     restart();
     assert_installs("d/:700 d/key=3");
 }
