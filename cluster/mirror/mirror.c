@@ -72,6 +72,14 @@ static enum err_code make_durable(struct mirror *mirror, struct err *err)
     return code;
 }
 
+static enum err_code complete_seed(struct mirror *mirror, struct err *err)
+{
+    enum err_code code = store_checkpoint(copy_store(mirror->seed), err);
+    if (!code)
+        store_pack(copy_store(mirror->seed));
+    return code;
+}
+
 static void run_job(struct worker_job *job)
 {
     struct mirror *mirror = container_of(job, struct mirror, job);
@@ -92,7 +100,7 @@ static void run_job(struct worker_job *job)
     else if (mirror->job_kind == JOB_RETURN)
         mirror->job_code = build_return(mirror, err);
     else if (!MUTANT(MIRROR_SWITCHES_EARLY))
-        mirror->job_code = store_checkpoint(copy_store(mirror->seed), err);
+        mirror->job_code = complete_seed(mirror, err);
 }
 
 static void on_job_done(struct worker_job *job)

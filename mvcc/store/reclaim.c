@@ -16,6 +16,9 @@
 #define RECLAIM_PIECE (64 * MIB) /* of tables in one step: LevelDB does nothing else meanwhile */
 #define RECLAIM_SHORT_PARTS 16   /* while the disk is short of space, one of them is enough */
 
+#define PACK_SIZE_MIN (64 * KIB) /* less is not worth the flushes */
+#define PACK_SIZE_MAX (2 * MIB)  /* more would delay the first use */
+
 struct interval {
     uint8_t from[9], to[9];
 };
@@ -70,4 +73,15 @@ void store_reclaim_step(struct store *store)
     kv_rev end = piece_end(store, from, floor);
     merge(store, 'v', from, end);
     store->reclaim_from = end < floor ? end : 0;
+}
+
+/* Each checkpoint makes a table, and LevelDB merges every four of them with its whole level 1. A
+ * full merge moves the rows below that level. */
+void store_pack(struct store *store)
+{
+    const struct backend_ops *ops = store->backend->ops;
+    struct bytes from = BYTES_LITERAL("\x01"), to = BYTES_LITERAL("\xff");
+    uint64_t size = ops->reclaim ? ops->disk_size(store->backend, from, to) : 0;
+    if (size >= PACK_SIZE_MIN && size <= PACK_SIZE_MAX)
+        ops->reclaim(store->backend, from, to);
 }

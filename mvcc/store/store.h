@@ -304,6 +304,8 @@ bool store_compact_owes(struct store *store, kv_rev *ret_revision, uint64_t *ret
  * less is worth it. */
 bool store_reclaim_is_due(struct store *store, bool is_disk_short);
 void store_reclaim_step(struct store *store);
+/* Makes later checkpoints of a small, newly filled store cheaper. Blocks for milliseconds. */
+void store_pack(struct store *store);
 
 /* ---- history ---- */
 
