@@ -82,7 +82,7 @@ static int add(const struct commit *commit, struct install_step *step)
     if (!error)
         error = rename_exclusively(&ends);
     if (!error && step->wanted.kind == TARGET_FOLDER)
-        target_expect_folder(commit->target, step->path, step->record->staged.identity);
+        target_expect_folder(commit->target, step->path, step->record->staged->identity);
     if (!error)
         step->record->progress = PROGRESS_DONE;
     return error;
@@ -117,7 +117,7 @@ static int change_in_place(const struct commit *commit, struct install_step *ste
     if (!error)
         error = attributes_set(fd, step->owner, step->wanted.mode, &step->record->ignores_mode);
     if (!error)
-        error = attributes_read(fd, &step->record->staged);
+        error = attributes_read(fd, step->record->staged);
     if (!error && !is_folder)
         error = overwrite(commit, step, fd);
     if (!error)

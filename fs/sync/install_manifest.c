@@ -28,10 +28,18 @@ void sync_manifest_init(struct sync_manifest *manifest, const char *folder, cons
     list_init(&manifest->unreadable);
 }
 
+void manifest_record_free_staged(struct manifest_record *record)
+{
+    if (record->staged)
+        file_access_release(record->staged);
+    free(record->staged);
+    record->staged = NULL;
+}
+
 static void record_free(struct manifest_record *record)
 {
     file_access_release(&record->access);
-    file_access_release(&record->staged);
+    manifest_record_free_staged(record);
     list_remove(&record->in_unreadable);
     free(record);
 }

@@ -32,13 +32,13 @@ enum progress { PROGRESS_SETTLED, PROGRESS_UNKNOWN, PROGRESS_UNTOUCHED, PROGRESS
 struct manifest_record {
     struct hash_link by_path;
     struct list in_unsaved, in_pending, in_unreadable;
+    struct file_access access; /* install_access.h */
     enum ownership ownership;
     enum progress progress;
     struct file_version installed; /* absent unless shared or owned */
     struct file_version intended;  /* unless settled */
     uint32_t mode_limit;           /* the mode of the file that was taken over */
     struct file_owner local_owner; /* of its last file, where a new one would get another */
-    struct file_access access;     /* install_access.h */
     bool ignores_mode;             /* its filesystem stores none */
     /* Exceptions: */
     bool is_borrowed;   /* adopted by a change that may still fail, so it is not removed */
@@ -47,8 +47,8 @@ struct manifest_record {
     uint32_t former_mode; /* before a renderer took read access away, or 0 */
     uint64_t tolerated;   /* install_review.h; 0: nothing */
     /* Not stored: */
-    struct file_access staged; /* of the intended version */
     bool needs_repair;
+    struct file_access *staged; /* of the intended version, while this process installs it */
     uint64_t stamp; /* of the file when it was seen to have the installed content, or 0 */
     char path[];
 };
@@ -100,6 +100,7 @@ void sync_manifest_set_scope(struct sync_manifest *manifest, const struct scope 
 /* Returns true if the last complete installation did not cover path, or there was none. */
 bool sync_manifest_is_first(const struct sync_manifest *manifest, const char *path);
 
+void manifest_record_free_staged(struct manifest_record *record);
 /* Returns true if found is what the record describes. */
 bool manifest_record_matches(const struct manifest_record *record,
                              const struct file_version *found);

@@ -110,9 +110,9 @@ static int settle_record(struct installer *installer, struct manifest_record *re
         return error;
     if (record->progress == PROGRESS_DONE) {
         record_outcome(manifest, record, record->intended);
-        file_access_assign(&record->access, &record->staged);
+        file_access_assign(&record->access, record->staged);
     }
-    file_access_release(&record->staged);
+    manifest_record_free_staged(record);
     if (record->progress != PROGRESS_UNTOUCHED)
         sync_manifest_set_pending(manifest, record, true);
     sync_manifest_edit(manifest, record->path)->progress = PROGRESS_SETTLED;

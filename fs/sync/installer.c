@@ -298,10 +298,12 @@ static void record_intent(struct sync_manifest *manifest, struct install_step *s
     step->record->mode_limit = step->mode_limit;
     step->record->local_owner = step->local_owner;
     step->record->needs_repair = false;
-    step->record->staged.granted = step->access.granted;
-    step->record->staged.is_planted = step->access.is_planted;
+    CHECK(!step->record->staged);
+    step->record->staged = mem_xzalloc(sizeof *step->record->staged);
+    step->record->staged->granted = step->access.granted;
+    step->record->staged->is_planted = step->access.is_planted;
     if (step->keeps_access)
-        file_access_assign(&step->record->staged, &step->access);
+        file_access_assign(step->record->staged, &step->access);
     if (step->access.identity && !step->is_stray && step->action != INSTALL_CONVERT)
         file_access_assign(&step->record->access, &step->access);
 }
@@ -372,6 +374,10 @@ static enum err_code change_files(struct installer *installer, const struct inst
         }
         if (step->origin == ORIGIN_EDITED)
             record_edit(installer, step);
+    }
+    /* Apart from the records, the memory of the intents can return to the system. */
+    for (size_t i = 0; i < plan->count; i++) {
+        struct install_step *step = &plan->steps[i];
         if (step->record) {
             log_change(installer, step);
             record_intent(&installer->manifest, step);
