@@ -199,13 +199,17 @@ static bool is_killed_in_replacement(const struct image *image, const struct fs_
     return image->replacement == REPLACEMENT_RUNNING && mark_awaits_close(image) && is_killed(op);
 }
 
+static bool is_main_writer(const struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    return process == handle->opener || is_sole_writer(handle, op, process);
+}
+
 /* Returns true if the death of process, which has left, makes the rewrite incomplete. */
 static bool was_essential(const struct handle *handle, const struct fs_op *op, pid_t process)
 {
     struct users_census census = users_count(handle->image);
     bool leaves_only_orphans = !census.certain && (census.orphans || !census.doubtful);
-    return !is_in_use(handle) || leaves_only_orphans || process == handle->opener ||
-           is_sole_writer(handle, op, process);
+    return !is_in_use(handle) || leaves_only_orphans || is_main_writer(handle, op, process);
 }
 
 /* Returns true if process has only been left behind by the writers. One that was killed before a
@@ -223,8 +227,13 @@ static void note_exit(struct handle *handle, const struct fs_op *op, pid_t proce
 {
     struct image *image = handle->image;
     handle->users.is_closer_killed = is_killed_in_rewrite(handle, op);
-    if (handle->users.is_closer_killed && was_essential(handle, op, process))
+    if (handle->users.is_closer_killed && was_essential(handle, op, process)) {
+        struct process_door *door = image->handles->processes;
+        bool is_guess = !image->is_interrupted && !is_main_writer(handle, op, process) &&
+                        (handle->users.is_incomplete || users_count(image).doubtful);
+        handle->users.survivor = is_guess ? door->parent_of(door, process) : 0;
         image->is_interrupted = true;
+    }
     if (is_killed_in_replacement(image, op) && was_essential(handle, op, process))
         image->replacement = REPLACEMENT_INTERRUPTED;
 }
@@ -268,6 +277,10 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
     struct closer closer = user_search_closer(handle, op, process);
     bool knows_all_users = finds_all_descendants(handle, process) && !handle->users.is_incomplete;
     bool is_orphan = is_leftover(handle, process);
+    if (process > 0 && process == handle->users.survivor && !is_orphan) {
+        handle->image->is_interrupted = false;
+        handle->users.survivor = 0;
+    }
     update_users(handle, op, &closer);
     if (closer.kind == CLOSER_EXITS && !is_orphan)
         note_exit(handle, op, process);

@@ -69,6 +69,7 @@ struct users {
     enum users_opener opener;
     uint64_t writer;        /* the first one: its process, or else its lock owner */
     pid_t changer;          /* the thread of the last change, while its process is a user; else 0 */
+    pid_t survivor;         /* its close shows that its killed child was not the last user; or 0 */
     bool may_duplicate;     /* the opener is no plain program (user_search.h) */
     bool is_incomplete;     /* a user that may have the file was removed */
     bool is_closer_killed;  /* the process of the last FLUSH */
