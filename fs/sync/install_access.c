@@ -148,6 +148,9 @@ int install_access_find(struct installer *installer, struct install_step *step,
         step->identity = step->access.identity;
         choose_for_found(installer, step, parent, record);
     }
+    /* It is recorded as a foreign folder, and must not be trusted from then on. */
+    step->access.is_planted |= is_folder && step->is_substitute && step->origin != ORIGIN_FOREIGN &&
+                               install_entry_is_private(step->entry);
     if (is_folder && step->origin == ORIGIN_FOREIGN)
         step->is_substitute = may_be_moved_in(step, parent);
     if (is_folder && step->is_substitute)

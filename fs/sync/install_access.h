@@ -1,8 +1,8 @@
 /* Decides whose owner and ACL a path keeps. Strangers (trusted_path.h) may replace whatever their
  * folders allow, so what is found there must not decide who reads a private file.
  *
- *   A1  The manifest has the identity, owner and ACL of each of its paths. Changes of that very
- * file count. Another file with other attributes is a *substitute*, and gets the recorded ones.
+ *   A1  The manifest has the identity, owner and ACL of each path. Changes of that very file
+ *       count. Another file with other attributes is a *substitute*, and gets the recorded ones.
  *       There is none in a folder that no stranger can write: it may be root's copy of the file,
  *       after a chown that has taken access away.
  *   A2  What a stranger owns in a shared folder of someone else is *planted*, unless the installer

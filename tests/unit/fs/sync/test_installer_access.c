@@ -156,6 +156,16 @@ static void a_substitute_by_the_hook_stays_but_passes_nothing_on(void **state)
     assert_owner("dir/key", 0, 0);
 }
 
+static void a_substitute_for_a_private_folder_stays_untrusted(void **state)
+{
+    (void)state;
+    begin("chown 7 dir", "dir");
+    assert_installs("d/:700 d/key=1:600");
+    shell(AS_USER("mv dir/d dir/old; mkdir dir/d"));
+    assert_installs("d/:700 d/key=2:600");
+    assert_err(install("d/:700 d/key=2:600 d/more=1"), CONFLICT);
+}
+
 static void a_planted_file_keeps_its_owner_only_while_it_is_public(void **state)
 {
     (void)state;
@@ -363,6 +373,7 @@ int main(void)
         TEST(an_upgrade_keeps_the_chown_of_a_private_folder),
         TEST(an_upgrade_keeps_filling_the_folder_of_a_service),
         TEST(a_substitute_by_the_hook_stays_but_passes_nothing_on),
+        TEST(a_substitute_for_a_private_folder_stays_untrusted),
         TEST(a_planted_file_keeps_its_owner_only_while_it_is_public),
         TEST(a_service_keeps_its_files_in_its_own_folder),
         TEST(an_upgrade_keeps_a_chown_and_no_substitute),
