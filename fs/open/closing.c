@@ -116,11 +116,14 @@ static void correct_other_handles(const struct handle *handle, const struct fs_o
 {
     LIST_FOR_EACH(of_file, &handle->node->open->images) {
         struct image *image = container_of(of_file, struct image, of_file);
-        if (image->state == IMAGE_SHARED)
+        bool is_shared = image->state == IMAGE_SHARED;
+        if (is_shared && !handle->node->open->was_paged) /* only mapped rewrites continue there */
             continue;
-        LIST_FOR_EACH(link, &image->shown_by)
-            if (link != &handle->of_image)
-                correct_users(container_of(link, struct handle, of_image), op, process);
+        LIST_FOR_EACH(link, &image->shown_by) {
+            struct handle *other = container_of(link, struct handle, of_image);
+            if (other != handle && (!is_shared || other->users.continues_rewrite))
+                correct_users(other, op, process);
+        }
     }
 }
 
