@@ -480,7 +480,12 @@ void promises_note_reload(struct machine *machine, struct files files)
     struct site *site = machine->site;
     struct host_history *host = history_of(machine);
     site_trace(site, "host%zu loads " FILES_FORMAT, machine->number, FILES_ARGUMENTS(files));
-    host->reloaded_ms = site->now_ms;
+    /* A repair reloads files that have passed, and that have not cut the host off. */
+    bool is_repair = machine->contact_ms > host->reloaded_ms &&
+                     machine_sees_equal(machine, machine->loaded, files) &&
+                     machine_sees_equal(machine, host->applied, files);
+    if (!is_repair)
+        host->reloaded_ms = site->now_ms;
     if (was_confirmed(machine, files)) {
         if (host->attempt)
             site->totals[machine_is_reachable(machine, true) ? SITE_RETURNS : SITE_LONE_RETURNS]++;
