@@ -279,7 +279,7 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
 {
     struct closer closer = user_search_closer(handle, op, process);
     bool knows_all_users = finds_all_descendants(handle, process) && !handle->users.is_incomplete;
-    bool is_orphan = is_leftover(handle, process);
+    bool is_orphan = handle->users.is_closer_orphan = is_leftover(handle, process);
     if (process > 0 && process == handle->users.survivor && !is_orphan) {
         handle->image->is_interrupted = false;
         handle->users.survivor = 0;
@@ -288,7 +288,7 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
     if (closer.kind == CLOSER_EXITS && !is_orphan)
         note_exit(handle, op, process);
     struct close_facts facts = find_holders(handle);
-    /* An orphan has no output to save in doubt, and must not get the error for that of others. */
+    /* An orphan has no output to save in doubt. */
     facts.is_held |= is_orphan && facts.may_be_held;
     if (closer.kind == CLOSER_MAY_STAY && handle->users.count == 1 && knows_all_users)
         (void)users_add(handle, process, EVIDENCE_CERTAIN); /* or else RELEASE follows */
@@ -336,6 +336,7 @@ static struct close_facts flush_writer(struct handle *handle, struct fs_op *op)
         confirm_relatives(handle->image, op);
     handle->node->open->closes++;
     users->closes++;
+    users->is_closer_orphan = false;
     if (process > 0)
         correct_other_handles(handle, op, process);
     struct close_facts facts = {.is_held = true};

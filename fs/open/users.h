@@ -67,15 +67,15 @@ struct users {
     uint32_t count, capacity;
     enum users_writers writers;
     enum users_opener opener;
-    uint64_t writer;        /* the first one: its process, or else its lock owner */
-    pid_t changer;          /* the thread of the last change, while its process is a user; else 0 */
-    pid_t survivor;         /* its close shows that its killed child was not the last user; or 0 */
-    bool may_duplicate;     /* the opener is no plain program (user_search.h) */
-    bool is_incomplete;     /* a user that may have the file was removed */
-    bool is_closer_killed;  /* the process of the last FLUSH */
-    bool continues_rewrite; /* in place, together with the other such handles */
-    uint64_t refused_at_open; /* descriptors of the opener (descriptors.h) */
-    uint64_t first_owner;     /* the lock owner of an invisible opener; 0: unknown */
+    uint64_t writer;    /* the first one: its process, or else its lock owner */
+    pid_t changer;      /* the thread of the last change, while its process is a user; else 0 */
+    pid_t survivor;     /* its close shows that its killed child was not the last user; or 0 */
+    bool may_duplicate; /* the opener is no plain program (user_search.h) */
+    bool is_incomplete; /* a user that may have the file was removed */
+    bool is_closer_killed, is_closer_orphan; /* the process of the last FLUSH */
+    bool continues_rewrite;                  /* in place, together with the other such handles */
+    uint64_t refused_at_open;                /* descriptors of the opener (descriptors.h) */
+    uint64_t first_owner;                    /* the lock owner of an invisible opener; 0: unknown */
     /* No process with an id up to last_process has inherited the handle, until ids are reused. */
     pid_t last_process;
     int64_t opened_ms;

@@ -319,6 +319,7 @@ static void flush_without_saving(struct fs_op *op, enum err_code code)
         flush_on_published(op, foreseen_failure(op, handle));
 }
 
+/* Also for an orphan, which has written nothing. What it fails to save for others becomes a conflict. */
 static void flush_on_discarded(struct fs_op *op, enum err_code code)
 {
     (void)code;
@@ -333,7 +334,7 @@ void op_flush(struct fs_op *op)
     if (!handle)
         op_answer_errno(op, EBADF);
     else if (verdict == VERDICT_SAVE)
-        image_save(handle->image, op, flush_on_saved);
+        image_save(handle->image, op, handle->users.is_closer_orphan ? flush_on_discarded : flush_on_saved);
     else if (verdict == VERDICT_SAVE_MARKED)
         image_save_marked(handle->image, op, flush_on_saved);
     else if (verdict == VERDICT_DISCARD)
