@@ -144,6 +144,7 @@ void machine_init(struct machine *machine, struct site *site)
                                 .reload_starts_service = machine->reload_starts_service,
                                 .kind = machine->kind,
                                 .unused = machine->unused,
+                                .boot_ms = site->now_ms,
                                 .dies_ms = NEVER,
                                 .connected_ms = NEVER};
     machine->has_check = draw(site, 3) == 0;

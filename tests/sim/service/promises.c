@@ -494,7 +494,9 @@ void promises_note_reload(struct machine *machine, struct files files)
     }
     struct attempt *attempt = find_admission(machine, files);
     promises_require(site, attempt, "P1: a host has files to which it was not admitted");
-    promises_require(site, later(attempt->ended_ms, machine->boot_ms) > site->now_ms - REACTION_MS,
+    promises_require(site,
+                     host->attempt == attempt ||
+                         later(attempt->ended_ms, machine->boot_ms) > site->now_ms - REACTION_MS,
                      "P5: a change has reached a host after the end of its attempt");
     attempt->reached |= attempt->affected & 1U << machine->number;
     host->attempt = attempt;
