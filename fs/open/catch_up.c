@@ -35,9 +35,7 @@ void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, u
 {
     handle_note_use(handle);
     handle->awaits_content &= offset >= end;
-    bool must_restart = handle->reading >= READING_EMPTIED &&
-                        handle->rewritten.revision > handle->image->file.mod_revision;
-    if ((offset < end && !must_restart) || handle->reading == READING_CONTENT)
+    if (offset < end || handle->reading == READING_CONTENT)
         handle_enter_reading(handle, offset + size >= end ? READING_AT_END : READING_CONTENT);
     else if (handle->reading == READING_EMPTIED)
         handle_enter_reading(handle, READING_STUCK);

@@ -29,9 +29,14 @@ class Reader:
         if self.first_at_end is None and len(self.data) >= len(self.opened):
             self.first_at_end = time.monotonic()
 
+    def note_data(self, data: bytes) -> None:
+        """A reader that gets more of its version has not followed the file."""
+        self.data += data
+        self.is_emptied &= not data
+
     def read(self, size: int) -> None:
         self.note_request()
-        self.data += os.read(self.fd, size)
+        self.note_data(os.read(self.fd, size))
 
     def fstat(self) -> int:
         """After requests at the end that are a second apart, the size may be 0, and from then on
@@ -47,7 +52,7 @@ class Reader:
     def check(self) -> None:
         """Read the rest. Everything must fit the opened version, or versions that extend it."""
         started = time.monotonic()
-        self.data += read_to_end(self.fd)
+        self.note_data(read_to_end(self.fd))
         self.first_at_end = self.first_at_end or started
         if self.data == self.opened and self.sizes <= {len(self.opened)}:
             return
