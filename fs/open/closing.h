@@ -13,10 +13,12 @@
  * users become orphans, unless they have written. So do their later children, and the jobs that a
  * leaving shell has just ended. Orphans delay a written rewrite only briefly (orphans.h), and their
  * death does not interrupt it. If a signal ends the opener or the only writer, its descendants may
- * still be at work, and do not become orphans.
+ * still be at work, and do not become orphans. An orphan has no output of its own, so its close
+ * saves nothing in doubt, and reports no failed save.
  *
  * An unfinished rewrite is interrupted if a process is killed that has opened it, is its last user
- * or its only writer, or loses a lock on it. Unless a change follows, it is not saved.
+ * or its only writer, or loses a lock on it. Unless a change follows, it is not saved. If the
+ * process was only assumed to be the last user, a close by its parent takes the interruption back.
  *
  * Once a lock through the handle has ended its rewrite, each close of the opener saves too, unless
  * the file is its standard output or error.
