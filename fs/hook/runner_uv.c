@@ -49,7 +49,7 @@ struct runner {
 
     struct launched process;
     bool is_survivor, is_terminated;
-    int64_t started_ms, terminated_ms;
+    int64_t started_ms, terminated_ms, output_ended_ms;
     struct output *output; /* of this run */
     struct transcript transcript;
 };
@@ -128,8 +128,15 @@ static bool output_read(struct output *output)
 
 static void on_output(uv_poll_t *poll, int status, int events)
 {
+    struct output *output = poll->data;
+    struct runner *runner = output->runner;
+    bool is_of_run = output == runner->output;
     (void)status, (void)events;
-    output_read(poll->data);
+    output_read(output);
+    if (is_of_run && !runner->output) {
+        runner->output_ended_ms = now_ms(runner);
+        uv_timer_start(&runner->timer, on_timer, 0, 0);
+    }
 }
 
 static void output_open(struct runner *runner, int fd)
@@ -252,7 +259,10 @@ static void on_timer(uv_timer_t *timer)
     if (runner->process.pid)
         enforce_limit(runner);
     if (runner->process.pid) {
-        int64_t delay_ms = POLL_MIN_MS + (now_ms(runner) - runner->started_ms) / 8;
+        /* Most commands close their output as they exit, which wakes this timer. */
+        int64_t delay_ms = runner->output
+                               ? POLL_MAX_MS
+                               : POLL_MIN_MS + (now_ms(runner) - runner->output_ended_ms) / 8;
         uv_timer_start(timer, on_timer, delay_ms < POLL_MAX_MS ? delay_ms : POLL_MAX_MS, 0);
     } else if (runner->closed) {
         while (runner->output_count)

@@ -9,9 +9,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <leveldb/c.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,7 +33,7 @@
                                            its index and filter, and dwarfs the read it is for */
 #define FILTER_BITS 10                  /* per row: one look in a hundred is in vain */
 #define BATCH_KEPT_MAX (4 * MIB)        /* a larger write batch is given back to the heap */
-#define FLUSH_POLL_US 200
+#define FLUSH_POLL_MS 1
 
 struct backend_snapshot {
     const leveldb_snapshot_t *snapshot;
@@ -50,6 +52,7 @@ struct leveldb_backend {
     size_t buffer_size;
     bool flushes_promptly;
     atomic_uint flush_threads;          /* that still use db */
+    int flush_ended;                    /* an eventfd that each of them signals, or -1 */
     char *folder;
     int lock;                           /* descriptor of folder/OWNER, locked */
 };
@@ -324,8 +327,16 @@ static void *run_flush_thread(void *context)
 {
     struct leveldb_backend *self = context;
     replace_log(self);
+    (void)eventfd_write(self->flush_ended, 1);
     self->flush_threads--;
     return NULL;
+}
+
+static void await_flush_thread(struct leveldb_backend *self)
+{
+    eventfd_t count;
+    if (poll(&(struct pollfd){.fd = self->flush_ended, .events = POLLIN}, 1, FLUSH_POLL_MS) > 0)
+        (void)eventfd_read(self->flush_ended, &count);
 }
 
 /* Every fourth new table starts a compaction, for which replace_log waits although the log is gone by then. A prompt flush
@@ -345,7 +356,7 @@ static void leveldb_door_hasten(struct backend *backend)
     else
         run_flush_thread(self);
     while (self->flush_threads && leveldb_door_log_exists(backend, log))
-        usleep(FLUSH_POLL_US);
+        await_flush_thread(self);
 }
 
 /* An empty batch brings out an error that this left behind. */
@@ -424,7 +435,7 @@ static void leveldb_door_close(struct backend *backend)
 {
     struct leveldb_backend *self = self_of(backend);
     while (self->flush_threads)
-        usleep(FLUSH_POLL_US);
+        await_flush_thread(self);
     if (self->db)
         leveldb_close(self->db);
     leveldb_options_destroy(self->options);
@@ -433,6 +444,8 @@ static void leveldb_door_close(struct backend *backend)
     leveldb_readoptions_destroy(self->read);
     leveldb_writeoptions_destroy(self->write);
     leveldb_writebatch_destroy(self->batch);
+    if (self->flush_ended >= 0)
+        close(self->flush_ended);
     findings_free(backend->findings);
     close(self->lock);
     free(self->folder);
@@ -589,6 +602,7 @@ static void options_set(struct leveldb_backend *self,
     size_t buffer = options->write_buffer_size ? options->write_buffer_size : WRITE_BUFFER_SIZE;
     self->buffer_size = buffer;
     self->flushes_promptly = options->flushes_promptly;
+    self->flush_ended = options->flushes_promptly ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
     self->options = leveldb_options_create();
     self->cache = leveldb_cache_create_lru(options->cache_size ? options->cache_size : CACHE_SIZE);
     self->filter = leveldb_filterpolicy_create_bloom(FILTER_BITS);
