@@ -25,6 +25,7 @@ struct object_name {
 
 struct objects {
     char *path;
+    int folder; /* -1 until it is opened. Following path costs as much as reading a small object */
     struct buf unflushed; /* of struct file_digest */
     bool is_folder_durable;
     uint64_t writers; /* that have begun */
@@ -52,7 +53,25 @@ struct objects *objects_open(const char *path)
 {
     struct objects *objects = mem_xzalloc(sizeof *objects);
     objects->path = mem_xstrdup(path);
+    objects->folder = -1;
     return objects;
+}
+
+static void close_folder(struct objects *objects)
+{
+    if (objects->folder >= 0)
+        close(objects->folder);
+    objects->folder = -1;
+}
+
+/* Returns a descriptor, or -1 with errno. */
+static int open_file(struct objects *objects, const char *name, int flags)
+{
+    if (objects->folder < 0)
+        objects->folder = open(objects->path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (objects->folder < 0)
+        return -1;
+    return openat(objects->folder, name, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
 void objects_close(struct objects *objects)
@@ -60,6 +79,7 @@ void objects_close(struct objects *objects)
     if (!objects)
         return;
     buf_release(&objects->unflushed);
+    close_folder(objects);
     free(objects->path);
     free(objects);
 }
@@ -100,10 +120,9 @@ int file_digest_read(int fd, struct file_digest *ret)
 }
 
 /* Returns an errno; ENOENT also if the object is damaged. */
-static int read_object(const struct objects *objects, const struct file_digest *digest,
-                       struct sink *sink)
+static int read_object(struct objects *objects, const struct file_digest *digest, struct sink *sink)
 {
-    int fd = file_io_open(objects->path, name_of(digest).text, O_RDONLY);
+    int fd = open_file(objects, name_of(digest).text, O_RDONLY);
     if (fd < 0)
         return errno;
     struct file_hasher hasher = file_hasher_begin();
@@ -113,7 +132,7 @@ static int read_object(const struct objects *objects, const struct file_digest *
     return error == EIO || (!error && !file_digest_equal(&found, digest)) ? ENOENT : error;
 }
 
-static enum err_code read_entry(const struct objects *objects, const struct file_entry *entry,
+static enum err_code read_entry(struct objects *objects, const struct file_entry *entry,
                                 struct sink *sink, struct err *err)
 {
     int error = read_object(objects, &entry->digest, sink);
@@ -150,11 +169,14 @@ enum err_code objects_read(struct objects *objects, const struct file_entry *ent
 static int create_file(struct objects *objects, const char *name)
 {
     const int flags = O_WRONLY | O_CREAT | O_TRUNC;
-    int fd = file_io_open(objects->path, name, flags);
-    if (fd >= 0 || errno != ENOENT || mkdir(objects->path, 0700) != 0)
+    int fd = open_file(objects, name, flags);
+    if (fd >= 0 || errno != ENOENT)
         return fd;
+    close_folder(objects);
+    if (mkdir(objects->path, 0700) != 0 && errno != EEXIST)
+        return -1;
     objects->is_folder_durable = false;
-    return file_io_open(objects->path, name, flags);
+    return open_file(objects, name, flags);
 }
 
 static int remove_file(const struct objects *objects, const char *name)
@@ -272,9 +294,10 @@ enum err_code objects_add_file(struct objects *objects, int fd, struct file_entr
 
 /* ---- flushing ---- */
 
-static int flush_object(struct flusher *flusher, const char *path, const struct file_digest *digest)
+static int flush_object(struct flusher *flusher, struct objects *objects,
+                        const struct file_digest *digest)
 {
-    int fd = file_io_open(path, name_of(digest).text, O_RDONLY);
+    int fd = open_file(objects, name_of(digest).text, O_RDONLY);
     if (fd < 0)
         return errno == ENOENT ? 0 : errno; /* it may have been collected */
     int error = flusher_add(flusher, fd);
@@ -286,12 +309,14 @@ enum err_code objects_flush(struct objects *objects, struct err *err)
 {
     const struct file_digest *digests = (const struct file_digest *)objects->unflushed.data;
     size_t count = objects->unflushed.size / sizeof *digests;
+    close_folder(objects); /* it may have been moved away */
     if (!count)
         return ERR_OK;
     struct flusher flusher = {0};
     int error = 0;
-    for (size_t i = 0; i < count && !error; i++)
-        error = flush_object(&flusher, objects->path, &digests[i]);
+    /* A flush of the filesystem covers the remaining ones. */
+    for (size_t i = 0; i < count && !error && !flusher.has_filesystem; i++)
+        error = flush_object(&flusher, objects, &digests[i]);
     int finished = flusher_finish(&flusher);
     error = error ? error : finished;
     if (!error)
