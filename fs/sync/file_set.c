@@ -73,6 +73,11 @@ bool file_path_is_within(const char *path, const char *top)
 
 /* ---- entries ---- */
 
+bool file_entry_is_private(const struct file_entry *entry)
+{
+    return entry && !(entry->mode & (entry->kind == FILE_FOLDER ? S_IXOTH : S_IROTH));
+}
+
 bool file_entry_equal(const struct file_entry *left, const struct file_entry *right)
 {
     if (left == right || !left || !right)

@@ -37,6 +37,8 @@ int file_path_compare(const char *left, const char *right);
 /* Returns true if path is top, or lies below it. */
 bool file_path_is_within(const char *path, const char *top);
 bool file_entry_equal(const struct file_entry *left, const struct file_entry *right);
+/* Returns true if its mode keeps other users from reading entry. Accepts NULL. */
+bool file_entry_is_private(const struct file_entry *entry);
 
 struct file_set;
 

@@ -150,7 +150,7 @@ int install_access_find(struct installer *installer, struct install_step *step,
     }
     /* It is recorded as a foreign folder, and must not be trusted from then on. */
     step->access.is_planted |= is_folder && step->is_substitute && step->origin != ORIGIN_FOREIGN &&
-                               install_entry_is_private(step->entry);
+                               file_entry_is_private(step->entry);
     if (is_folder && step->origin == ORIGIN_FOREIGN)
         step->is_substitute = may_be_moved_in(step, parent);
     if (is_folder && step->is_substitute)
@@ -171,7 +171,7 @@ void install_access_restrict(struct install_step *step, const struct install_ste
 {
     bool is_folder = step->found.version.kind == TARGET_FOLDER;
     bool wants_folder = step->entry && step->entry->kind == FILE_FOLDER;
-    bool is_untrusted = is_folder && wants_folder && install_entry_is_private(step->entry) &&
+    bool is_untrusted = is_folder && wants_folder && file_entry_is_private(step->entry) &&
                         (step->is_substitute || step->access.is_planted);
     step->untrusted_folder = is_untrusted ? step->path : parent->untrusted_folder;
     if (!step->entry || (is_folder && wants_folder))
@@ -180,7 +180,7 @@ void install_access_restrict(struct install_step *step, const struct install_ste
         file_access_release(&step->access);
     if (!step->access.identity)
         step->access.is_planted = parent->access.is_planted;
-    if (!step->access.is_planted || !install_entry_is_private(step->entry))
+    if (!step->access.is_planted || !file_entry_is_private(step->entry))
         return;
     file_access_release(&step->access);
     step->is_withheld = true;

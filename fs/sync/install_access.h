@@ -32,10 +32,4 @@ void install_access_restrict(struct install_step *step, const struct install_ste
 /* Returns true if the action of step would break A4. */
 bool install_access_would_expose(const struct install_step *step);
 
-/* Returns true if the source keeps other users from reading entry. */
-static inline bool install_entry_is_private(const struct file_entry *entry)
-{
-    return entry && !(entry->mode & (entry->kind == FILE_FOLDER ? S_IXOTH : S_IROTH));
-}
-
 #endif

@@ -82,7 +82,7 @@ static int add(const struct commit *commit, struct install_step *step)
     if (!error)
         error = rename_exclusively(&ends);
     if (!error && step->wanted.kind == TARGET_FOLDER)
-        target_expect_folder(commit->target, step->path, step->record->staged->identity);
+        target_expect_folder(commit->target, step->path, step->record->intent->access.identity);
     if (!error)
         step->record->progress = PROGRESS_DONE;
     return error;
@@ -117,7 +117,7 @@ static int change_in_place(const struct commit *commit, struct install_step *ste
     if (!error)
         error = attributes_set(fd, step->owner, step->wanted.mode, &step->record->ignores_mode);
     if (!error)
-        error = attributes_read(fd, step->record->staged);
+        error = attributes_read(fd, &step->record->intent->access);
     if (!error && !is_folder)
         error = overwrite(commit, step, fd);
     if (!error)
@@ -228,4 +228,21 @@ enum err_code install_commit(struct installer *installer, const struct install_p
         }
     }
     return code;
+}
+
+void install_give_back(struct installer *installer, const struct install_step *step,
+                       struct manifest_record *record)
+{
+    int fd;
+    installer_log(installer, LOG_LEVEL_NOTICE, step->path,
+                  "is no longer published, but stays: it was here before that change");
+    if (step->origin != ORIGIN_INSTALLED || step->is_substitute ||
+        target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)
+        return;
+    if (attributes_verify(fd, step->identity) != 0 ||
+        attributes_set(fd, record->lent_owner, record->lent_mode, &record->ignores_mode) != 0 ||
+        flusher_add(NULL, fd) != 0)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "cannot get its earlier mode and owner");
+    close(fd);
 }

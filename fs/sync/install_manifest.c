@@ -25,22 +25,30 @@ void sync_manifest_init(struct sync_manifest *manifest, const char *folder, cons
     };
     list_init(&manifest->unsaved);
     list_init(&manifest->pending);
-    list_init(&manifest->unreadable);
 }
 
-void manifest_record_free_staged(struct manifest_record *record)
+void manifest_record_settle(struct manifest_record *record)
 {
-    if (record->staged)
-        file_access_release(record->staged);
-    free(record->staged);
-    record->staged = NULL;
+    if (record->intent)
+        file_access_release(&record->intent->access);
+    free(record->intent);
+    record->intent = NULL;
+    record->progress = PROGRESS_SETTLED;
+}
+
+void manifest_record_intend(struct manifest_record *record, enum progress progress,
+                            struct file_version version)
+{
+    CHECK(!record->intent && progress != PROGRESS_SETTLED);
+    record->intent = mem_xalloc(sizeof *record->intent);
+    *record->intent = (struct manifest_intent){.version = version};
+    record->progress = progress;
 }
 
 static void record_free(struct manifest_record *record)
 {
     file_access_release(&record->access);
-    manifest_record_free_staged(record);
-    list_remove(&record->in_unreadable);
+    manifest_record_settle(record);
     free(record);
 }
 
@@ -82,7 +90,6 @@ struct manifest_record *sync_manifest_edit(struct sync_manifest *manifest, const
         record->local_owner = FILE_OWNER_DEFAULT;
         list_init(&record->in_unsaved);
         list_init(&record->in_pending);
-        list_init(&record->in_unreadable);
         hash_table_insert(&manifest->records, &record->by_path, hash_bytes(0, bytes_of_text(path)));
     }
     mark_unsaved(manifest, record);
@@ -135,9 +142,7 @@ void sync_manifest_set_former_mode(struct sync_manifest *manifest, struct manife
                                    uint32_t mode)
 {
     record->former_mode = mode;
-    list_remove(&record->in_unreadable);
-    if (mode)
-        list_push_back(&manifest->unreadable, &record->in_unreadable);
+    manifest->may_have_former_modes |= mode != 0;
     mark_unsaved(manifest, record);
 }
 
@@ -307,7 +312,7 @@ static void encode_record(const struct manifest_record *record, struct buf *to)
     buf_append_varint(to, record->mode_limit);
     encode_version(&record->installed, to);
     if (!is_settled)
-        encode_version(&record->intended, to);
+        encode_version(&record->intent->version, to);
     if (has_owner)
         encode_owner(record->local_owner, to);
     if (record->access.identity)
@@ -334,8 +339,9 @@ static bool decode_record(struct sync_manifest *manifest, struct cursor *from)
     struct manifest_record *record = sync_manifest_edit(manifest, path);
     sync_manifest_set(manifest, record, ownership, installed);
     sync_manifest_set_pending(manifest, record, flags & FLAG_PENDING);
-    record->progress = flags & FLAG_UNSETTLED ? PROGRESS_UNKNOWN : PROGRESS_SETTLED;
-    record->intended = intended;
+    manifest_record_settle(record);
+    if (flags & FLAG_UNSETTLED)
+        manifest_record_intend(record, PROGRESS_UNKNOWN, intended);
     record->mode_limit = (uint32_t)mode_limit;
     record->local_owner = local_owner;
     record->ignores_mode = flags & FLAG_IGNORES_MODE;

@@ -29,17 +29,24 @@ enum ownership {
 /* All but the first are stored as unknown. */
 enum progress { PROGRESS_SETTLED, PROGRESS_UNKNOWN, PROGRESS_UNTOUCHED, PROGRESS_DONE };
 
+struct manifest_intent {
+    struct file_version version;
+    struct file_access access; /* of the staged file; not stored */
+};
+
+/* There is one for each file, so its size matters. */
 struct manifest_record {
     struct hash_link by_path;
-    struct list in_unsaved, in_pending, in_unreadable;
+    struct list in_unsaved, in_pending;
     struct file_access access; /* install_access.h */
     enum ownership ownership;
     enum progress progress;
-    struct file_version installed; /* absent unless shared or owned */
-    struct file_version intended;  /* unless settled */
-    uint32_t mode_limit;           /* the mode of the file that was taken over */
-    struct file_owner local_owner; /* of its last file, where a new one would get another */
-    bool ignores_mode;             /* its filesystem stores none */
+    struct file_version installed;  /* absent unless shared or owned */
+    struct manifest_intent *intent; /* NULL if settled */
+    uint32_t mode_limit;            /* the mode of the file that was taken over */
+    struct file_owner local_owner;  /* of its last file, where a new one would get another */
+    bool ignores_mode;              /* its filesystem stores none */
+    bool needs_repair;              /* not stored */
     /* Exceptions: */
     bool is_borrowed;   /* adopted by a change that may still fail, so it is not removed */
     uint32_t lent_mode; /* of that file, like the next */
@@ -47,8 +54,6 @@ struct manifest_record {
     uint32_t former_mode; /* before a renderer took read access away, or 0 */
     uint64_t tolerated;   /* install_review.h; 0: nothing */
     /* Not stored: */
-    bool needs_repair;
-    struct file_access *staged; /* of the intended version, while this process installs it */
     uint64_t stamp; /* of the file when it was seen to have the installed content, or 0 */
     char path[];
 };
@@ -64,8 +69,8 @@ struct sync_manifest {
     bool has_unsaved_header;
 
     struct hash_table records;
-    struct list unsaved, pending, unreadable;
-    bool may_have_borrowed;
+    struct list unsaved, pending;
+    bool may_have_borrowed, may_have_former_modes;
     uint64_t owned_files;
     struct frame_log log;
 };
@@ -100,7 +105,9 @@ void sync_manifest_set_scope(struct sync_manifest *manifest, const struct scope 
 /* Returns true if the last complete installation did not cover path, or there was none. */
 bool sync_manifest_is_first(const struct sync_manifest *manifest, const char *path);
 
-void manifest_record_free_staged(struct manifest_record *record);
+void manifest_record_intend(struct manifest_record *record, enum progress progress,
+                            struct file_version version);
+void manifest_record_settle(struct manifest_record *record);
 /* Returns true if found is what the record describes. */
 bool manifest_record_matches(const struct manifest_record *record,
                              const struct file_version *found);

@@ -89,14 +89,15 @@ void modes_describe_unreadable(const struct installer *installer, char *ret, siz
 {
     const struct manifest_record *first = NULL;
     size_t count = 0;
-    LIST_FOR_EACH(link, &installer->manifest.unreadable) {
-        const struct manifest_record *record =
-            container_of(link, struct manifest_record, in_unreadable);
+    ret[0] = '\0';
+    if (!installer->manifest.may_have_former_modes)
+        return;
+    HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
         if (record->ownership == OWNERSHIP_OWNED &&
             loses_readers(record->former_mode, record->installed.mode) && count++ == 0)
             first = record;
     }
-    ret[0] = '\0';
     if (!first)
         return;
     char *text = describe_loss(installer, first->former_mode, first->installed.mode);

@@ -92,8 +92,8 @@ static int find_outcome(struct installer *installer, struct manifest_record *rec
         return error == EACCES ? 0 : error; /* the installer can read what it has written */
     bool was_owned = record->ownership == OWNERSHIP_OWNED;
     bool is_foreign_folder = found.version.kind == TARGET_FOLDER && !was_owned &&
-                             found.version.mode != record->intended.mode;
-    if (file_version_same_content(&found.version, &record->intended) && !is_foreign_folder) {
+                             found.version.mode != record->intent->version.mode;
+    if (file_version_same_content(&found.version, &record->intent->version) && !is_foreign_folder) {
         record_outcome(&installer->manifest, record, found.version);
         return flush_in_place(&installer->target, record->path, &found);
     }
@@ -109,13 +109,12 @@ static int settle_record(struct installer *installer, struct manifest_record *re
     if (error || record->progress == PROGRESS_SETTLED)
         return error;
     if (record->progress == PROGRESS_DONE) {
-        record_outcome(manifest, record, record->intended);
-        file_access_assign(&record->access, record->staged);
+        record_outcome(manifest, record, record->intent->version);
+        file_access_assign(&record->access, &record->intent->access);
     }
-    manifest_record_free_staged(record);
     if (record->progress != PROGRESS_UNTOUCHED)
         sync_manifest_set_pending(manifest, record, true);
-    sync_manifest_edit(manifest, record->path)->progress = PROGRESS_SETTLED;
+    manifest_record_settle(sync_manifest_edit(manifest, record->path));
     return 0;
 }
 

@@ -46,7 +46,7 @@ static int finish_file(const struct staged *staged, int fd)
     if (!error)
         error = attributes_set(fd, step->owner, step->wanted.mode, &step->record->ignores_mode);
     if (!error)
-        error = attributes_read(fd, step->record->staged);
+        error = attributes_read(fd, &step->record->intent->access);
     return error ? error : flusher_add(staged->flusher, fd);
 }
 
@@ -88,7 +88,7 @@ static int stage_link(const struct staged *staged, struct buf *text)
     if (symlinkat((const char *)text->data, staged->folder, staged->name) != 0)
         return errno;
     int error = attributes_set_link(staged->folder, staged->name, staged->step->owner,
-                                    staged->step->record->staged);
+                                    &staged->step->record->intent->access);
     return error ? error : flusher_add_folder(staged->flusher, staged->folder, ".");
 }
 

@@ -1,6 +1,6 @@
 /* An installation runs the files install_*.c in this order:
  *
- *     plan -> copies -> manifest (flush) -> stage (flush) -> commit -> recovery (flush)
+ *     plan -> copies -> record (flush) -> stage (flush) -> commit -> recovery (flush)
  */
 #include "fs/sync/installer.h"
 
@@ -14,6 +14,7 @@
 #include "fs/hook/file_io.h"
 #include "fs/sync/install_modes.h"
 #include "fs/sync/install_peers.h"
+#include "fs/sync/install_record.h"
 #include "fs/sync/install_recovery.h"
 #include "fs/sync/install_review.h"
 #include "fs/sync/install_stage.h"
@@ -244,146 +245,10 @@ enum err_code installer_preview(struct installer *installer, struct file_set *fi
 
 /* ---- installing ---- */
 
-/* The edit has its copy, so it now counts as installed, and is not counted again. */
-static void record_edit(struct installer *installer, const struct install_step *step)
-{
-    struct sync_manifest *manifest = &installer->manifest;
-    struct manifest_record *record = sync_manifest_edit(manifest, step->path);
-    const struct file_version *found = &step->found.version;
-    bool is_absent = found->kind == TARGET_ABSENT;
-    if (install_step_is_change(step)) {
-        manifest->local_edits++;
-        if (is_absent || file_version_same_content(found, &record->installed))
-            installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                          is_absent ? "was removed locally" : "got another mode locally");
-    }
-    sync_manifest_set(manifest, record, is_absent ? OWNERSHIP_CLAIMED : OWNERSHIP_OWNED, *found);
-    sync_manifest_set_pending(manifest, record, true);
-}
-
-static void record_loan(struct sync_manifest *manifest, struct manifest_record *record,
-                        const struct install_step *step)
-{
-    record->is_borrowed = step->is_borrowed && step->entry;
-    if (!record->is_borrowed || step->origin != ORIGIN_FOREIGN)
-        return;
-    manifest->may_have_borrowed = true;
-    record->lent_mode = step->found.version.mode & 0777;
-    record->lent_owner = (struct file_owner){step->found.uid, step->found.gid};
-}
-
-/* The published mode or owner may be why the change has failed. */
-static void give_back(struct installer *installer, const struct install_step *step,
-                      struct manifest_record *record)
-{
-    int fd;
-    installer_log(installer, LOG_LEVEL_NOTICE, step->path,
-                  "is no longer published, but stays: it was here before that change");
-    if (step->origin != ORIGIN_INSTALLED || step->is_substitute ||
-        target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)
-        return;
-    if (attributes_verify(fd, step->identity) != 0 ||
-        attributes_set(fd, record->lent_owner, record->lent_mode, &record->ignores_mode) != 0)
-        installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                      "cannot get its earlier mode and owner");
-    close(fd);
-}
-
-static void record_intent(struct sync_manifest *manifest, struct install_step *step)
-{
-    record_loan(manifest, step->record, step);
-    step->record->tolerated = 0;
-    step->record->progress = PROGRESS_UNTOUCHED;
-    step->record->intended = step->wanted;
-    step->record->mode_limit = step->mode_limit;
-    step->record->local_owner = step->local_owner;
-    step->record->needs_repair = false;
-    CHECK(!step->record->staged);
-    step->record->staged = mem_xzalloc(sizeof *step->record->staged);
-    step->record->staged->granted = step->access.granted;
-    step->record->staged->is_planted = step->access.is_planted;
-    if (step->keeps_access)
-        file_access_assign(step->record->staged, &step->access);
-    if (step->access.identity && !step->is_stray && step->action != INSTALL_CONVERT)
-        file_access_assign(&step->record->access, &step->access);
-}
-
-/* Records a step that changes no file. Returns true if its ownership changes. */
-static bool record_ownership(struct installer *installer, const struct install_step *step)
-{
-    struct sync_manifest *manifest = &installer->manifest;
-    struct manifest_record *record = sync_manifest_find(manifest, step->path);
-    enum ownership ownership = step->action == INSTALL_ADOPT   ? OWNERSHIP_OWNED
-                               : step->action == INSTALL_SHARE ? OWNERSHIP_SHARED
-                                                               : OWNERSHIP_NONE;
-    const struct file_version found =
-        record && step->is_tolerated ? record->installed : step->found.version;
-    if (record)
-        record->needs_repair = false;
-    bool has_access = record && (ownership == OWNERSHIP_NONE ||
-                                 (record->access.identity == step->access.identity &&
-                                  file_access_equal(&record->access, &step->access)));
-    if (has_access && record->ownership == ownership && record->mode_limit == step->mode_limit &&
-        file_owner_equal(record->local_owner, step->local_owner) &&
-        manifest_record_matches(record, &found))
-        return false;
-    if (ownership == OWNERSHIP_NONE && step->origin != ORIGIN_FOREIGN && step->found.is_mount_point)
-        installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                      "is a mount point, and is not removed");
-    else if (record && !step->entry && step->is_borrowed && found.kind != TARGET_ABSENT)
-        give_back(installer, step, record);
-    record = sync_manifest_edit(manifest, step->path);
-    record->mode_limit = step->mode_limit;
-    record->local_owner = step->local_owner;
-    sync_manifest_set(manifest, record, ownership,
-                      ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : found);
-    record_loan(manifest, record, step);
-    if (!has_access)
-        sync_manifest_set_former_mode(manifest, record, 0);
-    if (ownership != OWNERSHIP_NONE || (step->keeps_access && step->access.is_folder))
-        file_access_assign(&record->access, &step->access);
-    return true;
-}
-
-static void log_change(const struct installer *installer, const struct install_step *step)
-{
-    if (step->is_withheld)
-        installer_log(
-            installer, LOG_LEVEL_WARNING, step->path,
-            "is private, and does not get the owner, group or ACL that another user has "
-            "set up in a shared folder; to grant access, run chown on it, or use -o owner=");
-    else if (step->is_substitute && step->action == INSTALL_REPLACE && !step->is_tolerated)
-        installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                      "was replaced locally, and gets its earlier owner and ACL");
-    else if (step->is_stray && step->found.version.kind == TARGET_FOLDER) /* it has no copy */
-        installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                      "is not published, and will be deleted");
-}
-
 static enum err_code change_files(struct installer *installer, const struct install_plan *plan,
                                   struct err *err)
 {
-    struct manifest_record **records =
-        mem_xzalloc((plan->count + 1) * sizeof(struct manifest_record *));
-    size_t count = 0;
-    for (size_t i = 0; i < plan->count; i++) {
-        struct install_step *step = &plan->steps[i];
-        if (install_step_is_change(step)) {
-            step->record = sync_manifest_edit(&installer->manifest, step->path);
-            modes_note_change(installer, step); /* before an edit counts as installed */
-        }
-        if (step->origin == ORIGIN_EDITED)
-            record_edit(installer, step);
-    }
-    /* Apart from the records, the memory of the intents can return to the system. */
-    for (size_t i = 0; i < plan->count; i++) {
-        struct install_step *step = &plan->steps[i];
-        if (step->record) {
-            log_change(installer, step);
-            record_intent(&installer->manifest, step);
-            records[count++] = step->record;
-        }
-    }
+    struct manifest_record **records = install_record_intents(installer, plan);
     enum err_code code = sync_manifest_save(&installer->manifest, err);
     if (!code)
         code = install_stage(installer, plan, err);
@@ -392,25 +257,6 @@ static enum err_code change_files(struct installer *installer, const struct inst
     enum err_code settled = install_settle(installer, records, code ? NULL : err);
     free(records);
     return code ? code : settled;
-}
-
-/* Recovery finds the outcome of a replacement by itself, so that is saved with the next frame. A
- * change of ownership cannot wait: a later edit would make it ambiguous. */
-static enum err_code record_success(struct installer *installer, const struct install_plan *plan,
-                                    struct err *err)
-{
-    struct sync_manifest *manifest = &installer->manifest;
-    sync_manifest_set_scope(manifest, installer->options.scope);
-    bool must_save = manifest->has_unsaved_header;
-    for (size_t i = 0; i < plan->count; i++) {
-        const struct install_step *step = &plan->steps[i];
-        if (install_step_is_change(step))
-            must_save |=
-                step->origin == ORIGIN_FOREIGN || step->found.version.kind != step->wanted.kind;
-        else
-            must_save |= record_ownership(installer, step);
-    }
-    return must_save ? sync_manifest_save(manifest, err) : ERR_OK;
 }
 
 /* Such a folder is not in the set, and each installation checks whether it has become empty. */
@@ -429,7 +275,7 @@ static enum err_code execute(struct installer *installer, const struct install_p
     if (code)
         try_save(installer);
     else
-        code = record_success(installer, plan, err);
+        code = install_record_success(installer, plan, err);
     if (!code) {
         modes_log_limited(installer, files);
         strays_note_removed(installer, plan);

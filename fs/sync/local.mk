@@ -23,6 +23,7 @@ libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state
 	fs/sync/install_review.c fs/sync/install_review.h \
 	fs/sync/install_strays.c fs/sync/install_strays.h \
 	fs/sync/install_plan.c fs/sync/install_plan.h \
+	fs/sync/install_record.c fs/sync/install_record.h \
 	fs/sync/install_recovery.c fs/sync/install_recovery.h \
 	fs/sync/install_stage.c fs/sync/install_stage.h \
 	fs/sync/install_target.c fs/sync/install_target.h

@@ -18,7 +18,8 @@ static void check_copy(const struct sync_manifest *manifest, const struct sync_m
         CHECK(twin->access.identity == record->access.identity);
         CHECK(file_access_equal(&twin->access, &record->access));
         CHECK(manifest_record_matches(twin, &record->installed));
-        CHECK(file_version_same_content(&twin->intended, &record->intended));
+        CHECK(!record->intent ||
+              file_version_same_content(&twin->intent->version, &record->intent->version));
         CHECK(list_is_empty(&twin->in_pending) == list_is_empty(&record->in_pending));
         CHECK(sync_manifest_is_first(copy, twin->path) ==
               sync_manifest_is_first(manifest, twin->path));

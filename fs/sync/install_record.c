@@ -1,0 +1,146 @@
+#include "fs/sync/install_record.h"
+
+#include "fs/sync/install_commit.h"
+#include "fs/sync/install_modes.h"
+
+/* The edit has its copy, so it now counts as installed, and is not counted again. */
+static void record_edit(struct installer *installer, const struct install_step *step)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    struct manifest_record *record = sync_manifest_edit(manifest, step->path);
+    const struct file_version *found = &step->found.version;
+    bool is_absent = found->kind == TARGET_ABSENT;
+    if (install_step_is_change(step)) {
+        manifest->local_edits++;
+        if (is_absent || file_version_same_content(found, &record->installed))
+            installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                          is_absent ? "was removed locally" : "got another mode locally");
+    }
+    sync_manifest_set(manifest, record, is_absent ? OWNERSHIP_CLAIMED : OWNERSHIP_OWNED, *found);
+    sync_manifest_set_pending(manifest, record, true);
+}
+
+static void record_loan(struct sync_manifest *manifest, struct manifest_record *record,
+                        const struct install_step *step)
+{
+    record->is_borrowed = step->is_borrowed && step->entry;
+    if (!record->is_borrowed || step->origin != ORIGIN_FOREIGN)
+        return;
+    manifest->may_have_borrowed = true;
+    record->lent_mode = step->found.version.mode & 0777;
+    record->lent_owner = (struct file_owner){step->found.uid, step->found.gid};
+}
+
+static void record_intent(struct sync_manifest *manifest, struct install_step *step)
+{
+    record_loan(manifest, step->record, step);
+    step->record->tolerated = 0;
+    manifest_record_intend(step->record, PROGRESS_UNTOUCHED, step->wanted);
+    step->record->mode_limit = step->mode_limit;
+    step->record->local_owner = step->local_owner;
+    step->record->needs_repair = false;
+    step->record->intent->access.granted = step->access.granted;
+    step->record->intent->access.is_planted = step->access.is_planted;
+    if (step->keeps_access)
+        file_access_assign(&step->record->intent->access, &step->access);
+    if (step->access.identity && !step->is_stray && step->action != INSTALL_CONVERT)
+        file_access_assign(&step->record->access, &step->access);
+}
+
+/* Records a step that changes no file. Returns true if its ownership changes. */
+static bool record_ownership(struct installer *installer, const struct install_step *step)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    struct manifest_record *record = sync_manifest_find(manifest, step->path);
+    enum ownership ownership = step->action == INSTALL_ADOPT   ? OWNERSHIP_OWNED
+                               : step->action == INSTALL_SHARE ? OWNERSHIP_SHARED
+                                                               : OWNERSHIP_NONE;
+    const struct file_version found =
+        record && step->is_tolerated ? record->installed : step->found.version;
+    if (record)
+        record->needs_repair = false;
+    bool has_access = record && (ownership == OWNERSHIP_NONE ||
+                                 (record->access.identity == step->access.identity &&
+                                  file_access_equal(&record->access, &step->access)));
+    if (has_access && record->ownership == ownership && record->mode_limit == step->mode_limit &&
+        file_owner_equal(record->local_owner, step->local_owner) &&
+        manifest_record_matches(record, &found))
+        return false;
+    if (ownership == OWNERSHIP_NONE && step->origin != ORIGIN_FOREIGN && step->found.is_mount_point)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "is a mount point, and is not removed");
+    else if (record && !step->entry && step->is_borrowed && found.kind != TARGET_ABSENT)
+        install_give_back(installer, step, record);
+    record = sync_manifest_edit(manifest, step->path);
+    record->mode_limit = step->mode_limit;
+    record->local_owner = step->local_owner;
+    sync_manifest_set(manifest, record, ownership,
+                      ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : found);
+    record_loan(manifest, record, step);
+    if (!has_access)
+        sync_manifest_set_former_mode(manifest, record, 0);
+    if (ownership != OWNERSHIP_NONE || (step->keeps_access && step->access.is_folder))
+        file_access_assign(&record->access, &step->access);
+    return true;
+}
+
+static void log_change(const struct installer *installer, const struct install_step *step)
+{
+    if (step->is_withheld)
+        installer_log(
+            installer, LOG_LEVEL_WARNING, step->path,
+            "is private, and does not get the owner, group or ACL that another user has "
+            "set up in a shared folder; to grant access, run chown on it, or use -o owner=");
+    else if (step->is_substitute && step->action == INSTALL_REPLACE && !step->is_tolerated)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "was replaced locally, and gets its earlier owner and ACL");
+    else if (step->is_stray && step->found.version.kind == TARGET_FOLDER) /* it has no copy */
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "is not published, and will be deleted");
+}
+
+struct manifest_record **install_record_intents(struct installer *installer,
+                                                const struct install_plan *plan)
+{
+    struct manifest_record **records =
+        mem_xzalloc((plan->count + 1) * sizeof(struct manifest_record *));
+    size_t count = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        struct install_step *step = &plan->steps[i];
+        if (install_step_is_change(step)) {
+            step->record = sync_manifest_edit(&installer->manifest, step->path);
+            modes_note_change(installer, step); /* before an edit counts as installed */
+        }
+        if (step->origin == ORIGIN_EDITED)
+            record_edit(installer, step);
+    }
+    /* Apart from the records, the memory of the intents can return to the system. */
+    for (size_t i = 0; i < plan->count; i++) {
+        struct install_step *step = &plan->steps[i];
+        if (step->record) {
+            log_change(installer, step);
+            record_intent(&installer->manifest, step);
+            records[count++] = step->record;
+        }
+    }
+    return records;
+}
+
+/* Recovery finds the outcome of a replacement by itself, so that is saved with the next frame. A
+ * change of ownership cannot wait: a later edit would make it ambiguous. */
+enum err_code install_record_success(struct installer *installer, const struct install_plan *plan,
+                                     struct err *err)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    sync_manifest_set_scope(manifest, installer->options.scope);
+    bool must_save = manifest->has_unsaved_header;
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct install_step *step = &plan->steps[i];
+        if (install_step_is_change(step))
+            must_save |=
+                step->origin == ORIGIN_FOREIGN || step->found.version.kind != step->wanted.kind;
+        else
+            must_save |= record_ownership(installer, step);
+    }
+    return must_save ? sync_manifest_save(manifest, err) : ERR_OK;
+}
