@@ -209,6 +209,7 @@ struct rollout_result rollout_result_so_far(const struct rollout_record *record)
                                     .failed = progress->failed,
                                     .excused = progress->excused,
                                     .unaffected = progress->unaffected,
+                                    .silent = progress->silent,
                                     .departed = record->departed,
                                     .outer_size = progress->outer_size};
     memcpy(result.cause, record->cause, sizeof result.cause);

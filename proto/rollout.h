@@ -59,6 +59,8 @@ static inline bool rollout_is_author(const struct author *author)
 #define ROLLOUT_HOSTS_MAX 32
 #define ROLLOUT_GROUP_SIZE 65 /* as FLEET_NAME_SIZE */
 #define ROLLOUT_TEXT_SIZE 400
+#define ROLLOUT_SILENCE_MS 360000 /* a host that is cut off returns by itself after five minutes   \
+                                   */
 #define ROLLOUT_BAKE_MAX_MS (INT64_C(7) * 24 * 3600 * 1000)
 
 /* Appends the key of folder below one of the prefixes above. */
@@ -145,6 +147,9 @@ struct rollout_progress {
      * unable to update their copy, or under two policies. */
     uint32_t excused;
     uint32_t unaffected; /* level 6: they have the target, but their output is unchanged */
+    /* Level 6: admitted hosts that have fallen silent in the last step. They are among late_hosts.
+     * WAIT_BAKE then lasts up to ROLLOUT_SILENCE_MS longer than the policy says. */
+    uint32_t silent;
     /* Untrusted text that names a few hosts of each kind, with reasons, or is "". */
     char failed_hosts[ROLLOUT_TEXT_SIZE], late_hosts[ROLLOUT_TEXT_SIZE];
     char excused_hosts[ROLLOUT_TEXT_SIZE];
@@ -173,8 +178,12 @@ struct rollout_result {
     kv_time time;
     uint32_t step; /* from 0 */
     uint32_t concerned, admitted, applied, failed, excused, outer_size;
-    uint32_t unaffected;           /* as in rollout_progress */
-    uint32_t departed;             /* as in rollout_record; admitted does not include them */
+    uint32_t unaffected; /* as in rollout_progress */
+    uint32_t departed;   /* as in rollout_record; admitted does not include them */
+    uint32_t silent;     /* CONFIRMED: as in rollout_progress; cause names them */
+    /* Level 6, FAILED: no healthy host has failed with the change, so it was not undone, and an
+     * operator may want to promote it. */
+    bool is_inconclusive;
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
 };
 
@@ -260,6 +269,9 @@ struct rollout_record {
     kv_rev reverted;      /* after base: the edits up to it have left no difference; 0: none */
     kv_rev ignored;  /* while changed/FOLDER has this mod revision, its changes need no rollout */
     bool is_aborted; /* UNDOING: whichever jobs have made the changes */
+    /* The last attempt that plain saves have ended after it had reached hosts; or target is 0. It
+     * is only displayed: waits follow the next attempt. */
+    struct rollout_result withdrawn;
     /* Hosts that restarted or failed attempts since the last result have admitted, and that have
      * left without a verdict. */
     uint32_t departed;

@@ -4,7 +4,13 @@
 #include "proto/flat_pb.h"
 #include "proto/schema/rollout.pb-c.h"
 
-enum { FIELD_STEPS = 1, FIELD_RESULTS = 14, FIELD_LOSSES = 24, FIELD_UNTESTED = 46 };
+enum {
+    FIELD_STEPS = 1,
+    FIELD_RESULTS = 14,
+    FIELD_LOSSES = 24,
+    FIELD_UNTESTED = 46,
+    FIELD_WITHDRAWN = 47
+};
 
 #define NUMBER_SIZE sizeof(uint64_t)
 #define HOSTS_SIZE_MAX (ROLLOUT_HOSTS_MAX * NUMBER_SIZE)
@@ -46,6 +52,8 @@ static void put_result(const struct rollout_result *result, uint32_t field, stru
     message.excused = result->excused;
     message.unaffected = result->unaffected;
     message.departed = result->departed;
+    message.silent = result->silent;
+    message.is_inconclusive = result->is_inconclusive;
     message.outer_size = result->outer_size;
     message.cause = flat_text(result->cause);
     put_message(&message.base, field, ret);
@@ -102,6 +110,7 @@ static void encode_progress(const struct rollout_progress *progress, struct buf 
     message.failed = progress->failed;
     message.excused = progress->excused;
     message.unaffected = progress->unaffected;
+    message.silent = progress->silent;
     message.outer_size = progress->outer_size;
     message.failed_hosts = flat_text(progress->failed_hosts);
     message.late_hosts = flat_text(progress->late_hosts);
@@ -154,6 +163,8 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
         put_result(&record->results[i], FIELD_RESULTS, ret);
     if (record->untested.target)
         put_result(&record->untested, FIELD_UNTESTED, ret);
+    if (record->withdrawn.target)
+        put_result(&record->withdrawn, FIELD_WITHDRAWN, ret);
     for (size_t i = 0; i < record->losses.count; i++)
         put_loss(&record->losses.attempts[i], ret);
     buf_release(&repeated);
@@ -198,12 +209,14 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
                                    .time = message.time,
                                    .step = narrow(message.step),
                                    .departed = narrow(message.departed),
+                                   .is_inconclusive = message.is_inconclusive,
                                    .concerned = narrow(message.concerned),
                                    .admitted = narrow(message.admitted),
                                    .applied = narrow(message.applied),
                                    .failed = narrow(message.failed),
                                    .excused = narrow(message.excused),
                                    .unaffected = narrow(message.unaffected),
+                                   .silent = narrow(message.silent),
                                    .outer_size = narrow(message.outer_size)};
     if (message.is_withdrawn)
         ret->outcome = ROLLOUT_WITHDRAWN;
@@ -224,6 +237,7 @@ static bool get_progress(struct bytes from, struct rollout_progress *ret)
                                      .failed = narrow(message.failed),
                                      .excused = narrow(message.excused),
                                      .unaffected = narrow(message.unaffected),
+                                     .silent = narrow(message.silent),
                                      .outer_size = narrow(message.outer_size)};
     if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_VANISHED)
         ret->wait = (enum rollout_wait)message.exact_wait;
@@ -289,6 +303,7 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
     return ret->returned >= 0 && ret->repeats.until >= 0 &&
            get_change(message_bytes(message->repeat_last), &ret->repeats.last) &&
            get_result(message_bytes(message->untested), &ret->untested) &&
+           get_result(message_bytes(message->withdrawn), &ret->withdrawn) &&
            get_hosts(message->canaries, &ret->losses.canaries) &&
            flat_copy_text(message->lost_hosts, ret->losses.lost_hosts,
                           sizeof ret->losses.lost_hosts);
