@@ -10,6 +10,10 @@ UNIT += tests/unit/cluster/test_host_wait
 tests_unit_cluster_test_host_wait_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_host_wait_LDADD = $(CLUSTER_LDADD)
 
+UNIT += tests/unit/fleet/test_wait_timer
+tests_unit_fleet_test_wait_timer_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_wait_timer_LDADD = libcluster.a libbase.a $(CMOCKA_LIBS)
+
 EXTRA_PROGRAMS += tests/bench/bench_fleet
 tests_bench_bench_fleet_SOURCES = tests/bench/bench_fleet.c tests/bench/bench.c tests/bench/bench.h
 tests_bench_bench_fleet_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=tls_context_new_member,--wrap=tls_context_free

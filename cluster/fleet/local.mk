@@ -30,6 +30,7 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/exclusions.c cluster/fleet/rollout/exclusions.h \
 	cluster/fleet/rollout/guard.c cluster/fleet/rollout/guard.h \
 	cluster/fleet/rollout/verdict.c cluster/fleet/rollout/verdict.h \
+	cluster/fleet/rollout/wait_timer.c cluster/fleet/rollout/wait_timer.h \
 	cluster/fleet/rollout/guard_record_pb.c cluster/fleet/rollout/guard_record.h \
 	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h \
 	cluster/fleet/rollout/extent.c cluster/fleet/rollout/extent.h \

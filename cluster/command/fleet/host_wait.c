@@ -191,12 +191,10 @@ static void note_progress(struct host_wait *wait, const struct staged_change *ch
         phase = ROLLOUT_PHASE_PENDING; /* the leader has not counted the hosts yet */
     buf_append_format(&stage, "%" PRId64 " %" PRIu32 " %d", record->target, record->step, phase);
     bool is_new_stage = !bytes_equal(buf_bytes(&stage), buf_bytes(&wait->stage));
-    ret->has_progress = is_new_stage || awaits_file || phase == ROLLOUT_PHASE_BAKING ||
-                        record->progress.applied > wait->applied;
+    ret->has_progress = wait_timer_observe(&wait->timer, record, deadline_now_ms());
     ret->is_logged = is_new_stage && phase != ROLLOUT_PHASE_PENDING &&
                      record->state == ROLLOUT_RUNNING && !wait->is_json;
     wait_format_progress(change, &ret->line);
-    wait->applied = record->progress.applied;
     buf_release(&wait->stage);
     wait->stage = stage;
 }
@@ -224,6 +222,7 @@ static enum err_code poll_rollout(struct host_wait *wait, void *subject, struct 
 
 void host_wait_for_rollout(struct host_wait *wait, struct staged_change *change)
 {
+    wait_timer_start(&wait->timer, deadline_now_ms());
     if (change->state == STAGED_PENDING)
         await(wait, poll_rollout, change);
     else if (wait->is_json && change->result.failed &&

@@ -11,8 +11,9 @@
 #define CLUSTER_COMMAND_FLEET_HOST_WAIT_H
 
 #include "cluster/command/survey.h"
+#include "cluster/fleet/rollout/wait_timer.h"
 
-#define HOST_WAIT_TIMEOUT_MS 120000 /* the default; the progress of a rollout starts it again */
+#define HOST_WAIT_TIMEOUT_MS WAIT_TIMER_MS /* the default, also without a policy */
 
 struct publish_successors;
 
@@ -65,8 +66,8 @@ struct host_wait {
     /* private */
     struct rollout_overview overview;
     int64_t until_ms;
-    struct buf stage; /* changes with each step of a rollout */
-    uint32_t applied; /* in that rollout, at the last poll */
+    struct wait_timer timer; /* of the change that is awaited */
+    struct buf stage;        /* changes with each step of its rollout */
 };
 
 /* Finds result.staged. Release wait in any case. */

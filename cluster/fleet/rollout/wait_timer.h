@@ -1,0 +1,48 @@
+/* The default timeout of a wait for a staged change: WAIT_TIMER_MS without progress.
+ *
+ *   T1  Progress is a point that the wait has not seen before: a later step, more hosts or results
+ *       within a step, the undo, or the result of an earlier rollout. So an attempt that restarts
+ *       makes no progress until it passes the ones before it.
+ *   T2  A bake postpones the timeout, also after a restart. But after the last progress, it does so
+ *       only for the time that WAIT_TIMER_ATTEMPTS whole attempts can bake. So the wait also ends
+ *       if restarts never stop, or if no leader updates the record.
+ *   T3  The wait for a new file postpones it likewise, by at most its own length.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_WAIT_TIMER_H
+#define CLUSTER_FLEET_ROLLOUT_WAIT_TIMER_H
+
+#include "proto/rollout.h"
+
+#define WAIT_TIMER_MS 120000
+#define WAIT_TIMER_ATTEMPTS 3
+
+/* Compared in the order of its fields. */
+struct wait_position {
+    uint64_t results;
+    uint64_t stage; /* 0: no attempt; then its steps, and last its undo */
+    uint64_t hosts;
+};
+
+/* All times are of one monotonic clock. */
+struct wait_timer {
+    int64_t deadline_ms;
+
+    /* private */
+    int64_t advanced_ms;
+    struct wait_position furthest;
+};
+
+void wait_timer_start(struct wait_timer *timer, int64_t now_ms);
+/* Takes the folder's current record. Call it at each poll while the change is STAGED_PENDING
+ * (verdict.h). Returns true if it has set the deadline to WAIT_TIMER_MS after now_ms. */
+bool wait_timer_observe(struct wait_timer *timer, const struct rollout_record *record,
+                        int64_t now_ms);
+
+static inline bool wait_timer_has_expired(const struct wait_timer *timer, int64_t now_ms)
+{
+    return now_ms >= timer->deadline_ms;
+}
+
+#endif
