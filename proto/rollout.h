@@ -59,8 +59,9 @@ static inline bool rollout_is_author(const struct author *author)
 #define ROLLOUT_HOSTS_MAX 32
 #define ROLLOUT_GROUP_SIZE 65 /* as FLEET_NAME_SIZE */
 #define ROLLOUT_TEXT_SIZE 400
-#define ROLLOUT_SILENCE_MS 360000 /* a host that is cut off returns by itself after five minutes   \
-                                   */
+#define ROLLOUT_SILENCE_MS                                                                         \
+    360000 /* a host that is cut off returns by itself after five minutes                          \
+            */
 #define ROLLOUT_BAKE_MAX_MS (INT64_C(7) * 24 * 3600 * 1000)
 
 /* Appends the key of folder below one of the prefixes above. */
@@ -206,20 +207,13 @@ struct rollout_hosts {
 
 bool rollout_hosts_contain(const struct rollout_hosts *hosts, uint64_t number);
 
-/* These numbers are stored. */
-enum rollout_loss_kind {
-    ROLLOUT_LOSS_HARM,
-    ROLLOUT_LOSS_STOPS,       /* all its hosts have stopped cleanly */
-    ROLLOUT_LOSS_LAST_RESORT, /* those that have not were failing before */
-    ROLLOUT_LOSS_KIND_COUNT
-};
-
 /* An attempt that has ended before its last step, and its hosts that have not recovered since. */
 struct rollout_loss {
     kv_rev target;
     struct rollout_change change;
     struct rollout_hosts hosts; /* 1 or more */
-    enum rollout_loss_kind kind;
+    bool is_last_resort;        /* its hosts were failing before */
+    bool is_old;                /* another change has been confirmed since */
 };
 
 /* cluster/fleet/rollout/losses.h has the rules. */
@@ -265,7 +259,7 @@ struct rollout_record {
     uint64_t confirmed_total, failed_total; /* of results */
     /* level 6 */
     kv_rev returned;      /* reserved by the last attempt that hosts must return from; or 0 */
-    uint32_t withdrawals; /* attempts that plain saves have ended since the last confirmation */
+    uint32_t withdrawals; /* partial ones by plain saves, since the last confirmation */
     kv_rev reverted;      /* after base: the edits up to it have left no difference; 0: none */
     kv_rev ignored;  /* while changed/FOLDER has this mod revision, its changes need no rollout */
     bool is_aborted; /* UNDOING: whichever jobs have made the changes */
@@ -275,6 +269,7 @@ struct rollout_record {
     /* Hosts that restarted or failed attempts since the last result have admitted, and that have
      * left without a verdict. */
     uint32_t departed;
+    uint32_t shutdowns; /* attempts since the last result that clean stops have ended */
     /* RUNNING: the last attempt that has reached ROLLOUT_WAIT_VANISHED, with those hosts in cause;
      * or target is 0. It outlasts restarts, or heartbeats would hide it from waits. */
     struct rollout_result untested;
@@ -285,6 +280,12 @@ struct rollout_record {
 static inline bool rollout_has_target(const struct rollout_record *record)
 {
     return record->state == ROLLOUT_RUNNING || record->state == ROLLOUT_UNDOING;
+}
+
+/* The policy may have lost steps meanwhile. */
+static inline bool rollout_is_in_last_step(const struct rollout_record *record)
+{
+    return record->step + 1 >= record->policy.step_count;
 }
 
 /* Returns the revision for a return (feed.h) from the target. It is no change of the folder and no

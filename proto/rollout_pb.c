@@ -4,6 +4,7 @@
 #include "proto/flat_pb.h"
 #include "proto/schema/rollout.pb-c.h"
 
+enum { LOSS_HARM, LOSS_STOPS, LOSS_LAST_RESORT };
 enum {
     FIELD_STEPS = 1,
     FIELD_RESULTS = 14,
@@ -91,7 +92,8 @@ static void put_loss(const struct rollout_loss *loss, struct buf *ret)
     message.target = loss->target;
     message.change = message_field(buf_bytes(&change));
     message.hosts = encode_hosts(&loss->hosts, hosts);
-    message.kind = loss->kind;
+    message.kind = loss->is_last_resort ? LOSS_LAST_RESORT : LOSS_HARM;
+    message.is_old = loss->is_old;
     put_message(&message.base, FIELD_LOSSES, ret);
     buf_release(&change);
 }
@@ -151,6 +153,7 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.ignored = record->ignored;
     message.is_aborted = record->is_aborted;
     message.departed = record->departed;
+    message.shutdowns = record->shutdowns;
     message.retries = record->losses.retries;
     message.lost = record->losses.lost;
     message.canaries = encode_hosts(&record->losses.canaries, canaries);
@@ -276,9 +279,12 @@ static bool get_hosts(ProtobufCBinaryData from, struct rollout_hosts *ret)
 static bool get_loss(struct bytes from, struct rollout_loss *ret)
 {
     Rollout__Loss message = ROLLOUT__LOSS__INIT;
-    if (!flat_decode(from, &message.base) || message.kind >= ROLLOUT_LOSS_KIND_COUNT)
+    if (!flat_decode(from, &message.base) || message.kind > LOSS_LAST_RESORT)
         return false;
-    *ret = (struct rollout_loss){.target = message.target, .kind = message.kind};
+    /* The clean stops that 0.5 has recorded become a loss that blocks nothing. */
+    *ret = (struct rollout_loss){.target = message.target,
+                                 .is_last_resort = message.kind != LOSS_HARM,
+                                 .is_old = message.is_old || message.kind == LOSS_STOPS};
     return ret->target > 0 && get_hosts(message.hosts, &ret->hosts) && ret->hosts.count &&
            get_change(message_bytes(message.change), &ret->change);
 }
@@ -297,6 +303,7 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
     ret->ignored = message->ignored;
     ret->is_aborted = message->is_aborted;
     ret->departed = narrow(message->departed);
+    ret->shutdowns = narrow(message->shutdowns);
     ret->losses.retries = narrow(message->retries);
     ret->losses.lost = narrow(message->lost);
     ret->losses.outer_size = narrow(message->lost_outer_size);

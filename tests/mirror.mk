@@ -13,12 +13,14 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/service/connection.c tests/sim/service/daemon.h tests/sim/service/mount_client.c \
 	tests/sim/service/sync_client.c fs/host/report.c fs/sync/engine_uv.c \
 	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
+	tests/sim/service/judgments.c tests/sim/service/observations.h \
 	tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
 	tests/sim/door/kv_direct.c fs/hook/probe_schedule.c cluster/mirror/trial.c \
 	proto/base/mutant.c proto/feed.c mvcc/history/feed.c mvcc/mirror/copy.c cluster/fleet/feeds.c \
 	cluster/fleet/rollout/census.c cluster/fleet/rollout/losses.c \
 	mvcc/history/feed_window.c mvcc/store/rollout_marks.c \
 	cluster/fleet/rollout/folder_running.c cluster/fleet/rollout/folder_undo.c \
+	cluster/fleet/rollout/folder_withdrawal.c cluster/fleet/rollout/health.c \
 	cluster/fleet/rollout/repeats.c cluster/fleet/rollout/steps.c \
 	cluster/mirror/gate.c cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/self_test.c cluster/mirror/serving.c
 tests_sim_mirror_simulate_CFLAGS = $(AM_CFLAGS) -DCONCORD_VERIFY=1

@@ -39,6 +39,7 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/folder_internal.h cluster/fleet/rollout/folder_record.c \
 	cluster/fleet/rollout/folder_request.c cluster/fleet/rollout/folder_running.c \
 	cluster/fleet/rollout/folder_undo.c \
+	cluster/fleet/rollout/folder_withdrawal.c cluster/fleet/rollout/health.c cluster/fleet/rollout/health.h \
 	cluster/fleet/rollout/repeats.c cluster/fleet/rollout/repeats.h \
 	cluster/fleet/rollout/kept_states.c cluster/fleet/rollout/kept_states.h \
 	cluster/fleet/rollout/rollouts.c cluster/fleet/rollout/rollouts.h \

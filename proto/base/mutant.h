@@ -211,13 +211,24 @@
     X(ROLLOUT_BLAMES_STOPPED, "a host that has stopped cleanly fails the rollout") \
     X(ROLLOUT_BLAMES_OUTAGE, "hosts are blamed for an outage of members") \
     X(PROBE_HAS_NO_GRACE, "the first failure of a probe counts") \
+    X(ROLLOUT_EXCUSES_VICTIMS, "hosts that begin to fail without the change never count") \
+    X(ROLLOUT_BLAMES_SILENT, "one silent host fails the last step") \
+    X(ROLLOUT_IGNORES_SILENT, "silent hosts do not prolong the last bake") \
+    X(ROLLOUT_IGNORES_SHUTDOWNS, "a change may shut down one host after another") \
     /* repeats */ \
     X(ROLLOUT_FORGETS_LOST, "a repeated change goes to new hosts although others are lost") \
     X(ROLLOUT_REPEATS_AT_ONCE, "files that have failed twice are tried again without a delay") \
+    X(ROLLOUT_FORGETS_HEALTH, "in a repeat, the victims count as failing before") \
+    X(ROLLOUT_LOSES_STOPPED, "each host that stops cleanly is lost") \
+    X(ROLLOUT_COUNTS_OLD_LOSSES, "losses before a confirmation block other changes") \
+    X(ROLLOUT_FORGETS_OLD_LOSSES, "a confirmation forgets all losses") \
     /* undos and withdrawals */ \
     X(ROLLOUT_UNDOES_OTHER_JOBS, "a failure undoes the changes of several jobs") \
     X(ROLLOUT_UNDOES_RUNNING_JOB, "an undo does not wait for the job to end") \
     X(ROLLOUT_IGNORES_WITHDRAWAL, "an attempt continues after its change was taken back") \
+    X(ROLLOUT_IGNORES_UNDO, "an undo to an unconfirmed version is no withdrawal") \
+    X(ROLLOUT_WITHDRAWS_LATE, "a partial withdrawal ends the last step") \
+    X(ROLLOUT_UNDOES_MITIGATION, "a change that only failing hosts have tried is undone") \
     /* commands of hosts */ \
     X(GATE_CHECKS_APPLIED_FILES, "a check can reject the files that were last applied") \
     X(GATE_NEVER_REPEATS, "a failed check is not repeated") \

@@ -225,6 +225,7 @@ static enum role examine_disconnected(struct census *census, struct census_entry
         clock->returning_until_ms >= census->input->roster->now_ms || MUTANT(ROLLOUT_AWAITS_ABSENT))
         return ROLE_PENDING;
     entry->reason = "it has reached no member for 30 s";
+    entry->is_silent = entry->admission == ROLLOUT_ADMITTED;
     return entry->admission == ROLLOUT_ADMITTED_FAILING ? ROLE_UNABLE : ROLE_FAILED;
 }
 
@@ -358,6 +359,8 @@ static void append_entry(const struct census_entry *entry, struct buf *text)
         hook_failure_format(entry->failure, text);
     else
         buf_append(text, bytes_of_text(entry->reason));
+    if (entry->role == ROLE_FAILED && entry->is_victim)
+        buf_append_format(text, " (it began to fail when other hosts had the change)");
     if (entry->role == ROLE_FAILED_AGAIN)
         buf_append_format(
             text, " (%s)",

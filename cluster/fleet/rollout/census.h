@@ -9,7 +9,7 @@
 
 enum role {
     /* not admitted, in the order of admission */
-    ROLE_BROKEN_BY_CHANGE, /* it fails on an unconfirmed state, or has done so */
+    ROLE_BROKEN_BY_CHANGE, /* it fails on an unconfirmed state, has done so, or is a victim */
     ROLE_AHEAD,            /* it has one */
     ROLE_READY,
     ROLE_FAILING,   /* on the confirmed state */
@@ -19,6 +19,7 @@ enum role {
     /* admitted */
     ROLE_PENDING,
     ROLE_APPLIED,
+    ROLE_SILENT, /* it has fallen silent, which only prolongs the bake (S14) */
     ROLE_FAILED,
     ROLE_FAILED_AGAIN, /* as on the confirmed state */
     ROLE_DEPARTED,     /* without a verdict: it has stopped cleanly, or left in an outage */
@@ -35,7 +36,9 @@ struct census_entry {
     enum rollout_admission admission;
     const struct hook_status *failure; /* NULL: reason says why it has this role */
     const char *reason;
-    bool is_lost; /* set by losses_mark */
+    bool is_lost;   /* set by losses_mark */
+    bool is_victim; /* set by health_update */
+    bool is_silent; /* it has failed only by reaching no member */
 };
 
 struct census {

@@ -205,21 +205,29 @@ bool extent_contains(const struct extent *extent, const struct rollout_change *c
     return true;
 }
 
-static bool is_taken_back(const struct file *file, const struct extent *later)
+static bool is_taken_back(const struct file *file, const struct file *now)
 {
-    const struct file *now = find_file(&later->edited, file->sample.path);
     unsigned decisive =
         file->aspects & CONTENT_ASPECTS ? CONTENT_ASPECTS : file->aspects | HISTORY_EXISTENCE;
     return !now || !(now->aspects & decisive);
 }
 
-bool extent_is_withdrawn(const struct extent *extent, const struct extent *later)
+enum extent_fate extent_fate_in(const struct extent *extent, const struct extent *later)
 {
+    size_t count = count_of(&extent->edited), withdrawn = 0;
+    bool is_overwritten = false;
     CHECK(extent->is_complete && later->is_complete);
-    for (size_t i = 0; i < count_of(&extent->edited); i++)
-        if (is_taken_back(&files_of(&extent->edited)[i], later))
-            return true;
-    return extent->kind == EXTENT_UNKNOWN || later->kind == EXTENT_UNKNOWN;
+    if (extent->kind == EXTENT_UNKNOWN || later->kind == EXTENT_UNKNOWN)
+        return EXTENT_PARTLY_WITHDRAWN;
+    for (size_t i = 0; i < count; i++) {
+        const struct file *file = &files_of(&extent->edited)[i];
+        const struct file *now = find_file(&later->edited, file->sample.path);
+        withdrawn += is_taken_back(file, now);
+        is_overwritten |= now && now->sample.content != file->sample.content;
+    }
+    if (withdrawn)
+        return withdrawn == count ? EXTENT_WITHDRAWN : EXTENT_PARTLY_WITHDRAWN;
+    return is_overwritten ? EXTENT_OVERWRITTEN : EXTENT_KEPT;
 }
 
 bool extent_shares_edits(const struct extent *extent, const struct extent *other)

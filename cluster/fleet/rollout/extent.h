@@ -60,9 +60,17 @@ bool extent_has_sample(const struct extent *extent, struct rollout_sample sample
 /* Returns false if extent certainly lacks a part of change. */
 bool extent_contains(const struct extent *extent, const struct rollout_change *change);
 
-/* Both extents begin at the same state. Returns true if an edit of extent is taken back in later:
- * its content, or if it has only changed attributes, those. */
-bool extent_is_withdrawn(const struct extent *extent, const struct extent *later);
+/* What has become of the edits of an extent. An edit is taken back if its content is, or if it has
+ * only changed attributes, those. */
+enum extent_fate {
+    EXTENT_KEPT,
+    EXTENT_OVERWRITTEN,      /* none is taken back, but one has been changed again */
+    EXTENT_PARTLY_WITHDRAWN, /* or it is unknown */
+    EXTENT_WITHDRAWN,
+};
+
+/* Both extents begin at the same state. */
+enum extent_fate extent_fate_in(const struct extent *extent, const struct extent *later);
 /* Both extents begin at the same state. Returns true if a file is edited in both. */
 bool extent_shares_edits(const struct extent *extent, const struct extent *other);
 

@@ -36,6 +36,8 @@ static void end_request(struct work *work)
         folder_on_compared(work);
     else if (folder->request == FOLDER_IDENTIFY)
         folder_on_identified(folder);
+    else if (folder->request == FOLDER_READ_COMMANDS)
+        folder_on_commands_read(folder);
     bool has_stored =
         folder->request == FOLDER_WRITE && !task->code && task->request.result.txn.succeeded;
     if (has_stored)
@@ -178,6 +180,7 @@ void folder_free(struct rollout_folder *folder)
     folder_diff_release(&folder->change);
     folder_diff_release(&folder->later);
     folder_diff_release(&folder->others);
+    health_release(&folder->health);
     buf_release(&folder->announcement);
     buf_release(&folder->name);
     free(folder);

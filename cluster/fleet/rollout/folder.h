@@ -5,6 +5,8 @@
  *                                     ▼
  *                                  UNDOING ──restored, or not to be undone──▶ IDLE
  *
+ * An inconclusive failure (steps.h) leads straight to IDLE, and leaves the folder as it is.
+ *
  * A rollout that cannot tell anything about its target takes the changes that wait, too: if it has
  * no host, is blocked, waits for a file, has only swap files, or has lost its target to a
  * compaction.
@@ -32,7 +34,8 @@
 #define FOLDER_QUIET_MS 1000      /* after the last change */
 #define FOLDER_QUIET_MAX_MS 30000 /* after the first one, if they do not pause */
 #define FOLDER_ONCE_MS 60000      /* that a policy for one change waits for it */
-/* By plain saves between two confirmations, or temporary files would starve every change. */
+/* Partial ones by plain saves between two confirmations, or temporary files would starve every
+ * change. */
 #define FOLDER_WITHDRAWALS_MAX 2
 
 struct rollout_folder;

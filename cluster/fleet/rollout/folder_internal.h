@@ -7,7 +7,13 @@
 #include "cluster/fleet/rollout/steps.h"
 #include "proto/rollout_edits.h"
 
-enum folder_request { FOLDER_WRITE, FOLDER_COMPARE, FOLDER_RESTORE, FOLDER_IDENTIFY };
+enum folder_request {
+    FOLDER_WRITE,
+    FOLDER_COMPARE,
+    FOLDER_RESTORE,
+    FOLDER_IDENTIFY,
+    FOLDER_READ_COMMANDS
+};
 
 /* What is known about the undo of the target. */
 enum undo {
@@ -52,6 +58,9 @@ struct rollout_folder {
     int64_t ignored_until_ms;  /* then record.ignored is examined again */
 
     struct observed fragments; /* base, while one target after another has a fragment */
+    struct health health;
+    kv_rev commands_read; /* the last revision that was searched for the next */
+    kv_rev last_reversal; /* an undo or restore that reaches back to the target */
 
     kv_rev target;             /* that the rest is about; 0: none */
     struct folder_diff change; /* from base to the target */
@@ -141,6 +150,15 @@ void folder_start_attempt(struct work *work);
 void folder_start_undo(struct work *work, const char *cause);
 /* The folder is good as of revision. */
 void folder_confirm(struct work *work, kv_rev revision, bool is_unset);
+
+/* ---- folder_withdrawal.c ---- */
+
+/* Examines new edits from time to time. Returns true if that has ended the turn. */
+bool folder_seek_withdrawal(struct work *work);
+/* Lets the next write succeed only if nothing was withdrawn (F4). Returns false if edits have to be
+ * examined first, which ends the turn. */
+bool folder_exclude_withdrawal(struct work *work);
+void folder_on_commands_read(struct rollout_folder *folder);
 
 /* ---- one file for each state, and one for requests ---- */
 

@@ -88,11 +88,15 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     memmove(record->results + 1, record->results,
             (record->result_count - 1) * sizeof *record->results);
     *result = rollout_result_so_far(record);
-    record->departed = 0;
+    record->departed = record->shutdowns = 0;
+    if (result->admitted)
+        record->withdrawn = (struct rollout_result){0};
     result->outcome = outcome;
     result->undo = undo;
     result->time = clock_wall_ns(work->folder->options->clock);
-    if (outcome != ROLLOUT_UNDONE && outcome != ROLLOUT_FAILED)
+    if (outcome != ROLLOUT_CONFIRMED)
+        result->silent = 0;
+    if (outcome != ROLLOUT_UNDONE && outcome != ROLLOUT_FAILED && !result->silent)
         result->cause[0] = '\0';
     if (outcome < ROLLOUT_UNDONE) {
         record->repeats = (struct rollout_repeats){0};
@@ -104,7 +108,9 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     /* No scrub reaches the log, so it gets no output of commands. */
     struct bytes cause = hook_output_omit(bytes_of_text(result->cause));
     buf_append_format(&work->folder->announcement, "the rollout of revision %" PRId64 " %s%.*s",
-                      record->target, texts[outcome], (int)cause.size, result->cause);
+                      record->target,
+                      result->silent ? "is confirmed, although hosts are silent: " : texts[outcome],
+                      (int)cause.size, result->cause);
 }
 
 void folder_enter_idle(struct work *work)

@@ -65,6 +65,7 @@ static void retry(struct work *work)
 {
     struct rollout_record *record = &work->record;
     losses_retry(&record->losses);
+    health_release(&work->folder->health);
     record->repeats = (struct rollout_repeats){0};
     if (record->state == ROLLOUT_IDLE && resume_failed(record))
         folder_start_attempt(work);

@@ -4,13 +4,10 @@
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "cluster/fleet/rollout/losses.h"
 #include "cluster/fleet/rollout/repeats.h"
-#include "proto/base/mutant.h"
 
 #define PROGRESS_PAUSE_MS 1000
 #define NEW_FILE_WAIT_MS 60000 /* it may be a log, which is never finished */
-#define COMPARE_PAUSE_MS 500
-#define REVIEW_PAUSE_MS 1000 /* and 1 ms for each host, since their records are read again */
-#define RACES_MAX 8          /* then saves that never pause no longer hold the attempt back */
+#define REVIEW_PAUSE_MS 1000   /* and 1 ms for each host, since their records are read again */
 
 /* roster is NULL if no view is ready. */
 static struct steps_input input_of(const struct work *work)
@@ -48,77 +45,6 @@ static void restart(struct work *work)
 {
     (void)folder_end_attempt(work);
     folder_start_attempt(work);
-}
-
-/* ---- withdrawals ---- */
-
-/* Returns the last edit that can end the attempt, if it has taken a change back. */
-static kv_rev last_possible_withdrawal(const struct work *work)
-{
-    if (!work->are_edits_recorded || MUTANT(ROLLOUT_IGNORES_WITHDRAWAL))
-        return 0;
-    return work->folder->races < RACES_MAX ? work->edits.last : work->edits.last_command;
-}
-
-/* Plain saves leave no result, since they may only have removed a temporary file. The next attempt
- * then reports on these revisions too. */
-static void withdraw(struct work *work, bool is_by_command, bool has_result)
-{
-    struct rollout_record *record = &work->record;
-    kv_rev first = record->first;
-    (void)folder_end_attempt(work);
-    if (has_result)
-        folder_add_result(work, ROLLOUT_WITHDRAWN, work->edits.last_command);
-    folder_enter_idle(work);
-    record->first = has_result ? 0 : first;
-    record->withdrawals += !is_by_command;
-    if (!extent_has_edits(&work->folder->later.extent))
-        record->reverted = work->folder->later.to;
-    folder_write_record(work);
-}
-
-/* Examines the edits after folder->examined. Returns true if that has ended the turn. */
-static bool examine_edits(struct work *work)
-{
-    struct rollout_folder *folder = work->folder;
-    const struct extent *change = &folder->change.extent;
-    const struct extent *later =
-        folder_compare_later(work, folder->examined + 1, work->stored->revision);
-    if (!later)
-        return true;
-    bool is_by_command = work->edits.last_command > folder->examined;
-    bool may_end = is_by_command || work->record.withdrawals < FOLDER_WITHDRAWALS_MAX;
-    bool is_certain = change->kind != EXTENT_UNKNOWN && later->kind != EXTENT_UNKNOWN;
-    if (may_end && extent_is_withdrawn(change, later)) {
-        withdraw(work, is_by_command, is_by_command && is_certain);
-        return true;
-    }
-    folder->examined = folder->later.to;
-    return false;
-}
-
-static bool is_examination_due(const struct work *work)
-{
-    const struct rollout_folder *folder = work->folder;
-    bool has_begun = folder->later.to > folder->examined;
-    bool may_begin = work->edits.last_command > folder->examined ||
-                     work->turn->now_ms - folder->later.began_ms >= COMPARE_PAUSE_MS;
-    return has_begun || (may_begin && last_possible_withdrawal(work) > folder->examined);
-}
-
-/* Lets the next write succeed only if nothing was withdrawn (F4). Returns false if edits have to be
- * examined first, which ends the turn. */
-static bool exclude_withdrawal(struct work *work)
-{
-    struct rollout_folder *folder = work->folder;
-    if (last_possible_withdrawal(work) > folder->examined) {
-        folder->races++;
-        (void)examine_edits(work);
-        return false;
-    }
-    if (work->are_edits_recorded && folder->races < RACES_MAX)
-        folder_require_unchanged(folder, work->stored->edits);
-    return true;
 }
 
 /* ---- steps ---- */
@@ -228,7 +154,7 @@ static void decide(struct work *work, const struct steps_input *input, struct st
         *ret = (struct steps_decision){
             .progress = {.wait = ROLLOUT_WAIT_DELAY, .baked = record->repeats.until}};
     } else {
-        steps_decide(input, &work->folder->clock, ret);
+        steps_decide(input, &work->folder->clock, &work->folder->health, ret);
     }
 }
 
@@ -245,6 +171,25 @@ static void note_untested(struct rollout_record *record, const struct steps_deci
     }
 }
 
+static void fail_attempt(struct work *work, const struct steps_input *input,
+                         const struct steps_decision *decision)
+{
+    struct rollout_record *record = &work->record;
+    if (folder_end_attempt(work))
+        repeats_add_failure(&record->repeats, input->extent, input->now);
+    if (decision->verdict == STEPS_FAIL) {
+        folder_start_undo(work, decision->cause);
+        return;
+    }
+    /* These very files may be why no healthy host is left. */
+    bool repeats_harm = record->repeats.count > 1 && !record->results[0].is_inconclusive;
+    memcpy(record->cause, decision->cause, sizeof record->cause);
+    folder_add_result(work, ROLLOUT_FAILED, 0);
+    record->results[0].is_inconclusive = !repeats_harm;
+    folder_enter_idle(work);
+    folder_write_record(work);
+}
+
 static void follow_decision(struct work *work, const struct steps_input *input,
                             const struct steps_decision *decision)
 {
@@ -254,21 +199,22 @@ static void follow_decision(struct work *work, const struct steps_input *input,
                                            record->untested.target != record->target);
     bool admits = decision->verdict == STEPS_CONTINUE && decision->is_admitted_changed &&
                   decision->hosts.size;
+    bool has_failed = decision->verdict == STEPS_FAIL || decision->verdict == STEPS_INCONCLUSIVE;
     bool spreads = admits || decision->verdict == STEPS_CONFIRM;
     record->progress = decision->progress;
     note_untested(record, decision);
     if (decision->verdict == STEPS_CONTINUE && try_later_changes(work, input->roster))
         return;
-    if (spreads && !exclude_withdrawal(work))
+    if (spreads && !folder_exclude_withdrawal(work))
         return;
     record->step = decision->step;
-    if (decision->verdict == STEPS_FAIL || decision->verdict == STEPS_RESTART)
+    record->shutdowns += decision->is_shutdown;
+    if (has_failed || decision->verdict == STEPS_RESTART)
         record->departed += decision->departed;
-    if (decision->verdict == STEPS_FAIL) {
-        if (folder_end_attempt(work))
-            repeats_add_failure(&record->repeats, input->extent, input->now);
-        folder_start_undo(work, decision->cause);
+    if (has_failed) {
+        fail_attempt(work, input, decision);
     } else if (decision->verdict == STEPS_CONFIRM) {
+        memcpy(record->cause, decision->cause, sizeof record->cause);
         folder_add_result(work, ROLLOUT_CONFIRMED, 0);
         folder_confirm(work, record->target, false);
     } else if (decision->verdict == STEPS_RESTART) {
@@ -287,7 +233,7 @@ void folder_work_running(struct work *work)
         return;
     if (work->are_edits_recorded && !extent_has_edits(input.extent))
         work->record.reverted = work->record.target;
-    if (is_examination_due(work) && examine_edits(work))
+    if (folder_seek_withdrawal(work))
         return;
     if (!input.roster)
         return;

@@ -91,9 +91,8 @@ enum losses_demand losses_mark(struct census *census)
         const struct rollout_loss *loss = &losses->attempts[i];
         if (!has_candidate(census, loss))
             continue;
-        relevant++;
-        if (loss->kind == ROLLOUT_LOSS_HARM &&
-            extent_contains(census->input->extent, &loss->change)) {
+        relevant += !loss->is_old;
+        if (!loss->is_last_resort && extent_contains(census->input->extent, &loss->change)) {
             repeated++;
             mark_candidates(census, loss);
         }
@@ -103,7 +102,8 @@ enum losses_demand losses_mark(struct census *census)
     if (relevant < BLOCKING_LOSSES)
         return LOSSES_NO_DEMAND;
     for (size_t i = 0; i < losses->count; i++)
-        mark_candidates(census, &losses->attempts[i]);
+        if (!losses->attempts[i].is_old)
+            mark_candidates(census, &losses->attempts[i]);
     return LOSSES_TWO_ATTEMPTS;
 }
 
@@ -130,8 +130,10 @@ static enum condition condition_of(const struct steps_input *input, uint64_t num
         return CONDITION_REJECTED;
     if (failure || census_has_returned(input, host))
         return CONDITION_HARMED;
+    bool are_stops_harm =
+        input->record->shutdowns >= STEPS_SHUTDOWNS_MAX || MUTANT(ROLLOUT_LOSES_STOPPED);
     if (census_has_stopped(input, host))
-        return CONDITION_STOPPED;
+        return are_stops_harm ? CONDITION_HARMED : CONDITION_STOPPED;
     return host->presence.is_connected ? CONDITION_UNCERTAIN : CONDITION_HARMED;
 }
 
@@ -156,10 +158,10 @@ void losses_add(struct rollout_losses *losses, const struct steps_input *input)
     for (size_t at = 0; at < admitted.size; at += ROLLOUT_ADMISSION_SIZE) {
         uint64_t number = rollout_host_number(bytes_skip(admitted, at));
         enum condition condition = condition_of(input, number);
-        bool may_have_shown = condition != CONDITION_UNAFFECTED && condition != CONDITION_REJECTED;
+        bool may_be_harmed = condition == CONDITION_HARMED || condition == CONDITION_UNCERTAIN;
         if (rollout_admitted_find(&input->admitted, number) == ROLLOUT_ADMITTED)
             add_host(&hosts[condition], number);
-        else if (may_have_shown && !rollout_losses_contain(losses, number))
+        else if (may_be_harmed && !rollout_losses_contain(losses, number))
             add_host(&last_resorts, number);
     }
     add_hosts(&losses->canaries, &hosts[CONDITION_REJECTED]);
@@ -167,12 +169,9 @@ void losses_add(struct rollout_losses *losses, const struct steps_input *input)
 
     struct rollout_loss loss = {.target = record->target, .hosts = hosts[CONDITION_HARMED]};
     add_hosts(&loss.hosts, &hosts[CONDITION_UNCERTAIN]);
-    if (!loss.hosts.count) {
-        loss.kind = last_resorts.count ? ROLLOUT_LOSS_LAST_RESORT : ROLLOUT_LOSS_STOPS;
-        loss.hosts = hosts[CONDITION_STOPPED];
-    }
+    loss.is_last_resort = !loss.hosts.count;
     add_hosts(&loss.hosts, &last_resorts);
-    if (!loss.hosts.count || record->step + 1 >= record->policy.step_count)
+    if (!loss.hosts.count || rollout_is_in_last_step(record))
         return;
     if (input->extent->is_complete)
         extent_summarize(input->extent, &loss.change);
@@ -186,9 +185,12 @@ void losses_retry(struct rollout_losses *losses)
 
 void losses_confirm(struct rollout_losses *losses)
 {
-    for (size_t i = 0; i < losses->count; i++)
-        if (losses->attempts[i].kind == ROLLOUT_LOSS_STOPS)
-            losses->attempts[i].hosts.count = 0;
+    for (size_t i = 0; i < losses->count; i++) {
+        struct rollout_loss *loss = &losses->attempts[i];
+        loss->is_old = !MUTANT(ROLLOUT_COUNTS_OLD_LOSSES);
+        if (loss->is_last_resort || MUTANT(ROLLOUT_FORGETS_OLD_LOSSES))
+            loss->hosts.count = 0;
+    }
     losses->canaries.count = 0;
     losses->retries = 0;
     remove_empty_losses(losses);
@@ -269,8 +271,11 @@ void losses_review(struct rollout_losses *losses, const struct steps_input *inpu
     for (size_t i = 0; i < losses->count; i++)
         remove_recovered(&losses->attempts[i], input);
     remove_empty_losses(losses);
+    size_t recent = 0;
     for (size_t i = 0; i < losses->count; i++)
-        if (losses->attempts[i].kind == ROLLOUT_LOSS_HARM || losses->count >= BLOCKING_LOSSES)
+        recent += !losses->attempts[i].is_old;
+    for (size_t i = 0; i < losses->count; i++)
+        if (!losses->attempts[i].is_last_resort || recent >= BLOCKING_LOSSES)
             list_lost(&losses->attempts[i], &lost);
     losses->lost = (uint32_t)lost.count;
     losses->outer_size = census_outer_size(&lost);

@@ -1,5 +1,6 @@
 #include "cluster/fleet/rollout/steps.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/fleet/rollout/losses.h"
@@ -13,6 +14,7 @@ struct turn {
     struct census census;
     struct steps_clock *clock;
     struct steps_decision *decision;
+    bool awaits_health;
     size_t added;
     size_t reserved;  /* places of hosts that are still testing the confirmed state */
     size_t retesting; /* hosts that have applied the change, and are pending for the final test */
@@ -61,6 +63,23 @@ static size_t allowed_failures(const struct census *census)
                                         : policy->max_failures;
 }
 
+/* All other hosts run the change by now, so a return would be the greater risk. */
+static void excuse_silent_minority(struct census *census)
+{
+    size_t silent = 0, failed = census->roles[ROLE_FAILED], allowed = allowed_failures(census);
+    if (failed <= allowed || !census->input->has_safeguards ||
+        !rollout_is_in_last_step(census->input->record) || MUTANT(ROLLOUT_BLAMES_SILENT))
+        return;
+    for (size_t i = 0; i < census->count; i++)
+        silent += census->entries[i].is_silent;
+    bool is_minority = 2 * silent < count_roles(census, ROLE_PENDING, ROLE_FAILED, all_hosts);
+    if (!is_minority || failed - silent > allowed)
+        return;
+    for (size_t i = 0; i < census->count; i++)
+        if (census->entries[i].is_silent)
+            census_set_role(census, &census->entries[i], ROLE_SILENT, "not connected");
+}
+
 /* ---- admission ---- */
 
 /* How much the success of a connected host proves. */
@@ -99,7 +118,7 @@ static bool awaits_test(const struct census *census, const struct census_entry *
 static void give_place(struct turn *turn, struct census_entry *entry)
 {
     bool is_failing = entry->role == ROLE_FAILING;
-    if (awaits_test(&turn->census, entry)) {
+    if (turn->awaits_health || awaits_test(&turn->census, entry)) {
         turn->reserved++;
         return;
     }
@@ -237,6 +256,8 @@ static bool is_baking(struct turn *turn, uint32_t stage)
     const struct steps_input *input = turn->census.input;
     struct steps_clock *clock = turn->clock;
     int64_t bake_ms = input->record->policy.bake_ms;
+    if (turn->census.roles[ROLE_SILENT] && !MUTANT(ROLLOUT_IGNORES_SILENT))
+        bake_ms += ROLLOUT_SILENCE_MS;
     if (clock->baking != stage) {
         clock->baking = stage;
         clock->bake_began_ms = input->roster->now_ms;
@@ -245,6 +266,7 @@ static bool is_baking(struct turn *turn, uint32_t stage)
     }
     if (input->roster->now_ms - clock->bake_began_ms >= bake_ms || MUTANT(ROLLOUT_SKIPS_BAKE))
         return false;
+    clock->has_final_test = false; /* if the bake has just been prolonged */
     turn->decision->progress.wait = ROLLOUT_WAIT_BAKE;
     turn->decision->progress.baked = clock->bake_began + bake_ms * NS_PER_MS;
     return true;
@@ -274,7 +296,8 @@ static bool run_bake(struct turn *turn, uint32_t stage)
 {
     struct census *census = &turn->census;
     bool awaits_hosts = census->is_in_doubt || census->awaits_outage;
-    if (census->roles[ROLE_UNAFFECTED] && turn->clock->baked == sum_applied(census))
+    bool has_new_host = census->roles[ROLE_SILENT] || turn->clock->baked != sum_applied(census);
+    if (census->roles[ROLE_UNAFFECTED] && !has_new_host)
         return !awaits_hosts;
     if (is_baking(turn, stage) || awaits_hosts)
         return false;
@@ -311,8 +334,10 @@ static void seek_success(struct turn *turn, struct pool pool)
     if (admit(turn, ROLE_READY, pool, 1) || (may_try_failing && admit_failing(turn, pool)) ||
         census->awaits_outage)
         return;
+    bool is_conclusive = census->roles[ROLE_FAILED] || !census->input->has_safeguards ||
+                         MUTANT(ROLLOUT_UNDOES_MITIGATION);
     if (failures && (census->roles[ROLE_FAILED] || !census->may_reboot))
-        turn->decision->verdict = STEPS_FAIL;
+        turn->decision->verdict = is_conclusive ? STEPS_FAIL : STEPS_INCONCLUSIVE;
     else
         turn->decision->progress.wait = ROLLOUT_WAIT_HOSTS;
 }
@@ -329,6 +354,20 @@ static void confirm_or_hold(struct turn *turn)
         census->input->has_safeguards ? ROLLOUT_WAIT_VANISHED : ROLLOUT_WAIT_HOSTS;
     census_name_hosts(census, ROLE_BIT(ROLE_VANISHED), turn->decision->cause);
     turn->clock->test_ms = census->input->roster->now_ms; /* their time for S6 has not begun */
+}
+
+/* An autoscaler may have removed those hosts, or the change may have shut them down. */
+static void end_without_hosts(struct turn *turn)
+{
+    const struct census *census = &turn->census;
+    struct steps_decision *decision = turn->decision;
+    for (size_t i = 0; i < census->count; i++)
+        decision->is_shutdown |= census->entries[i].role == ROLE_DEPARTED &&
+                                 census_has_stopped(census->input, census->entries[i].host);
+    decision->is_shutdown &= census->input->has_safeguards && !MUTANT(ROLLOUT_IGNORES_SHUTDOWNS);
+    bool is_last =
+        decision->is_shutdown && census->input->record->shutdowns + 1 >= STEPS_SHUTDOWNS_MAX;
+    decision->verdict = is_last ? STEPS_INCONCLUSIVE : STEPS_RESTART;
 }
 
 /* Returns true if all that the step admits have a result, and one has succeeded. */
@@ -351,7 +390,7 @@ static bool run_step(struct turn *turn)
     if (has_success || MUTANT(ROLLOUT_NEEDS_NO_SUCCESS))
         return true;
     if (count_roles(census, ROLE_DEPARTED, ROLE_DEPARTED, pool))
-        turn->decision->verdict = STEPS_RESTART;
+        end_without_hosts(turn);
     else if (has_no_effect(census, pool))
         confirm_or_hold(turn);
     else
@@ -434,11 +473,12 @@ static void describe(const struct turn *turn, struct rollout_progress *ret)
         (uint32_t)(admitted + count_roles(census, ROLE_BROKEN_BY_CHANGE, ROLE_READY, all_hosts));
     ret->applied = (uint32_t)(census->roles[ROLE_APPLIED] + turn->retesting);
     ret->failed = (uint32_t)census->roles[ROLE_FAILED];
+    ret->silent = (uint32_t)census->roles[ROLE_SILENT];
     ret->unaffected = census->input->has_safeguards ? (uint32_t)census->roles[ROLE_UNAFFECTED] : 0;
     ret->excused = (uint32_t)census->count - ret->concerned - ret->unaffected;
     ret->outer_size = census_outer_size(census);
     census_name_hosts(census, ROLE_BIT(ROLE_FAILED), ret->failed_hosts);
-    census_name_hosts(census, ROLE_BIT(ROLE_PENDING), ret->late_hosts);
+    census_name_hosts(census, ROLE_BIT(ROLE_PENDING) | ROLE_BIT(ROLE_SILENT), ret->late_hosts);
     census_name_hosts(census,
                       ROLE_BIT(ROLE_FAILING) | ROLE_BIT(ROLE_LEFT) | ROLE_BIT(ROLE_VANISHED) |
                           ROLE_BIT(ROLE_CONTESTED) | ROLE_BIT(ROLE_FAILED_AGAIN) |
@@ -446,7 +486,24 @@ static void describe(const struct turn *turn, struct rollout_progress *ret)
                       ret->excused_hosts);
 }
 
-void steps_decide(const struct steps_input *input, struct steps_clock *clock,
+static void name_cause(const struct census *census, struct steps_decision *decision)
+{
+    char hosts[ROLLOUT_TEXT_SIZE];
+    if (decision->verdict == STEPS_CONFIRM) {
+        census_name_hosts(census, ROLE_BIT(ROLE_SILENT), decision->cause);
+    } else if (decision->verdict == STEPS_INCONCLUSIVE && decision->is_shutdown) {
+        census_name_hosts(census, ROLE_BIT(ROLE_DEPARTED), hosts);
+        (void)snprintf(decision->cause, sizeof decision->cause,
+                       "its first hosts have shut down %d times; %.340s", STEPS_SHUTDOWNS_MAX,
+                       hosts);
+    } else if (decision->verdict == STEPS_FAIL || decision->verdict == STEPS_INCONCLUSIVE) {
+        census_name_hosts(census,
+                          ROLE_BIT(census->roles[ROLE_FAILED] ? ROLE_FAILED : ROLE_FAILED_AGAIN),
+                          decision->cause);
+    }
+}
+
+void steps_decide(const struct steps_input *input, struct steps_clock *clock, struct health *health,
                   struct steps_decision *ret)
 {
     const struct rollout_policy *policy = &input->record->policy;
@@ -461,6 +518,9 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock,
         request_test(input, clock);
     }
     census_take(input, clock, &turn.census);
+    health_update(health, &turn.census);
+    turn.awaits_health = health_is_awaited(census);
+    excuse_silent_minority(&turn.census);
     if (census->roles[ROLE_FAILED] > allowed_failures(census))
         ret->verdict = STEPS_FAIL;
     else if (input->extent->kind == EXTENT_NOTHING)
@@ -480,10 +540,7 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock,
         clock->has_revoked |=
             ret->hosts.size < input->admitted.hosts.size + turn.added * ROLLOUT_ADMISSION_SIZE;
     }
-    if (ret->verdict == STEPS_FAIL)
-        census_name_hosts(census,
-                          ROLE_BIT(census->roles[ROLE_FAILED] ? ROLE_FAILED : ROLE_FAILED_AGAIN),
-                          ret->cause);
+    name_cause(census, ret);
     describe(&turn, &ret->progress);
     free(census->entries);
 }

@@ -24,12 +24,16 @@
  *       answer within STEPS_TEST_MS, it is failing on that state (S4).
  *   S7  A success needs the answer to a test that was requested after the bake.
  *   S8  A host that stops cleanly gives no verdict, and is not replaced. If the step then has no
- *       success, a new attempt begins.
+ *       success, a new attempt begins. At STEPS_SHUTDOWNS_MAX such attempts, the rollout fails.
  *   S9  After an outage of members, no step ends while their hosts are awaited (outages.h). Those
  *       that stay away are treated as in S8. A host that has returned to the confirmed files by
  *       itself has failed, but after an outage a new attempt begins instead.
  *   S10 Hosts that have failed since the last confirmation are admitted first. If losses.h demands
  *       it, a lost host must succeed and bake before the first step.
+ *   S14 In the last step, a minority that reaches no member does not fail the rollout. It prolongs
+ *       the bake by ROLLOUT_SILENCE_MS, within which a host that was cut off returns and fails.
+ *   S15 Suspected victims (health.h) are admitted first, and count although they are failing.
+ *   S16 A failure by S8, or of only the hosts of S4, is inconclusive: nothing is to be undone.
  *
  * For sync clients:
  *
@@ -47,11 +51,13 @@
 #define CLUSTER_FLEET_ROLLOUT_STEPS_H
 
 #include "cluster/fleet/rollout/extent.h"
+#include "cluster/fleet/rollout/health.h"
 #include "cluster/fleet/rollout/outages.h"
 #include "proto/rollout.h"
 
 #define STEPS_PATIENCE_MS 30000
 #define STEPS_PROBE_AGE_MS 3000
+#define STEPS_SHUTDOWNS_MAX 3
 #define STEPS_TEST_MS 150000   /* above the time limits of a check and a probe together */
 #define STEPS_REBOOT_MS 120000 /* so long, a host that has stopped cleanly may come back */
 
@@ -90,18 +96,20 @@ struct steps_input {
 };
 
 struct steps_decision {
-    enum { STEPS_CONTINUE, STEPS_CONFIRM, STEPS_FAIL, STEPS_RESTART } verdict;
+    enum { STEPS_CONTINUE, STEPS_CONFIRM, STEPS_FAIL, STEPS_INCONCLUSIVE, STEPS_RESTART } verdict;
     uint32_t step;
     struct rollout_progress progress;
-    uint32_t departed;             /* admitted hosts that have left without a verdict (S8) */
-    char cause[ROLLOUT_TEXT_SIZE]; /* FAIL; or the hosts of ROLLOUT_WAIT_VANISHED */
+    uint32_t departed; /* admitted hosts that have left without a verdict (S8) */
+    bool is_shutdown;  /* the attempt ends because they have stopped cleanly */
+    /* Of a failure; or the silent hosts of CONFIRM, or those of ROLLOUT_WAIT_VANISHED. */
+    char cause[ROLLOUT_TEXT_SIZE];
     bool is_admitted_changed; /* CONTINUE: hosts and test are to be stored as rollout_admitted */
     struct buf hosts;
     uint64_t test;
 };
 
 /* Release ret->hosts afterwards. */
-void steps_decide(const struct steps_input *input, struct steps_clock *clock,
+void steps_decide(const struct steps_input *input, struct steps_clock *clock, struct health *health,
                   struct steps_decision *ret);
 
 #endif

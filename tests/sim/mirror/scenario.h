@@ -5,8 +5,8 @@
 #include "cluster/platform/clock.h"
 #include "proto/base/mutant.h"
 
-#define SCENARIO_TOTALS_MAX 40
-#define SCENARIO_MUTANTS_MAX 32
+#define SCENARIO_TOTALS_MAX 56
+#define SCENARIO_MUTANTS_MAX 48
 #define SCENARIO_MUTANT(name, text) {MUTANT_##name, #name},
 
 /* Both lists end at the first NULL name. */

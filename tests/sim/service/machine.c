@@ -9,12 +9,19 @@ bool machine_uses(const struct machine *machine, size_t file)
     return !(machine->unused & BIT(file));
 }
 
+static bool is_victim(const struct machine *machine, const struct version *version)
+{
+    return version->victims & BIT(machine->number % MODEL_COUNT);
+}
+
 unsigned machine_harms(const struct machine *machine, struct files files)
 {
     unsigned harms = 0;
     for (size_t i = 0; i < FILE_COUNT; i++) {
         const struct version *version = &machine->site->versions[files.versions[i]];
-        if (version->victims >> machine->number & 1 && machine_uses(machine, i))
+        bool has_effect =
+            version->harm == HARM_GREED ? version->victims : is_victim(machine, version);
+        if (has_effect && machine_uses(machine, i))
             harms |= BIT(version->harm);
     }
     return harms;
@@ -45,6 +52,31 @@ bool machine_is_dead(const struct machine *machine)
     return machine->site->now_ms >= machine->dies_ms;
 }
 
+bool machine_is_starved(const struct machine *machine)
+{
+    const struct machine *greedy = machine->site->greedy;
+    for (size_t i = 0; greedy && greedy != machine && i < FILE_COUNT; i++) {
+        const struct version *version = &machine->site->versions[greedy->loaded.versions[i]];
+        if (version->harm == HARM_GREED && machine_uses(greedy, i) && is_victim(machine, version))
+            return true;
+    }
+    return false;
+}
+
+bool machine_has_backend(const struct machine *machine)
+{
+    return machine->site->now_ms >= machine->site->backend_up_ms && !machine_is_starved(machine);
+}
+
+static void use_backend(struct machine *machine)
+{
+    struct site *site = machine->site;
+    bool is_greedy = machine->state == MACHINE_RUNNING &&
+                     machine_harms(machine, machine->loaded) & BIT(HARM_GREED);
+    if (!site->greedy || site->greedy == machine)
+        site->greedy = is_greedy ? machine : NULL;
+}
+
 /* A restart does not postpone a crash, which no bake could then detect. */
 void machine_start_service(struct machine *machine)
 {
@@ -64,6 +96,12 @@ static bool reload(struct machine *machine, struct files files)
     bool is_affected = machine_is_affected(machine, machine->loaded, files);
     promises_note_reload(machine, files);
     machine->loaded = files;
+    use_backend(machine);
+    if (!(machine_harms(machine, files) & BIT(HARM_HALT)))
+        machine->halts_ms = NEVER;
+    else if (machine->halts_ms == NEVER)
+        machine->halts_ms =
+            machine->site->now_ms + draw(machine->site, machine->site->policy.bake_ms + 1);
     if (is_affected && (!machine_is_dead(machine) || machine->reload_starts_service))
         machine_start_service(machine);
     return !(machine_harms(machine, files) & BIT(HARM_TYPO));
@@ -72,7 +110,7 @@ static bool reload(struct machine *machine, struct files files)
 static bool probe(struct machine *machine)
 {
     bool passes = machine->defect != DEFECT_SERVICE && !machine_is_dead(machine) &&
-                  machine->site->now_ms >= machine->ready_ms;
+                  machine->site->now_ms >= machine->ready_ms && machine_has_backend(machine);
     if (passes)
         promises_note_passed_probe(machine);
     return passes;
@@ -109,6 +147,7 @@ void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_
     if (!is_clean)
         promises_note_accident(machine);
     machine->state = MACHINE_OFF;
+    use_backend(machine);
     daemon_halt(machine->daemon, is_clean);
     machine->boot_ms = machine->site->now_ms + duration_ms;
 }
@@ -132,6 +171,13 @@ void machine_tick(struct machine *machine)
     if (machine->state == MACHINE_OFF && machine->site->now_ms >= machine->boot_ms &&
         !daemon_is_running(daemon))
         boot(machine);
+    if (machine->state == MACHINE_RUNNING && machine->site->now_ms >= machine->halts_ms) {
+        site_trace(machine->site, "host%zu halts", machine->number);
+        machine->halts_ms = NEVER;
+        promises_note_halt(machine);
+        machine_shut_down(machine, true, NEVER);
+    }
+    use_backend(machine);
     daemon_tick(daemon);
     if (machine->state == MACHINE_RUNNING && !daemon_is_running(daemon))
         daemon_boot(daemon, false);
@@ -146,6 +192,7 @@ void machine_init(struct machine *machine, struct site *site)
                                 .unused = machine->unused,
                                 .boot_ms = site->now_ms,
                                 .dies_ms = NEVER,
+                                .halts_ms = NEVER,
                                 .connected_ms = NEVER};
     machine->has_check = draw(site, 3) == 0;
     machine->check_needs_service = draw(site, 4);

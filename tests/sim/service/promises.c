@@ -6,58 +6,14 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
-#include "tests/sim/service/site.h"
+#include "tests/sim/service/observations.h"
 
 #define REACTION_MS SECONDS(12) /* for a running command, a reconnect, a check and a reload */
 #define LOCKOUT_MS SECONDS(30)
 #define ISOLATION_MS SECONDS(300)
 #define JOB_PAUSE_MS SECONDS(15)
 #define REPEAT_DELAY_MS SECONDS(60)
-#define RECOVERY_MS SECONDS(35) /* until a repeated command has shown it */
-#define BREAKING_ATTEMPTS_MAX 2
 #define SAVED_WITHDRAWALS_MAX 2
-#define ATTEMPTS_MAX 200
-
-struct attempt {
-    kv_rev target;
-    struct files files;
-    unsigned changed, withdrawn;          /* a bit for each file */
-    unsigned affected, admitted, reached; /* a bit for each machine */
-    int64_t began_ms, ended_ms;
-    bool has_failed, has_saved_withdrawal;
-    bool is_forgiven;        /* an exception of P1 applies */
-    bool has_only_stops;     /* all its hosts had stopped cleanly at its end */
-    bool updates_stale_host; /* as a last resort: one that had not loaded the confirmed files */
-    bool had_no_choice;      /* but to try a host that was broken */
-};
-
-struct last_write {
-    enum origin origin;
-    unsigned job;
-    kv_rev revision;
-    int64_t time_ms;
-};
-
-struct host_history {
-    const struct attempt *attempt; /* whose files it has loaded; NULL: confirmed ones */
-    const struct attempt *killer;  /* that its service has died of, or will */
-    struct files applied;          /* on which its last probe has passed */
-    bool may_be_lost;
-    int64_t reloaded_ms, accident_ms, unfit_ms, goodbye_ms;
-};
-
-struct observations {
-    kv_rev revision;
-    struct attempt attempts[ATTEMPTS_MAX], *running;
-    size_t attempt_count;
-    struct files confirmed[ATTEMPTS_MAX];
-    size_t confirmed_count;
-    struct last_write writes[FILE_COUNT], newest;
-    kv_rev other_job_revision; /* the last write before the newest job's */
-    unsigned saved_withdrawals;
-    int64_t retried_ms, confirmed_ms;
-    struct host_history hosts[MACHINE_COUNT];
-};
 
 void promises_require(const struct site *site, bool holds, const char *promise)
 {
@@ -65,29 +21,6 @@ void promises_require(const struct site *site, bool holds, const char *promise)
         return;
     printf("after %" PRId64 " ms: %s\n", site->now_ms, promise);
     exit(1);
-}
-
-static struct host_history *history_of(const struct machine *machine)
-{
-    return &machine->site->seen->hosts[machine->number];
-}
-
-static bool has_bit(unsigned bits, size_t number)
-{
-    return bits >> number & 1;
-}
-
-static unsigned differing(struct files left, struct files right)
-{
-    unsigned bits = 0;
-    for (size_t i = 0; i < FILE_COUNT; i++)
-        bits |= (unsigned)(left.versions[i] != right.versions[i]) << i;
-    return bits;
-}
-
-static int64_t later(int64_t left, int64_t right)
-{
-    return left > right ? left : right;
 }
 
 static bool was_confirmed(const struct machine *machine, struct files files)
@@ -99,81 +32,31 @@ static bool was_confirmed(const struct machine *machine, struct files files)
     return false;
 }
 
-/* Returns the machines that the changes of attempt harm. */
-static unsigned victims_of(const struct site *site, const struct attempt *attempt)
-{
-    struct files changes = {0};
-    unsigned victims = 0;
-    for (size_t i = 0; i < FILE_COUNT; i++)
-        if (has_bit(attempt->changed, i))
-            changes.versions[i] = attempt->files.versions[i];
-    for (size_t i = 0; i < MACHINE_COUNT; i++)
-        victims |= (unsigned)(machine_harms(&site->machines[i], changes) != 0) << i;
-    return victims;
-}
-
-static bool has_proven_host(struct site *site, const struct attempt *attempt)
-{
-    FOR_EACH_MACHINE(machine, site)
-        if (has_bit(attempt->affected, machine->number) &&
-            history_of(machine)->unfit_ms < site->now_ms - RECOVERY_MS)
-            return true;
-    return false;
-}
-
 /* ---- P1: exposure ---- */
-
-static void check_passed_step(struct site *site, const struct attempt *attempt)
-{
-    unsigned victims = victims_of(site, attempt);
-    promises_require(site,
-                     !attempt->changed || attempt->updates_stale_host ||
-                         attempt->admitted & attempt->affected,
-                     "P1: a step has passed without an affected host");
-    promises_require(site, !victims || victims != attempt->affected,
-                     "P1: a change that harms every affected host has passed a step");
-    FOR_EACH_MACHINE(machine, site) {
-        const struct host_history *host = history_of(machine);
-        bool was_fair =
-            machine->state == MACHINE_RUNNING && !machine->defect &&
-            later(machine->boot_ms, host->accident_ms) < attempt->began_ms - RECOVERY_MS;
-        promises_require(site, !was_fair || host->killer != attempt || !machine_is_dead(machine),
-                         "P1: a step has passed although the change has killed a service");
-    }
-}
-
-/* The leader may not know yet of a host that is just enrolling. */
-static bool has_vanished(const struct machine *machine)
-{
-    bool is_new = !machine->contact_ms && machine->site->now_ms - machine->boot_ms <= SECONDS(1);
-    return machine->state != MACHINE_UNENROLLED && machine->connected_ms == NEVER && !is_new &&
-           history_of(machine)->goodbye_ms < later(machine->contact_ms, 1);
-}
-
-static void check_no_effect(struct site *site, const struct attempt *attempt)
-{
-    bool has_effect = has_proven_host(site, attempt);
-    site->totals[SITE_WITHOUT_EFFECT]++;
-    FOR_EACH_MACHINE(machine, site)
-        has_effect |= has_bit(attempt->affected, machine->number) &&
-                      (history_of(machine)->attempt == attempt || has_vanished(machine));
-    promises_require(site, !has_effect, "P1: a change with an effect was confirmed untested");
-}
 
 static void check_breaking_attempts(struct site *site)
 {
-    const struct attempt *killers[MACHINE_COUNT];
-    size_t count = 0;
+    const struct attempt *killers[MACHINES_MAX];
+    size_t count = 0, recent = 0;
     FOR_EACH_MACHINE(machine, site) {
         const struct attempt *killer = history_of(machine)->killer;
         bool counts = killer && !killer->is_forgiven && machine_is_dead(machine) &&
                       !machine->reload_starts_service;
         for (size_t i = 0; i < count; i++)
             counts &= killers[i] != killer;
-        if (counts)
-            killers[count++] = killer;
+        if (!counts)
+            continue;
+        for (size_t i = 0; i < count; i++) {
+            const struct attempt *first = killer < killers[i] ? killer : killers[i];
+            bool is_repeat = killer->changed == killers[i]->changed &&
+                             !(killer->changed & differing(killer->files, killers[i]->files));
+            promises_require(site, !is_repeat || first->had_no_choice,
+                             "P1: a repeated change has broken a further host");
+        }
+        killers[count++] = killer;
+        recent += killer >= &site->seen->attempts[site->seen->confirmed_attempts];
     }
-    promises_require(site, count <= BREAKING_ATTEMPTS_MAX,
+    promises_require(site, recent <= BREAKING_ATTEMPTS_MAX,
                      "P1: three attempts have left hosts broken");
 }
 
@@ -183,8 +66,8 @@ static void check_repeat_delay(struct site *site, const struct attempt *attempt)
         return;
     const struct attempt *first = attempt - 2, *second = attempt - 1;
     unsigned shared = first->changed & second->changed & ~differing(first->files, second->files);
-    bool must_wait = shared && first->has_failed && first->reached && second->has_failed &&
-                     second->reached && site->seen->retried_ms < first->began_ms;
+    bool must_wait = shared && first->has_failed && first->has_reached && second->has_failed &&
+                     second->has_reached && site->seen->retried_ms < first->began_ms;
     for (size_t i = 0; i < FILE_COUNT; i++)
         must_wait &= !has_bit(shared, i) || site->seen->writes[i].revision <= second->target;
     promises_require(site, !must_wait || site->now_ms - second->ended_ms >= REPEAT_DELAY_MS,
@@ -243,25 +126,18 @@ static void check_missing_undo(const struct site *site)
 
 /* ---- P4: progress ---- */
 
-static bool is_fit(const struct machine *machine)
+static bool is_sound(const struct machine *machine)
 {
     bool rejects_confirmed =
         machine->has_check && has_bit(machine_harms(machine, machine->site->confirmed), HARM_TYPO);
     return machine->state == MACHINE_RUNNING && !machine->defect && machine->dies_ms == NEVER &&
-           !rejects_confirmed && machine->site->now_ms - machine->contact_ms <= SECONDS(1);
+           !rejects_confirmed && machine->site->now_ms - machine->contact_ms <= SECONDS(1) &&
+           machine->site->now_ms >= machine->site->backend_up_ms;
 }
 
-static void check_failure(struct site *site, const struct attempt *attempt)
+static bool is_fit(const struct machine *machine)
 {
-    bool is_excused = attempt->had_no_choice;
-    site->totals[SITE_FAILED]++;
-    if (victims_of(site, attempt) & attempt->admitted)
-        return;
-    FOR_EACH_MACHINE(machine, site)
-        is_excused |= has_bit(attempt->admitted, machine->number) &&
-                      history_of(machine)->accident_ms >= attempt->began_ms;
-    promises_require(site, is_excused, "P4: a good change has failed without an accident");
-    site->totals[SITE_EXCUSED]++;
+    return is_sound(machine) && machine_has_backend(machine);
 }
 
 bool promises_may_need_retry(struct site *site)
@@ -280,46 +156,79 @@ static void note_withdrawal(struct site *site, enum origin origin, unsigned writ
     struct attempt *attempt = seen->running;
     unsigned pending = differing(site->folder, site->confirmed);
     unsigned reverted = written & attempt->changed & ~pending;
-    attempt->withdrawn &= ~pending;
-    attempt->has_saved_withdrawal |= reverted && origin == ORIGIN_SAVE;
-    if (origin != ORIGIN_SAVE || seen->saved_withdrawals < SAVED_WITHDRAWALS_MAX)
+    bool is_whole = !(attempt->changed & pending);
+    bool undoes_target = origin == ORIGIN_UNDO && site->last_edit <= attempt->target;
+    if (undoes_target)
+        reverted |= written & attempt->changed;
+    if (attempt->is_withdrawn_only_as_whole && !is_whole)
+        attempt->withdrawn = 0;
+    attempt->withdrawn &= ~(written & pending);
+    attempt->has_saved_withdrawal |=
+        attempt->changed & ~pending && !is_whole && origin == ORIGIN_SAVE;
+    attempt->was_withdrawn |= is_whole;
+    bool part_counts = !attempt->is_in_last_step &&
+                       (origin != ORIGIN_SAVE || seen->saved_withdrawals < SAVED_WITHDRAWALS_MAX);
+    if (part_counts || is_whole)
         attempt->withdrawn |= reverted;
+    attempt->is_withdrawn_only_as_whole = is_whole && !part_counts;
 }
 
 /* ---- attempts ---- */
 
-static void end_attempt(struct site *site, bool is_confirmed)
+static void end_unconfirmed(struct site *site, struct attempt *attempt)
 {
-    struct attempt *attempt = site->seen->running;
-    site->seen->running = NULL;
-    site->seen->saved_withdrawals += attempt->has_saved_withdrawal;
-    attempt->ended_ms = site->now_ms;
-    attempt->has_failed = site->record.state == ROLLOUT_UNDOING;
-    site->totals[SITE_WITHDRAWN] += attempt->withdrawn != 0;
+    struct observations *seen = site->seen;
+    bool has_stops = false, has_only_stops = true;
+    FOR_EACH_MACHINE(machine, site) {
+        struct host_history *host = history_of(machine);
+        if (!attempt->admitted[machine->number])
+            continue;
+        bool has_stopped = machine->state != MACHINE_RUNNING ||
+                           daemon_report(machine->daemon)->is_one_shot ||
+                           machine->boot_ms > site->now_ms - SECONDS(2);
+        bool is_clean = has_stopped && host->accident_ms < attempt->began_ms;
+        has_stops |= has_stopped;
+        has_only_stops &= is_clean || !attempt->affected[machine->number];
+        if (is_clean && host->killer == attempt)
+            host->killer = NULL;
+        host->may_be_lost = true;
+        host->unfit_ms = site->now_ms;
+    }
+    bool is_restart = site->record.state == ROLLOUT_RUNNING;
+    bool is_withdrawal = !is_restart && !attempt->has_failed;
+    attempt->may_have_harmed =
+        !is_restart || !has_only_stops || seen->member_down_ms > attempt->began_ms;
+    seen->deserted_attempts += has_stops;
+    seen->halting_attempts += is_restart && attempt->has_halted_host && !attempt->may_have_harmed;
+    promises_require(site, seen->halting_attempts < SHUTDOWNS_MAX,
+                     "P1: a change goes on after it has shut down its hosts three times");
+    promises_require(site, !is_withdrawal || !attempt->is_in_last_step || attempt->was_withdrawn,
+                     "P4: all hosts lose a change of which only a part was taken back");
     if (attempt->has_failed && !attempt->withdrawn)
-        check_failure(site, attempt);
-    if (is_confirmed) {
-        site->totals[SITE_CONFIRMED]++;
-        site->seen->saved_withdrawals = 0;
-        promises_require(site, !attempt->withdrawn, "P5: a withdrawn change was confirmed");
-        if (site->record.results[0].unaffected && !site->record.results[0].applied)
-            check_no_effect(site, attempt);
-        else
-            check_passed_step(site, attempt);
-        for (struct attempt *earlier = site->seen->attempts; earlier < attempt; earlier++)
-            earlier->is_forgiven |= earlier->has_only_stops;
+        judge_failure(site, attempt);
+}
+
+static void end_attempt(struct site *site, const struct rollout_record *old)
+{
+    struct observations *seen = site->seen;
+    const struct rollout_record *record = &site->record;
+    struct attempt *attempt = seen->running;
+    seen->running = NULL;
+    seen->saved_withdrawals += attempt->has_saved_withdrawal;
+    attempt->ended_ms = site->now_ms;
+    attempt->has_failed =
+        record->state == ROLLOUT_UNDOING ||
+        (record->failed_total > old->failed_total && record->results[0].outcome == ROLLOUT_FAILED);
+    site->totals[SITE_WITHDRAWN] += attempt->withdrawn != 0;
+    if (record->confirmed_total == old->confirmed_total) {
+        end_unconfirmed(site, attempt);
         return;
     }
-    attempt->has_only_stops = true;
-    FOR_EACH_MACHINE(machine, site) {
-        if (has_bit(attempt->admitted, machine->number)) {
-            attempt->has_only_stops &= !has_bit(attempt->affected, machine->number) ||
-                                       (machine->state != MACHINE_RUNNING &&
-                                        history_of(machine)->accident_ms < attempt->began_ms);
-            history_of(machine)->may_be_lost = true;
-            history_of(machine)->unfit_ms = site->now_ms;
-        }
-    }
+    seen->saved_withdrawals = 0;
+    attempt->is_forgiven = true;
+    if (record->results[0].applied)
+        seen->confirmed_attempts = seen->attempt_count;
+    judge_confirmation(site, attempt);
 }
 
 static void begin_attempt(struct site *site)
@@ -333,10 +242,11 @@ static void begin_attempt(struct site *site)
                                       .files = files,
                                       .changed = differing(files, site->confirmed),
                                       .began_ms = site->now_ms,
+                                      .began_in_incident = site->now_ms < site->backend_up_ms,
                                       .ended_ms = NEVER};
     FOR_EACH_MACHINE(machine, site)
-        if (machine_is_affected(machine, site->confirmed, files))
-            seen->running->affected |= 1U << machine->number;
+        seen->running->affected[machine->number] =
+            machine_is_affected(machine, site->confirmed, files);
 }
 
 static void admit(struct machine *machine, struct attempt *attempt)
@@ -345,23 +255,27 @@ static void admit(struct machine *machine, struct attempt *attempt)
     struct host_history *host = history_of(machine);
     promises_require(site, !attempt->withdrawn, "P5: a host was admitted to a withdrawn change");
     check_repeat_delay(site, attempt);
-    attempt->admitted |= 1U << machine->number;
+    site_trace(site, "host%zu is admitted", machine->number);
+    attempt->admitted[machine->number] = true;
+    attempt->affected[machine->number] =
+        machine_is_affected(machine, site->confirmed, attempt->files);
+    attempt->is_latecomer[machine->number] = attempt->has_bake_begun;
+    attempt->began_in_incident &= site->now_ms < site->backend_up_ms;
     attempt->updates_stale_host |= machine->kind != CLIENT_MOUNT &&
                                    !has_proven_host(site, attempt) &&
                                    machine_is_affected(machine, machine->loaded, site->confirmed);
     attempt->had_no_choice |=
         !is_fit(machine) && (host->may_be_lost || !has_proven_host(site, attempt));
-    site->totals[SITE_UNAFFECTED] += !has_bit(attempt->affected, machine->number);
+    site->totals[SITE_UNAFFECTED] += !attempt->affected[machine->number];
     if (host->attempt && machine_sees_equal(machine, machine->loaded, attempt->files))
         host->attempt = attempt;
 }
 
-/* Updates site->record, and returns the admitted machines. */
-static unsigned read_rollout(struct site *site)
+/* Updates site->record, and finds the admitted machines. */
+static void read_rollout(struct site *site, bool ret[MACHINES_MAX])
 {
     struct buf value = {0};
     struct rollout_admitted admitted = {0};
-    unsigned bits = 0;
     if (kv_direct_value(&site->store, ROLLOUT_RECORD_PREFIX FOLDER, &value))
         CHECK(rollout_record_decode(buf_bytes(&value), &site->record));
     buf_clear(&value);
@@ -369,21 +283,20 @@ static unsigned read_rollout(struct site *site)
         kv_direct_value(&site->store, ROLLOUT_ADMITTED_PREFIX FOLDER, &value))
         CHECK(rollout_admitted_decode(buf_bytes(&value), &admitted));
     FOR_EACH_MACHINE(machine, site)
-        if (rollout_admitted_find(&admitted,
-                                  rollout_host_number(bytes_of(&machine->id, sizeof machine->id))))
-            bits |= 1U << machine->number;
+        ret[machine->number] = rollout_admitted_find(
+            &admitted, rollout_host_number(bytes_of(&machine->id, sizeof machine->id)));
     buf_release(&value);
-    return bits;
 }
 
 /* A lockout of absent hosts goes undetected if another host has succeeded, or if they have said
  * goodbye (check_no_effect). So does a firewall that spares the first step. No correction reaches
- * those hosts, so an operator adapts their network. */
+ * those hosts, so an operator adapts their network. The same goes for the backend, and for halts.
+ */
 static void lift_lockouts(struct site *site)
 {
     for (size_t i = 0; i < FILE_COUNT; i++) {
         struct version *version = &site->versions[site->confirmed.versions[i]];
-        if (version->harm >= HARM_FIREWALL)
+        if (version->harm >= HARM_GREED)
             version->victims = 0;
     }
 }
@@ -401,43 +314,58 @@ static void note_confirmation(struct site *site)
             history_of(machine)->attempt = NULL;
 }
 
+static void follow_attempt(struct site *site, bool has_new_step, const bool admitted[MACHINES_MAX])
+{
+    const struct rollout_record *record = &site->record;
+    if (!site->seen->running)
+        begin_attempt(site);
+    struct attempt *attempt = site->seen->running;
+    CHECK(attempt);
+    if (has_new_step) {
+        judge_passed_step(site, attempt);
+        attempt->has_bake_begun = false;
+        memset(attempt->is_latecomer, 0, sizeof attempt->is_latecomer);
+    }
+    attempt->is_in_last_step = record->step + 1 == site->policy.step_count;
+    attempt->is_forgiven |= attempt->is_in_last_step;
+    FOR_EACH_MACHINE(machine, site)
+        if (admitted[machine->number] && !attempt->admitted[machine->number])
+            admit(machine, attempt);
+    attempt->has_bake_begun |= record->progress.wait == ROLLOUT_WAIT_BAKE;
+    if (record->progress.wait == ROLLOUT_WAIT_LOST)
+        judge_blockade(site, attempt);
+}
+
 static void follow_rollout(struct site *site)
 {
     struct observations *seen = site->seen;
     const struct rollout_record old = site->record, *record = &site->record;
-    unsigned admitted = read_rollout(site);
+    bool admitted[MACHINES_MAX] = {0};
+    read_rollout(site, admitted);
     bool is_running = record->state == ROLLOUT_RUNNING;
     site_trace(site,
                "revision %" PRId64 ": %s, confirmed %" PRId64 ", target %" PRId64
-               ", step %u, admitted %#x; late: %s; excused: %s; %s",
+               ", step %u; late: %s; excused: %s; %s",
                seen->revision, rollout_phase_name(rollout_phase_of(record, false)),
-               record->confirmed, record->target, record->step, admitted,
-               record->progress.late_hosts, record->progress.excused_hosts, record->cause);
+               record->confirmed, record->target, record->step, record->progress.late_hosts,
+               record->progress.excused_hosts, record->cause);
     if (seen->running && (!is_running || record->target != old.target))
-        end_attempt(site, record->confirmed >= old.target &&
-                              record->confirmed_total > old.confirmed_total);
+        end_attempt(site, &old);
+    if (record->confirmed_total + record->failed_total != old.confirmed_total + old.failed_total)
+        seen->deserted_attempts = seen->halting_attempts = 0;
     if (record->confirmed != old.confirmed)
         note_confirmation(site);
     if (old.state == ROLLOUT_UNDOING && record->state != ROLLOUT_UNDOING)
         check_missing_undo(site);
-    if (!is_running)
-        return;
-    if (!seen->running)
-        begin_attempt(site);
-    else if (record->step > old.step)
-        check_passed_step(site, seen->running);
-    CHECK(seen->running);
-    seen->running->is_forgiven |= record->step + 1 == site->policy.step_count;
-    FOR_EACH_MACHINE(machine, site)
-        if (has_bit(admitted & ~seen->running->admitted, machine->number))
-            admit(machine, seen->running);
+    if (is_running)
+        follow_attempt(site, record->step > old.step, admitted);
 }
 
 /* ---- events ---- */
 
 void promises_note_write(struct site *site, enum origin origin, unsigned job, unsigned written)
 {
-    static const char *const names[] = {"undo", "save", "publish"};
+    static const char *const names[] = {"rollback", "save", "publish", "undo"};
     struct observations *seen = site->seen;
     if (seen->revision == store_revision(site->store.store))
         return;
@@ -463,13 +391,14 @@ void promises_note_write(struct site *site, enum origin origin, unsigned job, un
             seen->writes[i] = write;
     if (seen->running)
         note_withdrawal(site, origin, written);
+    site->last_edit = seen->revision;
 }
 
 static struct attempt *find_admission(const struct machine *machine, struct files files)
 {
     struct observations *seen = machine->site->seen;
     for (size_t i = seen->attempt_count; i-- > 0;)
-        if (has_bit(seen->attempts[i].admitted, machine->number) &&
+        if (seen->attempts[i].admitted[machine->number] &&
             machine_sees_equal(machine, seen->attempts[i].files, files))
             return &seen->attempts[i];
     return NULL;
@@ -498,7 +427,7 @@ void promises_note_reload(struct machine *machine, struct files files)
                      host->attempt == attempt ||
                          later(attempt->ended_ms, machine->boot_ms) > site->now_ms - REACTION_MS,
                      "P5: a change has reached a host after the end of its attempt");
-    attempt->reached |= attempt->affected & 1U << machine->number;
+    attempt->has_reached |= attempt->affected[machine->number];
     host->attempt = attempt;
     if (machine->dies_ms == NEVER && !machine->defect)
         host->killer = attempt;
@@ -536,7 +465,15 @@ void promises_note_sync_end(struct machine *machine, bool is_once, bool has_succ
 
 void promises_note_accident(struct machine *machine)
 {
+    history_of(machine)->earlier_accident_ms = history_of(machine)->accident_ms;
     history_of(machine)->accident_ms = machine->site->now_ms;
+}
+
+void promises_note_halt(struct machine *machine)
+{
+    struct attempt *attempt = machine->site->seen->running;
+    if (attempt && attempt == history_of(machine)->attempt)
+        attempt->has_halted_host = true;
 }
 
 void promises_note_goodbye(struct machine *machine)
@@ -552,8 +489,23 @@ void promises_note_retry(struct site *site)
         site->seen->attempts[i].is_forgiven = true;
 }
 
+static void observe_site(struct site *site)
+{
+    struct observations *seen = site->seen;
+    if (seen->term != site->store.status.raft_term)
+        seen->elected_ms = seen->term ? site->now_ms : 0;
+    seen->term = site->store.status.raft_term;
+    if (seen->greedy != site->greedy)
+        seen->greedy_ms = site->now_ms;
+    seen->greedy = site->greedy;
+    for (size_t i = 0; i < MEMBER_COUNT; i++)
+        if (!cluster_has_member(site, i))
+            seen->member_down_ms = site->now_ms;
+}
+
 void promises_tick(struct site *site)
 {
+    observe_site(site);
     FOR_EACH_MACHINE(machine, site) {
         struct host_history *host = history_of(machine);
         if (machine->state == MACHINE_UNENROLLED) {
@@ -566,6 +518,8 @@ void promises_tick(struct site *site)
         /* No test before the admission can foresee a crash. */
         if (dies_now && has_bit(machine_harms(machine, site->confirmed), HARM_CRASH))
             promises_note_accident(machine);
+        if (!is_sound(machine) || site->now_ms < machine->ready_ms)
+            host->unsound_ms = site->now_ms;
         if (!is_fit(machine))
             host->unfit_ms = site->now_ms;
         host->may_be_lost &= host->unfit_ms >= site->now_ms - RECOVERY_MS;

@@ -10,8 +10,11 @@
 
 #define START_MS SECONDS(1000) /* the members have been up for so long */
 #define EVENTS_MS SECONDS(180)
-#define ROLLOUT_MAX_MS SECONDS(420) /* three steps, after an outage */
-#define DELIVERY_MS SECONDS(15)     /* until broken hosts have failed on the last change too */
+#define ROLLOUT_MAX_MS SECONDS(780) /* three steps, after an outage and a prolonged bake */
+#define SMALL_FLEET 6
+#define LARGE_FLEET 100
+#define RUNS_PER_LARGE_FLEET 60
+#define DELIVERY_MS SECONDS(15) /* until broken hosts have failed on the last change too */
 #define RECOVERY_MAX_MS SECONDS(60)
 #define INSPECTION_MAX_MS SECONDS(70) /* each minute, and then the commands */
 
@@ -21,7 +24,7 @@
     X(good_changes, 6) X(bad_changes, 5) X(repeats, 10) X(reverts, 5) X(heartbeats, 10) \
     X(swap_files, 5) X(elections, 3) X(member_restarts, 2) X(outages, 2) \
     X(enrolments, 8) X(departures, 2) X(reboots, 5) X(crashes, 2) X(cuts, 2) X(defects, 4) \
-    X(repairs, 4) X(edits, 8)
+    X(repairs, 4) X(edits, 8) X(undos, 8) X(backend_outages, 2) X(replacements, 10)
 /* clang-format on */
 
 enum event {
@@ -83,6 +86,23 @@ static void leave(struct machine *machine)
     }
 }
 
+/* An autoscaler revokes nothing. */
+static void replace(struct machine *machine)
+{
+    struct site *site = machine->site;
+    machine_shut_down(machine, true, NEVER);
+    if (site->machine_count == MACHINES_MAX)
+        return;
+    struct machine *successor = &site->machines[site->machine_count++];
+    *successor = *machine;
+    enrol(successor, site);
+}
+
+static struct machine *any_machine(struct site *site)
+{
+    return &site->machines[draw(site, (int64_t)site->machine_count)];
+}
+
 static void repair(struct machine *machine)
 {
     machine->defect = DEFECT_NONE;
@@ -94,9 +114,10 @@ static void repair(struct machine *machine)
 static struct machine *pick_machine(struct site *site)
 {
     FOR_EACH_MACHINE(machine, site)
-        if (!machine_sees_equal(machine, machine->loaded, site->confirmed) && draw(site, 3) == 0)
+        if (machine->boot_ms < NEVER &&
+            !machine_sees_equal(machine, machine->loaded, site->confirmed) && draw(site, 3) == 0)
             return machine;
-    return &site->machines[draw(site, MACHINE_COUNT)];
+    return any_machine(site);
 }
 
 /* Returns false if the event is impossible now. */
@@ -110,8 +131,12 @@ static bool strike_machine(struct site *site, enum event event)
         enrol(machine, site);
     } else if (event == EVENT_departures) {
         leave(machine);
+    } else if (event == EVENT_replacements) {
+        replace(machine);
     } else if (event == EVENT_reboots || event == EVENT_crashes) {
-        machine_shut_down(machine, event == EVENT_reboots, draw(site, SECONDS(60)));
+        bool is_final = event == EVENT_crashes && draw(site, 3) == 0;
+        machine_shut_down(machine, event == EVENT_reboots,
+                          is_final ? NEVER : draw(site, SECONDS(60)));
     } else if (event == EVENT_cuts) {
         machine->cut_until_ms = site->now_ms + draw(site, SECONDS(draw(site, 8) ? 60 : 500));
         promises_note_accident(machine);
@@ -135,13 +160,21 @@ static bool strike(struct site *site, enum event event, struct writer *writer)
         break;
     case EVENT_bad_changes:
         writer_change(site, writer,
-                      (enum harm)(1 + draw(site, draw(site, 2) ? HARM_CRASH : HARM_COUNT - 1)));
+                      (enum harm)(1 + draw(site, draw(site, 2) ? HARM_GREED : HARM_COUNT - 1)));
         break;
     case EVENT_repeats:
         writer_repeat(site, writer);
         break;
     case EVENT_reverts:
         writer_revert(site, writer);
+        break;
+    case EVENT_undos:
+        writer_undo(site, writer);
+        break;
+    case EVENT_backend_outages:
+        site->backend_up_ms = site->now_ms + 2 * outage_ms;
+        FOR_EACH_MACHINE(machine, site)
+            promises_note_accident(machine);
         break;
     case EVENT_heartbeats:
         write_heartbeat(site);
@@ -226,7 +259,7 @@ static bool are_faults_over(struct site *site)
         if (is_booting || (machine->state == MACHINE_RUNNING && machine->connected_ms == NEVER))
             return false;
     }
-    return site->engine;
+    return site->engine && site->now_ms >= site->backend_up_ms;
 }
 
 static bool is_confirmed(struct site *site)
@@ -259,7 +292,7 @@ static bool are_all_serving(struct site *site)
 /* A step needs one host that can succeed. The others stay as they are. */
 static const struct machine *provide_host(struct site *site)
 {
-    struct machine *machine = &site->machines[draw(site, MACHINE_COUNT)];
+    struct machine *machine = any_machine(site);
     site_trace(site, "host%zu is repaired", machine->number);
     if (machine->state == MACHINE_UNENROLLED)
         enrol(machine, site);
@@ -310,6 +343,12 @@ static void await_connections(struct site *site)
 
 static void finish(struct site *site)
 {
+    /* Otherwise a late attempt could shut down the last host. */
+    for (size_t i = 0; i <= site->version_count; i++)
+        if (site->versions[i].harm == HARM_HALT)
+            site->versions[i].victims = 0;
+    FOR_EACH_MACHINE(machine, site)
+        machine->halts_ms = NEVER;
     await_connections(site);
     const struct machine *provided = provide_host(site);
     if (!machine_is_reachable(provided, true)) /* it had left while it was cut off */
@@ -317,7 +356,7 @@ static void finish(struct site *site)
     if (!correct(site)) {
         /* If all hosts fail on the confirmed files, each retry risks one more. */
         bool may_all_fail = machine_harms(provided, site->confirmed);
-        int retries_left = may_all_fail ? MACHINE_COUNT : 1;
+        int retries_left = may_all_fail ? (int)site->machine_count : 1;
         promises_require(site, may_all_fail || promises_may_need_retry(site),
                          "P4: a correction is not confirmed although no host is lost");
         while (site->now_ms < provided->ready_ms) /* no host may be healthy yet */
@@ -423,14 +462,17 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     cluster_init(site);
     promises_init(site);
     bool reload_starts_service = draw(site, 2), has_renderers = draw(site, 2);
+    bool is_large = draw(site, RUNS_PER_LARGE_FLEET) == 0;
+    site->totals[SITE_LARGE_FLEETS] += is_large;
+    site->machine_count = is_large ? LARGE_FLEET : SMALL_FLEET;
     FOR_EACH_MACHINE(machine, site) {
-        if (has_renderers)
+        if (has_renderers && machine - site->machines < SMALL_FLEET) /* they are expensive */
             choose_client(machine, site);
         machine->reload_starts_service = reload_starts_service;
         machine_init(machine, site);
     }
     writers_init(site);
-    for (int64_t count = 3 + draw(site, MACHINE_COUNT - 2); count-- > 0;)
+    for (int64_t count = is_large ? LARGE_FLEET : 3 + draw(site, SMALL_FLEET - 2); count-- > 0;)
         enrol(&site->machines[count], site);
     tick(site);
     promises_require(site, reaches(site, are_all_serving, RECOVERY_MAX_MS),
@@ -463,6 +505,6 @@ const struct scenario service_scenario = {
     .totals = {"attempts", "confirmed", "failed", "of them good", "undone", "withdrawn", "returns",
                "returns without a network", "retries", "unaffected hosts",
                "confirmed without effect", "stops of sync", "runs of --once", "blocked paths",
-               EVENTS(X)},
+               "fleets of 100", "inconclusive", "confirmed with silent hosts", EVENTS(X)},
 #undef X
     .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};

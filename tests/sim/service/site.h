@@ -11,8 +11,9 @@
 #include "tests/sim/mirror/scenario.h"
 
 #define FOLDER "/p/"
-#define MACHINE_COUNT 6
-#define ALL_MACHINES ((1U << MACHINE_COUNT) - 1)
+#define MACHINES_MAX 128
+#define MODEL_COUNT 12 /* of machines; a change may harm only some */
+#define ALL_MODELS ((1U << MODEL_COUNT) - 1)
 #define MEMBER_COUNT 2
 #define WRITER_COUNT 3
 #define FILE_COUNT 4
@@ -36,6 +37,9 @@ enum site_total {
     SITE_SYNC_STOPS,
     SITE_ONE_SHOTS,
     SITE_BLOCKED,
+    SITE_LARGE_FLEETS,
+    SITE_INCONCLUSIVE,
+    SITE_WITH_SILENT,
     SITE_EVENTS
 };
 
@@ -44,6 +48,8 @@ enum harm {
     HARM_NONE,
     HARM_TYPO,     /* --check rejects it. Otherwise the reload fails, and the service dies */
     HARM_CRASH,    /* the reload succeeds, and the service dies before the bake can end */
+    HARM_GREED,    /* the first service with it takes the whole backend, and starves the victims */
+    HARM_HALT,     /* the machine shuts down cleanly before the bake can end, and stays off */
     HARM_FIREWALL, /* no new connection succeeds */
     HARM_NETWORK,  /* open connections break too */
     HARM_COUNT
@@ -51,7 +57,7 @@ enum harm {
 
 struct version {
     enum harm harm;
-    unsigned victims; /* a bit for each machine */
+    unsigned victims; /* a bit for each model */
 };
 
 /* The content of the folder, without the swap file and the key with a lease. */
@@ -77,7 +83,7 @@ struct machine {
     int64_t start_delay_ms;
     enum defect defect;
     struct files loaded;
-    int64_t ready_ms, dies_ms;
+    int64_t ready_ms, dies_ms, halts_ms;
 
     /* its network */
     int64_t cut_until_ms;
@@ -115,13 +121,19 @@ struct site {
     struct site_member members[MEMBER_COUNT];
     bool wants_turn;
 
-    struct machine machines[MACHINE_COUNT];
+    struct machine machines[MACHINES_MAX];
+    size_t machine_count;
+
+    /* the backend, which every service needs */
+    int64_t backend_up_ms;        /* in the future during an outage */
+    const struct machine *greedy; /* that has taken it, or NULL */
 
     struct rollout_policy policy;
     struct version versions[VERSIONS_MAX];
     size_t version_count;
     struct writer writers[WRITER_COUNT];
     unsigned job_count;
+    kv_rev last_edit;
     kv_rev corrected; /* the last change of a run */
 
     /* promises.c keeps these current */
@@ -131,8 +143,8 @@ struct site {
 };
 
 #define FOR_EACH_MACHINE(name, site)                                                               \
-    for (struct machine * (name) = (site)->machines; (name) < (site)->machines + MACHINE_COUNT;    \
-         (name)++)
+    for (struct machine * (name) = (site)->machines;                                               \
+         (name) < (site)->machines + (site)->machine_count; (name)++)
 
 static inline int64_t draw(struct site *site, int64_t bound)
 {
@@ -201,6 +213,8 @@ unsigned machine_harms(const struct machine *machine, struct files files);
 bool machine_is_affected(const struct machine *machine, struct files from, struct files to);
 bool machine_is_reachable(const struct machine *machine, bool is_new_connection);
 bool machine_is_dead(const struct machine *machine);
+bool machine_is_starved(const struct machine *machine);
+bool machine_has_backend(const struct machine *machine);
 /* Runs a command that sees files. Returns true if it succeeds. */
 bool machine_run(struct machine *machine, enum hook_command command, struct files files);
 void machine_start_service(struct machine *machine);
@@ -215,6 +229,8 @@ void writer_change(struct site *site, struct writer *writer, enum harm harm);
 void writer_change_file(struct site *site, struct writer *writer, size_t file, enum harm harm);
 void writer_repeat(struct site *site, struct writer *writer);
 void writer_revert(struct site *site, struct writer *writer);
+/* Takes the last save or publish back, with "undo" or "restore". */
+void writer_undo(struct site *site, struct writer *writer);
 /* Publishes files as the whole folder. */
 void write_files(struct site *site, struct files files);
 /* Publishes a new, good version of each file. */
@@ -226,7 +242,7 @@ void write_enrolment(struct machine *machine, bool is_enrolled);
 
 /* ---- promises.c: a broken promise ends the process ---- */
 
-enum origin { ORIGIN_LEADER, ORIGIN_SAVE, ORIGIN_PUBLISH, ORIGIN_OTHER };
+enum origin { ORIGIN_LEADER, ORIGIN_SAVE, ORIGIN_PUBLISH, ORIGIN_UNDO, ORIGIN_OTHER };
 
 void promises_init(struct site *site);
 void promises_require(const struct site *site, bool holds, const char *promise);
@@ -242,6 +258,8 @@ void promises_note_sync_end(struct machine *machine, bool is_once, bool has_succ
 void promises_note_accident(struct machine *machine);
 void promises_note_goodbye(struct machine *machine);
 void promises_note_retry(struct site *site);
+/* The change that machine has loaded is about to shut it down. */
+void promises_note_halt(struct machine *machine);
 void promises_tick(struct site *site);
 /* Returns true if a host that had an unconfirmed change has not recovered since. */
 bool promises_may_need_retry(struct site *site);

@@ -4,6 +4,7 @@
 #include "cluster/fleet/fleet_txn.h"
 #include "proto/history_edit.h"
 #include "proto/kv_pb.h"
+#include "proto/revision_set.h"
 #include "tests/sim/service/site.h"
 
 #define LEASE 1
@@ -106,13 +107,15 @@ static void publish(struct site *site, struct writer *writer, struct files files
 
 static uint8_t new_version(struct site *site, enum harm harm)
 {
-    static const char *const names[HARM_COUNT] = {"", "typo", "crash", "firewall", "network"};
+    static const char *const names[HARM_COUNT] = {"",     "typo",     "crash",  "greed",
+                                                  "halt", "firewall", "network"};
     CHECK(++site->version_count < VERSIONS_MAX);
     struct version *version = &site->versions[site->version_count];
     if (harm) {
-        bool is_selective = harm == HARM_CRASH && draw(site, 3) == 0;
-        *version = (struct version){harm, is_selective ? 1 + (unsigned)draw(site, ALL_MACHINES)
-                                                       : ALL_MACHINES};
+        *version = (struct version){harm, ALL_MODELS};
+        bool is_selective = harm != HARM_TYPO && draw(site, 3) == 0;
+        for (int64_t halvings = is_selective ? 1 + draw(site, 2) : 0; halvings > 0; halvings--)
+            version->victims &= (unsigned)draw(site, ALL_MODELS);
         site_trace(site, "version %zu: %s on %#x", site->version_count, names[harm],
                    version->victims);
     }
@@ -162,6 +165,28 @@ void writer_repeat(struct site *site, struct writer *writer)
 void writer_revert(struct site *site, struct writer *writer)
 {
     begin_job(site, writer, site->confirmed);
+}
+
+void writer_undo(struct site *site, struct writer *writer)
+{
+    struct buf undone = {0};
+    struct history_change change = {.action = HISTORY_UNDO,
+                                    .scope = history_scope_of_directory(BYTES_LITERAL(FOLDER))};
+    if (site->last_edit <= site->record.confirmed ||
+        files_equal(site->folder, folder_files_at(site->store.store, site->last_edit - 1)))
+        return;
+    if (draw(site, 2)) {
+        revision_set_encode(&site->last_edit, 1, &undone);
+        change.undone = buf_bytes(&undone);
+    } else {
+        change.action = HISTORY_RESTORE;
+        change.revision = site->last_edit - 1;
+        change.skips_leases = true;
+    }
+    apply(site, (struct entry_request){.kind = ENTRY_HISTORY, .change = change},
+          session_of(site, writer));
+    buf_release(&undone);
+    promises_note_write(site, ORIGIN_UNDO, ++site->job_count, 0);
 }
 
 void writers_tick(struct site *site)

@@ -50,14 +50,18 @@ static void a_file_is_withdrawn_by_its_confirmed_content(void **state)
 {
     (void)state;
     struct extent *target = TARGET(saved("/.a.swp", 1), saved("/a", 1), leased(1));
-    assert_false(extent_is_withdrawn(target, LATER(saved("/a", 2))));
-    assert_false(extent_is_withdrawn(target, LATER(changed("/a", HISTORY_EXISTENCE))));
-    assert_true(extent_is_withdrawn(target, LATER(changed("/a", HISTORY_MTIME))));
-    assert_true(extent_is_withdrawn(target, LATER(changed("/a", HISTORY_MODE))));
+    assert_int_equal(extent_fate_in(target, LATER(saved("/a", 2))), EXTENT_OVERWRITTEN);
+    assert_int_equal(extent_fate_in(target, LATER(changed("/a", HISTORY_EXISTENCE))),
+                     EXTENT_OVERWRITTEN);
+    assert_int_equal(extent_fate_in(target, LATER(changed("/a", HISTORY_MTIME))), EXTENT_WITHDRAWN);
+    assert_int_equal(extent_fate_in(target, LATER(changed("/a", HISTORY_MODE))), EXTENT_WITHDRAWN);
 
     target = TARGET(changed("/a", HISTORY_MODE), changed("/b", HISTORY_MTIME));
-    assert_false(extent_is_withdrawn(target, LATER(changed("/a", HISTORY_MODE))));
-    assert_true(extent_is_withdrawn(target, LATER(saved("/a", 1))));
+    assert_int_equal(extent_fate_in(target, LATER(changed("/a", HISTORY_MODE))), EXTENT_KEPT);
+    assert_int_equal(extent_fate_in(target, LATER(saved("/a", 1))), EXTENT_WITHDRAWN);
+
+    target = TARGET(saved("/a", 1), saved("/a.bak", 2));
+    assert_int_equal(extent_fate_in(target, LATER(saved("/a", 1))), EXTENT_PARTLY_WITHDRAWN);
 }
 
 static void unfinished_files_are_scratch(void **state)

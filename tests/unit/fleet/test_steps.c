@@ -15,11 +15,12 @@ struct fleet {
     struct roster_host hosts[HOSTS];
     char names[HOSTS][8];
     struct steps_clock clock;
+    struct health health;
     int64_t now_ms;
     struct steps_decision decision;
     struct report_page members;
     struct roster_view roster;
-    bool has_safeguards;
+    bool has_safeguards, has_probes;
     kv_rev revision;
     uint64_t test;
 };
@@ -31,7 +32,10 @@ static void report(struct fleet *fleet, size_t host, kv_rev revision, enum hook_
         .revision = revision,
         .hook = {outcome, revision, revision, .exit_status = 1, .message = "bad\nline"},
         .takes_tests = fleet->has_safeguards,
+        .has_probe = fleet->has_probes,
         .tested = fleet->entries[host].report.tested};
+    if (fleet->has_probes)
+        fleet->entries[host].report.hook.command = HOOK_PROBE;
 }
 
 static void set_steps(struct fleet *fleet, const char *steps)
@@ -72,6 +76,7 @@ static int teardown(void **state)
     extent_release(&fleet->extent);
     buf_release(&fleet->folders);
     buf_release(&fleet->admitted);
+    health_release(&fleet->health);
     free(fleet);
     return 0;
 }
@@ -98,7 +103,7 @@ static unsigned decide(struct fleet *fleet)
     struct steps_input input = input_of(fleet);
     unsigned bits = 0;
     losses_review(&fleet->record.losses, &input);
-    steps_decide(&input, &fleet->clock, &fleet->decision);
+    steps_decide(&input, &fleet->clock, &fleet->health, &fleet->decision);
     fleet->test = fleet->decision.test;
     fleet->record.step = fleet->decision.step;
     if (fleet->decision.hosts.size)
@@ -408,6 +413,7 @@ static void end_attempt(struct fleet *fleet)
 {
     struct steps_input input = input_of(fleet);
     struct buf stored = {0};
+    fleet->record.shutdowns += fleet->decision.is_shutdown;
     losses_add(&fleet->record.losses, &input);
     rollout_record_encode(&fleet->record, &stored);
     assert_true(rollout_record_decode(buf_bytes(&stored), &fleet->record));
@@ -415,13 +421,18 @@ static void end_attempt(struct fleet *fleet)
 }
 
 /* host is the only one admitted. It fails, and also after its return. */
-static void lose(struct fleet *fleet, size_t host)
+static void lose_with(struct fleet *fleet, size_t host, unsigned verdict)
 {
     assert_int_equal(answer(fleet, 0), 1U << host);
     show_target(fleet, host, HOOK_FAILED);
-    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    assert_int_equal(fleet->decision.verdict, verdict);
     end_attempt(fleet);
     report(fleet, host, ++fleet->revision, HOOK_FAILED);
+}
+
+static void lose(struct fleet *fleet, size_t host)
+{
+    lose_with(fleet, host, STEPS_FAIL);
 }
 
 static void a_host_tests_the_confirmed_files_first(void **state)
@@ -483,23 +494,24 @@ static void a_clean_stop_is_no_verdict(void **state)
     assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
 }
 
-static void a_change_that_stops_hosts_gets_two_attempts(void **state)
+static void a_change_that_stops_hosts_gets_three_attempts(void **state)
 {
     struct fleet *fleet = *state;
     set_steps(fleet, "2,100%");
-    for (size_t host = 0; host < 4; host += 2) {
+    for (size_t host = 0; host < 6; host += 2) {
         answer(fleet, 0);
         stop(fleet, host);
         assert_int_equal(decide(fleet), 3U << host);
         stop(fleet, host + 1);
-        assert_int_equal(fleet->decision.verdict, STEPS_RESTART);
+        assert_int_equal(fleet->decision.verdict, host < 4 ? STEPS_RESTART : STEPS_INCONCLUSIVE);
         end_attempt(fleet);
+        assert_int_equal(fleet->record.losses.count, host == 4);
         begin(fleet, 1, 0);
     }
     assert_int_equal(answer(fleet, 0), 0);
     assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_LOST);
-    losses_confirm(&fleet->record.losses);
-    assert_int_equal(decide(fleet), 3U << 4);
+    begin(fleet, 2, 0);
+    assert_int_equal(answer(fleet, 0), 3U << 6);
 }
 
 static void an_outage_is_awaited_and_blames_no_host(void **state)
@@ -572,7 +584,7 @@ static void a_failing_host_that_was_tried_counts_towards_two_losses(void **state
     kv_rev base = fleet->record.base;
     for (size_t i = 0; i < HOSTS; i++)
         report(fleet, i, base, HOOK_FAILED);
-    lose(fleet, 0);
+    lose_with(fleet, 0, STEPS_INCONCLUSIVE);
     for (size_t i = 1; i < HOSTS; i++)
         report(fleet, i, base, HOOK_SUCCEEDED);
     begin(fleet, 1, 0);
@@ -674,6 +686,140 @@ static void a_failing_host_is_admitted_only_after_its_test(void **state)
     assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_TESTS);
     fleet->entries[0].report.tested = fleet->test;
     assert_int_equal(decide(fleet), 1);
+}
+
+static void an_old_loss_blocks_only_its_own_change(void **state)
+{
+    struct fleet *fleet = *state;
+    for (size_t host = 0; host < 3; host++) {
+        lose(fleet, host);
+        losses_confirm(&fleet->record.losses);
+        begin(fleet, host + 2, 0);
+    }
+    begin(fleet, 2, 0);
+    assert_int_equal(answer(fleet, 0), 1U << 1);
+}
+
+static void the_clean_stops_of_release_0_5_block_nothing(void **state)
+{
+    struct fleet *fleet = *state;
+    struct buf stored = {0};
+    rollout_record_encode(&fleet->record, &stored);
+    for (size_t host = 0; host < 2; host++) {
+        buf_append(&stored, BYTES_LITERAL("\xc2\x01\x0e\x08\x0b\x20\x01\x1a\x08"));
+        buf_append_be64(&stored, host + 1);
+        stop(fleet, host);
+    }
+    assert_true(rollout_record_decode(buf_bytes(&stored), &fleet->record));
+    buf_release(&stored);
+    assert_int_equal(fleet->record.losses.count, 2);
+    assert_int_equal(answer(fleet, 0), 1U << 2);
+    assert_int_equal(fleet->record.losses.lost, 0);
+}
+
+/* ---- silence in the last step ---- */
+
+static void silence_in_last_step(struct fleet *fleet, size_t count)
+{
+    set_steps(fleet, "100%");
+    answer(fleet, 0);
+    succeed(fleet, HOSTS);
+    for (size_t i = 0; i < count; i++)
+        disconnect(fleet, i);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    decide(fleet);
+}
+
+static void a_silent_minority_prolongs_the_last_bake(void **state)
+{
+    struct fleet *fleet = *state;
+    silence_in_last_step(fleet, HOSTS / 2 - 1);
+    fleet->now_ms += ROLLOUT_SILENCE_MS - 1;
+    answer(fleet, 0);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_BAKE);
+    fleet->now_ms++;
+    decide(fleet);
+    answer(fleet, 0);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+    assert_int_equal(fleet->decision.progress.silent, HOSTS / 2 - 1);
+    assert_non_null(strstr(fleet->decision.cause, "h0: not connected"));
+}
+
+static void a_silent_half_fails_the_last_step(void **state)
+{
+    struct fleet *fleet = *state;
+    silence_in_last_step(fleet, HOSTS / 2);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
+static void tolerated_silence_prolongs_nothing(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.max_failures = 1;
+    silence_in_last_step(fleet, 1);
+    answer(fleet, 0);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+/* ---- hosts that fail without the change ---- */
+
+static void add_probes(struct fleet *fleet)
+{
+    fleet->has_probes = true;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_SUCCEEDED);
+}
+
+/* The first host succeeds, while the last count hosts fail. Returns the hosts of the second step.
+ */
+static unsigned starve(struct fleet *fleet, size_t count)
+{
+    assert_int_equal(answer(fleet, 0), 1);
+    for (size_t i = HOSTS - count; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_FAILED);
+    show_target(fleet, 0, HOOK_SUCCEEDED);
+    return answer(fleet, 0);
+}
+
+static void the_first_admission_waits_briefly_for_all_probes(void **state)
+{
+    struct fleet *fleet = *state;
+    add_probes(fleet);
+    fleet->entries[0].report.tested = fleet->test;
+    fleet->now_ms += HEALTH_WAIT_MS - 1;
+    assert_int_equal(decide(fleet), 0);
+    fleet->now_ms++;
+    assert_int_equal(decide(fleet), 1);
+}
+
+static void a_tenth_may_begin_to_fail(void **state)
+{
+    add_probes(*state);
+    assert_int_equal(starve(*state, 2), 0x1f);
+}
+
+static void victims_are_next_also_in_an_early_repeat(void **state)
+{
+    struct fleet *fleet = *state;
+    add_probes(fleet);
+    for (uint64_t other = 1; other <= 2; other++) {
+        assert_int_equal(starve(fleet, 3), 7U << (HOSTS - 3) | 3);
+        show_target(fleet, HOSTS - 1, HOOK_FAILED);
+        assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+        fleet->now_ms += other == 1 ? HEALTH_KEPT_MS : HEALTH_KEPT_MS + 1;
+        begin(fleet, 1, other);
+    }
+    assert_int_equal(starve(fleet, 3), 0x1f);
+}
+
+static void a_repeat_in_an_incident_is_inconclusive(void **state)
+{
+    struct fleet *fleet = *state;
+    add_probes(fleet);
+    starve(fleet, HOSTS - 1);
+    report(fleet, 0, BASE, HOOK_FAILED);
+    begin(fleet, 1, 1);
+    lose_with(fleet, 0, STEPS_INCONCLUSIVE);
 }
 
 /* ---- sync clients ---- */
@@ -825,7 +971,7 @@ int main(void)
         WITH_SAFEGUARDS(a_success_needs_a_round_trip_after_the_bake),
         WITH_SAFEGUARDS(the_first_host_is_expected_to_reconnect),
         WITH_SAFEGUARDS(a_clean_stop_is_no_verdict),
-        WITH_SAFEGUARDS(a_change_that_stops_hosts_gets_two_attempts),
+        WITH_SAFEGUARDS(a_change_that_stops_hosts_gets_three_attempts),
         WITH_SAFEGUARDS(an_outage_is_awaited_and_blames_no_host),
         WITH_SAFEGUARDS(a_host_that_is_cut_off_blocks_only_its_change),
         WITH_SAFEGUARDS(repeats_reach_only_the_lost_host),
@@ -838,6 +984,15 @@ int main(void)
         WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
         WITH_SAFEGUARDS(only_a_lasting_problem_is_a_failure),
         WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
+        WITH_SAFEGUARDS(an_old_loss_blocks_only_its_own_change),
+        WITH_SAFEGUARDS(the_clean_stops_of_release_0_5_block_nothing),
+        WITH_SAFEGUARDS(a_silent_minority_prolongs_the_last_bake),
+        WITH_SAFEGUARDS(a_silent_half_fails_the_last_step),
+        WITH_SAFEGUARDS(tolerated_silence_prolongs_nothing),
+        WITH_SAFEGUARDS(the_first_admission_waits_briefly_for_all_probes),
+        WITH_SAFEGUARDS(a_tenth_may_begin_to_fail),
+        WITH_SAFEGUARDS(victims_are_next_also_in_an_early_repeat),
+        WITH_SAFEGUARDS(a_repeat_in_an_incident_is_inconclusive),
         WITH_SAFEGUARDS(vanished_hosts_test_a_change_one_by_one),
         WITH_SAFEGUARDS(no_change_is_held_for_ephemeral_hosts),
         WITH_SAFEGUARDS(a_sync_client_precedes_a_mount),

@@ -1,0 +1,183 @@
+/* P1, P3 and P4 at the moments when the leader decides. */
+#include "tests/sim/service/observations.h"
+
+/* Returns a bit for each enum harm that the changes of attempt do to machine. */
+static unsigned harms_of(const struct machine *machine, const struct attempt *attempt)
+{
+    struct files changes = {0};
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        if (has_bit(attempt->changed, i))
+            changes.versions[i] = attempt->files.versions[i];
+    return machine_harms(machine, changes);
+}
+
+static bool contains(const struct attempt *attempt, const struct attempt *earlier)
+{
+    return !(earlier->changed & differing(earlier->files, attempt->files));
+}
+
+static bool is_undisturbed(const struct machine *machine, const struct attempt *attempt)
+{
+    return machine->state == MACHINE_RUNNING && !machine->defect &&
+           later(machine->boot_ms, history_of(machine)->accident_ms) <
+               attempt->began_ms - RECOVERY_MS;
+}
+
+bool has_proven_host(struct site *site, const struct attempt *attempt)
+{
+    FOR_EACH_MACHINE(machine, site)
+        if (attempt->affected[machine->number] &&
+            history_of(machine)->unfit_ms < site->now_ms - RECOVERY_MS)
+            return true;
+    return false;
+}
+
+/* ---- successes ---- */
+
+void judge_passed_step(struct site *site, const struct attempt *attempt)
+{
+    bool has_affected = false, has_unharmed = false;
+    FOR_EACH_MACHINE(machine, site) {
+        if (attempt->admitted[machine->number] && attempt->affected[machine->number]) {
+            has_affected = true;
+            has_unharmed |= !(harms_of(machine, attempt) & ~(1U << HARM_GREED));
+        }
+        bool was_fair = is_undisturbed(machine, attempt) && !attempt->is_latecomer[machine->number];
+        promises_require(
+            site, !was_fair || history_of(machine)->killer != attempt || !machine_is_dead(machine),
+            "P1: a step has passed although the change has killed a service");
+    }
+    promises_require(site, !attempt->changed || attempt->updates_stale_host || has_affected,
+                     "P1: a step has passed without an affected host");
+    promises_require(site, !has_affected || has_unharmed,
+                     "P1: a change that harms all its hosts has passed a step");
+}
+
+/* The leader may not know yet of a host that is just enrolling. */
+static bool has_vanished(const struct machine *machine)
+{
+    bool is_new = !machine->contact_ms && machine->site->now_ms - machine->boot_ms <= SECONDS(1);
+    return machine->state != MACHINE_UNENROLLED && machine->connected_ms == NEVER && !is_new &&
+           history_of(machine)->goodbye_ms < later(machine->contact_ms, 1);
+}
+
+static void check_no_effect(struct site *site, const struct attempt *attempt)
+{
+    bool has_effect = has_proven_host(site, attempt);
+    site->totals[SITE_WITHOUT_EFFECT]++;
+    FOR_EACH_MACHINE(machine, site)
+        has_effect |= attempt->affected[machine->number] &&
+                      (history_of(machine)->attempt == attempt || has_vanished(machine));
+    promises_require(site, !has_effect, "P1: a change with an effect was confirmed untested");
+}
+
+/* Only the leader that has seen the victims healthy can know. */
+static void check_starvation(struct site *site, const struct attempt *attempt)
+{
+    const struct observations *seen = site->seen;
+    const struct attempt *first = attempt;
+    size_t hosts = 0, victims = 0;
+    while (first > seen->attempts && first->began_ms > seen->greedy_ms - SECONDS(1) &&
+           first[-1].changed & first->changed & ~differing(first[-1].files, first->files))
+        first--;
+    int64_t since_ms = first->began_ms - SECONDS(10);
+    if (first->began_ms > seen->greedy_ms || later(seen->elected_ms, seen->retried_ms) > since_ms)
+        return;
+    FOR_EACH_MACHINE(machine, site) {
+        hosts += machine->state != MACHINE_UNENROLLED &&
+                 machine->contact_ms > attempt->began_ms - RECOVERY_MS;
+        victims += machine_is_starved(machine) && attempt->affected[machine->number] &&
+                   history_of(machine)->unsound_ms < since_ms;
+    }
+    promises_require(site, victims * 10 <= hosts,
+                     "P1: a change that starves the other hosts was confirmed");
+}
+
+static void check_lockouts(struct site *site, const struct attempt *attempt)
+{
+    if (later(site->seen->member_down_ms, site->seen->elected_ms) > attempt->began_ms - RECOVERY_MS)
+        return;
+    FOR_EACH_MACHINE(machine, site) {
+        bool is_cut_off =
+            attempt->admitted[machine->number] && has_bit(harms_of(machine, attempt), HARM_NETWORK);
+        promises_require(site,
+                         !is_cut_off || !is_undisturbed(machine, attempt) ||
+                             machine->cut_until_ms > attempt->began_ms || attempt->had_no_choice,
+                         "P1: a change that has cut off a host was confirmed");
+    }
+}
+
+void judge_confirmation(struct site *site, const struct attempt *attempt)
+{
+    const struct rollout_result *result = &site->record.results[0];
+    site->totals[SITE_CONFIRMED]++;
+    site->totals[SITE_WITH_SILENT] += result->silent != 0;
+    promises_require(site, !attempt->withdrawn, "P5: a withdrawn change was confirmed");
+    promises_require(site, !result->silent || strstr(result->cause, "host"),
+                     "P6: the result does not name the silent hosts");
+    if (result->unaffected && !result->applied) {
+        check_no_effect(site, attempt);
+        return;
+    }
+    judge_passed_step(site, attempt);
+    check_starvation(site, attempt);
+    check_lockouts(site, attempt);
+}
+
+/* ---- failures ---- */
+
+static bool repeats_unconfirmed(const struct site *site, const struct attempt *attempt)
+{
+    for (const struct attempt *earlier = site->seen->attempts; earlier < attempt; earlier++)
+        if (earlier->may_have_harmed && contains(attempt, earlier))
+            return true;
+    return false;
+}
+
+/* Returns true if the accidents of its hosts are a reason for a good change to fail. */
+static bool has_decisive_accident(struct site *site, const struct attempt *attempt)
+{
+    size_t serving = 0, crashed = 0;
+    FOR_EACH_MACHINE(machine, site) {
+        const struct host_history *host = history_of(machine);
+        if (!attempt->admitted[machine->number])
+            continue;
+        if (host->accident_ms < attempt->began_ms)
+            serving += attempt->affected[machine->number] && machine->connected_ms != NEVER &&
+                       machine->state == MACHINE_RUNNING;
+        else if (machine->state == MACHINE_OFF && host->earlier_accident_ms < attempt->began_ms &&
+                 machine->contact_ms <= host->accident_ms)
+            crashed++;
+        else
+            return true;
+    }
+    return crashed && (!attempt->is_in_last_step || crashed >= serving);
+}
+
+void judge_failure(struct site *site, const struct attempt *attempt)
+{
+    bool will_be_undone = site->record.state == ROLLOUT_UNDOING;
+    site->totals[SITE_FAILED]++;
+    site->totals[SITE_INCONCLUSIVE] += !will_be_undone;
+    promises_require(
+        site, !will_be_undone || !attempt->began_in_incident || repeats_unconfirmed(site, attempt),
+        "P3: a change is undone for a failure that the hosts had before");
+    FOR_EACH_MACHINE(machine, site)
+        if (attempt->admitted[machine->number] && harms_of(machine, attempt))
+            return;
+    bool is_third_shutdown = !will_be_undone && site->seen->deserted_attempts >= SHUTDOWNS_MAX;
+    promises_require(
+        site, attempt->had_no_choice || is_third_shutdown || has_decisive_accident(site, attempt),
+        "P4: a good change has failed without a reason");
+    site->totals[SITE_EXCUSED]++;
+}
+
+void judge_blockade(struct site *site, const struct attempt *attempt)
+{
+    const struct observations *seen = site->seen;
+    size_t harmful = 0;
+    for (size_t i = seen->confirmed_attempts; i < seen->attempt_count; i++)
+        harmful += seen->attempts[i].may_have_harmed;
+    promises_require(site, harmful >= BREAKING_ATTEMPTS_MAX || repeats_unconfirmed(site, attempt),
+                     "P4: a change waits for a lost host without a reason");
+}

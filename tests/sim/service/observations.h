@@ -1,0 +1,98 @@
+/* What the checks know of a run. promises.c keeps it current. */
+#ifndef TESTS_SIM_SERVICE_OBSERVATIONS_H
+#define TESTS_SIM_SERVICE_OBSERVATIONS_H
+
+#include "tests/sim/service/site.h"
+
+#define RECOVERY_MS SECONDS(35) /* until a repeated command has shown it */
+#define BREAKING_ATTEMPTS_MAX 2
+#define SHUTDOWNS_MAX 3
+#define ATTEMPTS_MAX 200
+
+struct attempt {
+    kv_rev target;
+    struct files files;
+    unsigned changed, withdrawn; /* a bit for each file */
+    bool affected[MACHINES_MAX], admitted[MACHINES_MAX];
+    bool is_latecomer[MACHINES_MAX]; /* it was admitted during the present bake */
+    bool has_reached, is_in_last_step, has_bake_begun, has_halted_host;
+    bool was_withdrawn;     /* as a whole, at any time */
+    bool began_in_incident; /* no service had its backend at any admission */
+    int64_t began_ms, ended_ms;
+    bool has_failed, has_saved_withdrawal, is_withdrawn_only_as_whole;
+    bool is_forgiven;        /* an exception of P1 applies */
+    bool may_have_harmed;    /* it has ended unconfirmed, and not only by clean stops */
+    bool updates_stale_host; /* as a last resort: one that had not loaded the confirmed files */
+    bool had_no_choice;      /* but to try a host that was broken */
+};
+
+struct last_write {
+    enum origin origin;
+    unsigned job;
+    kv_rev revision;
+    int64_t time_ms;
+};
+
+struct host_history {
+    const struct attempt *attempt; /* whose files it has loaded; NULL: confirmed ones */
+    const struct attempt *killer;  /* that its service has died of, or will */
+    struct files applied;          /* on which its last probe has passed */
+    bool may_be_lost;
+    int64_t reloaded_ms, accident_ms, earlier_accident_ms, unfit_ms, goodbye_ms;
+    int64_t unsound_ms; /* like unfit_ms, but being starved does not count */
+};
+
+struct observations {
+    kv_rev revision;
+    struct attempt attempts[ATTEMPTS_MAX], *running;
+    size_t attempt_count;
+    struct files confirmed[ATTEMPTS_MAX];
+    size_t confirmed_count;
+    struct last_write writes[FILE_COUNT], newest;
+    kv_rev other_job_revision; /* the last write before the newest job's */
+    unsigned saved_withdrawals;
+    int64_t retried_ms, confirmed_ms;
+    size_t confirmed_attempts; /* those up to the last one that hosts have confirmed */
+    /* Attempts since the last result at whose end a host had stopped, or all had been halted. */
+    unsigned deserted_attempts, halting_attempts;
+    uint64_t term;
+    int64_t elected_ms, member_down_ms;
+    const struct machine *greedy;
+    int64_t greedy_ms; /* since when that has had the backend */
+    struct host_history hosts[MACHINES_MAX];
+};
+
+static inline struct host_history *history_of(const struct machine *machine)
+{
+    return &machine->site->seen->hosts[machine->number];
+}
+
+static inline bool has_bit(unsigned bits, size_t number)
+{
+    return bits >> number & 1;
+}
+
+static inline unsigned differing(struct files left, struct files right)
+{
+    unsigned bits = 0;
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        bits |= (unsigned)(left.versions[i] != right.versions[i]) << i;
+    return bits;
+}
+
+static inline int64_t later(int64_t left, int64_t right)
+{
+    return left > right ? left : right;
+}
+
+/* ---- judgments.c: whether the leader has drawn the right conclusion from an attempt ---- */
+
+void judge_passed_step(struct site *site, const struct attempt *attempt);
+void judge_confirmation(struct site *site, const struct attempt *attempt);
+void judge_failure(struct site *site, const struct attempt *attempt);
+/* The attempt waits for a lost host. */
+void judge_blockade(struct site *site, const struct attempt *attempt);
+/* Returns true if an affected host has been healthy for a while. */
+bool has_proven_host(struct site *site, const struct attempt *attempt);
+
+#endif
