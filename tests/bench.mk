@@ -72,6 +72,11 @@ EXTRA_DIST += tests/bench/bench_values.py
 bench-values: concordfs
 	@python3 $(srcdir)/tests/bench/bench_values.py '$(abs_top_builddir)/concordfs' '$(abs_top_srcdir)'
 
+EXTRA_DIST += tests/bench/bench_rollout.sh
+.PHONY: bench-rollout
+bench-rollout: concordfs
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_rollout.sh
+
 EXTRA_DIST += tests/bench/bench_backup.sh
 .PHONY: bench-backup
 bench-backup: concordfs tests/script/many

@@ -7,7 +7,7 @@
 # has the method. Needs root, and what tests/etcd needs. BENCH_DIR chooses the disk, BENCH_ROUNDS
 # the number of changes beside etcd (21; 0: none). BENCH_VERBOSE=1 shows why connections end.
 # BASELINE=FOLDER first measures the concordfs and the client code of another build folder.
-# The goals are for 10,000 hosts, and against release 0.4.
+# The goals are for 10,000 hosts, and against release 0.4; that for rollouts is against 0.5.
 # shellcheck disable=SC2317 source=tests/etcd/lib.sh
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}} ENCRYPTED=yes
 . "$(dirname "$0")/../etcd/lib.sh"
@@ -139,11 +139,15 @@ is "hosts in the list" "$(c host list --data "$(data a)" | grep -c ' now ')" "$f
 end "host list"
 
 c rollout set --data "$(data a)" /app --steps 1,10%,100% --bake 0 >/dev/null || exit 1
+rollouts_ms=0 rollouts_cpu_ms=0
 for round in 1 2 3; do
     settle
     begin
     change_and_wait "a rollout of three steps" "good $round" confirmed
+    rollouts_ms=$((rollouts_ms + took_ms)) rollouts_cpu_ms=$((rollouts_cpu_ms + members_ms))
 done
+record "rollouts: time" "$rollouts_ms" 1
+record "rollouts: CPU of the members" "$rollouts_cpu_ms"
 settle
 begin
 change_and_wait "one that fails on the last host, and its undo" broken "the file is broken"
