@@ -568,11 +568,7 @@ static void send_progress(struct gate *gate, bool passes_barrier)
 static void follow_scrub(struct gate *gate)
 {
     kv_rev scrubbed = gate->received->intake.scrubbed;
-    const struct trial *trial = &gate->shown->trial;
-    if (trial->fallback == FALLBACK_STORED && trial->fallback_revision < scrubbed) {
-        trial_discard_fallback(gate->shown);
-        mirror_wake(gate->shown);
-    }
+    trial_note_scrub(gate->shown, scrubbed);
     if (gate->verdict != SHOWN || gate->stage != IDLE || !gate->shown->current ||
         label_of(gate->shown)->seeded >= scrubbed || label_of(gate->received)->seeded < scrubbed)
         return;

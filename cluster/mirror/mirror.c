@@ -11,6 +11,10 @@
 #define RETENTION_STEP_REVISIONS 64 /* that are compacted at once to save space */
 #define RETENTION_AGE_REVISIONS 4096
 #define RESCUE_POLL_NS (10 * NS_PER_MS)
+#define PACK_DELAY_NS (2 * NS_PER_S)           /* so that the files are put to use first */
+#define PACK_SEED_SIZE_MAX ((uint64_t)2 * MIB) /* more would delay the first use */
+#define PACK_SIZE_MAX ((uint64_t)16 * MIB)     /* more would delay the next change */
+#define PACK_SPACE_MIN (3 * PACK_SIZE_MAX)     /* a merge that fills the disk breaks the copy */
 
 static unsigned other_slot(const struct mirror *mirror)
 {
@@ -75,7 +79,7 @@ static enum err_code make_durable(struct mirror *mirror, struct err *err)
 static enum err_code complete_seed(struct mirror *mirror, struct err *err)
 {
     enum err_code code = store_checkpoint(copy_store(mirror->seed), err);
-    if (!code)
+    if (!code && store_pack_is_due(copy_store(mirror->seed), PACK_SEED_SIZE_MAX))
         store_pack(copy_store(mirror->seed));
     return code;
 }
@@ -93,10 +97,15 @@ static void run_job(struct worker_job *job)
         mirror->job_code = make_durable(mirror, err);
     else if (mirror->job_kind == JOB_COLLECT)
         mirror->job_code = values_collect_step(current_backend(mirror), err);
+    else if (mirror->job_kind == JOB_PACK)
+        store_pack(copy_store(mirror->current));
     else if (mirror->job_kind == JOB_STORE_FALLBACK)
-        mirror->job_code = fallback_store(slots, mirror->current, err);
+        mirror->job_code =
+            fallback_store(slots, mirror->slot, mirror->current, &mirror->trial.job_span, err);
+    else if (mirror->job_kind == JOB_SCRUB_FALLBACK)
+        mirror->job_code = fallback_scrub(slots, &mirror->trial.job_span, err);
     else if (mirror->job_kind == JOB_ERASE_FALLBACK)
-        mirror->job_code = slots->erase(slots, MIRROR_SLOT_FALLBACK, err);
+        mirror->job_code = fallback_erase(slots, err);
     else if (mirror->job_kind == JOB_RETURN)
         mirror->job_code = build_return(mirror, err);
     else if (!MUTANT(MIRROR_SWITCHES_EARLY))
@@ -170,6 +179,8 @@ static void note_durable(struct mirror *mirror)
 {
     mirror->durable = mirror->durable_through = copy_label(mirror->current)->point.revision;
     mirror->has_unsaved_change = mirror->has_unsaved_progress = mirror->has_unsaved_label = false;
+    if (mirror->pack_due_ns == INT64_MAX)
+        mirror->pack_due_ns = mirror_now(mirror) + PACK_DELAY_NS;
 }
 
 static void switch_to_seed(struct mirror *mirror)
@@ -224,7 +235,8 @@ static void finish_job(struct mirror *mirror)
         mirror->seed = mirror->created;
         mirror->created = NULL;
         switch_to_seed(mirror);
-    } else if (kind == JOB_RETURN || kind == JOB_STORE_FALLBACK || kind == JOB_ERASE_FALLBACK) {
+    } else if (kind == JOB_RETURN || kind == JOB_STORE_FALLBACK || kind == JOB_SCRUB_FALLBACK ||
+               kind == JOB_ERASE_FALLBACK) {
         trial_finish_job(mirror, kind);
     } else if (mirror->job_code) {
         drop(&mirror->seed);
@@ -267,6 +279,18 @@ static int64_t checkpoint(struct mirror *mirror)
         mirror_break(mirror, &err);
     else
         mirror_start_job(mirror, JOB_CHECKPOINT);
+    return INT64_MAX;
+}
+
+static int64_t pack_tables(struct mirror *mirror)
+{
+    struct mirror_slots *slots = mirror->options.slots;
+    if (mirror_now(mirror) < mirror->pack_due_ns)
+        return mirror->pack_due_ns;
+    mirror->pack_due_ns = INT64_MAX;
+    if (store_pack_is_due(copy_store(mirror->current), PACK_SIZE_MAX) &&
+        slots->free_bytes(slots) >= PACK_SPACE_MIN)
+        mirror_start_job(mirror, JOB_PACK);
     return INT64_MAX;
 }
 
@@ -345,6 +369,8 @@ int64_t mirror_turn(struct mirror *mirror)
         due_ns = earlier(due_ns, forget_history(mirror));
     if (may_write(mirror) && !mirror->is_stopping && values_collect_is_due(current_backend(mirror)))
         mirror_start_job(mirror, JOB_COLLECT);
+    if (may_write(mirror) && !mirror->is_stopping && !mirror->seed)
+        due_ns = earlier(due_ns, pack_tables(mirror));
     if (mirror->job_kind == JOB_NONE && mirror->other_slot_is_used && !mirror->seed)
         due_ns = earlier(due_ns, clear_other_slot(mirror));
     return earlier(earlier(due_ns, trial_due_ns), serving_turn(mirror));
@@ -399,6 +425,7 @@ enum err_code mirror_open(struct mirror **ret, const struct mirror_options *opti
     mirror->options = *options;
     mirror->intake.ended_ns = mirror->retention_due_ns = mirror_now(mirror);
     mirror->checkpoint_ns = mirror_now(mirror) - MIRROR_CHECKPOINT_MS * NS_PER_MS;
+    mirror->pack_due_ns = INT64_MAX;
     list_init(&mirror->intake.messages);
     serving_init(&mirror->serving);
     enum err_code code = open_copies(mirror, err);
@@ -492,11 +519,10 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
         ret->oldest_stored = copy_label(mirror->current)->seeded;
     if (ret->source.returned_to && ret->source.returned_to < ret->oldest_stored)
         ret->oldest_stored = ret->source.returned_to;
-    if (mirror->trial.fallback != FALLBACK_NONE &&
-        mirror->trial.fallback_revision < ret->oldest_stored)
-        ret->oldest_stored = mirror->trial.fallback_revision;
+    if (mirror->trial.fallback != FALLBACK_NONE && mirror->trial.span.oldest < ret->oldest_stored)
+        ret->oldest_stored = mirror->trial.span.oldest;
     if (mirror->trial.fallback == FALLBACK_STORED)
-        ret->fallback = mirror->trial.fallback_revision;
+        ret->fallback = mirror->trial.span.revision;
     if (MUTANT(MIRROR_REPORTS_EARLY))
         ret->durable = ret->durable_through = ret->revision;
 }

@@ -13,7 +13,7 @@
  *       If that seed fails, the copy is updated as before, and the seed is repeated later.
  *   M6  Before it takes unconfirmed files of a rollout, it stores the confirmed ones, if there is
  *       space. It returns (feed.h) to these when the source is silent for too long, also after a
- *       restart. The end of the trial erases them, and so does a scrub.
+ *       restart. The end of the trial erases them, and so does a scrub of their revision.
  *
  * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
  * reaches back to the last seed or jump, and at most MIRROR_HISTORY_S. After either, the observer

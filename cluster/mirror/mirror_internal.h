@@ -4,7 +4,7 @@
 #define CLUSTER_MIRROR_MIRROR_INTERNAL_H
 
 #include "cluster/mirror/mirror.h"
-#include "mvcc/mirror/copy.h"
+#include "mvcc/mirror/fallback.h"
 #include "mvcc/watch/watch.h"
 
 /* Work that waits for the disk. There is one job at a time, and no copy is written beside it. */
@@ -12,17 +12,21 @@ enum mirror_job {
     JOB_NONE,
     JOB_CHECKPOINT, /* of the current copy */
     JOB_COLLECT,    /* frees its deleted values */
+    JOB_PACK,       /* store_pack */
     JOB_BEGIN_SEED, /* creates the seed in the other slot */
     JOB_END_SEED,   /* makes it durable */
     JOB_ERASE,      /* the other slot */
     JOB_STORE_FALLBACK,
+    JOB_SCRUB_FALLBACK,
     JOB_ERASE_FALLBACK,
     JOB_RETURN, /* builds a durable seed from the fallback */
 };
 
 struct trial {
     enum { FALLBACK_NONE, FALLBACK_WANTED, FALLBACK_STORED, FALLBACK_OBSOLETE } fallback;
-    kv_rev fallback_revision; /* of its files; 0: unknown */
+    struct fallback_span span;     /* of the fallback; zeros: unknown */
+    struct fallback_span job_span; /* the result of a job for it */
+    kv_rev scrubbed;               /* as in the last trial_note_scrub */
     /* intake.number and change_count when an unconfirmed state last began to arrive. */
     uint64_t arriving_stream, arriving_count;
     kv_rev confirmed; /* these two as in the last feed_trial */
@@ -99,6 +103,7 @@ struct mirror {
     bool has_unsaved_label; /* progress of a trial, which is saved as soon as a change */
     int64_t unsaved_ns;     /* the first change since the last checkpoint */
     int64_t checkpoint_ns, retention_due_ns;
+    int64_t pack_due_ns; /* INT64_MAX: there was no checkpoint since it was last due */
 
     struct intake intake;
     struct serving serving;
@@ -155,6 +160,8 @@ void trial_open(struct mirror *mirror);
 /* Notes a SEED, BEGIN or PROGRESS that continues the history of the copy. It may start a job. */
 void trial_note_item(struct mirror *mirror, const struct feed_item *item);
 void trial_note_message(struct mirror *mirror);
+/* Notes feed_source.scrubbed. */
+void trial_note_scrub(struct mirror *mirror, kv_rev scrubbed);
 void trial_discard_fallback(struct mirror *mirror);
 /* Returns the time from which trial_begin_return is allowed, or INT64_MAX. */
 int64_t trial_earliest_return(const struct mirror *mirror);

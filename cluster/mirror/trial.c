@@ -20,8 +20,7 @@ void trial_open(struct mirror *mirror)
 {
     struct trial *trial = &mirror->trial;
     struct err err;
-    enum err_code code =
-        fallback_find(mirror->options.slots, mirror->current, &trial->fallback_revision, &err);
+    enum err_code code = fallback_find(mirror->options.slots, mirror->current, &trial->span, &err);
     trial->fallback = !code                   ? FALLBACK_STORED
                       : code == ERR_NOT_FOUND ? FALLBACK_NONE
                                               : FALLBACK_OBSOLETE;
@@ -34,6 +33,17 @@ void trial_discard_fallback(struct mirror *mirror)
 {
     if (mirror->trial.fallback != FALLBACK_NONE)
         mirror->trial.fallback = FALLBACK_OBSOLETE;
+}
+
+void trial_note_scrub(struct mirror *mirror, kv_rev scrubbed)
+{
+    struct trial *trial = &mirror->trial;
+    bool covers_files = trial->fallback == FALLBACK_STORED && trial->span.revision < scrubbed;
+    if (covers_files)
+        trial_discard_fallback(mirror);
+    if (covers_files || trial->scrubbed != scrubbed)
+        mirror_wake(mirror);
+    trial->scrubbed = scrubbed;
 }
 
 /* The next trial can begin before the host has heard that the last one was confirmed. */
@@ -57,7 +67,7 @@ void trial_note_item(struct mirror *mirror, const struct feed_item *item)
     trial->arriving_stream = mirror->intake.number;
     trial->arriving_count = mirror->change_count;
     trial->fallback = FALLBACK_WANTED;
-    trial->fallback_revision = 0;
+    trial->span = (struct fallback_span){0};
     if (mirror->job_kind == JOB_NONE)
         mirror_start_job(mirror, JOB_STORE_FALLBACK);
 }
@@ -67,9 +77,7 @@ static bool is_fallback_needed(const struct mirror *mirror)
     const struct trial *trial = &mirror->trial;
     bool is_arriving = mirror->intake.feeder && trial->arriving_stream == mirror->intake.number &&
                        trial->arriving_count == mirror->change_count;
-    bool is_scrubbed = mirror->intake.scrubbed > trial->fallback_revision;
-    return trial->fallback == FALLBACK_STORED && !is_scrubbed &&
-           (is_arriving || trial_is_running(mirror));
+    return trial->fallback == FALLBACK_STORED && (is_arriving || trial_is_running(mirror));
 }
 
 void trial_finish_job(struct mirror *mirror, enum mirror_job kind)
@@ -77,10 +85,11 @@ void trial_finish_job(struct mirror *mirror, enum mirror_job kind)
     struct trial *trial = &mirror->trial;
     enum err_code code = mirror->job_code;
     const char *failure = "cannot return to the confirmed files";
-    trial->retry_ns = mirror_now(mirror) + (code && kind != JOB_STORE_FALLBACK ? RETRY_NS : 0);
-    if (kind == JOB_STORE_FALLBACK) {
+    bool writes_fallback = kind == JOB_STORE_FALLBACK || kind == JOB_SCRUB_FALLBACK;
+    trial->retry_ns = mirror_now(mirror) + (code && !writes_fallback ? RETRY_NS : 0);
+    if (writes_fallback) {
         trial->fallback = code ? FALLBACK_OBSOLETE : FALLBACK_STORED;
-        trial->fallback_revision = code ? 0 : copy_files_revision(mirror->current);
+        trial->span = code ? (struct fallback_span){0} : trial->job_span;
         trial->heard_ns = mirror_now(mirror); /* the stream may have been paused */
         failure = "only a member can take this change back";
     } else if (kind == JOB_ERASE_FALLBACK) {
@@ -114,9 +123,8 @@ bool mirror_note_report(struct mirror *mirror, const struct host_report *report)
     const struct copy_label *label = copy_label(mirror->current);
     if (trial->reloaded == label->reserved || !has_reloaded(report, label))
         return false;
-    bool is_unaffected =
-        report->output_changed && (report->output_changed <= trial->confirmed ||
-                                   report->output_changed <= trial->fallback_revision);
+    bool is_unaffected = report->output_changed && (report->output_changed <= trial->confirmed ||
+                                                    report->output_changed <= trial->span.revision);
     bool reconnects = report->hook.outcome != HOOK_NONE && !is_unaffected &&
                       trial->reconnect_odds &&
                       hash_u64((uint64_t)mirror_now(mirror)) % trial->reconnect_odds == 0;
@@ -163,7 +171,7 @@ void trial_begin_return(struct mirror *mirror)
                                .seeded = old->reserved,
                                .confirmed = mirror->confirmed};
     label.source.is_pinned = true;
-    label.source.returned_to = mirror->trial.fallback_revision;
+    label.source.returned_to = mirror->trial.span.revision;
     mirror_begin_return(mirror, &label);
 }
 
@@ -190,6 +198,7 @@ int64_t trial_turn(struct mirror *mirror)
 {
     const struct trial *trial = &mirror->trial;
     CHECK(mirror->job_kind == JOB_NONE);
+    trial_note_scrub(mirror, trial->is_gated ? trial->scrubbed : mirror->intake.scrubbed);
     if (trial->fallback == FALLBACK_NONE || mirror->is_stopping)
         return INT64_MAX;
     if (trial->fallback == FALLBACK_WANTED) {
@@ -198,6 +207,8 @@ int64_t trial_turn(struct mirror *mirror)
         return trial->retry_ns;
     } else if (!is_fallback_needed(mirror)) {
         mirror_start_job(mirror, JOB_ERASE_FALLBACK);
+    } else if (trial->span.oldest < trial->scrubbed) {
+        mirror_start_job(mirror, JOB_SCRUB_FALLBACK);
     } else if (trial_is_running(mirror) && !trial->is_gated) {
         store_answer(mirror);
         return return_if_silent(mirror);

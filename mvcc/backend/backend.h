@@ -65,6 +65,8 @@ struct backend_ops {
     void (*reclaim)(struct backend *backend, struct bytes from, struct bytes to);
     /* Estimates the disk space of the rows between two keys, deleted ones included. */
     uint64_t (*disk_size)(struct backend *backend, struct bytes from, struct bytes to);
+    /* Returns the size of the tables that are rewritten after every few flushes, until all rows are reclaimed. NULL if reclaim is. */
+    uint64_t (*unpacked_size)(struct backend *backend);
     /* Stores the values of rows again, beside the writer, and tries to make that durable. Passes over a row that is gone, or
      * whose value had another size or checksum. */
     enum err_code (*repair)(struct backend *backend, const struct backend_op *rows, size_t count, struct err *err);
@@ -131,6 +133,8 @@ bool backend_leveldb_lacks_snappy(const char *folder);
 struct backend_memory;
 struct backend_memory *backend_memory_new(size_t log_size_max);     /* bytes per log; 0: 64 KiB */
 void backend_memory_free(struct backend_memory *memory);            /* none of its backends is open */
+/* Returns a new memory with the durable rows of memory. */
+struct backend_memory *backend_memory_clone(struct backend_memory *memory);
 /* A backend on it; one at a time. Never fails. */
 struct backend *backend_memory_open(struct backend_memory *memory);
 /* A backend on a memory of its own, which goes when it is closed. */

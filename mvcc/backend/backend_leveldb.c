@@ -380,6 +380,18 @@ static uint64_t leveldb_door_disk_size(struct backend *backend, struct bytes fro
     return size;
 }
 
+/* Adds up levels 0 and 1. Below the heading of its level, each table has a line " NUMBER:SIZE[KEYS]", with escaped keys. */
+static uint64_t leveldb_door_unpacked_size(struct backend *backend)
+{
+    char *list = leveldb_property_value(self_of(backend)->db, "leveldb.sstables");
+    const char *end = list ? strstr(list, "\n--- level 2") : NULL;
+    uint64_t size = 0;
+    for (const char *at = list; end && (at = strstr(at, "\n ")) && at < end && (at = strchr(at, ':'));)
+        size += strtoull(at + 1, NULL, 10);
+    leveldb_free(list);
+    return size;
+}
+
 static void leveldb_door_find_lost(struct backend *backend, struct bytes key,
                                    void (*found)(void *context, struct bytes value), void *context)
 {
@@ -566,6 +578,7 @@ static const struct backend_ops leveldb_ops = {
     .forget_logs = leveldb_door_forget_logs,
     .reclaim = leveldb_door_reclaim,
     .disk_size = leveldb_door_disk_size,
+    .unpacked_size = leveldb_door_unpacked_size,
     .close = leveldb_door_close,
 };
 

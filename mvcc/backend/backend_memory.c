@@ -628,6 +628,20 @@ struct backend *backend_memory_open(struct backend_memory *memory)
     return &self->backend;
 }
 
+struct backend_memory *backend_memory_clone(struct backend_memory *memory)
+{
+    struct backend_memory *clone = backend_memory_new(memory->log_size_max);
+    clone->batches = clone->durable = 1;
+    pthread_rwlock_rdlock(&memory->lock);
+    for (const struct node *node = memory->head->next[0]; node; node = node->next[0]) {
+        const struct version *version = version_at(node, memory->durable);
+        if (version)
+            row_write(clone, &(struct backend_op){.key = node->key, .value = bytes_of(version->data, version->size)}, 0);
+    }
+    pthread_rwlock_unlock(&memory->lock);
+    return clone;
+}
+
 struct backend *backend_memory_lone(void)
 {
     struct backend *backend = backend_memory_open(backend_memory_new(0));

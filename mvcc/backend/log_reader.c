@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 
 #define READ_SIZE 65536
@@ -32,6 +33,25 @@ uint32_t leveldb_crc_unmask(uint32_t masked)
 {
     uint32_t rotated = masked - CRC_MASK_DELTA;
     return rotated >> 17 | rotated << 15;
+}
+
+static void append_fragment(struct buf *file, uint8_t kind, struct bytes payload)
+{
+    uint32_t crc = crc32c(crc32c(0, bytes_of(&kind, 1)), payload);
+    uint8_t head[FRAGMENT_HEAD] = {[4] = (uint8_t)payload.size, (uint8_t)(payload.size >> 8), kind};
+    put_le32(head, (crc >> 15 | crc << 17) + CRC_MASK_DELTA);
+    buf_append(file, bytes_of(head, sizeof head));
+    buf_append(file, payload);
+}
+
+void leveldb_log_encode(struct bytes record, struct buf *ret)
+{
+    const size_t space = BLOCK_SIZE - FRAGMENT_HEAD;
+    CHECK(ret->size == 0);
+    for (; record.size > space; record = bytes_skip(record, space))
+        append_fragment(ret, ret->size ? FRAGMENT_MIDDLE : FRAGMENT_FIRST,
+                        bytes_of(record.data, space));
+    append_fragment(ret, ret->size ? FRAGMENT_LAST : FRAGMENT_WHOLE, record);
 }
 
 /* The checksum does not cover the size, and a size that is too large looks like an unfinished

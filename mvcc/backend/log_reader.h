@@ -36,6 +36,9 @@ void log_reader_release(struct log_reader *reader);
  * Returns false if there is none. */
 bool log_reader_find_last(struct bytes file, struct bytes key, struct buf *ret);
 
+/* Makes the empty buffer ret a file with one record. */
+void leveldb_log_encode(struct bytes record, struct buf *ret);
+
 /* Returns the checksum that LevelDB has stored as masked. */
 uint32_t leveldb_crc_unmask(uint32_t masked);
 

@@ -32,7 +32,7 @@ struct reader {
     struct log_reader file;
     size_t edits, end;                  /* whole ones, and where the last of them ends */
     size_t last_edit_offset;
-    uint64_t log;
+    uint64_t log, next_file, last_sequence;
     struct manifest_table *tables;      /* in order of number, then level */
     struct arena arena;
     size_t count, capacity, tables_max;
@@ -105,9 +105,10 @@ static struct bytes skip_sized(struct cursor *cursor)
     return cursor_take(cursor, size < SIZE_MAX ? (size_t)size : SIZE_MAX);
 }
 
-static struct bytes key_read(struct reader *reader, struct cursor *cursor)
+static struct bytes key_read(struct reader *reader, struct cursor *cursor, uint64_t *ret_trailer)
 {
     struct bytes key = skip_sized(cursor);
+    *ret_trailer = key.size >= KEY_TRAILER ? get_le64(key.data + key.size - KEY_TRAILER) : 0;
     return key.size > KEY_TRAILER ? arena_copy(&reader->arena, bytes_of(key.data, key.size - KEY_TRAILER)) : BYTES_EMPTY;
 }
 
@@ -123,7 +124,11 @@ static enum err_code field_read(struct reader *reader, uint64_t field, struct cu
         reader->log = cursor_varint(cursor);
         return ERR_OK;
     case FIELD_NEXT_FILE:
+        reader->next_file = cursor_varint(cursor);
+        return ERR_OK;
     case FIELD_LAST_SEQUENCE:
+        reader->last_sequence = cursor_varint(cursor);
+        return ERR_OK;
     case FIELD_PREVIOUS_LOG:
         cursor_varint(cursor);
         return ERR_OK;
@@ -139,8 +144,8 @@ static enum err_code field_read(struct reader *reader, uint64_t field, struct cu
         table.level = cursor_varint(cursor);
         table.number = cursor_varint(cursor);
         table.size = cursor_varint(cursor);
-        table.first_key = key_read(reader, cursor);
-        table.last_key = key_read(reader, cursor);
+        table.first_key = key_read(reader, cursor, &table.first_trailer);
+        table.last_key = key_read(reader, cursor, &table.last_trailer);
         return cursor->failed ? ERR_OK : table_comes(reader, table, err);
     }
     return damaged(reader, "an unknown field", err);
@@ -180,7 +185,8 @@ static enum err_code tables_give(const struct reader *reader, struct manifest *r
         if (reader->tables[i - 1].number == reader->tables[i].number)
             return damaged(reader, "a table stands at two levels", err);
     *ret = (struct manifest){.count = reader->count, .size = reader->end, .arena = reader->arena,
-                             .last_edit_offset = reader->last_edit_offset, .log = reader->log};
+                             .last_edit_offset = reader->last_edit_offset, .log = reader->log,
+                             .next_file = reader->next_file, .last_sequence = reader->last_sequence};
     ret->tables = mem_xalloc((reader->count + 1) * sizeof(*ret->tables));
     for (size_t i = 0; i < reader->count; i++)
         ret->tables[i] = reader->tables[i];
@@ -218,6 +224,40 @@ size_t manifest_intact_size(struct bytes from)
     log_reader_release(&reader.file);
     free(reader.tables);
     return reader.end;
+}
+
+/* ---- encoding ---- */
+
+static void field_append(struct buf *edit, enum field field, uint64_t number)
+{
+    buf_append_varint(edit, field);
+    buf_append_varint(edit, number);
+}
+
+static void key_append(struct buf *edit, struct bytes key, uint64_t trailer)
+{
+    buf_append_varint(edit, key.size + KEY_TRAILER);
+    buf_append(edit, key);
+    buf_append_le64(edit, trailer);
+}
+
+/* The other fields are optional. */
+void manifest_encode(const struct manifest *manifest, struct buf *ret)
+{
+    struct buf edit = {0};
+    field_append(&edit, FIELD_LOG, manifest->log);
+    field_append(&edit, FIELD_NEXT_FILE, manifest->next_file);
+    field_append(&edit, FIELD_LAST_SEQUENCE, manifest->last_sequence);
+    for (size_t i = 0; i < manifest->count; i++) {
+        const struct manifest_table *table = &manifest->tables[i];
+        field_append(&edit, FIELD_TABLE_COMES, table->level);
+        buf_append_varint(&edit, table->number);
+        buf_append_varint(&edit, table->size);
+        key_append(&edit, table->first_key, table->first_trailer);
+        key_append(&edit, table->last_key, table->last_trailer);
+    }
+    leveldb_log_encode(buf_bytes(&edit), ret);
+    buf_release(&edit);
 }
 
 /* ---- names ---- */

@@ -14,6 +14,7 @@ struct manifest_table {
     uint64_t number;                    /* of the file */
     uint64_t size, level;
     struct bytes first_key, last_key;   /* of its rows, deletions included; in the arena */
+    uint64_t first_trailer, last_trailer; /* the sequence numbers and kinds of these two rows */
 };
 
 struct manifest {
@@ -22,6 +23,7 @@ struct manifest {
     size_t size;                        /* bytes that were read: the end of the last whole record */
     size_t last_edit_offset;            /* the end of the record before that one */
     uint64_t log;                       /* the oldest log whose rows are in no table; 0: none is named */
+    uint64_t next_file, last_sequence;
     struct arena arena;
 };
 
@@ -32,6 +34,9 @@ struct manifest {
 enum err_code manifest_decode(struct bytes from, size_t tables_max, struct manifest *ret,
                               struct err *err) MUST_USE;
 void manifest_release(struct manifest *manifest);       /* harmless on a zeroed one */
+
+/* Makes the empty buffer ret a MANIFEST with the same version in one edit. */
+void manifest_encode(const struct manifest *manifest, struct buf *ret);
 
 /* Returns the end of the last whole record before any damage. */
 size_t manifest_intact_size(struct bytes from);

@@ -636,6 +636,12 @@ static uint64_t disk_size(struct backend *backend, struct bytes from, struct byt
     return tables->ops->disk_size(tables, from, to);
 }
 
+static uint64_t unpacked_size(struct backend *backend)
+{
+    struct backend *tables = self_of(backend)->tables;
+    return tables->ops->unpacked_size(tables);
+}
+
 uint64_t values_disk_size(struct backend *backend)
 {
     struct values *values = values_of(backend);
@@ -689,6 +695,7 @@ static const struct backend_ops values_ops = {
     .forget_logs = forget_logs,
     .reclaim = reclaim,
     .disk_size = disk_size,
+    .unpacked_size = unpacked_size,
     .repair = repair,
     .close = close_values,
 };

@@ -32,6 +32,9 @@ bool home_position_advance(const struct home_manifest *manifest, struct home_pos
 enum err_code leveldb_copy_make(const char *store, struct backend *backend, const char *folder,
                                 struct home_manifest *ret_manifest, struct store_mark *ret_mark,
                                 struct err *err) MUST_USE;
+/* Makes folder a store with the durable rows of an open one, by hard links. Its content is durable, but not its name. The
+ * caller removes what a failure leaves. IO, NO_SPACE, CORRUPT, TOO_BIG. */
+enum err_code leveldb_clone(const char *store, struct backend *backend, const char *folder, struct err *err) MUST_USE;
 /* Whether a list names what such a copy consists of: CURRENT, its MANIFEST, tables, value files. INVALID. */
 enum err_code leveldb_copy_check(const struct home_manifest *manifest, struct err *err) MUST_USE;
 /* Whether the MANIFEST in a folder names the tables of a list that was checked, each and no other, and has

@@ -185,7 +185,7 @@ static enum err_code file_put(const char *folder, const char *name, const struct
     return code;
 }
 
-/* A folder with a version's tables, taken from another folder, and its two files. */
+/* A folder with a version's tables, taken from another folder. */
 static enum err_code version_link(const char *store, const char *folder,
                                   const struct version *version, struct err *err)
 {
@@ -194,11 +194,13 @@ static enum err_code version_link(const char *store, const char *folder,
         code = files_make_folder(folder, err);
     for (size_t i = 0; !code && i < version->tables.count; i++)
         code = table_link(store, folder, &version->tables.tables[i], err);
-    if (!code)
-        code = file_put(folder, version->manifest_name, &version->manifest, err);
-    if (!code)
-        code = file_put(folder, CURRENT_NAME, &version->current, err);
     return code;
+}
+
+static enum err_code version_put(const char *folder, const struct version *version, struct err *err)
+{
+    enum err_code code = file_put(folder, version->manifest_name, &version->manifest, err);
+    return code ? code : file_put(folder, CURRENT_NAME, &version->current, err);
 }
 
 /* One that is deleted meanwhile was not needed. */
@@ -245,6 +247,22 @@ static enum err_code link_tables(const char *store, struct backend *backend, con
     if (code == ERR_NOT_FOUND)
         code = err_set_path(err, ERR_CORRUPT, "the store in '%s' lacks a table that its MANIFEST names",
                             store);
+    return code;
+}
+
+/* The store's own MANIFEST grows with each checkpoint, and may be larger than its tables. */
+enum err_code leveldb_clone(const char *store, struct backend *backend, const char *folder, struct err *err)
+{
+    struct version version;
+    enum err_code code = link_tables(store, backend, folder, &version, err);
+    if (code)
+        return code;
+    buf_clear(&version.manifest);
+    manifest_encode(&version.tables, &version.manifest);
+    code = files_replace(folder, version.manifest_name, buf_bytes(&version.manifest), err);
+    if (!code)
+        code = files_replace(folder, CURRENT_NAME, buf_bytes(&version.current), err);
+    version_release(&version);
     return code;
 }
 
@@ -360,6 +378,8 @@ static enum err_code peek(const char *folder, const struct version *version,
     struct backend_leveldb_options options = {.folder = beside};
     enum err_code code = version_link(folder, beside, version, err);
     if (!code)
+        code = version_put(beside, version, err);
+    if (!code)
         code = backend_leveldb_open(&backend, &options, err);
     if (!code)
         code = store_peek(backend, ret, err);
@@ -384,7 +404,9 @@ enum err_code leveldb_copy_make(const char *store, struct backend *backend, cons
     enum err_code code = link_tables(store, backend, folder, &version, err);
     if (code)
         return code;
-    code = peek(folder, &version, &mark, err);
+    code = version_put(folder, &version, err);
+    if (!code)
+        code = peek(folder, &version, &mark, err);
     if (!code)
         code = list_files(folder, &version, ret_manifest, err);
     if (!code)

@@ -70,26 +70,86 @@ static enum err_code run_transfer(const struct transfer *transfer, struct err *e
     return code ? code : store_checkpoint(copy_store(transfer->to), err);
 }
 
-enum err_code fallback_store(struct mirror_slots *slots, struct copy *current, struct err *err)
+static struct fallback_span span_of(const struct copy *copy)
 {
-    struct transfer transfer = {.from = current};
-    struct copy_label label = *copy_label(current);
+    kv_rev seeded = copy_label(copy)->seeded, revision = copy_files_revision(copy);
+    return (struct fallback_span){seeded < revision ? seeded : revision, revision};
+}
+
+/* A clone counts as a copy too: it keeps the tables that the original replaces. */
+static enum err_code check_space(struct mirror_slots *slots, struct copy *copy, struct err *err)
+{
     struct store_history history;
-    struct backend *backend;
-    label.is_complete = false;
-    store_history_get(copy_store(current), &history);
-    enum err_code code = slots->erase(slots, MIRROR_SLOT_FALLBACK, err);
-    if (code)
-        return code;
+    store_history_get(copy_store(copy), &history);
     if (slots->free_bytes(slots) < 2 * history.live + SPACE_MARGIN)
         return err_set(err, ERR_NO_SPACE, "the disk has no space for two more copies");
-    code = slots->open(slots, MIRROR_SLOT_FALLBACK, true, &backend, err);
+    return ERR_OK;
+}
+
+/* Replaces slot with the files of from, without their history. */
+static enum err_code write_files(struct mirror_slots *slots, struct copy *from, unsigned slot,
+                                 struct fallback_span *ret, struct err *err)
+{
+    struct transfer transfer = {.from = from};
+    struct copy_label label = *copy_label(from);
+    struct backend *backend;
+    label.is_complete = false;
+    label.seeded = label.point.revision;
+    enum err_code code = slots->erase(slots, slot, err);
+    if (!code)
+        code = slots->open(slots, slot, true, &backend, err);
     if (!code)
         code = copy_create(&transfer.to, backend, &label, err);
     if (!code)
         code = run_transfer(&transfer, err);
+    if (!code)
+        *ret = span_of(transfer.to);
     copy_close(transfer.to);
     return code;
+}
+
+static enum err_code open_slot(struct mirror_slots *slots, unsigned slot, struct copy **ret,
+                               struct err *err)
+{
+    struct backend *backend;
+    enum err_code code = slots->open(slots, slot, false, &backend, err);
+    return code ? code : copy_open(ret, backend, err);
+}
+
+enum err_code fallback_erase(struct mirror_slots *slots, struct err *err)
+{
+    enum err_code code = slots->erase(slots, MIRROR_SLOT_SCRUBBED_FALLBACK, err);
+    return code ? code : slots->erase(slots, MIRROR_SLOT_FALLBACK, err);
+}
+
+enum err_code fallback_store(struct mirror_slots *slots, unsigned slot, struct copy *current,
+                             struct fallback_span *ret, struct err *err)
+{
+    struct store *store = copy_store(current);
+    enum err_code code = fallback_erase(slots, err);
+    if (!code)
+        code = check_space(slots, current, err);
+    if (code)
+        return code;
+    code = store_checkpoint(store, err);
+    if (!code)
+        code = slots->clone(slots, slot, store_backend(store), MIRROR_SLOT_FALLBACK, err);
+    if (code) /* current can only be read, or the disk has no hard links */
+        return write_files(slots, current, MIRROR_SLOT_FALLBACK, ret, err);
+    *ret = span_of(current);
+    return ERR_OK;
+}
+
+enum err_code fallback_scrub(struct mirror_slots *slots, struct fallback_span *ret, struct err *err)
+{
+    struct copy *clone = NULL;
+    enum err_code code = open_slot(slots, MIRROR_SLOT_FALLBACK, &clone, err);
+    if (!code)
+        code = check_space(slots, clone, err);
+    if (!code)
+        code = write_files(slots, clone, MIRROR_SLOT_SCRUBBED_FALLBACK, ret, err);
+    copy_close(clone);
+    return code ? code : slots->erase(slots, MIRROR_SLOT_FALLBACK, err);
 }
 
 static bool precedes(const struct copy_label *fallback, const struct copy_label *current)
@@ -103,10 +163,9 @@ static bool precedes(const struct copy_label *fallback, const struct copy_label 
 static enum err_code open_fallback(struct mirror_slots *slots, const struct copy *current,
                                    struct copy **ret, struct err *err)
 {
-    struct backend *backend;
-    enum err_code code = slots->open(slots, MIRROR_SLOT_FALLBACK, false, &backend, err);
-    if (!code)
-        code = copy_open(ret, backend, err);
+    enum err_code code = open_slot(slots, MIRROR_SLOT_FALLBACK, ret, err);
+    if (code == ERR_NOT_FOUND)
+        code = open_slot(slots, MIRROR_SLOT_SCRUBBED_FALLBACK, ret, err);
     if (code)
         return code;
     if (!current || !copy_label(*ret)->is_complete ||
@@ -115,13 +174,13 @@ static enum err_code open_fallback(struct mirror_slots *slots, const struct copy
     return ERR_OK;
 }
 
-enum err_code fallback_find(struct mirror_slots *slots, const struct copy *current, kv_rev *ret,
-                            struct err *err)
+enum err_code fallback_find(struct mirror_slots *slots, const struct copy *current,
+                            struct fallback_span *ret, struct err *err)
 {
     struct copy *fallback = NULL;
     enum err_code code = open_fallback(slots, current, &fallback, err);
     if (!code)
-        *ret = copy_files_revision(fallback);
+        *ret = span_of(fallback);
     copy_close(fallback);
     return code;
 }

@@ -7,6 +7,7 @@
 
 #include "mvcc/backend/values.h"
 #include "mvcc/home/home_files.h"
+#include "mvcc/home/home_internal.h"
 #include "mvcc/mirror/slots.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -79,6 +80,16 @@ static enum err_code erase_slot(struct mirror_slots *slots, unsigned slot, struc
     return code ? code : files_remove(self->old, err);
 }
 
+static enum err_code clone_slot(struct mirror_slots *slots, unsigned from, struct backend *backend,
+                                unsigned to, struct err *err)
+{
+    struct leveldb_slots *self = slots_of(slots);
+    enum err_code code = leveldb_clone(self->paths[from], backend, self->old, err);
+    if (!code && rename(self->old, self->paths[to]) != 0)
+        code = files_failed(err, "rename", self->old);
+    return code ? code : files_sync_folder(self->folder, err);
+}
+
 static uint64_t free_bytes(struct mirror_slots *slots)
 {
     struct statvfs disk;
@@ -90,8 +101,8 @@ static uint64_t free_bytes(struct mirror_slots *slots)
 struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder, bool flushes_promptly)
 {
     struct leveldb_slots *self = mem_xzalloc(sizeof *self);
-    self->slots =
-        (struct mirror_slots){.open = open_slot, .erase = erase_slot, .free_bytes = free_bytes};
+    self->slots = (struct mirror_slots){
+        .open = open_slot, .erase = erase_slot, .clone = clone_slot, .free_bytes = free_bytes};
     self->folder = mem_xstrdup(data_folder);
     self->old = mem_xformat("%s/copy-old", data_folder);
     self->reserve = mem_xformat("%s/reserve", data_folder);

@@ -17,7 +17,9 @@
 #define RECLAIM_SHORT_PARTS 16   /* while the disk is short of space, one of them is enough */
 
 #define PACK_SIZE_MIN (64 * KIB) /* less is not worth the flushes */
-#define PACK_SIZE_MAX (2 * MIB)  /* more would delay the first use */
+#define PACK_PARTS 8 /* a pack rewrites all tables, so one of so many parts must be unpacked */
+#define ROWS_BEGIN BYTES_LITERAL("\x01")
+#define ROWS_END BYTES_LITERAL("\xff")
 
 struct interval {
     uint8_t from[9], to[9];
@@ -75,13 +77,19 @@ void store_reclaim_step(struct store *store)
     store->reclaim_from = end < floor ? end : 0;
 }
 
+bool store_pack_is_due(struct store *store, uint64_t size_max)
+{
+    const struct backend_ops *ops = store->backend->ops;
+    uint64_t unpacked = ops->reclaim ? ops->unpacked_size(store->backend) : 0;
+    if (unpacked < PACK_SIZE_MIN)
+        return false;
+    uint64_t size = ops->disk_size(store->backend, ROWS_BEGIN, ROWS_END);
+    return size <= size_max && unpacked >= size / PACK_PARTS;
+}
+
 /* Each checkpoint makes a table, and LevelDB merges every four of them with its whole level 1. A
  * full merge moves the rows below that level. */
 void store_pack(struct store *store)
 {
-    const struct backend_ops *ops = store->backend->ops;
-    struct bytes from = BYTES_LITERAL("\x01"), to = BYTES_LITERAL("\xff");
-    uint64_t size = ops->reclaim ? ops->disk_size(store->backend, from, to) : 0;
-    if (size >= PACK_SIZE_MIN && size <= PACK_SIZE_MAX)
-        ops->reclaim(store->backend, from, to);
+    store->backend->ops->reclaim(store->backend, ROWS_BEGIN, ROWS_END);
 }

@@ -304,7 +304,9 @@ bool store_compact_owes(struct store *store, kv_rev *ret_revision, uint64_t *ret
  * less is worth it. */
 bool store_reclaim_is_due(struct store *store, bool is_disk_short);
 void store_reclaim_step(struct store *store);
-/* Makes later checkpoints of a small, newly filled store cheaper. Blocks for milliseconds. */
+/* Returns true if store_pack is worth its writes, and the tables have at most size_max bytes. */
+bool store_pack_is_due(struct store *store, uint64_t size_max);
+/* Rewrites all tables, which makes later checkpoints cheaper. The backend must have reclaim. Blocks. */
 void store_pack(struct store *store);
 
 /* ---- history ---- */

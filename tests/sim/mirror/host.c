@@ -49,6 +49,18 @@ static enum err_code erase_slot(struct mirror_slots *slots, unsigned slot, struc
     return ERR_OK;
 }
 
+static enum err_code clone_slot(struct mirror_slots *slots, unsigned from, struct backend *backend,
+                                unsigned to, struct err *err)
+{
+    struct host *host = container_of(slots, struct host, slots);
+    (void)backend;
+    CHECK(!host->disks[to]);
+    if (host->is_full)
+        return err_set(err, ERR_NO_SPACE, "the disk is full");
+    host->disks[to] = backend_memory_clone(host->disks[from]);
+    return ERR_OK;
+}
+
 static uint64_t free_bytes(struct mirror_slots *slots)
 {
     return container_of(slots, struct host, slots)->is_full ? 0 : UINT64_MAX;
@@ -387,7 +399,10 @@ void host_init(struct host *host, struct source *source, size_t prefix, struct c
         .source = source,
         .prefix = prefix,
         .clock = clock,
-        .slots = {.open = open_slot, .erase = erase_slot, .free_bytes = free_bytes},
+        .slots = {.open = open_slot,
+                  .erase = erase_slot,
+                  .clone = clone_slot,
+                  .free_bytes = free_bytes},
         .worker = {.submit = submit_job},
         .subscriber = {.is_ready = is_ready, .send = send_message, .ended = on_subscription_ended},
         .feeder = {on_stream_failed, request_barrier, on_drained},

@@ -69,6 +69,15 @@ static enum err_code erase_slot(struct mirror_slots *slots, unsigned slot, struc
     return ERR_OK;
 }
 
+static enum err_code clone_slot(struct mirror_slots *slots, unsigned from, struct backend *backend,
+                                unsigned to, struct err *err)
+{
+    struct backend_memory **memory = container_of(slots, struct disks, slots)->memory;
+    (void)backend, (void)err;
+    memory[to] = backend_memory_clone(memory[from]);
+    return ERR_OK;
+}
+
 static uint64_t free_bytes(struct mirror_slots *slots)
 {
     (void)slots;
@@ -208,7 +217,7 @@ void daemon_halt(struct daemon *daemon, bool is_clean)
 void daemon_install(struct machine *machine)
 {
     const struct mirror_slots slots = {
-        .open = open_slot, .erase = erase_slot, .free_bytes = free_bytes};
+        .open = open_slot, .erase = erase_slot, .clone = clone_slot, .free_bytes = free_bytes};
     struct daemon *daemon = machine->daemon = mem_xalloc(sizeof *daemon);
     *daemon = (struct daemon){.machine = machine,
                               .site = machine->site,

@@ -76,6 +76,11 @@ static struct mirror_state state_of_host(void)
     return state;
 }
 
+static bool has_fallback(void)
+{
+    return host.disks[MIRROR_SLOT_FALLBACK] || host.disks[MIRROR_SLOT_SCRUBBED_FALLBACK];
+}
+
 /* Returns the modification time. value is NULL for a file that must not exist. */
 static kv_time expect_file(const char *key, const char *value)
 {
@@ -170,7 +175,7 @@ static int set_up(void **state)
         .confirmed = confirmed,
         .base = confirmed};
     reconnect();
-    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+    assert_false(has_fallback());
     kept_time = expect_file(FOLDER "kept", "kept");
     good_time = expect_file(FOLDER "conf", "good");
     kv_direct_other_delete(&member, FOLDER "removed");
@@ -201,7 +206,7 @@ static void expect_return(kv_rev revision)
     expect_file(FOLDER "added", NULL);
     assert_int_equal(state_of_host().durable, revision);
     assert_int_equal(state_of_host().source.returned_to, record.base);
-    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+    assert_false(has_fallback());
 }
 
 static void expect_return_after(int seconds)
@@ -226,7 +231,7 @@ static void a_member_sends_the_return_and_then_a_correction(void **state)
     end_attempt(true);
     run(5);
     assert_false(state_of_host().source.is_pinned);
-    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+    assert_false(has_fallback());
 }
 
 static void a_host_returns_if_no_new_connection_answers_its_reload(void **state)
@@ -288,18 +293,49 @@ static void it_follows_a_change_that_was_confirmed_without_it(void **state)
     expect_file(FOLDER "conf", "bad");
 }
 
-static void a_scrub_erases_the_fallback(void **state)
+static void announce_scrub(kv_rev revision)
 {
-    (void)state;
     struct buf message = {0};
     struct feed_item item = {.kind = FEED_SOURCE, .source = state_of_host().source};
-    assert_non_null(host.disks[MIRROR_SLOT_FALLBACK]);
-    item.source.scrubbed = store_revision(member.store);
+    assert_true(has_fallback());
+    item.source.scrubbed = revision;
     feed_item_encode(&item, &message);
     mirror_receive(host.mirror, buf_bytes(&message));
     buf_release(&message);
     run(2);
-    assert_null(host.disks[MIRROR_SLOT_FALLBACK]);
+}
+
+static void a_scrub_erases_the_fallback(void **state)
+{
+    (void)state;
+    announce_scrub(store_revision(member.store));
+    assert_false(has_fallback());
+}
+
+static bool fallback_contains(const char *text)
+{
+    for (unsigned slot = MIRROR_SLOT_FALLBACK; slot < MIRROR_SLOT_COUNT; slot++)
+        if (host.disks[slot] && backend_memory_contains(host.disks[slot], bytes_of_text(text)))
+            return true;
+    return false;
+}
+
+static void a_scrub_of_older_revisions_leaves_only_the_confirmed_files(void **state)
+{
+    (void)state;
+    end_attempt(true);
+    try_change("secret");
+    end_attempt(true);
+    try_change("public");
+    end_attempt(true);
+    try_change("worse");
+    assert_true(fallback_contains("secret"));
+    announce_scrub(record.confirmed);
+    assert_false(fallback_contains("secret"));
+    lose_power();
+    run(FIRST_S + 3);
+    expect_file(FOLDER "conf", "public");
+    assert_false(has_fallback());
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -314,6 +350,7 @@ int main(void)
         TEST(it_returns_to_a_change_whose_confirmation_it_has_missed),
         TEST(it_follows_a_change_that_was_confirmed_without_it),
         TEST(a_scrub_erases_the_fallback),
+        TEST(a_scrub_of_older_revisions_leaves_only_the_confirmed_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
