@@ -134,7 +134,7 @@ enum err_code history_query_validate(const struct history_query *query, struct e
     bool needs_revision = query->kind == HISTORY_PLAN;
     bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
                     query->kind == HISTORY_LIST || query->kind == HISTORY_EFFECT ||
-                    query->kind == HISTORY_UNDO_PLAN ||
+                    query->kind == HISTORY_UNDO_PLAN || query->kind == HISTORY_PIN_PLAN ||
                     (query->kind == HISTORY_FEED && query->feed) ||
                     (query->kind == HISTORY_EVENTS && query->is_internal);
     if (!is_known)

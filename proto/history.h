@@ -165,6 +165,9 @@ enum history_query_kind {
     /* As HISTORY_PLAN, for the HISTORY_UNDO of the scope, undone and edits. An overlap is not an
      * error, but a difference with an obstacle. */
     HISTORY_UNDO_PLAN,
+    /* Fails as HISTORY_PIN of the scope and revision would because of its source or its size. The
+     * result is empty. Members of release 0.5 fail with INVALID. */
+    HISTORY_PIN_PLAN,
 };
 
 struct history_query {

@@ -40,6 +40,9 @@ dist_check_SCRIPTS += tests/script/client-owner tests/script/etcd-relay
 TESTS += tests/script/client-owner tests/script/etcd-relay
 EXTRA_DIST += tests/script/etcd_relay.py
 
+dist_check_SCRIPTS += tests/script/rollout-pins
+TESTS += tests/script/rollout-pins
+
 FUZZ += tests/fuzz/fuzz_feed
 tests_fuzz_fuzz_feed_SOURCES = tests/fuzz/fuzz_feed.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_feed_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) -lpthread

@@ -167,6 +167,16 @@ static enum err_code run_plan(const struct history_source *source,
     return ERR_OK;
 }
 
+static enum err_code run_pin_plan(const struct history_source *source,
+                                  const struct history_query *query)
+{
+    struct history_change change = {.action = HISTORY_PIN,
+                                    .scope = query->scope,
+                                    .revision = query->revision ? query->revision : source->newest};
+    struct plan plan;
+    return plan_pin(source, &change, &plan);
+}
+
 enum err_code history_query_run(const struct history_source *source,
                                 const struct history_query *query, struct history_result *ret)
 {
@@ -185,6 +195,8 @@ enum err_code history_query_run(const struct history_source *source,
     case HISTORY_PLAN:
     case HISTORY_UNDO_PLAN:
         return run_plan(source, query, ret);
+    case HISTORY_PIN_PLAN:
+        return run_pin_plan(source, query);
     case HISTORY_FEED:
         ret->feed = ARENA_NEW(source->arena, struct feed_page);
         return feed_read(source, query->feed, ret->feed);

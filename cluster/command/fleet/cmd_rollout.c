@@ -156,6 +156,18 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
         terminal_print_line(stdout, "removed the policy of \"%s\"", invocation_path(invocation));
 }
 
+static void warn_of_missing_pin(struct invocation *invocation, const struct rollout_view *view)
+{
+    struct buf text = {0};
+    if (!staged_files_explain_missing_pin(&invocation->client, view, &text))
+        return;
+    (void)fflush(stdout);
+    terminal_print_line(stderr, "concordfs rollout: warning: \"%s\": %.*s",
+                        rollout_path(invocation, view->folder), (int)text.size,
+                        (const char *)text.data);
+    buf_release(&text);
+}
+
 /* ---- actions ---- */
 
 static int set(struct rollout_command *command)
@@ -172,6 +184,7 @@ static int set(struct rollout_command *command)
         print_json(invocation, &view, NULL, PACK_LINE);
     else
         print_policy(invocation, &view);
+    warn_of_missing_pin(invocation, &view);
     return CMD_OK;
 }
 
@@ -189,6 +202,7 @@ static enum err_code print_folder(struct rollout_command *command, struct bytes 
         print_json(invocation, &view, NULL, PACK_VALUE);
     else
         print_status(invocation, &view);
+    warn_of_missing_pin(invocation, &view);
     return ERR_OK;
 }
 

@@ -85,6 +85,31 @@ void staged_files_release(struct staged_files *files)
 
 /* ---- output ---- */
 
+/* The leader may not have tried the pin yet, so its absence proves nothing. */
+bool staged_files_explain_missing_pin(struct client *client, const struct rollout_view *view,
+                                      struct buf *ret)
+{
+    struct history_query query = {.kind = HISTORY_PIN_PLAN,
+                                  .scope = history_scope_of_directory(view->folder),
+                                  .revision = rollout_view_base(view)};
+    struct history_result result;
+    struct err why = {0};
+    if (view->record.state == ROLLOUT_ENDED ||
+        find_confirmed_pin(client, view, &(kv_rev){0}) != ERR_NOT_FOUND)
+        return false;
+    enum err_code code = client_query_history(client, &query, &result, &why);
+    if (code == ERR_TOO_WIDE)
+        buf_append_format(
+            ret,
+            "the confirmed files cannot be pinned, so no change can be undone after a "
+            "compaction: %s; raise it with \"concordfs put " KV_CONFIG_PREFIX "%s NUMBER\"",
+            why.text, strstr(why.text, "rename_bytes") ? "rename_bytes" : "rename_keys");
+    else if (code == ERR_COMPACTED)
+        buf_append_format(ret, "the confirmed files had no pin and are compacted, so the changes "
+                               "cannot be undone; correct them with a new change");
+    return code == ERR_TOO_WIDE || code == ERR_COMPACTED;
+}
+
 /* Returns the path below the folder. */
 static struct bytes name_of(const struct staged_files *files, size_t place)
 {

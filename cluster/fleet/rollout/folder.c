@@ -106,8 +106,8 @@ static bool keep_states(struct work *work)
             record->confirmed, record->base ? record->base : folder_unchanged_through(work)};
     if (record->state == ROLLOUT_RUNNING)
         wishes[KEPT_TARGET] = (struct kept_wish){record->target, folder_unchanged_through(work)};
-    return kept_states_turn(&work->folder->kept, buf_bytes(&work->folder->name), wishes,
-                            work->turn->now_ms);
+    return kept_states_turn(&work->folder->kept, work->folder->options,
+                            buf_bytes(&work->folder->name), wishes, work->turn->now_ms);
 }
 
 void folder_turn(struct rollout_folder *folder, const struct folder_stored *stored,

@@ -1,5 +1,7 @@
 #include "cluster/fleet/rollout/kept_states.h"
 
+#include <inttypes.h>
+
 #include "proto/rollout.h"
 
 #define RETRY_MS 1000
@@ -63,6 +65,26 @@ static void follow_list(struct kept_states *kept, struct history_scope scope,
     kept->pause_until_ms = now_ms + RECHECK_MS;
 }
 
+/* Other errors are harmless: the pin is tried again at once, exists, or has no folder to keep. */
+static void log_failed_pin(struct kept_states *kept, const struct rollouts_options *options,
+                           struct bytes folder)
+{
+    const struct task *task = &kept->task;
+    kv_rev name = rollout_pin_revision(task->request.change->name);
+    bool is_lasting =
+        task->code == ERR_TOO_WIDE || task->code == ERR_NO_SPACE || task->code == ERR_COMPACTED;
+    struct buf text = {0};
+    if (!is_lasting || name <= kept->logged)
+        return;
+    kept->logged = name;
+    buf_append_format(&text,
+                      "warning: revision %" PRId64
+                      " cannot be pinned, so it cannot be restored after a compaction: %s",
+                      name, task->request.err.text);
+    rollouts_announce(options, folder, buf_bytes(&text));
+    buf_release(&text);
+}
+
 /* Without space, old pins are released all the same. */
 static void end_attempt(struct kept_states *kept, int64_t now_ms)
 {
@@ -91,11 +113,15 @@ static void note_wishes(struct kept_states *kept, const struct kept_wish wishes[
     }
 }
 
-bool kept_states_turn(struct kept_states *kept, struct bytes folder,
-                      const struct kept_wish wishes[KEPT_COUNT], int64_t now_ms)
+bool kept_states_turn(struct kept_states *kept, const struct rollouts_options *options,
+                      struct bytes folder, const struct kept_wish wishes[KEPT_COUNT],
+                      int64_t now_ms)
 {
     struct history_scope scope = history_scope_of_directory(folder);
     note_wishes(kept, wishes, now_ms);
+    if (kept->task.state == TASK_ENDED && kept->phase == KEPT_CHANGING &&
+        kept->pinning < KEPT_COUNT)
+        log_failed_pin(kept, options, folder);
     if (kept->task.state == TASK_ENDED && kept->phase == KEPT_LISTING && !kept->task.code)
         follow_list(kept, scope, wishes, now_ms);
     else if (kept->task.state == TASK_ENDED)

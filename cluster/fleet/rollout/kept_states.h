@@ -1,12 +1,13 @@
 /* Keeps the confirmed state of a folder, and the target, as pins. So a rollout can be undone, and a
  * new host be seeded, after any compaction. Nothing depends on their existence: a folder may be too
- * large for a pin, or a compaction be quicker.
+ * large for a pin, or a compaction be quicker. Such a failure is logged.
  *
  * Loop thread only.
  */
 #ifndef CLUSTER_FLEET_ROLLOUT_KEPT_STATES_H
 #define CLUSTER_FLEET_ROLLOUT_KEPT_STATES_H
 
+#include "cluster/fleet/rollout/rollouts.h"
 #include "cluster/fleet/rollout/task.h"
 
 enum kept_kind { KEPT_CONFIRMED, KEPT_TARGET, KEPT_COUNT };
@@ -28,12 +29,14 @@ struct kept_states {
     enum { KEPT_UNKNOWN, KEPT_LISTING, KEPT_CHANGING, KEPT_SETTLED } phase;
     enum kept_kind pinning; /* KEPT_COUNT: the change is none */
     int64_t pause_until_ms;
+    kv_rev logged; /* the highest name whose failure was logged */
 };
 
 /* Creates the wanted pins of folder, and releases its other pins of rollouts. Returns true once
  * that is done, as far as possible. Call it until then, and from time to time afterwards. */
-bool kept_states_turn(struct kept_states *kept, struct bytes folder,
-                      const struct kept_wish wishes[KEPT_COUNT], int64_t now_ms);
+bool kept_states_turn(struct kept_states *kept, const struct rollouts_options *options,
+                      struct bytes folder, const struct kept_wish wishes[KEPT_COUNT],
+                      int64_t now_ms);
 /* Returns the revision that reads the pin with this name, or 0 if none is known. */
 kv_rev kept_states_find(const struct kept_states *kept, kv_rev name);
 

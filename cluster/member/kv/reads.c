@@ -202,6 +202,7 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_DIFF:
     case HISTORY_PLAN:
     case HISTORY_UNDO_PLAN:
+    case HISTORY_PIN_PLAN:
     case HISTORY_EVENTS:
     case HISTORY_LIST:
     case HISTORY_EFFECT:
