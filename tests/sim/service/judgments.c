@@ -16,6 +16,13 @@ static bool contains(const struct attempt *attempt, const struct attempt *earlie
     return !(earlier->changed & differing(earlier->files, attempt->files));
 }
 
+/* Returns true if attempt has a changed file in common with the one before it. */
+static bool is_repeat(const struct site *site, const struct attempt *attempt)
+{
+    return attempt > site->seen->attempts &&
+           attempt[-1].changed & attempt->changed & ~differing(attempt[-1].files, attempt->files);
+}
+
 static bool is_undisturbed(const struct machine *machine, const struct attempt *attempt)
 {
     return machine->state == MACHINE_RUNNING && !machine->defect &&
@@ -77,8 +84,7 @@ static void check_starvation(struct site *site, const struct attempt *attempt)
     const struct observations *seen = site->seen;
     const struct attempt *first = attempt;
     size_t hosts = 0, victims = 0;
-    while (first > seen->attempts && first->began_ms > seen->greedy_ms - SECONDS(1) &&
-           first[-1].changed & first->changed & ~differing(first[-1].files, first->files))
+    while (is_repeat(site, first) && first->began_ms > seen->greedy_ms - SECONDS(1))
         first--;
     int64_t since_ms = first->began_ms - SECONDS(10);
     if (first->began_ms > seen->greedy_ms || later(seen->elected_ms, seen->retried_ms) > since_ms)
@@ -154,6 +160,21 @@ static bool has_decisive_accident(struct site *site, const struct attempt *attem
     return crashed && (!attempt->is_in_last_step || crashed >= serving);
 }
 
+/* Returns true if over a tenth have begun to fail since the first attempt with this change. */
+static bool has_suspected_victims(struct site *site, const struct attempt *attempt)
+{
+    const struct attempt *first = attempt;
+    size_t connected = 0, failing = 0;
+    while (is_repeat(site, first))
+        first--;
+    FOR_EACH_MACHINE(machine, site) {
+        const struct host_history *host = history_of(machine);
+        connected += machine->connected_ms != NEVER;
+        failing += host->passed_ms >= first->began_ms && host->unfit_ms >= attempt->began_ms;
+    }
+    return failing * 10 > connected && strstr(site->record.cause, "began to fail");
+}
+
 void judge_failure(struct site *site, const struct attempt *attempt)
 {
     bool will_be_undone = site->record.state == ROLLOUT_UNDOING;
@@ -166,9 +187,11 @@ void judge_failure(struct site *site, const struct attempt *attempt)
         if (attempt->admitted[machine->number] && harms_of(machine, attempt))
             return;
     bool is_third_shutdown = !will_be_undone && site->seen->deserted_attempts >= SHUTDOWNS_MAX;
-    promises_require(
-        site, attempt->had_no_choice || is_third_shutdown || has_decisive_accident(site, attempt),
-        "P4: a good change has failed without a reason");
+    promises_require(site,
+                     attempt->had_no_choice || is_third_shutdown ||
+                         has_decisive_accident(site, attempt) ||
+                         has_suspected_victims(site, attempt),
+                     "P4: a good change has failed without a reason");
     site->totals[SITE_EXCUSED]++;
 }
 

@@ -38,7 +38,7 @@ struct host_history {
     const struct attempt *killer;  /* that its service has died of, or will */
     struct files applied;          /* on which its last probe has passed */
     bool may_be_lost;
-    int64_t reloaded_ms, accident_ms, earlier_accident_ms, unfit_ms, goodbye_ms;
+    int64_t reloaded_ms, passed_ms, accident_ms, earlier_accident_ms, unfit_ms, goodbye_ms;
     int64_t unsound_ms; /* like unfit_ms, but being starved does not count */
 };
 

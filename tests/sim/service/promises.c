@@ -192,7 +192,6 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
         if (is_clean && host->killer == attempt)
             host->killer = NULL;
         host->may_be_lost = true;
-        host->unfit_ms = site->now_ms;
     }
     bool is_restart = site->record.state == ROLLOUT_RUNNING;
     bool is_withdrawal = !is_restart && !attempt->has_failed;
@@ -206,6 +205,9 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
                      "P4: all hosts lose a change of which only a part was taken back");
     if (attempt->has_failed && !attempt->withdrawn)
         judge_failure(site, attempt);
+    FOR_EACH_MACHINE(machine, site)
+        if (attempt->admitted[machine->number])
+            history_of(machine)->unfit_ms = site->now_ms;
 }
 
 static void end_attempt(struct site *site, const struct rollout_record *old)
@@ -436,6 +438,7 @@ void promises_note_reload(struct machine *machine, struct files files)
 void promises_note_passed_probe(struct machine *machine)
 {
     history_of(machine)->applied = machine->loaded;
+    history_of(machine)->passed_ms = machine->site->now_ms;
 }
 
 void promises_note_failed_check(struct machine *machine, struct files files)
