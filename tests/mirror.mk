@@ -13,7 +13,7 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/service/connection.c tests/sim/service/daemon.h tests/sim/service/mount_client.c \
 	tests/sim/service/sync_client.c fs/host/report.c fs/sync/engine_uv.c \
 	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
-	tests/sim/service/judgments.c tests/sim/service/observations.h \
+	tests/sim/service/judgments.c tests/sim/service/observations.h tests/sim/service/pipelines.c \
 	tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
 	tests/sim/door/kv_direct.c fs/hook/probe_schedule.c cluster/mirror/trial.c \
 	proto/base/mutant.c proto/feed.c mvcc/history/feed.c mvcc/mirror/copy.c cluster/fleet/feeds.c \

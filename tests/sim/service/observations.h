@@ -2,11 +2,13 @@
 #ifndef TESTS_SIM_SERVICE_OBSERVATIONS_H
 #define TESTS_SIM_SERVICE_OBSERVATIONS_H
 
+#include "cluster/fleet/rollout/wait_timer.h"
 #include "tests/sim/service/site.h"
 
 #define RECOVERY_MS SECONDS(35) /* until a repeated command has shown it */
 #define BREAKING_ATTEMPTS_MAX 2
 #define SHUTDOWNS_MAX 3
+#define PIPELINES_MAX 16
 #define ATTEMPTS_MAX 200
 
 struct attempt {
@@ -19,7 +21,8 @@ struct attempt {
     bool was_withdrawn;     /* as a whole, at any time */
     bool began_in_incident; /* no service had its backend at any admission */
     int64_t began_ms, ended_ms;
-    bool has_failed, has_saved_withdrawal, is_withdrawn_only_as_whole;
+    bool is_confirmed, has_failed, has_ended_by_withdrawal;
+    bool has_saved_withdrawal, is_withdrawn_only_as_whole;
     bool is_forgiven;        /* an exception of P1 applies */
     bool may_have_harmed;    /* it has ended unconfirmed, and not only by clean stops */
     bool updates_stale_host; /* as a last resort: one that had not loaded the confirmed files */
@@ -42,6 +45,14 @@ struct host_history {
     int64_t unsound_ms; /* like unfit_ms, but being starved does not count */
 };
 
+/* A publish that waits. */
+struct pipeline {
+    kv_rev revision;
+    struct wait_timer timer;
+    int64_t began_ms, active_ms;
+    uint64_t results; /* 1 + their number when it last saw an attempt; or 0 */
+};
+
 struct observations {
     kv_rev revision;
     struct attempt attempts[ATTEMPTS_MAX], *running;
@@ -60,6 +71,8 @@ struct observations {
     const struct machine *greedy;
     int64_t greedy_ms; /* since when that has had the backend */
     struct host_history hosts[MACHINES_MAX];
+    struct pipeline pipelines[PIPELINES_MAX];
+    size_t pipeline_count;
 };
 
 static inline struct host_history *history_of(const struct machine *machine)
@@ -94,5 +107,10 @@ void judge_failure(struct site *site, const struct attempt *attempt);
 void judge_blockade(struct site *site, const struct attempt *attempt);
 /* Returns true if an affected host has been healthy for a while. */
 bool has_proven_host(struct site *site, const struct attempt *attempt);
+
+/* ---- pipelines.c ---- */
+
+void pipelines_note_publish(struct site *site, kv_rev revision);
+void pipelines_tick(struct site *site);
 
 #endif

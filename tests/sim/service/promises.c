@@ -194,14 +194,16 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
         host->may_be_lost = true;
     }
     bool is_restart = site->record.state == ROLLOUT_RUNNING;
-    bool is_withdrawal = !is_restart && !attempt->has_failed;
+    attempt->has_ended_by_withdrawal = !is_restart && !attempt->has_failed;
     attempt->may_have_harmed =
         !is_restart || !has_only_stops || seen->member_down_ms > attempt->began_ms;
     seen->deserted_attempts += has_stops;
     seen->halting_attempts += is_restart && attempt->has_halted_host && !attempt->may_have_harmed;
     promises_require(site, seen->halting_attempts < SHUTDOWNS_MAX,
                      "P1: a change goes on after it has shut down its hosts three times");
-    promises_require(site, !is_withdrawal || !attempt->is_in_last_step || attempt->was_withdrawn,
+    promises_require(site,
+                     !attempt->has_ended_by_withdrawal || !attempt->is_in_last_step ||
+                         attempt->was_withdrawn,
                      "P4: all hosts lose a change of which only a part was taken back");
     if (attempt->has_failed && !attempt->withdrawn)
         judge_failure(site, attempt);
@@ -227,7 +229,7 @@ static void end_attempt(struct site *site, const struct rollout_record *old)
         return;
     }
     seen->saved_withdrawals = 0;
-    attempt->is_forgiven = true;
+    attempt->is_confirmed = attempt->is_forgiven = true;
     if (record->results[0].applied)
         seen->confirmed_attempts = seen->attempt_count;
     judge_confirmation(site, attempt);
@@ -394,6 +396,8 @@ void promises_note_write(struct site *site, enum origin origin, unsigned job, un
     if (seen->running)
         note_withdrawal(site, origin, written);
     site->last_edit = seen->revision;
+    if (origin == ORIGIN_PUBLISH)
+        pipelines_note_publish(site, seen->revision);
 }
 
 static struct attempt *find_admission(const struct machine *machine, struct files files)
@@ -475,7 +479,9 @@ void promises_note_accident(struct machine *machine)
 void promises_note_halt(struct machine *machine)
 {
     struct attempt *attempt = machine->site->seen->running;
-    if (attempt && attempt == history_of(machine)->attempt)
+    /* A failure that it has reported before counts instead. */
+    bool has_failed = host_report_result(daemon_report(machine->daemon))->outcome == HOOK_FAILED;
+    if (attempt && attempt == history_of(machine)->attempt && !has_failed)
         attempt->has_halted_host = true;
 }
 
@@ -530,6 +536,7 @@ void promises_tick(struct site *site)
             check_return(machine);
     }
     check_breaking_attempts(site);
+    pipelines_tick(site);
 }
 
 void promises_init(struct site *site)

@@ -318,15 +318,15 @@ static bool correct(struct site *site)
     return await_verdict(site);
 }
 
-static void await_delivery(struct site *site)
+static void run_for(struct site *site, int64_t duration_ms)
 {
-    for (int64_t end_ms = site->now_ms + DELIVERY_MS; site->now_ms < end_ms;)
+    for (int64_t end_ms = site->now_ms + duration_ms; site->now_ms < end_ms;)
         tick(site);
 }
 
 static void repair_all(struct site *site)
 {
-    await_delivery(site);
+    run_for(site, DELIVERY_MS);
     site_trace(site, "all hosts are repaired");
     FOR_EACH_MACHINE(machine, site) {
         machine->reload_starts_service = true;
@@ -426,7 +426,7 @@ static void revert_output(struct site *site)
     promises_note_accident(machine);
     if (!correct(site))
         return;
-    await_delivery(site);
+    run_for(site, DELIVERY_MS);
     machine->check_needs_service = true;
     for (size_t i = 0; i < FILE_COUNT; i++)
         if (!machine_uses(machine, i))
@@ -434,9 +434,37 @@ static void revert_output(struct site *site)
     write_files(site, files);
     if (!await_verdict(site))
         return;
-    await_delivery(site);
+    run_for(site, DELIVERY_MS);
     promises_require(site, machine_sees_equal(machine, machine->loaded, files),
                      "S4: the output that last worked does not return");
+}
+
+/* ---- silence in the last step, which independent events rarely cause alone ---- */
+
+static bool has_reached_last_step(struct site *site)
+{
+    return site->record.state == ROLLOUT_RUNNING && rollout_is_in_last_step(&site->record);
+}
+
+static void silence_one_host(struct site *site)
+{
+    struct machine *machine = any_machine(site);
+    if (machine->state != MACHINE_RUNNING)
+        return;
+    run_for(site, RECOVERY_MAX_MS);
+    write_correction(site);
+    struct files files = site->folder;
+    site->corrected = site->last_edit;
+    if (draw(site, 2)) {
+        site_trace(site, "that change cuts off the model of host%zu", machine->number);
+        site->versions[files.versions[0]] =
+            (struct version){HARM_NETWORK, 1U << machine->number % MODEL_COUNT};
+    } else if (reaches(site, has_reached_last_step, RECOVERY_MAX_MS)) {
+        site_trace(site, "host%zu loses its power", machine->number);
+        machine_shut_down(machine, false, NEVER);
+    }
+    promises_require(site, reaches(site, is_decided, ROLLOUT_MAX_MS),
+                     "P4: a silent host blocks the folder");
 }
 
 /* ---- a run ---- */
@@ -484,7 +512,10 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     finish(site);
     await_repairs(site);
     block_path(site);
-    revert_output(site);
+    if (draw(site, 10) == 0)
+        silence_one_host(site);
+    else
+        revert_output(site);
 
     FOR_EACH_MACHINE(machine, site) {
         if (machine->state == MACHINE_RUNNING)
@@ -498,13 +529,28 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     free(site);
 }
 
-const struct scenario service_scenario = {
-    .run = run_seed,
-    .needs_folder = true,
+const struct scenario service_scenario = {.run = run_seed,
+                                          .needs_folder = true,
 #define X(name, rate) #name,
-    .totals = {"attempts", "confirmed", "failed", "of them good", "undone", "withdrawn", "returns",
-               "returns without a network", "retries", "unaffected hosts",
-               "confirmed without effect", "stops of sync", "runs of --once", "blocked paths",
-               "fleets of 100", "inconclusive", "confirmed with silent hosts", EVENTS(X)},
+                                          .totals = {"attempts",
+                                                     "confirmed",
+                                                     "failed",
+                                                     "of them good",
+                                                     "undone",
+                                                     "withdrawn",
+                                                     "returns",
+                                                     "returns without a network",
+                                                     "retries",
+                                                     "unaffected hosts",
+                                                     "confirmed without effect",
+                                                     "stops of sync",
+                                                     "runs of --once",
+                                                     "blocked paths",
+                                                     "fleets of 100",
+                                                     "inconclusive",
+                                                     "confirmed with silent hosts",
+                                                     "waits",
+                                                     "of them timed out",
+                                                     EVENTS(X)},
 #undef X
-    .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};
+                                          .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};

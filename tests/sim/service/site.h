@@ -40,6 +40,8 @@ enum site_total {
     SITE_LARGE_FLEETS,
     SITE_INCONCLUSIVE,
     SITE_WITH_SILENT,
+    SITE_WAITS,
+    SITE_TIMEOUTS,
     SITE_EVENTS
 };
 
