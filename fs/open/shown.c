@@ -19,9 +19,16 @@ static int rank(const struct image *image)
     return is_weak ? 2 : 3;
 }
 
+/* Returns true for a writer whose open(2) in another thread may not have returned yet. */
+static bool is_opening_elsewhere(const struct handle *handle, pid_t thread)
+{
+    return handle->state == HANDLE_OPENING && !handle->readable && handle->caller.thread != thread;
+}
+
 /* descriptor is that of the call, or -1. Of two readers of one image, the one that is further from
  * following is the safer guess: the other may be shown an empty file. */
-static bool is_likelier(const struct handle *handle, const struct handle *best, int descriptor)
+static bool is_likelier(const struct handle *handle, const struct handle *best, pid_t thread,
+                        int descriptor)
 {
     int match = handle->descriptor < 0 ? 0 : handle->descriptor == descriptor ? 1 : -1;
     int best_match = best->descriptor < 0 ? 0 : best->descriptor == descriptor ? 1 : -1;
@@ -29,6 +36,8 @@ static bool is_likelier(const struct handle *handle, const struct handle *best, 
         return match > best_match;
     if (rank(handle->image) != rank(best->image))
         return rank(handle->image) > rank(best->image);
+    if (is_opening_elsewhere(handle, thread) != is_opening_elsewhere(best, thread))
+        return is_opening_elsewhere(best, thread);
     if (handle->image == best->image && handle->readable && best->readable &&
         handle->reading != best->reading)
         return handle->reading < best->reading;
@@ -40,7 +49,7 @@ static struct handle *find_own(const struct node *node, pid_t thread, int descri
 {
     struct handle *best = NULL;
     for (struct handle *own = NULL; (own = handle_next_own(node, thread, own)) != NULL;)
-        if (wants(own) && (!best || is_likelier(own, best, descriptor)))
+        if (wants(own) && (!best || is_likelier(own, best, thread, descriptor)))
             best = own;
     return best;
 }

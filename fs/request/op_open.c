@@ -100,8 +100,9 @@ static void open_on_told(struct fs_op *op, enum err_code code)
     }
     estale_forget(op->task.fs->handles, op->request.pid);
     /* For writers, see find_fresh in handle_attr.c. */
-    if (handle->writable || cache_may_lag(op->node, op->request.pid))
+    if (handle->writable || op->node->inode.may_lag)
         cache_forget_attr(op->task.fs, op->node);
+    op->node->inode.may_lag = false;
     struct kernel_open open = open_of(handle);
     if (!op_answer_open(op, &open))
         give_up(handle);

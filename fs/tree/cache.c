@@ -10,7 +10,6 @@
  * still before */
 #define BELIEF_MAX_MS 60000
 #define NAME_BELIEF_MS 2000              /* above any timeout of live names */
-#define GLANCE_MAX_MS 30                 /* two ticks of the kernel, and one of our clock */
 #define PAST_BELIEF_MS (2 * KV_ALONE_MS) /* above any timeout of past attributes */
 
 /* ---- how long ---- */
@@ -227,15 +226,9 @@ void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr)
         cache_raise_floor(node, op->request.pid, (uint64_t)attr->st_size);
     if (!is_first && node->inode.size != (uint64_t)attr->st_size) {
         node->inode.resized_ms = fs_now_ms();
-        node->inode.resized_by = op->request.pid;
+        node->inode.may_lag = true;
     }
     node->inode.size = (uint64_t)attr->st_size;
-}
-
-bool cache_may_lag(const struct node *node, pid_t thread)
-{
-    return node->inode.resized_ms && fs_now_ms() - node->inode.resized_ms <= GLANCE_MAX_MS &&
-           (thread != node->inode.resized_by || thread == 0);
 }
 
 bool cache_differs(const struct node *node, const struct fs_file *file)

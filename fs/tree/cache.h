@@ -39,9 +39,6 @@ void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr);
 void cache_lower_floor(struct node *node, uint64_t size);
 /* Notes that the response to thread makes the inode that large at least, and that its earlier ones have taken effect. */
 void cache_raise_floor(struct node *node, pid_t thread, uint64_t size);
-/* Returns true if the kernel may still give thread an earlier size: it stores a response only when the thread that has
- * waited for it runs again. */
-bool cache_may_lag(const struct node *node, pid_t thread);
 /* Whether size, mode or owner of what is served now differ from what the kernel was told. */
 bool cache_differs(const struct node *node, const struct fs_file *file);
 /* Whether the kernel may have checked a request at node by another owner, group, mode or ACL than these: they differ

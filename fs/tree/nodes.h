@@ -80,7 +80,8 @@ struct kernel_inode {
     uint64_t next_floor;            /* and at least this once the following thread has got its response */
     pid_t next_floor_by;
     int64_t resized_ms;             /* when a response last changed the size */
-    pid_t resized_by;               /* the thread that got that response */
+    bool may_lag;                   /* no OPEN has followed. The kernel may have kept an earlier size: of two concurrent
+                                       responses, it stores the one whose thread runs first */
     bool has_discarded;             /* it was made to discard attributes, so its mode may be old */
     uint32_t mappers;               /* handles that are open for reading and writing */
     uint32_t dropping;              /* jobs that are dropping its pages (pager.h) */

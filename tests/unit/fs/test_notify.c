@@ -1,6 +1,7 @@
 /* The notifier: what changes elsewhere is told to the kernel, by another thread, in bounded room. */
 #include "tests/test.h"
 
+#include <fcntl.h>
 #include <errno.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -51,6 +52,23 @@ static size_t count_notes(struct sim_mount *mount, enum kernel_note_kind kind, u
         count += mount->kernel.notes[i].kind == kind && mount->kernel.notes[i].node == node;
     pthread_mutex_unlock(&mount->kernel.mutex);
     return count;
+}
+
+/* The kernel may have discarded the new size for an older response to another thread. */
+static void test_the_first_open_after_a_new_size_invalidates(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    uint64_t node;
+    kv_direct_other_put(&mount->direct, "/f", "1");
+    assert_int_equal(sim_lookup(mount, NODE_ROOT, "f", &node), 0);
+    kv_direct_other_put(&mount->direct, "/f", "longer");
+    assert_int_equal(sim_getattr(mount, node, 100), 0);
+    size_t before = count_notes(mount, KERNEL_NOTE_ATTR, node);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(sim_open(mount, node, O_RDONLY, 100, &file), 0);
+        assert_int_equal(count_notes(mount, KERNEL_NOTE_ATTR, node), before + 1);
+    }
 }
 
 static void test_changes_elsewhere_are_told(void **state)
@@ -298,6 +316,7 @@ int main(void)
         WITH_MOUNT(test_an_overtaken_answer_is_not_kept),
         WITH_MOUNT(test_own_changes_are_not_told),
         WITH_MOUNT(test_overflow_forgets_everything),
+        WITH_MOUNT(test_the_first_open_after_a_new_size_invalidates),
         WITH_MOUNT(test_repeated_notes_are_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

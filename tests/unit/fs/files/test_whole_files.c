@@ -163,6 +163,18 @@ static void a_second_truncation_joins_only_an_unwritten_rewrite_of_its_thread(vo
     assert_after_flush(mount, &errors, P1, "Eutput");
 }
 
+static void a_writer_that_another_thread_opens_changes_no_reader_s_size(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "longer");
+    struct sim_file reader = open_as(mount, "f", O_RDONLY, P1), writer;
+    kv_direct_other_put(&mount->direct, "/f", "new");
+    assert_int_equal(sim_open(mount, reader.node, O_WRONLY, P1 + 1, &writer), -ESTALE);
+    assert_int_equal(sim_open(mount, reader.node, O_WRONLY, P1 + 1, &writer), 0);
+    assert_size(mount, &reader, 6);
+    assert_size(mount, &writer, 3);
+}
+
 static void only_the_writing_descriptor_has_the_size_of_the_rewrite(void **state)
 {
     struct sim_mount *mount = *state;
@@ -522,6 +534,7 @@ int main(void)
         WITH_FILES(a_refused_size_ends_the_rewrite),
         WITH_FILES(a_relative_joins_and_a_stranger_is_earlier),
         WITH_FILES(a_second_truncation_joins_only_an_unwritten_rewrite_of_its_thread),
+        WITH_FILES(a_writer_that_another_thread_opens_changes_no_reader_s_size),
         WITH_FILES(only_the_writing_descriptor_has_the_size_of_the_rewrite),
         WITH_FILES(a_long_rewrite_is_named_and_can_be_synced),
         WITH_FILES(a_reader_continues_only_in_an_extension),
