@@ -241,6 +241,23 @@ static void note_exit(struct handle *handle, const struct fs_op *op, pid_t proce
         image->replacement = REPLACEMENT_INTERRUPTED;
 }
 
+/* After `kill $!`, the result must not depend on whether the job or its shell closes first. The
+ * only writer stays, because its death interrupts the rewrite in either order. */
+static void drop_ending_users(struct handle *handle)
+{
+    struct process_door *door = handle->image->handles->processes;
+    struct users *users = &handle->users;
+    for (uint32_t i = users->count; i-- > 0;) {
+        pid_t process = users->items[i].process;
+        bool is_only_writer = users->writers == WRITERS_ONE && users->items[i].role == USER_WRITER;
+        if (process <= 0 || process == handle->opener || is_only_writer ||
+            door->is_ending(door, process) != PROC_YES)
+            continue;
+        add_descendants(handle, &(struct closer){.process = process, .kind = CLOSER_LEAVES});
+        (void)users_drop(users, process);
+    }
+}
+
 /* ---- FLUSH ---- */
 
 static void update_users(struct handle *handle, const struct fs_op *op, const struct closer *closer)
@@ -249,6 +266,8 @@ static void update_users(struct handle *handle, const struct fs_op *op, const st
     if (closer->kind != CLOSER_STAYS) {
         drop_ended_users(handle->image);
         add_descendants(handle, closer);
+        if (closer->process == handle->opener && image_has_output(handle->image))
+            drop_ending_users(handle);
         orphan_descendants(handle, op, closer);
     }
     if (closer->kind == CLOSER_STAYS || closer->kind == CLOSER_MAY_STAY)
@@ -284,8 +303,11 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
         handle->image->is_interrupted = false;
         handle->users.survivor = 0;
     }
+    bool is_bystander = image_has_output(handle->image) &&
+                        !users_include(&handle->users, process) &&
+                        !is_main_writer(handle, op, process);
     update_users(handle, op, &closer);
-    if (closer.kind == CLOSER_EXITS && !is_orphan)
+    if (closer.kind == CLOSER_EXITS && !is_orphan && !is_bystander)
         note_exit(handle, op, process);
     struct close_facts facts = find_holders(handle);
     /* An orphan has no output to save in doubt. */

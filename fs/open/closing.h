@@ -6,7 +6,8 @@
  *   FLUSH     A closer that has another descriptor of the handle stays, or becomes, a user.
  *             Otherwise it leaves, and its descendants that have the file become users. If that is
  *             unknown, it stays as a doubtful user. One that is the only user counts as certain
- *             afterwards, because otherwise RELEASE follows.
+ *             afterwards, because otherwise RELEASE follows. The opener does not wait for users
+ *             that are already ending, except for the only writer.
  *   RELEASE   removes all users of the handle.
  *
  * When a process leaves by exiting or by closing its standard output, its descendants among the

@@ -120,6 +120,20 @@ static void a_script_may_go_on_after_a_killed_command(void **state)
     assert_int_equal(conflicts_count(mount->fs), 0);
 }
 
+static void a_script_does_not_wait_for_a_job_that_it_has_killed(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "a"), job = file;
+    job.pid = P2;
+    assert_int_equal(sim_write(mount, &job, 1, "b"), 0);
+    *sim_process(mount, P2) =
+        (struct sim_process){.scan = SCAN_EXITING, .is_killed = true, .is_ending = true};
+    assert_after_flush(mount, &file, P1, "ab");
+    assert_after_flush(mount, &file, P2, "ab");
+    release(mount, &file);
+    assert_int_equal(conflicts_count(mount->fs), 0);
+}
+
 static void a_refused_size_ends_the_rewrite(void **state)
 {
     struct sim_mount *mount = *state;
@@ -501,12 +515,13 @@ static void late_output_of_a_killed_writer_is_a_conflict(void **state)
     assert_int_equal(conflicts_count(mount->fs), 1);
 }
 
-static void a_job_that_its_shell_has_ended_is_an_orphan(void **state)
+static void the_child_of_an_ended_job_is_an_orphan(void **state)
 {
     struct sim_mount *mount = *state;
     struct sim_file file = begin_rewrite(mount, P1, "a");
     *sim_process(mount, P2) =
         (struct sim_process){.parent = P1, .descriptors = 1, .number = 1, .is_ending = true};
+    *sim_process(mount, P3) = (struct sim_process){.parent = P2, .descriptors = 1, .number = 1};
     assert_after_flush(mount, &file, P1, "old");
     pass_time(mount);
     assert_value(mount, "/f", "a");
@@ -531,6 +546,7 @@ int main(void)
         WITH_FILES(a_background_job_is_found_without_a_list_of_children),
         WITH_FILES(a_killed_writer_leaves_the_old_version),
         WITH_FILES(a_script_may_go_on_after_a_killed_command),
+        WITH_FILES(a_script_does_not_wait_for_a_job_that_it_has_killed),
         WITH_FILES(a_refused_size_ends_the_rewrite),
         WITH_FILES(a_relative_joins_and_a_stranger_is_earlier),
         WITH_FILES(a_second_truncation_joins_only_an_unwritten_rewrite_of_its_thread),
@@ -553,7 +569,7 @@ int main(void)
         WITH_FILES(late_output_follows_an_append_and_spares_a_rewrite),
         WITH_FILES(output_whose_save_fails_is_kept_and_spares_a_correction),
         WITH_FILES(late_output_of_a_killed_writer_is_a_conflict),
-        WITH_FILES(a_job_that_its_shell_has_ended_is_an_orphan),
+        WITH_FILES(the_child_of_an_ended_job_is_an_orphan),
         WITH_FILES(a_stop_saves_what_only_orphans_delay),
         WITH_FILES(a_temporary_file_is_filled_by_its_name_until_it_is_read),
     };
