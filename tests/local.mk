@@ -117,7 +117,7 @@ BUSY_TESTS = \
 	tests/script/scrub tests/mount/30-torn.sh tests/differ/check.sh tests/mount/96-outlive-client.sh \
 	tests/writers/check.sh tests/script/spellings tests/script/manual tests/mount/93-local-reads.sh
 LONG_TESTS = \
-	tests/script/rollout tests/script/damage tests/script/damage-check tests/script/backups \
+	tests/script/rollout tests/script/rollout-advice tests/script/damage tests/script/damage-check tests/script/backups \
 	tests/script/sync-engine tests/script/sync-fleet tests/script/guide-sync tests/mount/92-client-check.sh \
 	tests/script/trust tests/mount/69-disks.sh tests/mount/63-like-ext4.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \

@@ -2,6 +2,12 @@
 dist_check_SCRIPTS += tests/script/wait
 TESTS += tests/script/wait
 
+dist_check_SCRIPTS += tests/script/rollout-advice
+TESTS += tests/script/rollout-advice
+.PHONY: advice-check
+advice-check: concordfs
+	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/rollout-advice
+
 UNIT += tests/unit/cluster/test_standing
 tests_unit_cluster_test_standing_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_standing_LDADD = libcluster.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)

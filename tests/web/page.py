@@ -458,14 +458,19 @@ class Test:
     def advises_by_codes(self) -> None:
         status = json.loads(self.api("status"))
         status["fields"].append(["alarm", "other words", "quota_full"])
-        (rollout,) = json.loads(self.api("hosts"))["rollouts"]
-        rollout.update(state="blocked", lost=1, lostHosts="web2")
         problems = self.open("cluster").evaluate(
-            f"import('./problems.js').then(module => [...module.problemsOf({json.dumps(status)}),"
-            f" ...module.problemsOfRollouts({json.dumps(status)}, [{json.dumps(rollout)}])])"
+            f"import('./problems.js').then(module => module.problemsOf({json.dumps(status)}))"
         )
-        for words in ("config/quota", "lost 1 host: web2", "concordfs rollout retry /app/ --data"):
-            assert words in str(problems), problems
+        assert "config/quota" in str(problems), problems
+
+    def explains_a_waiting_rollout(self) -> None:
+        self.run("rollout", "set", "/app", "--steps", "typo", "--max-failures", "2%")
+        self.run("put", "/app/conf", "port = 82")
+        texts = ('host of the group "typo"', "concordfs rollout abort /app/ --data")
+        self.open("cluster").wait_for(".problems li", *texts)
+        self.open("hosts").wait_for(".card", "2% lets 0 of 2 connected hosts fail", *texts)
+        self.run("rollout", "abort", "/app")
+        self.run("wait")
 
     def shows_a_disconnected_host(self) -> None:
         lines = (self.work / "web1/.fs/status").read_text().splitlines()
@@ -533,6 +538,7 @@ def main() -> None:
             test.shows_a_change_of_the_root,
             test.shows_a_failed_command,
             test.shows_rollouts,
+            test.explains_a_waiting_rollout,
             test.fits_a_narrow_window,
             test.names_a_member_that_is_low_on_disk,
             test.advises_by_codes,

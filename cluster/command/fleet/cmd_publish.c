@@ -12,6 +12,7 @@
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/patch.h"
+#include "cluster/command/fleet/advice_reader.h"
 #include "cluster/command/fleet/publish_limits.h"
 #include "cluster/command/fleet/publish_upload.h"
 #include "cluster/command/fleet/publish_wait.h"
@@ -392,11 +393,13 @@ static int report(struct publish_command *command)
     } else if (!invocation->is_json) {
         printf("%.*s changed\n", (int)line.size, (const char *)line.data);
     }
-    if (invocation->is_json)
+    if (invocation->is_json) {
         puts(is_staged ? ",\"staged\":true}" : "}");
-    else if (is_staged && !command->waits)
+    } else if (is_staged && !command->waits) {
         printf("it is being staged; \"concordfs wait %" PRId64 "\" follows its rollout\n",
                revision);
+        advice_print_for_publish(&invocation->client, &invocation->location);
+    }
     buf_release(&line);
     return status;
 }

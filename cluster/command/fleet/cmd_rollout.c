@@ -1,6 +1,7 @@
 /* concordfs rollout: sets the policies of folders, and shows and steers their rollouts. */
 #include <inttypes.h>
 
+#include "cluster/command/fleet/advice_reader.h"
 #include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
@@ -44,6 +45,7 @@ struct rollout_command {
     struct policy_options policy;
     bool is_forced;
     struct buf folder;
+    struct survey *survey; /* of all hosts, once a folder has needed it */
     struct err err;
 };
 
@@ -87,15 +89,47 @@ static void add_files(struct invocation *invocation, const struct rollout_view *
     staged_files_release(&files);
 }
 
+/* Returns NULL if the hosts cannot be read. */
+static const struct survey *get_survey(struct rollout_command *command)
+{
+    if (!command->survey)
+        command->survey = advice_survey(&command->invocation.client);
+    return command->survey;
+}
+
+/* Returns the hosts if the policy allows a percentage of them to fail, or NULL. */
+static const struct roster_view *hosts_for_percentage(struct rollout_command *command,
+                                                      const struct rollout_record *record)
+{
+    bool has_percentage = record->state != ROLLOUT_ENDED && record->policy.max_failures_percent;
+    return has_percentage && get_survey(command) ? &command->survey->view : NULL;
+}
+
+static void read_advice(struct rollout_command *command, const struct rollout_view *view,
+                        struct rollout_advice *ret)
+{
+    advice_read(&command->invocation.client, &command->invocation.location, view,
+                rollout_advice_needs_hosts(view) ? get_survey(command) : NULL, ret);
+}
+
 /* promoted is the view before a promotion, or NULL. */
-static void print_json(struct invocation *invocation, const struct rollout_view *view,
+static void print_json(struct rollout_command *command, const struct rollout_view *view,
                        const struct rollout_view *promoted, enum pack_part part)
 {
+    struct invocation *invocation = &command->invocation;
+    const struct roster_view *hosts = hosts_for_percentage(command, &view->record);
+    struct rollout_advice advice;
     struct json_t *json = fleet_json_rollout(
         view, bytes_of_text(rollout_path(invocation, view->folder)), clock_wall_ns(clock_system()));
     add_files(invocation, view, view->revision, "unconfirmed", json);
     if (promoted)
         add_files(invocation, promoted, view->record.confirmed, "promoted", json);
+    if (hosts)
+        pack_add(json, "{so}", "allowed_failures",
+                 pack_unsigned(policy_allowed_failures(&view->record.policy, view->folder, hosts)));
+    read_advice(command, view, &advice);
+    pack_add(json, "{so}", "notes", fleet_json_advice(&advice));
+    rollout_advice_release(&advice);
     pack_print(json, part);
 }
 
@@ -110,14 +144,25 @@ static void print_policy(struct invocation *invocation, const struct rollout_vie
     print_text(&text);
 }
 
-static void print_status(struct invocation *invocation, const struct rollout_view *view)
+static void print_status(struct rollout_command *command, const struct rollout_view *view)
 {
     const struct rollout_record *record = &view->record;
+    struct invocation *invocation = &command->invocation;
+    const struct roster_view *hosts = hosts_for_percentage(command, &view->record);
+    struct rollout_advice advice;
     char time[LOCAL_TIME_SIZE];
     struct buf text = {0};
     print_policy(invocation, view);
     if (record->state != ROLLOUT_ENDED)
         rollout_format_state(view, clock_wall_ns(clock_system()), &text);
+    if (hosts) {
+        buf_append_format(&text, "failures: ");
+        policy_format_allowed_failures(&record->policy, view->folder, hosts, &text);
+        buf_append_u8(&text, '\n');
+    }
+    read_advice(command, view, &advice);
+    rollout_advice_format(&advice, ADVICE_ROUTINE, &text);
+    rollout_advice_release(&advice);
     format_files(invocation, view, view->revision, "unconfirmed", &text);
     for (size_t i = 0; i < record->result_count && i < RESULTS_SHOWN; i++) {
         buf_append_format(&text, "%s  ", local_time_format(record->results[i].time, time));
@@ -181,7 +226,7 @@ static int set(struct rollout_command *command)
     if (code)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
-        print_json(invocation, &view, NULL, PACK_LINE);
+        print_json(command, &view, NULL, PACK_LINE);
     else
         print_policy(invocation, &view);
     warn_of_missing_pin(invocation, &view);
@@ -199,9 +244,9 @@ static enum err_code print_folder(struct rollout_command *command, struct bytes 
     if ((*count)++)
         putchar(invocation->is_json ? ',' : '\n');
     if (invocation->is_json)
-        print_json(invocation, &view, NULL, PACK_VALUE);
+        print_json(command, &view, NULL, PACK_VALUE);
     else
-        print_status(invocation, &view);
+        print_status(command, &view);
     warn_of_missing_pin(invocation, &view);
     return ERR_OK;
 }
@@ -245,8 +290,8 @@ static int submit(struct rollout_command *command, enum rollout_request request)
     if (code)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
-        print_json(invocation, &order.after,
-                   request == ROLLOUT_REQUEST_PROMOTE ? &order.before : NULL, PACK_LINE);
+        print_json(command, &order.after, request == ROLLOUT_REQUEST_PROMOTE ? &order.before : NULL,
+                   PACK_LINE);
     else
         print_order(invocation, &order);
     const struct rollout_record *after = &order.after.record;
@@ -254,10 +299,12 @@ static int submit(struct rollout_command *command, enum rollout_request request)
         !rollout_unconfirmed_failure(after))
         return CMD_OK;
     (void)fflush(stdout);
-    terminal_print_line(stderr,
-                        "concordfs rollout: nothing was undone; a second abort undoes all changes "
-                        "after revision %" PRId64 ", which \"concordfs log\" shows",
-                        after->base);
+    terminal_print_line(
+        stderr,
+        "concordfs rollout: nothing was undone; a second abort undoes all changes "
+        "after revision %" PRId64
+        ", which \"concordfs log\" shows; \"concordfs rollout retry\" rolls them out instead",
+        after->base);
     return CMD_FAILED;
 }
 
@@ -301,6 +348,7 @@ static int rollout_main(void *state, struct command_line *line)
     struct rollout_command *command = state;
     int result = line->action < 0 ? cmd_usage("rollout", "an action is missing")
                                   : run(command, &actions[line->action]);
+    survey_free(command->survey);
     buf_release(&command->folder);
     return invocation_finish(&command->invocation, result);
 }

@@ -97,6 +97,7 @@ static json_t *with_rollout(json_t *json, const struct rollout_result *rollout)
              "admitted", (json_int_t)rollout->admitted, "applied", (json_int_t)rollout->applied,
              "failed", (json_int_t)rollout->failed, "not_counted", (json_int_t)rollout->excused,
              "unaffected", (json_int_t)rollout->unaffected, "cause", text_or_null(rollout->cause));
+    pack_add(json, "{sI}", "silent", (json_int_t)rollout->silent);
     return json;
 }
 
@@ -112,6 +113,7 @@ static json_t *result_of(const struct rollout_result *result)
     json_t *json = with_rollout(pack("{ss}", "outcome", outcomes[result->outcome]), result);
     pack_add(json, "{so so? so}", "undo", number_or_null(result->undo), "time",
              pack_time_if(result->time, result->time), "summary", pack_take(&summary));
+    pack_add(json, "{sb}", "inconclusive", result->is_inconclusive);
     return json;
 }
 
@@ -178,6 +180,22 @@ json_t *fleet_json_rollout(const struct rollout_view *view, struct bytes path, k
     return json;
 }
 
+json_t *fleet_json_advice(const struct rollout_advice *advice)
+{
+    json_t *notes = json_array();
+    for (size_t i = 0; i < advice->count; i++) {
+        const struct advice_note *note = &advice->notes[i];
+        json_t *remedies = json_array();
+        for (size_t k = 0; k < note->remedy_count; k++)
+            pack_element(remedies,
+                         pack("{so so}", "purpose", text_or_null(note->remedies[k].purpose),
+                              "command", text_or_null(note->remedies[k].command)));
+        pack_element(notes, pack("{ss so so}", "code", note->code, "reason",
+                                 text_or_null(note->reason), "remedies", remedies));
+    }
+    return notes;
+}
+
 /* ---- waits ---- */
 
 static json_t *counts_of(kv_rev revision, enum verdict_outcome outcome,
@@ -229,13 +247,14 @@ static struct verdict_counts count_staged(const struct wait_result *result)
     return sum;
 }
 
-static json_t *staged_of(const struct staged_change *change)
+static json_t *staged_of(const struct staged_change *change, const struct rollout_advice *advice)
 {
     json_t *held_for =
         change->state == STAGED_UNTESTED ? pack_bytes(bytes_of_text(change->result.cause)) : NULL;
-    return pack("{sI so so* so?}", "revision", (json_int_t)change->revision, "prefix",
+    return pack("{sI so so* so? so}", "revision", (json_int_t)change->revision, "prefix",
                 pack_bytes(change->view.folder), "held_for", held_for, "result",
-                change->state == STAGED_DECIDED ? result_of(&change->result) : NULL);
+                change->state == STAGED_DECIDED ? result_of(&change->result) : NULL, "notes",
+                fleet_json_advice(advice));
 }
 
 json_t *fleet_json_wait(const struct host_wait *wait)
@@ -251,7 +270,7 @@ json_t *fleet_json_wait(const struct host_wait *wait)
     for (size_t i = 0; i < failed_count; i++)
         pack_element(hosts, host_of(wait->survey, &failed[i]));
     for (size_t i = 0; i < result->staged_count; i++)
-        pack_element(rollouts, staged_of(&result->staged[i]));
+        pack_element(rollouts, staged_of(&result->staged[i], &result->advice[i]));
     json_t *json = counts_of(result->revision, result->outcome, &counts);
     pack_add(json, "{so s[] so}", "hosts", hosts, "silent_members", "rollouts", rollouts);
     pack_add(json, "{so* so*}", "rollback", fleet_json_concerned(result->rollback), "other_hosts",

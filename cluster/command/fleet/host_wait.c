@@ -11,6 +11,7 @@
 #include "cluster/command/fleet/wait_format.h"
 #include "cluster/command/rollout_view.h"
 #include "cluster/command/signals.h"
+#include "cluster/command/terminal.h"
 #include "proto/base/backoff.h"
 
 #define FIRST_POLL_MS 2 /* the pause doubles up to SURVEY_POLL_MS */
@@ -20,8 +21,9 @@
 struct round {
     enum { ROUND_INCOMPLETE, ROUND_WAITING, ROUND_DECIDED } state;
     bool has_progress;
-    bool is_logged;  /* the line is printed even without a terminal */
-    struct buf line; /* WAITING */
+    bool is_logged;     /* the line is printed even without a terminal */
+    struct buf line;    /* WAITING */
+    struct bytes notes; /* whole lines, which stay on a terminal too */
 };
 
 typedef enum err_code poll_function(struct host_wait *wait, void *subject, struct round *ret);
@@ -54,8 +56,11 @@ static void show_progress(const struct round *round, struct buf *shown)
     if (!isatty(STDERR_FILENO)) {
         if (round->is_logged)
             (void)fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
-    } else if (!bytes_equal(line, buf_bytes(shown))) {
-        (void)fprintf(stderr, ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
+        terminal_write(stderr, round->notes, TERMINAL_TEXT);
+    } else if (round->notes.size || !bytes_equal(line, buf_bytes(shown))) {
+        (void)fputs(ERASE_LINE, stderr);
+        terminal_write(stderr, round->notes, TERMINAL_TEXT);
+        (void)fprintf(stderr, "%.*s", (int)line.size, (const char *)line.data);
         buf_assign(shown, line);
     }
 }
@@ -180,6 +185,32 @@ static void keep_failures(struct host_wait *wait, const struct staged_change *ch
     }
 }
 
+/* Moves text to kept, and returns true if that has changed. */
+static bool replace_text(struct buf *kept, struct buf *text)
+{
+    bool is_new = !bytes_equal(buf_bytes(kept), buf_bytes(text));
+    buf_release(kept);
+    *kept = *text;
+    return is_new;
+}
+
+/* Advice costs requests, so it is not read at each poll. */
+static void note_advice(struct host_wait *wait, const struct rollout_view *view, struct round *ret)
+{
+    const struct rollout_record *record = &view->record;
+    struct buf situation = {0}, notes = {0};
+    struct rollout_advice advice;
+    buf_append_format(&situation, "%d %d %" PRIu32 " %" PRIu32, record->state,
+                      record->progress.wait, record->progress.silent, record->losses.lost);
+    if (!replace_text(&wait->situation, &situation))
+        return;
+    advice_read(wait->client, wait->location, view, NULL, &advice);
+    rollout_advice_format(&advice, ADVICE_NOTABLE, &notes);
+    rollout_advice_release(&advice);
+    if (notes.size && replace_text(&wait->notes, &notes))
+        ret->notes = buf_bytes(&wait->notes);
+}
+
 static void note_progress(struct host_wait *wait, const struct staged_change *change,
                           struct round *ret)
 {
@@ -190,13 +221,13 @@ static void note_progress(struct host_wait *wait, const struct staged_change *ch
     if (phase == ROLLOUT_PHASE_RUNNING && !record->progress.concerned && !awaits_file)
         phase = ROLLOUT_PHASE_PENDING; /* the leader has not counted the hosts yet */
     buf_append_format(&stage, "%" PRId64 " %" PRIu32 " %d", record->target, record->step, phase);
-    bool is_new_stage = !bytes_equal(buf_bytes(&stage), buf_bytes(&wait->stage));
+    bool is_new_stage = replace_text(&wait->stage, &stage);
     ret->has_progress = wait_timer_observe(&wait->timer, record, deadline_now_ms());
     ret->is_logged = is_new_stage && phase != ROLLOUT_PHASE_PENDING &&
                      record->state == ROLLOUT_RUNNING && !wait->is_json;
     wait_format_progress(change, &ret->line);
-    buf_release(&wait->stage);
-    wait->stage = stage;
+    if (!wait->is_json)
+        note_advice(wait, &change->view, ret);
 }
 
 /* The reads need no leader. After a change of members, a view may be older than the change. */
@@ -301,6 +332,36 @@ static enum verdict_outcome finish_rollouts(struct host_wait *wait)
     return wait->result.superseded_by ? VERDICT_SUPERSEDED : await_others(wait);
 }
 
+/* The wait for an undo has taken time, so the records are read again. */
+static void read_advice(struct host_wait *wait)
+{
+    struct wait_result *result = &wait->result;
+    result->advice =
+        ARENA_NEW_ARRAY(&wait->overview.arena, struct rollout_advice, result->staged_count);
+    for (size_t i = 0; i < result->staged_count && !wait->code; i++) {
+        const struct staged_change *change = &result->staged[i];
+        struct rollout_view view;
+        bool has_succeeded = staged_change_has_outcome(change, ROLLOUT_CONFIRMED) ||
+                             staged_change_has_outcome(change, ROLLOUT_PROMOTED);
+        if (!has_succeeded &&
+            rollout_view_poll(wait->client, change->view.folder, &view, &(struct err){0}) == ERR_OK)
+            advice_read(wait->client, wait->location, &view, NULL, &result->advice[i]);
+    }
+}
+
+void host_wait_print_advice(const struct host_wait *wait)
+{
+    const struct wait_result *result = &wait->result;
+    struct buf notes = {0};
+    for (size_t i = 0; i < result->staged_count; i++)
+        rollout_advice_format(
+            &result->advice[i],
+            result->staged[i].state == STAGED_PENDING ? ADVICE_ROUTINE : ADVICE_NOTABLE, &notes);
+    if (!bytes_equal(buf_bytes(&notes), buf_bytes(&wait->notes)))
+        terminal_write(stderr, buf_bytes(&notes), TERMINAL_TEXT);
+    buf_release(&notes);
+}
+
 /* ---- life ---- */
 
 void host_wait_begin(struct host_wait *wait)
@@ -324,6 +385,7 @@ void host_wait_finish(struct host_wait *wait)
     struct survey_options wanted = survey_options_of(&wait->options);
     if (result->staged_count) {
         result->outcome = finish_rollouts(wait);
+        read_advice(wait);
     } else if (!wait->code &&
                (result->hosts = await_hosts(wait, &wanted, wait->options.ignores_absent))) {
         result->outcome = result->hosts->verdict.outcome;
@@ -334,10 +396,14 @@ void host_wait_finish(struct host_wait *wait)
 
 void host_wait_release(struct host_wait *wait)
 {
+    for (size_t i = 0; wait->result.advice && i < wait->result.staged_count; i++)
+        rollout_advice_release(&wait->result.advice[i]);
     survey_free(wait->result.hosts);
     survey_free(wait->result.rollback);
     survey_free(wait->survey);
     rollout_overview_release(&wait->overview);
     buf_release(&wait->result.failed);
+    buf_release(&wait->notes);
+    buf_release(&wait->situation);
     buf_release(&wait->stage);
 }

@@ -10,7 +10,7 @@
 #ifndef CLUSTER_COMMAND_FLEET_HOST_WAIT_H
 #define CLUSTER_COMMAND_FLEET_HOST_WAIT_H
 
-#include "cluster/command/survey.h"
+#include "cluster/command/fleet/advice_reader.h"
 #include "cluster/fleet/rollout/wait_timer.h"
 
 #define HOST_WAIT_TIMEOUT_MS WAIT_TIMER_MS /* the default, also without a policy */
@@ -41,6 +41,7 @@ struct wait_result {
     kv_rev revision;
     kv_rev superseded_by; /* or 0 */
     struct staged_change *staged;
+    struct rollout_advice *advice; /* for each of staged; one that has succeeded has no notes */
     size_t staged_count;
     /* Of struct survey_host, only for JSON: those that were seen to fail on a staged change. */
     struct buf failed;
@@ -53,6 +54,7 @@ struct host_wait {
     /* filled in by the caller; all else is zeroed */
     struct client *client;
     const char *command;
+    const struct location *location; /* as for advice_read */
     struct host_wait_options options;
     bool is_json;
 
@@ -67,6 +69,8 @@ struct host_wait {
     struct rollout_overview overview;
     int64_t until_ms;
     struct wait_timer timer; /* of the change that is awaited */
+    struct buf notes;        /* the last ones that were printed with its progress */
+    struct buf situation;    /* changes when these notes may */
     struct buf stage;        /* changes with each step of its rollout */
 };
 
@@ -75,6 +79,8 @@ void host_wait_begin(struct host_wait *wait);
 void host_wait_for_rollout(struct host_wait *wait, struct staged_change *change);
 /* Waits for the remaining hosts, and completes the result. */
 void host_wait_finish(struct host_wait *wait);
+/* Prints result.advice on standard error, unless the progress has just shown it. */
+void host_wait_print_advice(const struct host_wait *wait);
 void host_wait_release(struct host_wait *wait);
 
 #endif

@@ -1,5 +1,6 @@
 # fleet: the commands host, wait, publish and rollout
 libcluster_a_SOURCES += \
+	cluster/command/fleet/advice_reader.c cluster/command/fleet/advice_reader.h \
 	cluster/command/fleet/cmd_host.c cluster/command/fleet/cmd_host.h \
 	cluster/command/fleet/cmd_host_forget.c \
 	cluster/command/fleet/cmd_host_invite.c \
@@ -23,6 +24,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_wait.c cluster/command/fleet/publish_wait.h \
 	cluster/command/fleet/publish_warnings.c cluster/command/fleet/publish_warnings.h \
 	cluster/command/fleet/rollout_admin.c cluster/command/fleet/rollout_admin.h \
+	cluster/command/fleet/rollout_advice.c cluster/command/fleet/rollout_advice.h \
 	cluster/command/fleet/staged_files.c cluster/command/fleet/staged_files.h \
 	cluster/command/fleet/fleet_json_jansson.c cluster/command/fleet/fleet_json.h \
 	cluster/command/fleet/rollout_format.c cluster/command/fleet/rollout_format.h \

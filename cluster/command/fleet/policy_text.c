@@ -149,3 +149,35 @@ void policy_format(const struct rollout_policy *policy, struct buf *ret)
         policy->max_failures_percent ? policy->max_failures_percent : policy->max_failures,
         policy->max_failures_percent ? "%" : "", policy->is_once ? ", for one change" : "");
 }
+
+static size_t count_connected(struct bytes folder, const struct roster_view *hosts)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < hosts->count; i++) {
+        const struct roster_host *host = &hosts->hosts[i];
+        count += host->number && host->presence.is_connected && !host->presence.has_left &&
+                 rollout_overlaps(folder, host->prefix);
+    }
+    return count;
+}
+
+size_t policy_allowed_failures(const struct rollout_policy *policy, struct bytes folder,
+                               const struct roster_view *hosts)
+{
+    uint32_t percent = policy->max_failures_percent;
+    return percent ? count_connected(folder, hosts) * percent / 100 : policy->max_failures;
+}
+
+void policy_format_allowed_failures(const struct rollout_policy *policy, struct bytes folder,
+                                    const struct roster_view *hosts, struct buf *ret)
+{
+    uint32_t percent = policy->max_failures_percent;
+    size_t count = count_connected(folder, hosts);
+    CHECK(percent > 0);
+    buf_append_format(ret,
+                      "%" PRIu32
+                      "%% lets %zu of %zu connected host%s fail; no host may fail until %" PRIu32
+                      " have the change",
+                      percent, policy_allowed_failures(policy, folder, hosts), count,
+                      count == 1 ? "" : "s", (100 + percent - 1) / percent);
+}

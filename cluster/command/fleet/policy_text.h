@@ -2,6 +2,7 @@
 #ifndef CLUSTER_COMMAND_FLEET_POLICY_TEXT_H
 #define CLUSTER_COMMAND_FLEET_POLICY_TEXT_H
 
+#include "cluster/fleet/roster_view.h"
 #include "proto/rollout.h"
 
 /* Replaces the steps of policy by those of text, such as "canary, 5, 10%". Commas and blanks
@@ -18,5 +19,12 @@ void policy_format_steps(const struct rollout_policy *policy, struct buf *ret);
 void policy_format_time(int64_t ms, struct buf *ret);
 /* Appends "steps 1,10%,100%, bake 2m, max failures 0". */
 void policy_format(const struct rollout_policy *policy, struct buf *ret);
+
+/* Returns how many hosts may fail once all connected hosts of folder have a change. */
+size_t policy_allowed_failures(const struct rollout_policy *policy, struct bytes folder,
+                               const struct roster_view *hosts);
+/* For a policy with max_failures_percent, appends that number in a sentence without a line end. */
+void policy_format_allowed_failures(const struct rollout_policy *policy, struct bytes folder,
+                                    const struct roster_view *hosts, struct buf *ret);
 
 #endif

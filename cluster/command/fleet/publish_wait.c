@@ -61,6 +61,7 @@ static struct ending wait_and_print(struct invocation *invocation, struct publis
     options.successors = &successors;
     struct host_wait wait = {.client = &invocation->client,
                              .command = "publish",
+                             .location = &invocation->location,
                              .options = options,
                              .is_json = invocation->is_json};
     int status = wait_output_run(&wait, &(struct wait_heading){heading, name});

@@ -232,6 +232,18 @@ static void warn_of_hosts(struct invocation *invocation, const struct rollout_po
                                 command, given->steps[i].group, path);
 }
 
+static void warn_of_percentage(const struct invocation *invocation, struct bytes folder,
+                               const struct rollout_policy *given, const struct survey *survey)
+{
+    struct buf text = {0};
+    if (!given->max_failures_percent || policy_allowed_failures(given, folder, &survey->view))
+        return;
+    policy_format_allowed_failures(given, folder, &survey->view, &text);
+    terminal_print_line(stderr, "concordfs %s: warning: --max-failures %.*s", invocation->command,
+                        (int)text.size, (const char *)text.data);
+    buf_release(&text);
+}
+
 enum err_code rollout_check(struct invocation *invocation, struct bytes folder,
                             const struct policy_options *options, struct err *err)
 {
@@ -257,8 +269,10 @@ enum err_code rollout_check(struct invocation *invocation, struct bytes folder,
     if (!code && options->given.is_once && !has_client_mount(survey, NULL))
         code = err_set(err, ERR_INVALID, "no host mounts \"%s\", so there are no steps to take",
                        invocation_path(invocation));
-    if (!code)
+    if (!code) {
         warn_of_hosts(invocation, &options->given, survey);
+        warn_of_percentage(invocation, folder, &options->given, survey);
+    }
     survey_free(survey);
     rollout_list_release(&list);
     return code;

@@ -12,7 +12,8 @@
 int64_t rollout_bake_left_s(const struct rollout_record *record, kv_time now)
 {
     int64_t left_ms = (record->progress.baked - now) / NS_PER_MS;
-    left_ms = left_ms < record->policy.bake_ms ? left_ms : record->policy.bake_ms;
+    int64_t length_ms = record->policy.bake_ms + (record->progress.silent ? ROLLOUT_SILENCE_MS : 0);
+    left_ms = left_ms < length_ms ? left_ms : length_ms;
     return left_ms > 0 ? (left_ms + 999) / 1000 : 0;
 }
 
@@ -158,6 +159,10 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
     if (result->outcome == ROLLOUT_CONFIRMED) {
         buf_append_format(ret, ": confirmed; ");
         format_counts(result, ret);
+        if (result->silent) {
+            buf_append_format(ret, "; %" PRIu32 " fell silent", result->silent);
+            format_text(": ", result->cause, "", ret);
+        }
         return;
     }
     if (result->outcome == ROLLOUT_PROMOTED) {
@@ -186,6 +191,17 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
     else
         buf_append_format(ret, ", not undone");
     format_text(": ", result->cause, "", ret);
+}
+
+void rollout_format_withdrawal(const struct rollout_result *withdrawn, struct buf *ret)
+{
+    buf_append_format(ret, "the rollout of ");
+    rollout_format_revisions(withdrawn->first, withdrawn->target, ret);
+    buf_append_format(ret, " was withdrawn after reaching %" PRIu32 " host%s, because ",
+                      withdrawn->admitted, withdrawn->admitted == 1 ? "" : "s");
+    if (withdrawn->undo)
+        buf_append_format(ret, "revision %" PRId64, withdrawn->undo);
+    buf_append_format(ret, "%s took a change back", withdrawn->undo ? "" : "a later save");
 }
 
 void rollout_format_lost(const struct rollout_record *record, struct buf *ret)

@@ -15,6 +15,8 @@ void rollout_format_hosts(const struct rollout_progress *progress, struct buf *r
 void rollout_format_result(const struct rollout_result *result, struct buf *ret);
 /* The same for rollout_record.untested. */
 void rollout_format_untested(const struct rollout_result *untested, struct buf *ret);
+/* Appends a sentence about a withdrawn attempt, without a line end. */
+void rollout_format_withdrawal(const struct rollout_result *withdrawn, struct buf *ret);
 /* Appends whole lines about what is unconfirmed, or that nothing is. */
 void rollout_format_state(const struct rollout_view *view, kv_time now, struct buf *ret);
 /* Appends a line that names the lost hosts, if there are any. */

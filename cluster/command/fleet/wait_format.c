@@ -122,6 +122,13 @@ void wait_format_staged(const struct staged_change *change, struct buf *ret)
         rollout_format_result(&change->result, ret);
         buf_append_u8(ret, '\n');
     }
+    /* The confirmation is then only that of what is left of the change. */
+    const struct rollout_result *withdrawn = &change->view.record.withdrawn;
+    if (staged_change_has_outcome(change, ROLLOUT_CONFIRMED) &&
+        withdrawn->first <= change->revision && change->revision <= withdrawn->target) {
+        rollout_format_withdrawal(withdrawn, ret);
+        buf_append_u8(ret, '\n');
+    }
     if (staged_change_has_outcome(change, ROLLOUT_FAILED))
         buf_append_format(ret, "the change stays in the folder, and the next rollout includes it; "
                                "see \"concordfs rollout status\"\n");

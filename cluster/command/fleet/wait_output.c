@@ -85,11 +85,13 @@ static int run_staged(struct host_wait *wait, const struct wait_heading *heading
         print(wait, &text, TERMINAL_TEXT);
     }
     host_wait_finish(wait);
-    print_successor(wait, "a host had it");
+    print_successor(wait, "its rollout had ended; hosts get the folder as it is after both");
     print_hosts(wait, result->rollback, "rolled back to the confirmed state; ");
     print_hosts(wait, result->hosts, "");
     if (result->staged_count)
         print_json(wait, heading);
+    if (!wait->is_json)
+        host_wait_print_advice(wait);
     if (is_pending)
         terminal_print_line(stderr,
                             "concordfs %s: %s; the cluster continues the rollout, and \"concordfs "

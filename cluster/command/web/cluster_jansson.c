@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cluster/command/host_admin.h"
+#include "cluster/command/fleet/advice_reader.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/report.h"
@@ -213,24 +214,47 @@ static json_t *results_of(const struct rollout_record *record)
     return results;
 }
 
-static json_t *rollout_of(const struct rollout_view *view, kv_time now)
+static json_t *note_of(const struct advice_note *note)
 {
-    struct buf policy = {0}, progress = {0}, word = {0};
-    const struct rollout_losses *losses = &view->record.losses;
-    char *folder = bytes_to_text(view->folder);
-    terminal_shell_word(folder, &word);
-    free(folder);
-    if (view->record.state != ROLLOUT_ENDED) {
-        policy_format(&view->record.policy, &policy);
-        rollout_format_state(view, now, &progress);
+    json_t *remedies = json_array();
+    for (size_t i = 0; i < note->remedy_count; i++)
+        json_array_append_new(
+            remedies,
+            json_pack("{so so}", "purpose", web_line(bytes_of_text(note->remedies[i].purpose)),
+                      "command", web_line(bytes_of_text(note->remedies[i].command))));
+    return json_pack("{so sb sb so}", "reason", web_line(bytes_of_text(note->reason)), "isProblem",
+                     note->level >= ADVICE_BLOCKING, "isUrgent", note->level == ADVICE_URGENT,
+                     "remedies", remedies);
+}
+
+static json_t *notes_of(const struct survey *survey, const struct rollout_view *view)
+{
+    struct rollout_advice advice;
+    json_t *notes = json_array();
+    advice_read(survey->client, NULL, view, survey, &advice);
+    for (size_t i = 0; i < advice.count; i++)
+        json_array_append_new(notes, note_of(&advice.notes[i]));
+    rollout_advice_release(&advice);
+    return notes;
+}
+
+static json_t *rollout_of(const struct survey *survey, const struct rollout_view *view)
+{
+    const struct rollout_record *record = &view->record;
+    struct buf policy = {0}, progress = {0};
+    if (record->state != ROLLOUT_ENDED) {
+        policy_format(&record->policy, &policy);
+        if (record->policy.max_failures_percent) {
+            buf_append_format(&policy, ". ");
+            policy_format_allowed_failures(&record->policy, view->folder, &survey->view, &policy);
+        }
+        rollout_format_state(view, survey->polled, &progress);
     }
-    json_t *rollout =
-        json_pack("{so so sI so ss so so so sb}", "folder", web_key(view->folder, false), "word",
-                  web_take_line(&word), "lost", (json_int_t)losses->lost, "lostHosts",
-                  web_line(bytes_of_text(losses->lost_hosts)), "state",
-                  rollout_phase_name(rollout_view_phase(view)), "policy", web_take_line(&policy),
-                  "progress", web_text(buf_bytes(&progress)), "results", results_of(&view->record),
-                  "awaitsFile", view->record.progress.wait == ROLLOUT_WAIT_REPLACEMENT);
+    json_t *rollout = json_pack("{so sI ss so so so so}", "folder", web_key(view->folder, false),
+                                "lost", (json_int_t)record->losses.lost, "state",
+                                rollout_phase_name(rollout_view_phase(view)), "policy",
+                                web_take_line(&policy), "progress", web_text(buf_bytes(&progress)),
+                                "results", results_of(record), "notes", notes_of(survey, view));
     buf_release(&progress);
     return rollout;
 }
@@ -245,11 +269,11 @@ enum err_code web_hosts(struct web_call *call)
     if (!code) {
         struct buf silent = {0};
         json_t *hosts = json_array(), *rollouts = json_array();
-        survey_sort(survey);
+        for (size_t i = 0; i < survey->rollouts.count; i++)
+            json_array_append_new(rollouts, rollout_of(survey, &survey->rollouts.views[i]));
+        survey_sort(survey); /* only now, because survey->view borrows from the hosts */
         for (size_t i = 0; i < survey->host_count; i++)
             json_array_append_new(hosts, host_of(survey, &survey->hosts[i]));
-        for (size_t i = 0; i < survey->rollouts.count; i++)
-            json_array_append_new(rollouts, rollout_of(&survey->rollouts.views[i], survey->polled));
         survey_format_silent_members(survey, &silent);
         json_object_set_new(call->response, "rollouts", rollouts);
         json_object_set_new(call->response, "hosts", hosts);

@@ -79,7 +79,9 @@ static void a_policy_lists_its_failed_hosts(void **state)
     struct staged_change change = {
         .state = STAGED_DECIDED,
         .result = {.outcome = ROLLOUT_UNDONE, .concerned = 1, .failed = 1}};
-    struct host_wait wait = {.survey = &survey, .result = {.staged = &change, .staged_count = 1}};
+    struct rollout_advice advice = {0};
+    struct host_wait wait = {.survey = &survey,
+                             .result = {.staged = &change, .advice = &advice, .staged_count = 1}};
     struct buf text = {0};
     (void)state;
     wait.result.outcome = verdict_of_staged(&change, 1);

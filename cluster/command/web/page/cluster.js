@@ -3,7 +3,7 @@ import {field, request} from "./api.js";
 import {element, tag} from "./dom.js";
 import {bytes, clock, counted, duration, moment, number} from "./format.js";
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
-import {badge, card, command, table} from "./parts.js";
+import {badge, card, command, remedies, table} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
 import {problemsOf, problemsOfHosts, problemsOfRollouts} from "./problems.js";
 import {address} from "./route.js";
@@ -36,7 +36,7 @@ function summary(problems) {
   return tag("ul.problems", problems.map(problem => tag(problem.isUrgent ? "li.urgent" : "li",
     tag("p", tag("strong", problem.text), " ", problem.link && [element("a", {href: problem.link}, "Show them."), " "],
       problem.advice),
-    problem.command && command(problem.command))));
+    problem.command && command(problem.command), remedies(problem.remedies || []))));
 }
 
 /** @param {Status} status */
@@ -163,7 +163,7 @@ export const cluster = {
     const activity = await request("activity", {step: String(span.stepS)}, context);
     return [
       summary([...problemsOf(status), ...problemsOfHosts(status, fleet.hosts),
-        ...problemsOfRollouts(status, fleet.rollouts)]),
+        ...problemsOfRollouts(fleet.rollouts)]),
       figures(status),
       tag("div.columns", members(status), space(status), saves(activity, span), latency()),
     ];

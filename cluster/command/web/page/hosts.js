@@ -1,9 +1,9 @@
 // The view "Hosts": where each client mount stands with the last change of its prefix.
 import {field, request} from "./api.js";
 import {element, tag} from "./dom.js";
-import {counted, duration, moment, number} from "./format.js";
-import {badge, buttonLink, card, command, form, link, pager, state, table} from "./parts.js";
-import {commandFor, obstaclesOf} from "./problems.js";
+import {counted, duration, moment, number, sentence} from "./format.js";
+import {badge, buttonLink, card, command, form, link, pager, remedies, state, table} from "./parts.js";
+import {commandFor} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
 const STATES = ["failed", "late", "absent", "disconnected", "held", "applied"];
@@ -67,11 +67,10 @@ function group(name, hosts) {
 
 /**
  * A confirmed folder is green only while its hosts are well.
- * @param {Status} status
  * @param {Rollout} rollout
  * @param {Host[]} all
  */
-function rolloutCard(status, rollout, all) {
+function rolloutCard(rollout, all) {
   const {folder: path, state: name, policy, progress, results} = rollout;
   const troubled = all.filter(host => (host.state === "failed" || host.state === "disconnected") &&
     (host.prefix.startsWith(path) || path.startsWith(host.prefix)));
@@ -81,8 +80,7 @@ function rolloutCard(status, rollout, all) {
     tag("div.body",
       tag("p.legend", policy || "no policy"),
       progress.split("\n").filter(Boolean).map(line => tag("p.mono", line)),
-      obstaclesOf(status, rollout).map(problem =>
-        [tag("p", tag("strong", problem.text), " ", problem.advice), problem.command && command(problem.command)]),
+      rollout.notes.map(note => [tag("p", tag("strong", sentence(note.reason))), remedies(note.remedies)]),
       tag("ul.reasons", results.slice(0, RESULTS_MAX).map(({time, target, hasFailed, text}) =>
         tag("li", link("diff", {revision: String(target), path}, badge(hasFailed ? "failed" : "applied", moment(time))),
           tag("span.mono", text))))));
@@ -130,7 +128,7 @@ export const hosts = {
     const response = await request("hosts", {}, context);
     response.hosts.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
     const rollouts = response.rollouts.filter(rollout => rollout.policy || rollout.results.length)
-      .map(rollout => rolloutCard(status, rollout, response.hosts));
+      .map(rollout => rolloutCard(rollout, response.hosts));
     if (!response.hosts.length)
       return [rollouts, state("There are no hosts yet",
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",

@@ -104,3 +104,7 @@ export function form(view, params, fields, action, ...more) {
     }))),
     tag("button.primary", action), more);
 }
+
+/** @param {Remedy[]} all */
+export const remedies = all => all.map(({purpose, command: text}) =>
+  [tag("p", `${purpose[0].toUpperCase()}${purpose.slice(1)}:`), command(text)]);

@@ -124,6 +124,7 @@ export function problemsOf(status) {
  */
 export function problemsOfHosts(status, hosts) {
   const failed = hosts.filter(host => host.state === "failed").length;
+  const canRetry = hosts.some(host => host.state === "failed" && host.isConnected);
   const diverged = hosts.filter(host => host.cause === "diverged").length;
   const late = hosts.filter(host => host.state === "late" && (host.lagSeconds === null || host.lagSeconds > 30) &&
     !host.cause).length;
@@ -132,8 +133,9 @@ export function problemsOfHosts(status, hosts) {
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
-      advice: "Publish a correction, or correct the hosts and run their commands again:",
-      command: commandFor(status, "host retry --all")},
+      advice: canRetry ? "Publish a correction, or correct the hosts and run their commands again:"
+        : "None of them is connected. If one is gone for good, give its name or id:",
+      command: commandFor(status, canRetry ? "host retry --all" : "host forget NAME")},
     {isUrgent: false, text: `The copy on ${counted(diverged, "host")} is from before a restore or recovery.`,
       count: diverged, link: address("hosts", {state: "late"}),
       advice: "If the files of the cluster are right, this replaces it:", command: commandFor(status, "host adopt")},
@@ -150,43 +152,17 @@ export function problemsOfHosts(status, hosts) {
 }
 
 /**
- * What only an operator can end.
- * @param {Status} status
- * @param {Rollout} rollout
- * @returns {Problem[]}
- */
-export function obstaclesOf(status, {folder, word, state, lost, lostHosts, awaitsFile}) {
-  const name = decode(folder) || "all keys";
-  return /** @type {Problem[]} */ ([
-    lost > 0 && {
-      isUrgent: true, text: `A rollout of ${name} has lost ${counted(lost, "host")}: ${lostHosts}.`,
-      advice: "Repair what fails or is unreachable, and run the commands again:",
-      command: commandFor(status, "host retry --all")},
-    state === "blocked" && awaitsFile && {
-      isUrgent: false, text: `Changes of ${name} are blocked by an unfinished file.`,
-      advice: "Write it again, or undo all unconfirmed changes:", command: commandFor(status, `rollout abort${word}`)},
-    state === "blocked" && !awaitsFile && {
-      isUrgent: false, text: `Changes of ${name} are blocked after failed rollouts.`,
-      advice: "If the files are right, this tries them on further hosts:",
-      command: commandFor(status, `rollout retry${word}`)},
-    state === "failed" && {
-      isUrgent: false, text: `Changes of ${name} are blocked by files that have failed.`,
-      advice: "Correct them, or undo all unconfirmed changes:", command: commandFor(status, `rollout abort${word}`)},
-  ].filter(Boolean));
-}
-
-/**
- * @param {Status} status
  * @param {Rollout[]} rollouts
  * @returns {Problem[]}
  */
-export const problemsOfRollouts = (status, rollouts) => rollouts.flatMap(rollout => {
-  const {folder, state, progress, results: [last]} = rollout;
+export const problemsOfRollouts = rollouts => rollouts.flatMap(({folder, state, progress, notes, results: [last]}) => {
+  const name = decode(folder) || "all keys", link = address("hosts", {});
   const isRecent = last && last.hasFailed && Date.now() - Number(last.time) < RECENT_FAILURE_MS;
-  const advice = state === "no_hosts" || state === "undoing" ? progress.split("\n")[0]
+  const advice = state === "undoing" ? progress.split("\n")[0]
     : state === "failed" || isRecent ? last && last.text : "";
-  const what = state === "no_hosts" ? "waits for a host" : "has failed";
-  const news = {isUrgent: false, text: `A rollout of ${decode(folder) || "all keys"} ${what}.`, advice,
-    link: address("hosts", {})};
-  return [...obstaclesOf(status, rollout), ...advice ? [news] : []];
+  return [
+    ...notes.filter(note => note.isProblem).map(({reason, isUrgent, remedies}) =>
+      ({isUrgent, text: `Rollouts of ${name}: ${reason}.`, remedies, link})),
+    ...advice ? [{isUrgent: false, text: `A rollout of ${name} has failed.`, advice, link}] : [],
+  ];
 });

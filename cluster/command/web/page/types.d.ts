@@ -76,15 +76,17 @@ interface Host {
   seen: number | null;
 }
 
+interface Remedy {
+  purpose: string;
+  command: string;
+}
+
 interface Rollout {
   folder: Key;
-  /** The folder for a shell, after a space. */
-  word: string;
-  /** The number of lost hosts, and a few of their names. */
+  /** The number of lost hosts. */
   lost: number;
-  lostHosts: string;
-  /** An unfinished file blocks it. */
-  awaitsFile: boolean;
+  /** Why changes wait or have failed. A problem needs an operator. */
+  notes: {reason: string, isProblem: boolean, isUrgent: boolean, remedies: Remedy[]}[];
   state: string;
   /** Empty if it has ended. */
   policy: string;
@@ -227,6 +229,7 @@ interface Problem {
   text: string;
   advice?: string;
   command?: string;
+  remedies?: Remedy[];
   link?: string;
 }
 

@@ -1,0 +1,106 @@
+#include "cluster/command/fleet/advice_reader.h"
+
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/command/rollout_view.h"
+#include "cluster/command/terminal.h"
+#include "cluster/fleet/rollout/extent.h"
+#include "cluster/platform/path.h"
+
+/* Returns false if the revisions cannot be compared. The extent has no digests. */
+static bool compare(struct client *client, struct bytes folder, kv_rev from, kv_rev to,
+                    struct extent *ret)
+{
+    struct history_query query = {.kind = HISTORY_DIFF,
+                                  .scope = history_scope_of_directory(folder),
+                                  .revision = from,
+                                  .other = to,
+                                  .serializable = true};
+    while (!ret->is_complete) {
+        struct history_result page;
+        if (client_query_history(client, &query, &page, &(struct err){0}) != ERR_OK)
+            return false;
+        extent_add(ret, folder, &page);
+        query.after = buf_bytes(&ret->last);
+        query.has_after = true;
+    }
+    return true;
+}
+
+/* Without digests, extent_fate_in cannot tell a kept file from an overwritten one. */
+static bool is_overwritten(struct client *client, const struct rollout_view *view)
+{
+    const struct rollout_record *record = &view->record;
+    struct extent running = {0}, waiting = {0}, both = {0};
+    if (record->state != ROLLOUT_RUNNING || !record->progress.admitted || !view->waiting_last)
+        return false;
+    bool shares_files =
+        compare(client, view->folder, record->target, view->waiting_last, &waiting) &&
+        compare(client, view->folder, record->base, record->target, &running) &&
+        extent_shares_edits(&running, &waiting);
+    bool goes_on = shares_files &&
+                   compare(client, view->folder, record->base, view->waiting_last, &both) &&
+                   extent_fate_in(&running, &both) <= EXTENT_OVERWRITTEN;
+    extent_release(&running);
+    extent_release(&waiting);
+    extent_release(&both);
+    return goes_on;
+}
+
+struct survey *advice_survey(struct client *client)
+{
+    struct survey *survey;
+    struct err err = {0};
+    if (survey_open(&survey, client, &(struct survey_options){.change_limit = 1}, &err) == ERR_OK &&
+        survey_complete(survey, &err) == ERR_OK)
+        return survey;
+    survey_free(survey);
+    return NULL;
+}
+
+void advice_read(struct client *client, const struct location *location,
+                 const struct rollout_view *view, const struct survey *survey,
+                 struct rollout_advice *ret)
+{
+    struct survey *own = NULL;
+    if (!survey && rollout_advice_needs_hosts(view))
+        survey = own = advice_survey(client);
+    char *socket = client->path && !client->transport ? path_absolute(client->path) : NULL;
+    char *path =
+        location && location->path
+            ? location_absolute_path(location, history_scope_of_directory(view->folder).key)
+            : NULL;
+    struct advice_facts facts = {.view = view,
+                                 .hosts = survey ? &survey->view : NULL,
+                                 .is_overwritten = is_overwritten(client, view),
+                                 .path = path,
+                                 .data = socket ? dirname(socket) : NULL};
+    rollout_advise(&facts, ret);
+    survey_free(own);
+    free(socket);
+    free(path);
+}
+
+void advice_print_for_publish(struct client *client, const struct location *location)
+{
+    struct rollout_overview overview = {0};
+    struct buf folder = {0}, text = {0};
+    if (rollout_overview_read(client, true, &overview, &(struct err){0}) != ERR_OK)
+        return;
+    rollout_folder_of_scope(&location->scope, &folder);
+    for (size_t i = 0; i < overview.count; i++) {
+        struct rollout_advice advice;
+        if (!rollout_overlaps(overview.views[i].folder, buf_bytes(&folder)))
+            continue;
+        advice_read(client, location, &overview.views[i], NULL, &advice);
+        rollout_advice_format(&advice, ADVICE_NOTABLE, &text);
+        rollout_advice_release(&advice);
+    }
+    (void)fflush(stdout);
+    terminal_write(stderr, buf_bytes(&text), TERMINAL_TEXT);
+    buf_release(&folder);
+    buf_release(&text);
+    rollout_overview_release(&overview);
+}

@@ -1,0 +1,344 @@
+#include "cluster/command/fleet/rollout_advice.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/command/fleet/rollout_format.h"
+#include "cluster/command/terminal.h"
+
+struct adviser {
+    const struct advice_facts *facts;
+    const struct rollout_record *record;
+    struct rollout_advice *advice;
+    struct buf text, command; /* of the next note or remedy */
+};
+
+/* ---- notes and commands ---- */
+
+/* Returns an escaped copy of text, and clears that. */
+static const char *take_text(struct adviser *self, struct buf *text)
+{
+    struct buf escaped = {0};
+    terminal_escape(buf_bytes(text), TERMINAL_NAME, &escaped);
+    buf_append_u8(&escaped, '\0');
+    struct bytes copy = arena_copy(&self->advice->arena, buf_bytes(&escaped));
+    buf_release(&escaped);
+    buf_clear(text);
+    return (const char *)copy.data;
+}
+
+/* reason continues self->text. */
+static void add_note(struct adviser *self, const char *code, enum advice_level level,
+                     const char *reason)
+{
+    CHECK(self->advice->count < ADVICE_NOTES_MAX);
+    buf_append(&self->text, bytes_of_text(reason));
+    self->advice->notes[self->advice->count++] =
+        (struct advice_note){.code = code, .level = level, .reason = take_text(self, &self->text)};
+}
+
+/* Adds self->command to the last note. purpose continues self->text. */
+static void add_remedy(struct adviser *self, const char *purpose)
+{
+    struct advice_note *note = &self->advice->notes[self->advice->count - 1];
+    CHECK(note->remedy_count < ADVICE_REMEDIES_MAX);
+    buf_append_format(&self->text, "%s%s", purpose,
+                      self->facts->data ? "" : " (on a member, whose mount point is MOUNT)");
+    note->remedies[note->remedy_count++] =
+        (struct advice_remedy){take_text(self, &self->text), take_text(self, &self->command)};
+}
+
+static void append_data(struct adviser *self)
+{
+    buf_append_format(&self->command, " --data");
+    terminal_shell_word(self->facts->data ? self->facts->data : "MOUNT", &self->command);
+}
+
+static void append_action(struct adviser *self, const char *action)
+{
+    const char *path = self->facts->path;
+    char *key = bytes_to_text(self->facts->view->folder);
+    buf_append_format(&self->command, "%sconcordfs rollout %s", self->command.size ? "; " : "",
+                      action);
+    terminal_shell_word(path ? path : key, &self->command);
+    if (!path)
+        append_data(self);
+    free(key);
+}
+
+static void suggest_action(struct adviser *self, const char *action, const char *purpose)
+{
+    append_action(self, action);
+    add_remedy(self, purpose);
+}
+
+static void suggest_abort(struct adviser *self)
+{
+    suggest_action(self, "abort", "to take all unconfirmed changes back");
+}
+
+static void suggest_promotion(struct adviser *self)
+{
+    suggest_action(self, "promote --force", "if the folder is right, to send it to all hosts now");
+}
+
+/* ---- harm ---- */
+
+/* Returns true if a change that is still in the folder has failed on a healthy host, or was
+ * aborted. */
+static bool keeps_harmful_change(const struct rollout_record *record)
+{
+    for (size_t i = 0; i < record->result_count; i++) {
+        const struct rollout_result *result = &record->results[i];
+        if (result->outcome == ROLLOUT_FAILED && !result->is_inconclusive &&
+            result->first > record->base)
+            return true;
+    }
+    return false;
+}
+
+/* The running change may be the repeat of one that was undone. */
+static bool may_be_harmful(const struct rollout_record *record)
+{
+    return record->progress.failed || record->repeats.count || keeps_harmful_change(record);
+}
+
+/* ---- hosts ---- */
+
+static bool is_lost(const struct adviser *self, const struct roster_host *host)
+{
+    return rollout_losses_contain(&self->record->losses, host->number);
+}
+
+static bool has_vanished(const struct adviser *self, const struct roster_host *host)
+{
+    bool is_expected = host->number && !host->presence.has_left && !host->is_ephemeral;
+    return is_expected && !host->presence.is_connected &&
+           rollout_overlaps(self->facts->view->folder, host->prefix);
+}
+
+/* The commands have the beginning of the id, because a replacement often has the same name. */
+static void suggest_for_hosts(struct adviser *self, bool (*selects)(const struct adviser *self,
+                                                                    const struct roster_host *host))
+{
+    const struct roster_view *hosts = self->facts->hosts;
+    for (size_t i = 0, count = 0; hosts && i < hosts->count && count < ADVICE_HOSTS_MAX; i++) {
+        const struct roster_host *host = &hosts->hosts[i];
+        bool is_connected = host->presence.is_connected;
+        if (!selects(self, host))
+            continue;
+        buf_append_format(&self->command, "concordfs host %s %016" PRIx64,
+                          is_connected ? "retry" : "forget", host->number);
+        append_data(self);
+        buf_append_format(&self->text, "if %s", host->name);
+        add_remedy(self, is_connected ? " is repaired" : " is gone for good");
+        count++;
+    }
+}
+
+static void explain_losses(struct adviser *self)
+{
+    const struct rollout_losses *losses = &self->record->losses;
+    buf_append_format(&self->text, "failed rollouts have lost %" PRIu32 " host%s: ", losses->lost,
+                      losses->lost == 1 ? "" : "s");
+    add_note(self, "lost", ADVICE_URGENT, losses->lost_hosts);
+    suggest_for_hosts(self, is_lost);
+    if (self->record->progress.wait != ROLLOUT_WAIT_LOST) /* whose note has this command */
+        suggest_action(self, "retry", "to let the same files reach other hosts, at their risk");
+}
+
+/* ---- states ---- */
+
+static void explain_no_hosts(struct adviser *self)
+{
+    const struct rollout_record *record = self->record;
+    const struct rollout_policy *policy = &record->policy;
+    buf_append_format(&self->text, "no connected host");
+    if (record->step < policy->step_count && policy->steps[record->step].kind == ROLLOUT_STEP_GROUP)
+        buf_append_format(&self->text, " of the group \"%s\"", policy->steps[record->step].group);
+    add_note(self, "no_hosts", ADVICE_BLOCKING,
+             " can try the change; the rollout continues when one connects");
+    if (!may_be_harmful(record))
+        suggest_promotion(self);
+}
+
+static void explain_silence(struct adviser *self)
+{
+    const struct rollout_progress *progress = &self->record->progress;
+    buf_append_format(&self->text, "%" PRIu32 " host%s fallen silent in the last step (%s)",
+                      progress->silent, progress->silent == 1 ? " has" : "s have",
+                      progress->late_hosts);
+    add_note(self, "silent", ADVICE_NOTABLE,
+             "; the bake lasts up to six minutes longer, in case the change is the cause");
+    if (!progress->failed) /* it has passed the other steps, so earlier failures say nothing */
+        suggest_promotion(self);
+}
+
+static void explain_running(struct adviser *self)
+{
+    const struct rollout_record *record = self->record;
+    switch (record->progress.wait) {
+    case ROLLOUT_WAIT_BAKE:
+        if (!record->progress.silent)
+            return;
+        explain_silence(self);
+        break;
+    case ROLLOUT_WAIT_RESULTS:
+        if (!record->progress.late_hosts[0])
+            return;
+        buf_append_format(&self->text, "the step needs the results of these hosts: ");
+        add_note(self, "results", ADVICE_ROUTINE, record->progress.late_hosts);
+        break;
+    case ROLLOUT_WAIT_TESTS:
+        add_note(self, "tests", ADVICE_ROUTINE,
+                 "hosts first test the confirmed files, to show whether they were healthy before");
+        break;
+    case ROLLOUT_WAIT_OUTAGE:
+        add_note(self, "outage", ADVICE_NOTABLE,
+                 "a member was down, so absent hosts get up to two minutes to reconnect");
+        break;
+    case ROLLOUT_WAIT_HOSTS:
+        explain_no_hosts(self);
+        break;
+    case ROLLOUT_WAIT_VANISHED:
+        add_note(self, "untested", ADVICE_NOTABLE,
+                 "the change affects no connected host, so it stays unconfirmed until an absent "
+                 "one returns and tries it");
+        suggest_for_hosts(self, has_vanished);
+        if (!may_be_harmful(record))
+            suggest_promotion(self);
+        break;
+    case ROLLOUT_WAIT_LOST:
+        add_note(self, "lost_first", ADVICE_BLOCKING,
+                 "the change must first succeed on a host that an earlier failure has left broken");
+        suggest_action(self, "retry", "to try it on other hosts, at their risk");
+        break;
+    case ROLLOUT_WAIT_DELAY:
+        add_note(self, "delay", ADVICE_BLOCKING,
+                 "the same files have failed repeatedly, so they are delayed; a correction is not");
+        suggest_action(self, "retry", "to try them again now");
+        break;
+    case ROLLOUT_WAIT_NEW_FILE:
+        buf_append_format(&self->text, "the new file \"%s\"", record->cause);
+        add_note(self, "new_file", ADVICE_NOTABLE,
+                 " is unfinished, so the other changes wait up to a minute for its writer");
+        break;
+    case ROLLOUT_WAIT_REPLACEMENT:
+        buf_append_format(&self->text, "the unfinished file \"%s\"", record->cause);
+        add_note(self, "replacement", ADVICE_BLOCKING,
+                 " would replace a whole one, so all changes wait until it is written completely");
+        break;
+    case ROLLOUT_WAIT_SPACE:
+    case ROLLOUT_WAIT_JOB:
+        return;
+    }
+    suggest_abort(self);
+}
+
+static void explain_undoing(struct adviser *self)
+{
+    if (self->record->progress.wait == ROLLOUT_WAIT_SPACE) {
+        add_note(self, "space", ADVICE_BLOCKING,
+                 "the change has failed, and an alarm refuses its undo until space is freed");
+        buf_append_format(&self->command, "concordfs status");
+        append_data(self);
+        add_remedy(self, "to see what is full");
+    } else if (self->record->progress.wait == ROLLOUT_WAIT_JOB) {
+        add_note(self, "job", ADVICE_ROUTINE,
+                 "the change has failed, but the job that made it may still be saving");
+        suggest_abort(self);
+    }
+}
+
+static void explain_failure(struct adviser *self)
+{
+    if (keeps_harmful_change(self->record)) {
+        add_note(self, "failed", ADVICE_BLOCKING,
+                 "changes that have failed or were aborted are still in the folder, and every "
+                 "rollout includes them until they are corrected");
+    } else {
+        add_note(self, "inconclusive", ADVICE_BLOCKING,
+                 "no healthy host has given the change a result, so it stays in the folder, and "
+                 "hosts keep the confirmed files");
+        suggest_promotion(self);
+    }
+    suggest_action(self, "retry", "to roll the folder out again as it is");
+    suggest_abort(self);
+}
+
+/* With later edits, an abort only stops the rollout, and exits with 1. */
+static void explain_overwriting(struct adviser *self)
+{
+    buf_append_format(&self->text, "a later change overwrites files of ");
+    rollout_format_revisions(self->record->first, self->record->target, &self->text);
+    add_note(self, "overwritten", ADVICE_NOTABLE,
+             ", but that earlier version goes on to all hosts first");
+    append_action(self, "abort");
+    suggest_action(self, "retry", "to stop it while it runs, and send the new one");
+}
+
+/* Returns the last withdrawal, unless a change after it has reached hosts and has its result. */
+static const struct rollout_result *find_withdrawal(const struct rollout_record *record)
+{
+    kv_rev reached = 0;
+    for (size_t i = 0; i < record->result_count; i++) {
+        const struct rollout_result *result = &record->results[i];
+        bool is_last = result->undo >= reached && result->target > record->withdrawn.target;
+        if (result->outcome == ROLLOUT_WITHDRAWN && is_last)
+            return result;
+        if (!reached && (result->admitted || result->outcome == ROLLOUT_PROMOTED))
+            reached = result->target;
+    }
+    return record->withdrawn.target ? &record->withdrawn : NULL;
+}
+
+/* ---- all notes ---- */
+
+bool rollout_advice_needs_hosts(const struct rollout_view *view)
+{
+    return view->record.losses.lost || rollout_view_phase(view) == ROLLOUT_PHASE_UNTESTED;
+}
+
+void rollout_advise(const struct advice_facts *facts, struct rollout_advice *ret)
+{
+    const struct rollout_record *record = &facts->view->record;
+    const struct rollout_result *withdrawal = find_withdrawal(record);
+    struct adviser self = {.facts = facts, .record = record, .advice = ret};
+    *ret = (struct rollout_advice){0};
+    if (record->state == ROLLOUT_RUNNING)
+        explain_running(&self);
+    else if (record->state == ROLLOUT_UNDOING)
+        explain_undoing(&self);
+    else if (!facts->view->waiting_last && rollout_unconfirmed_failure(record))
+        explain_failure(&self);
+    if (facts->is_overwritten)
+        explain_overwriting(&self);
+    if (record->losses.lost)
+        explain_losses(&self);
+    if (withdrawal) {
+        rollout_format_withdrawal(withdrawal, &self.text);
+        add_note(&self, "withdrawn", ADVICE_ROUTINE, "");
+    }
+    buf_release(&self.text);
+    buf_release(&self.command);
+}
+
+void rollout_advice_format(const struct rollout_advice *advice, enum advice_level least,
+                           struct buf *ret)
+{
+    for (size_t i = 0; i < advice->count; i++) {
+        const struct advice_note *note = &advice->notes[i];
+        if (note->level < least)
+            continue;
+        buf_append_format(ret, "note: %s\n", note->reason);
+        for (size_t k = 0; k < note->remedy_count; k++)
+            buf_append_format(ret, "  %s: %s\n", note->remedies[k].purpose,
+                              note->remedies[k].command);
+    }
+}
+
+void rollout_advice_release(struct rollout_advice *advice)
+{
+    arena_release(&advice->arena);
+    *advice = (struct rollout_advice){0};
+}
