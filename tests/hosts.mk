@@ -3,8 +3,8 @@ dist_check_SCRIPTS += tests/script/hosts tests/script/hosts-port tests/script/ho
 TESTS += tests/script/hosts tests/script/hosts-port tests/script/hosts-upkeep
 EXTRA_DIST += tests/script/hosts_port.py
 
-check_PROGRAMS += tests/unit/fleet/test_service tests/unit/fleet/test_ephemeral
-TESTS += tests/unit/fleet/test_service tests/unit/fleet/test_ephemeral
+check_PROGRAMS += tests/unit/fleet/test_service tests/unit/fleet/test_ephemeral tests/unit/fleet/test_departures
+TESTS += tests/unit/fleet/test_service tests/unit/fleet/test_ephemeral tests/unit/fleet/test_departures
 SERVICE_FIXTURE = tests/unit/fleet/service_fixture.c tests/unit/fleet/service_fixture.h tests/sim/door/kv_direct.c
 tests_unit_fleet_test_service_SOURCES = tests/unit/fleet/test_service.c $(SERVICE_FIXTURE)
 tests_unit_fleet_test_service_CFLAGS = $(UNIT_CFLAGS)
@@ -12,6 +12,9 @@ tests_unit_fleet_test_service_LDADD = $(CLUSTER_LDADD)
 tests_unit_fleet_test_ephemeral_SOURCES = tests/unit/fleet/test_ephemeral.c $(SERVICE_FIXTURE)
 tests_unit_fleet_test_ephemeral_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_ephemeral_LDADD = $(CLUSTER_LDADD)
+tests_unit_fleet_test_departures_SOURCES = tests/unit/fleet/test_departures.c $(SERVICE_FIXTURE)
+tests_unit_fleet_test_departures_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_departures_LDADD = $(CLUSTER_LDADD)
 
 UNIT += tests/unit/fleet/test_schema
 tests_unit_fleet_test_schema_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)

@@ -59,22 +59,30 @@ static int64_t refunds_of(const struct kv_request *request)
 }
 
 /* Submits enrolment->txn, with a put of the host's record. */
+static void put_host(struct enrolment *enrolment,
+                     void (*done)(struct kv_request *request, enum err_code code))
+{
+    struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &enrolment->id, enrolment->key);
+    struct buf value = {0};
+    fleet_host_encode(&enrolment->host, &value);
+    fleet_txn_require(&enrolment->txn, key, KV_COMPARE_MOD, KV_EQUAL, enrolment->host_revision);
+    fleet_txn_put(&enrolment->txn, key, buf_bytes(&value));
+    buf_release(&value);
+    submit(enrolment, (struct kv_request){.kind = KV_TXN, .txn = enrolment->txn.txn, .done = done});
+}
+
+/* As put_host, for a host that has just connected. */
 static void commit(struct enrolment *enrolment,
                    void (*done)(struct kv_request *request, enum err_code code))
 {
     struct fleet_host *host = &enrolment->host;
-    struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &enrolment->id, enrolment->key);
-    struct buf value = {0};
     memcpy(host->name, enrolment->hello.name, sizeof host->name);
     memcpy(host->mountpoint, enrolment->hello.mountpoint, sizeof host->mountpoint);
     memcpy(host->address, enrolment->address, sizeof host->address);
     host->seen = enrolment->now;
     host->is_one_shot = enrolment->is_one_shot;
-    fleet_host_encode(host, &value);
-    fleet_txn_require(&enrolment->txn, key, KV_COMPARE_MOD, KV_EQUAL, enrolment->host_revision);
-    fleet_txn_put(&enrolment->txn, key, buf_bytes(&value));
-    buf_release(&value);
-    submit(enrolment, (struct kv_request){.kind = KV_TXN, .txn = enrolment->txn.txn, .done = done});
+    host->stop = FLEET_STOP_NONE;
+    put_host(enrolment, done);
 }
 
 /* Returns true after ending the enrolment, if the last request has failed. */
@@ -116,8 +124,8 @@ static void admit_known(struct enrolment *enrolment)
                       strcmp(host->address, enrolment->address) != 0;
     bool has_changed = is_renamed || host->is_one_shot != enrolment->is_one_shot;
     bool is_due = enrolment->now - host->seen > (has_changed ? RENAME_INTERVAL_NS : FLEET_DAY_NS);
-    bool has_become_daemon = host->is_one_shot && !enrolment->is_one_shot;
-    if ((!has_new_name || enrolment->may_rename) && (is_due || has_become_daemon))
+    bool is_expected_again = host->stop || (host->is_one_shot && !enrolment->is_one_shot);
+    if ((!has_new_name || enrolment->may_rename) && (is_due || is_expected_again))
         commit(enrolment, on_renewed);
     else
         enrolment->done(enrolment, ERR_OK);
@@ -301,6 +309,20 @@ static void withdraw(struct enrolment *enrolment)
         enrolment->done(enrolment, ERR_OK);
 }
 
+/* ---- a host that has stopped ---- */
+
+static void store_stop(struct enrolment *enrolment)
+{
+    struct fleet_host *host = &enrolment->host;
+    enum fleet_stop stop = enrolment->is_known ? enrolment->find_stop(enrolment) : FLEET_STOP_NONE;
+    if (stop == FLEET_STOP_NONE || stop == host->stop) {
+        enrolment->done(enrolment, ERR_OK);
+        return;
+    }
+    host->stop = stop;
+    put_host(enrolment, on_committed);
+}
+
 /* ---- every host ---- */
 
 static void on_host_read(struct kv_request *request, enum err_code code)
@@ -314,7 +336,9 @@ static void on_host_read(struct kv_request *request, enum err_code code)
     enrolment->host_revision = item ? item->mod_revision : 0;
     enrolment->is_known = item && fleet_host_decode(item, host);
     keep_prefix(enrolment, enrolment->is_known ? host->prefix : BYTES_EMPTY);
-    if (enrolment->is_known && is_other_machine(host->machine, enrolment->hello.machine))
+    if (enrolment->find_stop)
+        store_stop(enrolment);
+    else if (enrolment->is_known && is_other_machine(host->machine, enrolment->hello.machine))
         refuse(enrolment, "the key of this host belongs to another machine");
     else if (enrolment->hello.withdraws)
         withdraw(enrolment);

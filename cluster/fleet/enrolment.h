@@ -3,7 +3,7 @@
  *
  * Invariants
  *   - The decision rests on a linearizable read, so a member that is behind admits no revoked host.
- *   - A known host costs one read, and one write a day.
+ *   - A known host costs one read, and one write a day or after a stored stop.
  *   - An enrolment spends one use, however often it is repeated. A withdrawal refunds one. Those of
  *     different hosts do not conflict.
  *   - An ephemeral invitation that is used up still enrols the successor of an absent host: one
@@ -30,6 +30,9 @@ struct enrolment {
     kv_rev withdrawn_revision; /* a withdrawal leaves a record with another mod revision; 0: any */
     /* To any member. A withdrawal does not need it. */
     bool (*is_connected)(struct enrolment *enrolment, const struct member_key *id);
+    /* If set, nothing is admitted: the record is read into host, and gets the stop that this
+     * returns. That needs only kv, id and done. */
+    enum fleet_stop (*find_stop)(struct enrolment *enrolment);
     /* Runs once, later. DENIED: the cluster refuses the host. Otherwise the errors of the kv. */
     void (*done)(struct enrolment *enrolment, enum err_code code);
 

@@ -34,6 +34,7 @@ static void renew(struct expiry *expiry, const struct kv_item *item, struct flee
 {
     struct buf value = {0};
     host->seen = expiry->now;
+    host->stop = FLEET_STOP_NONE; /* another member may have stored it late */
     fleet_host_encode(host, &value);
     fleet_txn_put(&expiry->txn, item->key, buf_bytes(&value));
     fleet_txn_guard_last(&expiry->txn, item->mod_revision);
@@ -73,7 +74,7 @@ static void examine(struct expiry *expiry, const struct kv_item *item)
         limit -= FLEET_DAY_NS; /* it may have been connected so long after host.seen */
         if (!expiry->is_connected(expiry, &host.id))
             last_use = host.seen;
-        else if (expiry->now - host.seen > FLEET_DAY_NS)
+        else if (expiry->now - host.seen > FLEET_DAY_NS || host.stop)
             renew(expiry, item, &host);
     }
     if (last_use < limit) {

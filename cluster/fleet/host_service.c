@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/cluster_choice.h"
+#include "cluster/fleet/departures.h"
 #include "cluster/fleet/enrolment.h"
 #include "cluster/fleet/ephemeral.h"
 #include "cluster/fleet/expiry.h"
@@ -85,6 +86,7 @@ struct host_service {
     struct rpc_method publish_method;
     struct expiry expiry;
     struct ephemeral ephemeral;
+    struct departures departures;
     struct hash_table by_id;
     uint64_t seed;
     struct list sessions, holding;
@@ -176,6 +178,8 @@ static void detach(struct session *session)
     }
     stop_feeding(session);
     reports_disconnect(service->options.reports, &session->reporter);
+    if (session->report.has_stopped && !session->report.is_one_shot)
+        departures_add(&service->departures, &session->id, session->by_id.hash);
     hash_table_remove(&service->by_id, &session->by_id);
     list_remove(&session->link);
     session->state = SESSION_ENDED;
@@ -702,6 +706,7 @@ int64_t host_service_turn(struct host_service *service)
         }
     }
     start_admissions(service);
+    departures_turn(&service->departures);
     run_feeds(service);
     if (service->is_stopping)
         return INT64_MAX;
@@ -725,6 +730,7 @@ struct host_service *host_service_new(const struct host_service_options *options
     service->expiry =
         (struct expiry){.kv = options->kv, .is_connected = is_connected, .finished = on_swept};
     service->ephemeral.options = &service->options;
+    departures_init(&service->departures, &service->options);
     service->registry =
         registry_new(&(struct registry_options){.kv = options->kv,
                                                 .addresses = options->addresses,
@@ -758,6 +764,7 @@ void host_service_stop(struct host_service *service)
     registry_stop(service->registry);
     expiry_stop(&service->expiry);
     ephemeral_stop(&service->ephemeral);
+    departures_stop(&service->departures);
     feeds_stop(service->feeds);
 }
 
@@ -765,7 +772,8 @@ bool host_service_is_idle(const struct host_service *service)
 {
     return service->admitting_count == 0 && registry_is_idle(service->registry) &&
            expiry_is_idle(&service->expiry) && ephemeral_is_idle(&service->ephemeral) &&
-           feeds_is_idle(service->feeds) && publish_service_is_idle(service->publishers);
+           departures_is_idle(&service->departures) && feeds_is_idle(service->feeds) &&
+           publish_service_is_idle(service->publishers);
 }
 
 void host_service_free(struct host_service *service)
@@ -773,6 +781,7 @@ void host_service_free(struct host_service *service)
     publish_service_free(service->publishers);
     registry_free(service->registry);
     feeds_free(service->feeds);
+    departures_release(&service->departures);
     hash_table_release(&service->by_id);
     buf_release(&service->directory);
     buf_release(&service->head);

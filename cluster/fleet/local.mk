@@ -14,6 +14,7 @@ libcluster_a_SOURCES += \
 libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.h \
 	cluster/fleet/records_pb.c cluster/fleet/records.h \
 	cluster/fleet/enrolment.c cluster/fleet/enrolment.h cluster/fleet/expiry.c cluster/fleet/expiry.h \
+	cluster/fleet/departures.c cluster/fleet/departures.h \
 	cluster/fleet/ephemeral.c cluster/fleet/ephemeral.h \
 	cluster/fleet/host_protocol_pb.c cluster/fleet/host_protocol.h \
 	cluster/fleet/host_service.c cluster/fleet/host_service.h \

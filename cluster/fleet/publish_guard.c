@@ -275,7 +275,7 @@ static bool decode_own_host(const struct publish_guard *guard, const struct kv_i
 static struct bytes reduce_host(const struct publish_guard *guard, const struct fleet_host *host)
 {
     struct fleet_host shown = {
-        .prefix = host->prefix, .enrolled = host->enrolled, .seen = host->seen};
+        .prefix = host->prefix, .enrolled = host->enrolled, .seen = host->seen, .stop = host->stop};
     struct buf value = {0};
     char id[MEMBER_KEY_TEXT_SIZE];
     member_key_format(&host->id, id);

@@ -51,6 +51,13 @@ bool fleet_name_is_valid(struct bytes name);
 /* Copies name, or returns false if it is not valid. */
 bool fleet_name_copy(struct bytes name, char ret[FLEET_NAME_SIZE]) MUST_USE;
 
+/* How the last run of a host has ended. These numbers are stored. */
+enum fleet_stop {
+    FLEET_STOP_NONE, /* it runs, or has vanished */
+    FLEET_STOP_CLEAN,
+    FLEET_STOP_GOODBYE, /* cleanly, and no wait expects it */
+};
+
 struct fleet_host {
     struct member_key id;       /* the fingerprint of its key; the only unique field */
     char name[FLEET_NAME_SIZE]; /* chosen by the host */
@@ -62,9 +69,10 @@ struct fleet_host {
     uint64_t invitation;
     uint64_t rights; /* beyond reading its prefix; none is defined */
     kv_time enrolled;
-    kv_time seen;      /* it was connected then; renewed once a day */
-    bool is_ephemeral; /* level 6: as its invitation */
-    bool is_one_shot;  /* level 6: as in the report with which it last connected */
+    kv_time seen;         /* it was connected then; renewed once a day */
+    bool is_ephemeral;    /* level 6: as its invitation */
+    bool is_one_shot;     /* level 6: as in the report with which it last connected */
+    enum fleet_stop stop; /* departures.h */
 };
 
 /* prefix is FLEET_HOST_PREFIX or FLEET_REVOKED_PREFIX. The result borrows from space. */

@@ -60,6 +60,7 @@ void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
     message.address = flat_text(host->address);
     message.is_ephemeral = host->is_ephemeral;
     message.is_one_shot = host->is_one_shot;
+    message.stop = host->stop;
     flat_encode(&message.base, ret);
 }
 
@@ -74,6 +75,8 @@ bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret)
                                .seen = message.seen,
                                .is_ephemeral = message.is_ephemeral,
                                .is_one_shot = message.is_one_shot};
+    if (message.stop <= FLEET_STOP_GOODBYE)
+        ret->stop = (enum fleet_stop)message.stop;
     return is_valid && ret->enrolled >= 0 && ret->seen >= 0 && feed_prefix_is_valid(ret->prefix) &&
            fleet_name_copy(message_bytes(message.name), ret->name) &&
            fleet_name_copy(message_bytes(message.group), ret->group) &&

@@ -18,11 +18,15 @@ bool roster_view_is_complete(const struct roster_view *view, int64_t since_ms,
 }
 
 /* A mount that has stopped has taken its files away, so only an ephemeral one may leave. */
-static bool has_said_goodbye(const struct host_report *report, const struct fleet_host *record)
+static enum fleet_stop reported_stop(const struct host_report *report,
+                                     const struct fleet_host *record)
 {
     const struct hook_status *result = host_report_result(report);
     bool is_healthy = result->outcome != HOOK_FAILED && !result->is_running;
-    return report->has_stopped && is_healthy && (report->output_changed || record->is_ephemeral);
+    bool may_leave = is_healthy && (report->output_changed || record->is_ephemeral);
+    if (!report->has_stopped)
+        return FLEET_STOP_NONE;
+    return may_leave ? FLEET_STOP_GOODBYE : FLEET_STOP_CLEAN;
 }
 
 struct roster_host roster_view_host(const struct roster_view *view,
@@ -33,7 +37,12 @@ struct roster_host roster_view_host(const struct roster_view *view,
     struct presence presence = presence_of_host(reports, view->members, id, view->now_ms);
     const struct host_report *report = presence.entry ? &presence.entry->report : NULL;
     presence.is_one_shot = report ? report->is_one_shot : record->is_one_shot;
-    presence.has_left = presence.is_one_shot || (report && has_said_goodbye(report, record));
+    /* Members up to 0.5 do not clear a stored stop, so the host first gets time to reconnect. */
+    if (report)
+        presence.stop = reported_stop(report, record);
+    else if (record->stop && roster_view_is_offline(view, &presence))
+        presence.stop = record->stop;
+    presence.has_left = presence.is_one_shot || presence.stop == FLEET_STOP_GOODBYE;
     return (struct roster_host){.number = rollout_host_number(id),
                                 .id = id,
                                 .name = record->name,
@@ -94,6 +103,6 @@ bool roster_view_is_offline(const struct roster_view *view, const struct presenc
 
 bool roster_view_is_disconnected(const struct roster_view *view, const struct presence *presence)
 {
-    bool has_stopped = presence->entry && presence->entry->report.has_stopped;
-    return !has_stopped && !presence->is_one_shot && roster_view_is_offline(view, presence);
+    return presence->stop == FLEET_STOP_NONE && !presence->is_one_shot &&
+           roster_view_is_offline(view, presence);
 }

@@ -5,6 +5,7 @@
 #ifndef CLUSTER_FLEET_STANDING_H
 #define CLUSTER_FLEET_STANDING_H
 
+#include "cluster/fleet/records.h"
 #include "cluster/fleet/report_table.h"
 
 #define STANDING_SILENT_MS 2000 /* a member that has not responded for so long is silent */
@@ -30,6 +31,7 @@ struct presence {
     bool is_cloned;  /* it reports to two members at once */
     int64_t seen_ms; /* or REPORT_NEVER */
     /* roster_view_host sets these, since they depend on the host's record. */
+    enum fleet_stop stop;
     bool is_one_shot;
     bool has_left; /* no wait expects it: it is one-shot, or has said goodbye */
 };

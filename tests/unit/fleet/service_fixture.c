@@ -308,6 +308,17 @@ struct peer *join(unsigned host, struct host_request request)
     return peer;
 }
 
+void leave(struct peer *peer, bool is_clean)
+{
+    struct buf message = {0};
+    assert_int_equal(peer->status, RUNS);
+    host_request_encode(&(struct host_request){.has_report = true, .report.has_stopped = is_clean},
+                        &message);
+    rpc_client_send(peer->client, &peer->ask, buf_bytes(&message), true);
+    buf_release(&message);
+    settle();
+}
+
 bool has(const struct peer *peer, const char *text)
 {
     return memmem(peer->received.data, peer->received.size, text, strlen(text)) != NULL;

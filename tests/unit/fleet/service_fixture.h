@@ -66,6 +66,7 @@ void send_request(struct peer *peer, const struct host_request *request);
 struct host_request hello(uint8_t secret);
 struct peer *begin(unsigned host, struct host_request request);
 struct peer *join(unsigned host, struct host_request request);
+void leave(struct peer *peer, bool is_clean);
 bool has(const struct peer *peer, const char *text);
 void assert_refused(const struct peer *peer, const char *text);
 

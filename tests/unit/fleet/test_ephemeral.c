@@ -17,17 +17,6 @@ static struct peer *join_pod(unsigned host, char name)
     return join(host, request);
 }
 
-static void leave(struct peer *peer, bool is_clean)
-{
-    struct buf message = {0};
-    assert_int_equal(peer->status, RUNS);
-    host_request_encode(&(struct host_request){.has_report = true, .report.has_stopped = is_clean},
-                        &message);
-    rpc_client_send(peer->client, &peer->ask, buf_bytes(&message), true);
-    buf_release(&message);
-    settle();
-}
-
 static void pass_minutes(int minutes)
 {
     for (int i = 0; i < minutes * 6; i++)
