@@ -89,7 +89,7 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
             (record->result_count - 1) * sizeof *record->results);
     *result = rollout_result_so_far(record);
     record->departed = record->shutdowns = 0;
-    if (result->admitted)
+    if (result->admitted && result->target > record->withdrawn.undo)
         record->withdrawn = (struct rollout_result){0};
     result->outcome = outcome;
     result->undo = undo;
