@@ -209,7 +209,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A rollout of {{ $labels.folder }} has left hosts failing or unreachable.
-          description: Run "concordfs rollout status" for their names, repair them, and run "concordfs host retry".
+          description: Run "concordfs rollout status" for their names, and for the command that helps with each.
 
       - alert: ConcordfsRolloutBlocked
         expr: max by (job, folder) (concordfs_rollout_state{job="concordfs", state=~"blocked|failed"}) == 1
@@ -217,4 +217,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Changes of {{ $labels.folder }} are blocked.
-          description: Run "concordfs rollout status". Correct the files, or run "concordfs rollout retry" or "concordfs rollout abort".
+          description: Run "concordfs rollout status" for the reason, and for the commands that help.

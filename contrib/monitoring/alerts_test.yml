@@ -432,7 +432,7 @@ tests:
           - exp_labels: {job: concordfs, folder: /app/, severity: critical}
             exp_annotations:
               summary: A rollout of /app/ has left hosts failing or unreachable.
-              description: Run "concordfs rollout status" for their names, repair them, and run "concordfs host retry".
+              description: Run "concordfs rollout status" for their names, and for the command that helps with each.
 
   - interval: 1m
     input_series:
@@ -446,4 +446,4 @@ tests:
           - exp_labels: {job: concordfs, folder: /app/, severity: warning}
             exp_annotations:
               summary: Changes of /app/ are blocked.
-              description: Run "concordfs rollout status". Correct the files, or run "concordfs rollout retry" or "concordfs rollout abort".
+              description: Run "concordfs rollout status" for the reason, and for the commands that help.
