@@ -72,6 +72,13 @@ static void suggest_action(struct adviser *self, const char *action, const char 
     add_remedy(self, purpose);
 }
 
+static void suggest_command(struct adviser *self, const char *words, const char *purpose)
+{
+    buf_append_format(&self->command, "concordfs %s", words);
+    append_data(self);
+    add_remedy(self, purpose);
+}
+
 static void suggest_abort(struct adviser *self)
 {
     suggest_action(self, "abort", "to take all unconfirmed changes back");
@@ -235,19 +242,21 @@ static void explain_running(struct adviser *self)
     suggest_abort(self);
 }
 
+/* An alarm may also refuse the write of ROLLOUT_WAIT_SPACE, so any undo may be waiting for space.
+ */
 static void explain_undoing(struct adviser *self)
 {
-    if (self->record->progress.wait == ROLLOUT_WAIT_SPACE) {
-        add_note(self, "space", ADVICE_BLOCKING,
-                 "the change has failed, and an alarm refuses its undo until space is freed");
-        buf_append_format(&self->command, "concordfs status");
-        append_data(self);
-        add_remedy(self, "to see what is full");
-    } else if (self->record->progress.wait == ROLLOUT_WAIT_JOB) {
+    enum rollout_wait wait = self->record->progress.wait;
+    if (wait == ROLLOUT_WAIT_JOB) {
         add_note(self, "job", ADVICE_ROUTINE,
                  "the change has failed, but the job that made it may still be saving");
         suggest_abort(self);
+        return;
     }
+    add_note(self, "undo", wait == ROLLOUT_WAIT_SPACE ? ADVICE_BLOCKING : ADVICE_ROUTINE,
+             "the change has failed, and is undone as soon as no alarm for space refuses that");
+    suggest_command(self, "status", "to see whether a disk is full");
+    suggest_command(self, "alarm disarm", "if a client has raised the alarm");
 }
 
 static void explain_failure(struct adviser *self)

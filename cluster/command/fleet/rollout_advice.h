@@ -2,7 +2,8 @@
  * the one source of these texts for "rollout status", "publish", "wait" and the web page.
  *
  * Invariants
- *   A1  Each command is complete: a shell on the member runs it as it is.
+ *   A1  Each command is complete: a shell on the member runs it as it is. Only without
+ *       advice_facts.data, it has the placeholder MOUNT.
  *   A2  No command promotes a change that may have harmed a host.
  *   A3  All texts are escaped for a terminal, and have no line end.
  *
