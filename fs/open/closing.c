@@ -155,6 +155,17 @@ static bool is_cut_short(const struct handle *handle, const struct fs_op *op, pi
     return is_command && door->is_terminated(door, op->request.pid) == PROC_YES;
 }
 
+/* Some programs close their standard streams before they exit. dash also closes its output during a
+ * redirection, but keeps that in a new descriptor, and leaves its input open. */
+static bool is_finishing(struct process_door *door, pid_t thread, const struct closer *closer)
+{
+    if (closer->kind == CLOSER_EXITS)
+        return true;
+    bool may_redirect =
+        closer->has_new_descriptor && door->has_stream(door, thread, STDIN_FILENO) != PROC_NO;
+    return !may_redirect && door->has_stream(door, thread, STDOUT_FILENO) == PROC_NO;
+}
+
 /* An exiting process is still the parent of its children. */
 static void orphan_descendants(struct handle *handle, const struct fs_op *op,
                                const struct closer *closer)
@@ -169,10 +180,7 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op,
         handle->image->orphans.have_outlived = true; /* orphans.h, O2 */
         return;
     }
-    /* dash closes its output during a redirection, but keeps it in a new descriptor. */
-    bool has_finished =
-        closer->kind == CLOSER_EXITS ||
-        (!closer->has_new_descriptor && door->has_output(door, op->request.pid) == PROC_NO);
+    bool has_finished = is_finishing(door, op->request.pid, closer);
     for (uint32_t i = 0; i < handle->users.count; i++) {
         struct user *user = &handle->users.items[i];
         bool is_silent_descendant = user->role == USER_SILENT && user->process != process &&

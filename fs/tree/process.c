@@ -254,11 +254,11 @@ static enum proc_answer system_is_ending(struct process_door *door, pid_t thread
     return thread_is_ending(thread);
 }
 
-static enum proc_answer system_has_output(struct process_door *door, pid_t thread)
+static enum proc_answer system_has_stream(struct process_door *door, pid_t thread, int descriptor)
 {
     struct stat link;
     (void)door;
-    return proc_attributes(thread, "fd/1", &link);
+    return proc_attributes(thread, descriptor ? "fd/1" : "fd/0", &link);
 }
 
 static struct intent_call system_call_of(struct process_door *door, pid_t thread)
@@ -328,7 +328,7 @@ struct process_door *process_system(void)
         .call_of = system_call_of, .parent_of = system_parent_of, .is_fork = system_is_fork,
         .descriptors_of = descriptors_find, .children_of = descriptors_children,
         .last_process = descriptors_last_process, .is_killed = system_is_killed, .is_ending = system_is_ending,
-        .is_terminated = system_is_terminated, .has_output = system_has_output, .each_process = proc_each_process};
+        .is_terminated = system_is_terminated, .has_stream = system_has_stream, .each_process = proc_each_process};
     return &door;
 }
 

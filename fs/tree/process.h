@@ -40,8 +40,8 @@ struct process_door {
     enum proc_answer (*is_killed)(struct process_door *door, pid_t thread);     /* killed.h */
     enum proc_answer (*is_terminated)(struct process_door *door, pid_t thread);
     enum proc_answer (*is_ending)(struct process_door *door, pid_t thread);
-    /* Whether its standard output is open. */
-    enum proc_answer (*has_output)(struct process_door *door, pid_t thread);
+    /* Whether its standard input or output is open. */
+    enum proc_answer (*has_stream)(struct process_door *door, pid_t thread, int descriptor);
     enum proc_answer (*each_process)(void (*visit)(void *context, pid_t id), void *context);    /* as proc_each_process */
 };
 

@@ -92,9 +92,9 @@ static enum proc_answer sim_is_ending(struct process_door *door, pid_t thread)
     return proc_answer_of(sim_process(of_processes(door), thread)->is_ending);
 }
 
-static enum proc_answer sim_has_output(struct process_door *door, pid_t thread)
+static enum proc_answer sim_has_stream(struct process_door *door, pid_t thread, int descriptor)
 {
-    return proc_answer_of(!sim_process(of_processes(door), thread)->has_closed_output);
+    return proc_answer_of(descriptor == 0 || !sim_process(of_processes(door), thread)->has_closed_output);
 }
 
 /* ---- life ---- */
@@ -148,7 +148,7 @@ void sim_mount_init(struct sim_mount *mount)
     mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_is_renaming, sim_call_of,
                                              sim_parent_of, sim_is_fork, sim_descriptors_of, sim_children_of,
                                              sim_last_process, sim_is_killed, sim_is_terminated, sim_is_ending,
-                                             sim_has_output, sim_each_process};
+                                             sim_has_stream, sim_each_process};
     open_fs(mount);
 }
 
