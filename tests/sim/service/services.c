@@ -441,9 +441,10 @@ static void revert_output(struct site *site)
 
 /* ---- silence in the last step, which independent events rarely cause alone ---- */
 
-static bool has_reached_last_step(struct site *site)
+static bool is_in_last_bake(struct site *site)
 {
-    return site->record.state == ROLLOUT_RUNNING && rollout_is_in_last_step(&site->record);
+    return rollout_phase_of(&site->record, false) == ROLLOUT_PHASE_BAKING &&
+           rollout_is_in_last_step(&site->record);
 }
 
 static void silence_one_host(struct site *site)
@@ -455,11 +456,13 @@ static void silence_one_host(struct site *site)
     write_correction(site);
     struct files files = site->folder;
     site->corrected = site->last_edit;
+    if (!reaches(site, is_in_last_bake, RECOVERY_MAX_MS))
+        return;
     if (draw(site, 2)) {
-        site_trace(site, "that change cuts off the model of host%zu", machine->number);
+        site_trace(site, "that change now cuts off the model of host%zu", machine->number);
         site->versions[files.versions[0]] =
             (struct version){HARM_NETWORK, 1U << machine->number % MODEL_COUNT};
-    } else if (reaches(site, has_reached_last_step, RECOVERY_MAX_MS)) {
+    } else {
         site_trace(site, "host%zu loses its power", machine->number);
         machine_shut_down(machine, false, NEVER);
     }
