@@ -212,7 +212,7 @@ struct rollout_loss {
     kv_rev target;
     struct rollout_change change;
     struct rollout_hosts hosts; /* 1 or more */
-    bool is_last_resort;        /* its hosts were failing before */
+    bool is_unattributed;       /* its hosts were failing before, or change has no file */
     bool is_old;                /* another change has been confirmed since */
 };
 

@@ -4,7 +4,7 @@
 #include "proto/flat_pb.h"
 #include "proto/schema/rollout.pb-c.h"
 
-enum { LOSS_HARM, LOSS_STOPS, LOSS_LAST_RESORT };
+enum { LOSS_HARM, LOSS_STOPS, LOSS_UNATTRIBUTED };
 enum {
     FIELD_STEPS = 1,
     FIELD_RESULTS = 14,
@@ -92,7 +92,7 @@ static void put_loss(const struct rollout_loss *loss, struct buf *ret)
     message.target = loss->target;
     message.change = message_field(buf_bytes(&change));
     message.hosts = encode_hosts(&loss->hosts, hosts);
-    message.kind = loss->is_last_resort ? LOSS_LAST_RESORT : LOSS_HARM;
+    message.kind = loss->is_unattributed ? LOSS_UNATTRIBUTED : LOSS_HARM;
     message.is_old = loss->is_old;
     put_message(&message.base, FIELD_LOSSES, ret);
     buf_release(&change);
@@ -279,11 +279,11 @@ static bool get_hosts(ProtobufCBinaryData from, struct rollout_hosts *ret)
 static bool get_loss(struct bytes from, struct rollout_loss *ret)
 {
     Rollout__Loss message = ROLLOUT__LOSS__INIT;
-    if (!flat_decode(from, &message.base) || message.kind > LOSS_LAST_RESORT)
+    if (!flat_decode(from, &message.base) || message.kind > LOSS_UNATTRIBUTED)
         return false;
     /* The clean stops that 0.5 has recorded become a loss that blocks nothing. */
     *ret = (struct rollout_loss){.target = message.target,
-                                 .is_last_resort = message.kind != LOSS_HARM,
+                                 .is_unattributed = message.kind != LOSS_HARM,
                                  .is_old = message.is_old || message.kind == LOSS_STOPS};
     return ret->target > 0 && get_hosts(message.hosts, &ret->hosts) && ret->hosts.count &&
            get_change(message_bytes(message.change), &ret->change);

@@ -92,7 +92,7 @@ enum losses_demand losses_mark(struct census *census)
         if (!has_candidate(census, loss))
             continue;
         relevant += !loss->is_old;
-        if (!loss->is_last_resort && extent_contains(census->input->extent, &loss->change)) {
+        if (!loss->is_unattributed && extent_contains(census->input->extent, &loss->change)) {
             repeated++;
             mark_candidates(census, loss);
         }
@@ -169,12 +169,14 @@ void losses_add(struct rollout_losses *losses, const struct steps_input *input)
 
     struct rollout_loss loss = {.target = record->target, .hosts = hosts[CONDITION_HARMED]};
     add_hosts(&loss.hosts, &hosts[CONDITION_UNCERTAIN]);
-    loss.is_last_resort = !loss.hosts.count;
+    loss.is_unattributed = !loss.hosts.count;
     add_hosts(&loss.hosts, &last_resorts);
     if (!loss.hosts.count || rollout_is_in_last_step(record))
         return;
-    if (input->extent->is_complete)
+    if (input->extent->is_complete && input->extent->kind != EXTENT_UNKNOWN) {
         extent_summarize(input->extent, &loss.change);
+        loss.is_unattributed |= !loss.change.count;
+    }
     append_loss(losses, &loss);
 }
 
@@ -188,7 +190,7 @@ void losses_confirm(struct rollout_losses *losses)
     for (size_t i = 0; i < losses->count; i++) {
         struct rollout_loss *loss = &losses->attempts[i];
         loss->is_old = !MUTANT(ROLLOUT_COUNTS_OLD_LOSSES);
-        if (loss->is_last_resort || MUTANT(ROLLOUT_FORGETS_OLD_LOSSES))
+        if (loss->is_unattributed || MUTANT(ROLLOUT_FORGETS_OLD_LOSSES))
             loss->hosts.count = 0;
     }
     losses->canaries.count = 0;
@@ -275,7 +277,7 @@ void losses_review(struct rollout_losses *losses, const struct steps_input *inpu
     for (size_t i = 0; i < losses->count; i++)
         recent += !losses->attempts[i].is_old;
     for (size_t i = 0; i < losses->count; i++)
-        if (!losses->attempts[i].is_last_resort || recent >= BLOCKING_LOSSES)
+        if (!losses->attempts[i].is_unattributed || recent >= BLOCKING_LOSSES)
             list_lost(&losses->attempts[i], &lost);
     losses->lost = (uint32_t)lost.count;
     losses->outer_size = census_outer_size(&lost);

@@ -11,7 +11,8 @@
  *       there are two losses since the last confirmation. Only hosts that can be admitted to the
  *       target count for this.
  *   L4  A host that was failing before may only have been starting, so it is listed too. A loss of
- *       such hosts counts only towards those two.
+ *       such hosts counts only towards those two. So does the loss of an attempt with only times
+ *       and swap files, which every target would contain.
  *
  * Pure.
  */

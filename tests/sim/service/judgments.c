@@ -13,6 +13,8 @@ static unsigned harms_of(const struct machine *machine, const struct attempt *at
 
 static bool contains(const struct attempt *attempt, const struct attempt *earlier)
 {
+    if (!earlier->changed) /* both may have the same heartbeat */
+        return !attempt->changed;
     return !(earlier->changed & differing(earlier->files, attempt->files));
 }
 
@@ -25,9 +27,9 @@ static bool is_repeat(const struct site *site, const struct attempt *attempt)
 
 static bool is_undisturbed(const struct machine *machine, const struct attempt *attempt)
 {
+    int64_t recovered_ms = later(machine->boot_ms, machine->site->backend_up_ms);
     return machine->state == MACHINE_RUNNING && !machine->defect &&
-           later(machine->boot_ms, history_of(machine)->accident_ms) <
-               attempt->began_ms - RECOVERY_MS;
+           later(recovered_ms, history_of(machine)->accident_ms) < attempt->began_ms - RECOVERY_MS;
 }
 
 bool has_proven_host(struct site *site, const struct attempt *attempt)
@@ -84,6 +86,9 @@ static void check_starvation(struct site *site, const struct attempt *attempt)
     const struct observations *seen = site->seen;
     const struct attempt *first = attempt;
     size_t hosts = 0, victims = 0;
+    /* The others may have passed their last test before it has started. */
+    if (!site->greedy || site->greedy->boot_ms > attempt->began_ms)
+        return;
     while (is_repeat(site, first) && first->began_ms > seen->greedy_ms - SECONDS(1))
         first--;
     int64_t since_ms = first->began_ms - SECONDS(10);

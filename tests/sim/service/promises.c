@@ -128,10 +128,9 @@ static void check_missing_undo(const struct site *site)
 
 static bool is_sound(const struct machine *machine)
 {
-    bool rejects_confirmed =
-        machine->has_check && has_bit(machine_harms(machine, machine->site->confirmed), HARM_TYPO);
+    bool fails_on_confirmed = has_bit(machine_harms(machine, machine->site->confirmed), HARM_TYPO);
     return machine->state == MACHINE_RUNNING && !machine->defect && machine->dies_ms == NEVER &&
-           !rejects_confirmed && machine->site->now_ms - machine->contact_ms <= SECONDS(1) &&
+           !fails_on_confirmed && machine->site->now_ms - machine->contact_ms <= SECONDS(1) &&
            machine->site->now_ms >= machine->site->backend_up_ms;
 }
 

@@ -688,6 +688,18 @@ static void a_failing_host_is_admitted_only_after_its_test(void **state)
     assert_int_equal(decide(fleet), 1);
 }
 
+static void a_loss_without_a_changed_file_has_no_repeat(void **state)
+{
+    struct fleet *fleet = *state;
+    struct history_difference touched = {.key = BYTES_LITERAL("/a/conf"), .aspects = HISTORY_MTIME};
+    extent_release(&fleet->extent);
+    extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
+               &(struct history_result){.differences = &touched, .count = 1});
+    lose(fleet, 0);
+    begin(fleet, 1, 0);
+    assert_int_equal(answer(fleet, 0), 1U << 1);
+}
+
 static void an_old_loss_blocks_only_its_own_change(void **state)
 {
     struct fleet *fleet = *state;
@@ -984,6 +996,7 @@ int main(void)
         WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
         WITH_SAFEGUARDS(only_a_lasting_problem_is_a_failure),
         WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
+        WITH_SAFEGUARDS(a_loss_without_a_changed_file_has_no_repeat),
         WITH_SAFEGUARDS(an_old_loss_blocks_only_its_own_change),
         WITH_SAFEGUARDS(the_clean_stops_of_release_0_5_block_nothing),
         WITH_SAFEGUARDS(a_silent_minority_prolongs_the_last_bake),
