@@ -259,6 +259,8 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    if (!code && !plan->changes.count && !command->is_dry_run)
+        code = publish_policy_repeat(plan, err);
     bool is_uploaded = !code && command->upload && publish_upload_is_current(command->upload);
     if (!code && plan->changes.count && !is_uploaded)
         code = begin_upload(command, err);

@@ -582,6 +582,20 @@ enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
     return code;
 }
 
+void publish_plan_repeat(struct publish_plan *plan, const struct change_list *files)
+{
+    CHECK(plan->changes.count == 0);
+    for (size_t i = 0; i < files->count; i++) {
+        struct history_difference file = files->items[i].difference;
+        if (file.is_directory || !file.after.exists || file.after.has_lease ||
+            !find_source(plan, file.key, false))
+            continue;
+        file.before = file.after;
+        file.aspects = HISTORY_CONTENT;
+        change_list_add(&plan->changes, &file, plan->revision, 0);
+    }
+}
+
 void publish_plan_release(struct publish_plan *plan)
 {
     change_list_release(&plan->changes);

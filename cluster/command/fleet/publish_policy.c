@@ -1,5 +1,6 @@
 #include "cluster/command/fleet/publish_policy.h"
 
+#include "cluster/command/fleet/staged_files.h"
 #include "cluster/command/terminal.h"
 
 static bool is_covered(const struct rollout_list *list, struct bytes key)
@@ -28,6 +29,37 @@ static enum err_code check_coverage(struct invocation *invocation, struct publis
                        "a policy below \"%s\" covers only a part of the change, so --rollback "
                        "cannot undo it as a whole; publish the parts separately, or use --wait",
                        invocation_path(invocation));
+    return code;
+}
+
+static enum err_code repeat_if_inconclusive(struct publish_plan *plan, struct bytes folder,
+                                            struct err *err)
+{
+    struct rollout_view view;
+    struct staged_files files;
+    enum err_code code = rollout_view_read(plan->client, folder, &view, err);
+    if (code || rollout_view_phase(&view) != ROLLOUT_PHASE_FAILED)
+        return code;
+    const struct rollout_result *failure = rollout_unconfirmed_failure(&view.record);
+    if (!failure || !failure->is_inconclusive)
+        return ERR_OK;
+    staged_files_read(plan->client, &view, plan->revision, &files);
+    publish_plan_repeat(plan, &files.changes);
+    staged_files_release(&files);
+    return ERR_OK;
+}
+
+enum err_code publish_policy_repeat(struct publish_plan *plan, struct err *err)
+{
+    struct rollout_list list = {0};
+    struct buf folder = {0};
+    rollout_folder_of_scope(&plan->location->scope, &folder);
+    enum err_code code = rollout_list_read(plan->client, &list, err);
+    for (size_t i = 0; !code && !plan->changes.count && i < list.count; i++)
+        if (rollout_overlaps(list.folders[i], buf_bytes(&folder)))
+            code = repeat_if_inconclusive(plan, list.folders[i], err);
+    rollout_list_release(&list);
+    buf_release(&folder);
     return code;
 }
 

@@ -146,7 +146,7 @@ static void suggest_for_hosts(struct adviser *self, bool (*selects)(const struct
 static void explain_losses(struct adviser *self)
 {
     const struct rollout_losses *losses = &self->record->losses;
-    buf_append_format(&self->text, "failed rollouts have lost %" PRIu32 " host%s: ", losses->lost,
+    buf_append_format(&self->text, "earlier rollouts have lost %" PRIu32 " host%s: ", losses->lost,
                       losses->lost == 1 ? "" : "s");
     add_note(self, "lost", ADVICE_URGENT, losses->lost_hosts);
     suggest_for_hosts(self, is_lost);
@@ -262,9 +262,10 @@ static void explain_undoing(struct adviser *self)
 static void explain_failure(struct adviser *self)
 {
     if (keeps_harmful_change(self->record)) {
-        add_note(self, "failed", ADVICE_BLOCKING,
-                 "changes that have failed or were aborted are still in the folder, and every "
-                 "rollout includes them until they are corrected");
+        add_note(
+            self, "failed", ADVICE_BLOCKING,
+            "changes that have failed or were aborted are still in the folder, and every "
+            "rollout includes them until they are corrected, or undone with \"concordfs undo\"");
     } else {
         add_note(self, "inconclusive", ADVICE_BLOCKING,
                  "no healthy host has given the change a result, so it stays in the folder, and "

@@ -236,7 +236,11 @@ kv_rev verdict_last_unconfirmed(const struct rollout_view *view)
 void verdict_judge_staged(struct staged_change *change)
 {
     const struct rollout_record *record = &change->view.record;
-    const struct rollout_result *result = rollout_result_of(record, change->revision);
+    /* After "rollout retry", it still has the result of its last attempt. */
+    bool is_running = rollout_has_target(record) && record->first <= change->revision &&
+                      change->revision <= record->target;
+    const struct rollout_result *result =
+        is_running ? NULL : rollout_result_of(record, change->revision);
     change->result = result ? *result : record->untested;
     if (result)
         change->state = STAGED_DECIDED;
