@@ -11,6 +11,7 @@
 struct file {
     struct rollout_sample sample; /* first, for hash_compare */
     unsigned aspects;             /* enum history_aspect */
+    bool is_backup;
 };
 
 static const struct file *files_of(const struct buf *list)
@@ -45,6 +46,17 @@ enum extent_fragment extent_fragment_of(const struct history_difference *differe
     return before->size ? EXTENT_FRAGMENT_REPLACEMENT : EXTENT_FRAGMENT_NEW;
 }
 
+static bool has_backup_name(struct bytes key)
+{
+    static const char *const endings[] = {"~", ".bak", ".old", ".orig"};
+    for (size_t i = 0; i < ARRAY_COUNT(endings); i++) {
+        struct bytes ending = bytes_of_text(endings[i]);
+        if (key.size > ending.size && bytes_equal(bytes_skip(key, key.size - ending.size), ending))
+            return true;
+    }
+    return false;
+}
+
 static enum extent_kind add_file(struct extent *extent, const struct history_difference *difference)
 {
     const struct history_state *before = &difference->before, *after = &difference->after;
@@ -54,7 +66,8 @@ static enum extent_kind add_file(struct extent *extent, const struct history_dif
     }
     struct file file = {.sample = {hash_bytes(difference->is_directory, difference->key),
                                    hash_of_result(difference)},
-                        .aspects = difference->aspects & ~(unsigned)HISTORY_MTIME};
+                        .aspects = difference->aspects & ~(unsigned)HISTORY_MTIME,
+                        .is_backup = has_backup_name(difference->key)};
     bool has_lease = before->has_lease || after->has_lease;
     if (file.aspects)
         buf_append(has_lease ? &extent->leased : &extent->edited, bytes_of(&file, sizeof file));
@@ -214,7 +227,7 @@ static bool is_taken_back(const struct file *file, const struct file *now)
 
 enum extent_fate extent_fate_in(const struct extent *extent, const struct extent *later)
 {
-    size_t count = count_of(&extent->edited), withdrawn = 0;
+    size_t count = count_of(&extent->edited), withdrawn = 0, originals = 0, withdrawn_originals = 0;
     bool is_overwritten = false;
     CHECK(extent->is_complete && later->is_complete);
     if (extent->kind == EXTENT_UNKNOWN || later->kind == EXTENT_UNKNOWN)
@@ -223,10 +236,13 @@ enum extent_fate extent_fate_in(const struct extent *extent, const struct extent
         const struct file *file = &files_of(&extent->edited)[i];
         const struct file *now = find_file(&later->edited, file->sample.path);
         withdrawn += is_taken_back(file, now);
+        originals += !file->is_backup;
+        withdrawn_originals += !file->is_backup && is_taken_back(file, now);
         is_overwritten |= now && now->sample.content != file->sample.content;
     }
+    bool is_whole = originals ? withdrawn_originals == originals : withdrawn == count;
     if (withdrawn)
-        return withdrawn == count ? EXTENT_WITHDRAWN : EXTENT_PARTLY_WITHDRAWN;
+        return is_whole ? EXTENT_WITHDRAWN : EXTENT_PARTLY_WITHDRAWN;
     return is_overwritten ? EXTENT_OVERWRITTEN : EXTENT_KEPT;
 }
 

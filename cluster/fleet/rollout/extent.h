@@ -66,7 +66,7 @@ enum extent_fate {
     EXTENT_KEPT,
     EXTENT_OVERWRITTEN,      /* none is taken back, but one has been changed again */
     EXTENT_PARTLY_WITHDRAWN, /* or it is unknown */
-    EXTENT_WITHDRAWN,
+    EXTENT_WITHDRAWN,        /* all but backups, as after "cp FILE.bak FILE" */
 };
 
 /* Both extents begin at the same state. */

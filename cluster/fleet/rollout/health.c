@@ -80,6 +80,8 @@ void health_update(struct health *health, struct census *census)
 {
     struct buf hosts = {0};
     size_t connected = 0, victims = 0;
+    if (!extent_has_edits(census->input->extent))
+        return;
     follow_attempt(health, census->input);
     for (size_t i = 0; i < census->count; i++) {
         struct census_entry *entry = &census->entries[i];
@@ -104,7 +106,7 @@ void health_update(struct health *health, struct census *census)
 bool health_is_awaited(const struct census *census)
 {
     const struct steps_input *input = census->input;
-    if (input->admitted.hosts.size ||
+    if (input->admitted.hosts.size || !extent_has_edits(input->extent) ||
         input->roster->now_ms - census->clock->first_test_ms >= HEALTH_WAIT_MS)
         return false;
     for (size_t i = 0; i < census->count; i++)

@@ -9,6 +9,7 @@
  *   H3  The memory carries over to an attempt that shares a changed file with the last one and
  *       begins within HEALTH_KEPT_MS. Otherwise the victims would count as failing before. Hosts
  *       that were healthy when they got the change are forgotten; losses.h deals with them.
+ *   H4  Attempts without edits (extent.h) are left out, since a heartbeat may precede any repeat.
  *
  * Pure.
  */

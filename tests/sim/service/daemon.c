@@ -158,6 +158,14 @@ bool daemon_is_running(const struct daemon *daemon)
     return daemon->process.host.shown != NULL;
 }
 
+bool daemon_cannot_start(struct daemon *daemon)
+{
+    if (!daemon_is_running(daemon) || daemon->process.report.cluster_id)
+        return false;
+    const struct gate_state gate = host_gate_state(&daemon->process.host);
+    return !gate.mirror.has_copy && gate.rejection.outcome == HOOK_FAILED;
+}
+
 const struct host_report *daemon_report(const struct daemon *daemon)
 {
     return &daemon->process.report;

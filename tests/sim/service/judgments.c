@@ -18,11 +18,15 @@ static bool contains(const struct attempt *attempt, const struct attempt *earlie
     return !(earlier->changed & differing(earlier->files, attempt->files));
 }
 
-/* Returns true if attempt has a changed file in common with the one before it. */
-static bool is_repeat(const struct site *site, const struct attempt *attempt)
+/* Returns the last earlier attempt with changes, if attempt shares one of them; otherwise NULL. */
+static const struct attempt *repeated_by(const struct site *site, const struct attempt *attempt)
 {
-    return attempt > site->seen->attempts &&
-           attempt[-1].changed & attempt->changed & ~differing(attempt[-1].files, attempt->files);
+    for (const struct attempt *earlier = attempt; earlier > site->seen->attempts;)
+        if ((--earlier)->changed)
+            return earlier->changed & attempt->changed & ~differing(earlier->files, attempt->files)
+                       ? earlier
+                       : NULL;
+    return NULL;
 }
 
 static bool is_undisturbed(const struct machine *machine, const struct attempt *attempt)
@@ -89,8 +93,8 @@ static void check_starvation(struct site *site, const struct attempt *attempt)
     /* The others may have passed their last test before it has started. */
     if (!site->greedy || site->greedy->boot_ms > attempt->began_ms)
         return;
-    while (is_repeat(site, first) && first->began_ms > seen->greedy_ms - SECONDS(1))
-        first--;
+    while (repeated_by(site, first) && first->began_ms > seen->greedy_ms - SECONDS(1))
+        first = repeated_by(site, first);
     int64_t since_ms = first->began_ms - SECONDS(10);
     if (first->began_ms > seen->greedy_ms || later(seen->elected_ms, seen->retried_ms) > since_ms)
         return;
@@ -170,8 +174,8 @@ static bool has_suspected_victims(struct site *site, const struct attempt *attem
 {
     const struct attempt *first = attempt;
     size_t connected = 0, failing = 0;
-    while (is_repeat(site, first))
-        first--;
+    while (repeated_by(site, first))
+        first = repeated_by(site, first);
     FOR_EACH_MACHINE(machine, site) {
         const struct host_history *host = history_of(machine);
         connected += machine->connected_ms != NEVER;
@@ -186,7 +190,7 @@ void judge_failure(struct site *site, const struct attempt *attempt)
     site->totals[SITE_FAILED]++;
     site->totals[SITE_INCONCLUSIVE] += !will_be_undone;
     promises_require(
-        site, !will_be_undone || !attempt->began_in_incident || repeats_unconfirmed(site, attempt),
+        site, !will_be_undone || !attempt->is_in_incident || repeats_unconfirmed(site, attempt),
         "P3: a change is undone for a failure that the hosts had before");
     FOR_EACH_MACHINE(machine, site)
         if (attempt->admitted[machine->number] && harms_of(machine, attempt))

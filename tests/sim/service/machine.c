@@ -179,6 +179,11 @@ void machine_tick(struct machine *machine)
     }
     use_backend(machine);
     daemon_tick(daemon);
+    if (machine->state == MACHINE_RUNNING && daemon_cannot_start(daemon)) {
+        site_trace(machine->site, "host%zu is started again without its check", machine->number);
+        machine_shut_down(machine, true, SECONDS(5));
+        machine->has_check = false;
+    }
     if (machine->state == MACHINE_RUNNING && !daemon_is_running(daemon))
         daemon_boot(daemon, false);
 }

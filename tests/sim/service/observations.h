@@ -18,8 +18,8 @@ struct attempt {
     bool affected[MACHINES_MAX], admitted[MACHINES_MAX];
     bool is_latecomer[MACHINES_MAX]; /* it was admitted during the present bake */
     bool has_reached, is_in_last_step, has_bake_begun, has_halted_host;
-    bool was_withdrawn;     /* as a whole, at any time */
-    bool began_in_incident; /* no service had its backend at any admission */
+    bool was_withdrawn;  /* as a whole, at any time */
+    bool is_in_incident; /* the backend has been down all the time */
     int64_t began_ms, ended_ms;
     bool is_confirmed, has_failed, has_ended_by_withdrawal;
     bool has_saved_withdrawal, is_withdrawn_only_as_whole;
@@ -68,8 +68,7 @@ struct observations {
     unsigned deserted_attempts, halting_attempts;
     uint64_t term;
     int64_t elected_ms, member_down_ms;
-    const struct machine *greedy;
-    int64_t greedy_ms; /* since when that has had the backend */
+    int64_t greedy_ms, starved_ms; /* the last period in which a service had taken the backend */
     struct host_history hosts[MACHINES_MAX];
     struct pipeline pipelines[PIPELINES_MAX];
     size_t pipeline_count;

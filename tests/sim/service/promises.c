@@ -187,7 +187,9 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
                            machine->boot_ms > site->now_ms - SECONDS(2);
         bool is_clean = has_stopped && host->accident_ms < attempt->began_ms;
         has_stops |= has_stopped;
-        has_only_stops &= is_clean || !attempt->affected[machine->number];
+        /* The leader knows that a host is unaffected only from its report. */
+        bool is_spared = !attempt->affected[machine->number] && is_fit(machine);
+        has_only_stops &= (is_clean && !attempt->had_no_choice) || is_spared;
         if (is_clean && host->killer == attempt)
             host->killer = NULL;
         host->may_be_lost = true;
@@ -245,7 +247,7 @@ static void begin_attempt(struct site *site)
                                       .files = files,
                                       .changed = differing(files, site->confirmed),
                                       .began_ms = site->now_ms,
-                                      .began_in_incident = site->now_ms < site->backend_up_ms,
+                                      .is_in_incident = site->now_ms < site->backend_up_ms,
                                       .ended_ms = NEVER};
     FOR_EACH_MACHINE(machine, site)
         seen->running->affected[machine->number] =
@@ -263,7 +265,6 @@ static void admit(struct machine *machine, struct attempt *attempt)
     attempt->affected[machine->number] =
         machine_is_affected(machine, site->confirmed, attempt->files);
     attempt->is_latecomer[machine->number] = attempt->has_bake_begun;
-    attempt->began_in_incident &= site->now_ms < site->backend_up_ms;
     attempt->updates_stale_host |= machine->kind != CLIENT_MOUNT &&
                                    !has_proven_host(site, attempt) &&
                                    machine_is_affected(machine, machine->loaded, site->confirmed);
@@ -503,9 +504,12 @@ static void observe_site(struct site *site)
     if (seen->term != site->store.status.raft_term)
         seen->elected_ms = seen->term ? site->now_ms : 0;
     seen->term = site->store.status.raft_term;
-    if (seen->greedy != site->greedy)
+    if (site->greedy && seen->starved_ms < site->now_ms - RECOVERY_MS)
         seen->greedy_ms = site->now_ms;
-    seen->greedy = site->greedy;
+    if (site->greedy)
+        seen->starved_ms = site->now_ms;
+    if (seen->running && site->now_ms >= site->backend_up_ms)
+        seen->running->is_in_incident = false;
     for (size_t i = 0; i < MEMBER_COUNT; i++)
         if (!cluster_has_member(site, i))
             seen->member_down_ms = site->now_ms;

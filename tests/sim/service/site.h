@@ -180,6 +180,8 @@ void daemon_install(struct machine *machine);
 void daemon_uninstall(struct machine *machine);
 void daemon_boot(struct daemon *daemon, bool is_once);
 bool daemon_is_running(const struct daemon *daemon);
+/* Returns true if the check has rejected its first copy, at which a real client exits. */
+bool daemon_cannot_start(struct daemon *daemon);
 /* After a clean stop, a sync client may run for some more ticks. */
 void daemon_halt(struct daemon *daemon, bool is_clean);
 /* Call it also while the machine is off. */

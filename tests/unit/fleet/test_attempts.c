@@ -62,6 +62,7 @@ static void a_file_is_withdrawn_by_its_confirmed_content(void **state)
 
     target = TARGET(saved("/a", 1), saved("/a.bak", 2));
     assert_int_equal(extent_fate_in(target, LATER(saved("/a", 1))), EXTENT_PARTLY_WITHDRAWN);
+    assert_int_equal(extent_fate_in(target, LATER(saved("/a.bak", 2))), EXTENT_WITHDRAWN);
 }
 
 static void unfinished_files_are_scratch(void **state)
