@@ -137,6 +137,13 @@ static bool may_have_stale_problem(const struct census *census, const struct pre
            is_recent(census, presence->entry->connected_ms, STANDING_RECONNECT_MS);
 }
 
+bool census_may_answer(const struct census *census, const struct roster_host *host)
+{
+    return !presence_problem(&host->presence)[0] ||
+           (may_have_stale_problem(census, &host->presence) &&
+            is_recent(census, census->clock->test_ms, STEPS_PATIENCE_MS));
+}
+
 /* ---- hosts that are not admitted ---- */
 
 static enum role examine_absent(struct census *census, struct census_entry *entry)

@@ -70,6 +70,8 @@ bool census_takes_tests(const struct steps_input *input, const struct roster_hos
 bool census_is_testing(const struct census *census, const struct roster_host *host);
 /* For such a host. One that answers no test is awaited once, and not again in each step. */
 bool census_is_test_overdue(const struct census *census, const struct roster_host *host);
+/* For such a host too. Returns false if a problem probably keeps the test from it. */
+bool census_may_answer(const struct census *census, const struct roster_host *host);
 /* Returns false if all admitted hosts reject the target or are unaffected. roster may be NULL. */
 bool census_may_have_shown(const struct steps_input *input);
 

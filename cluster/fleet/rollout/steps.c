@@ -111,7 +111,7 @@ static bool awaits_test(const struct census *census, const struct census_entry *
     /* A sync client that kept its failed output would then look unaffected. */
     bool must_return = entry->host->presence.entry->report.output_changed &&
                        rollout_losses_contain(&census->input->record->losses, entry->host->number);
-    return must_return || !presence_problem(&entry->host->presence)[0];
+    return must_return || census_may_answer(census, entry->host);
 }
 
 /* A host that is still testing keeps its place, or the host that tests least would be first. */
@@ -353,7 +353,6 @@ static void confirm_or_hold(struct turn *turn)
     turn->decision->progress.wait =
         census->input->has_safeguards ? ROLLOUT_WAIT_VANISHED : ROLLOUT_WAIT_HOSTS;
     census_name_hosts(census, ROLE_BIT(ROLE_VANISHED), turn->decision->cause);
-    turn->clock->test_ms = census->input->roster->now_ms; /* their time for S6 has not begun */
 }
 
 /* An autoscaler may have removed those hosts, or the change may have shut them down. */
@@ -532,6 +531,9 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock, st
     CHECK(ret->verdict == STEPS_CONTINUE || !turn.added);
     if (turn.added)
         clock->admitted_ms = input->roster->now_ms;
+    /* For hosts that connect later, the time of their test has not begun. */
+    if (ret->progress.wait == ROLLOUT_WAIT_HOSTS || ret->progress.wait == ROLLOUT_WAIT_VANISHED)
+        clock->test_ms = input->roster->now_ms;
     ret->departed = (uint32_t)census->roles[ROLE_DEPARTED];
     ret->test = clock->test;
     ret->is_admitted_changed = turn.added || ret->test != input->admitted.test;

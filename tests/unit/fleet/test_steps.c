@@ -700,6 +700,22 @@ static void a_loss_without_a_changed_file_has_no_repeat(void **state)
     assert_int_equal(answer(fleet, 0), 1U << 1);
 }
 
+static void a_host_that_connects_late_is_tested_and_counts(void **state)
+{
+    struct fleet *fleet = *state;
+    for (size_t i = 0; i < HOSTS; i++)
+        disconnect(fleet, i);
+    fleet->now_ms += STEPS_TEST_MS + 1;
+    decide(fleet);
+    fleet->hosts[0].presence.is_connected = true;
+    fleet->entries[0].connected_ms = fleet->now_ms;
+    fleet->entries[0].report.problem[0] = 'x'; /* of its last connection */
+    assert_int_equal(decide(fleet), 0);
+    fleet->entries[0].report.problem[0] = '\0';
+    assert_int_equal(decide(fleet), 0);
+    lose(fleet, 0);
+}
+
 static void an_old_loss_blocks_only_its_own_change(void **state)
 {
     struct fleet *fleet = *state;
@@ -997,6 +1013,7 @@ int main(void)
         WITH_SAFEGUARDS(only_a_lasting_problem_is_a_failure),
         WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
         WITH_SAFEGUARDS(a_loss_without_a_changed_file_has_no_repeat),
+        WITH_SAFEGUARDS(a_host_that_connects_late_is_tested_and_counts),
         WITH_SAFEGUARDS(an_old_loss_blocks_only_its_own_change),
         WITH_SAFEGUARDS(the_clean_stops_of_release_0_5_block_nothing),
         WITH_SAFEGUARDS(a_silent_minority_prolongs_the_last_bake),
