@@ -88,6 +88,10 @@ class Readers:
         return [other for other, reader in self.open.items() if other != name
                 and self.subject.may_confuse_sizes(reader.host, self.open[name].host)]
 
+    def versions_on(self, host: str) -> list[bytes]:
+        return [reader.opened for reader in self.open.values()
+                if self.subject.is_same_host(reader.host, host)]
+
     def perform(self, step: Step) -> None:
         """Steps of a reader that is not open do nothing."""
         if step.op == "sleep":

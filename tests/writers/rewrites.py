@@ -110,7 +110,8 @@ class Rewrite:
         if sizes:
             named_size, own_size = map(int, sizes.split())
             is_confused = self.subject.may_confuse_sizes(self.host, self.host)
-            of_readers = [*allowed, self.old] if is_confused else []
+            opened = self.readers.versions_on(self.host)
+            of_readers = [*allowed, self.old, *opened] if is_confused else []
             self.subject.check_size("fstat of the writer", own_size, self.live, *of_readers)
             if allowed:
                 self.subject.check_size("stat by the writer", named_size, *allowed)
