@@ -37,7 +37,7 @@ static void check_outcome(struct site *site, kv_rev revision, enum verdict_outco
         if (attempt->target < revision || attempt == seen->running)
             continue;
         is_confirmed = attempt->is_confirmed;
-        has_failed |= attempt->has_failed;
+        has_failed |= attempt->has_failed && attempt->ended_ms > seen->retried_ms;
         has_ended_unconfirmed |= attempt->has_failed || attempt->has_ended_by_withdrawal;
     }
     if (outcome == VERDICT_APPLIED)

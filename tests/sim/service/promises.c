@@ -190,7 +190,7 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
         /* The leader knows that a host is unaffected only from its report. */
         bool is_spared = !attempt->affected[machine->number] && is_fit(machine);
         has_only_stops &= (is_clean && !attempt->had_no_choice) || is_spared;
-        if (is_clean && host->killer == attempt)
+        if (has_stopped && host->accident_ms < machine->contact_ms && host->killer == attempt)
             host->killer = NULL;
         host->may_be_lost = true;
     }
