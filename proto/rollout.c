@@ -56,6 +56,12 @@ bool rollout_policy_is_valid(const struct rollout_policy *policy)
     return last->kind == ROLLOUT_STEP_PERCENT && last->number == 100;
 }
 
+size_t rollout_allowed_failures(const struct rollout_policy *policy, size_t admitted)
+{
+    uint32_t percent = policy->max_failures_percent;
+    return percent ? admitted * percent / 100 : policy->max_failures;
+}
+
 bool rollout_hosts_contain(const struct rollout_hosts *hosts, uint64_t number)
 {
     for (size_t i = 0; i < hosts->count; i++)

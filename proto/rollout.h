@@ -102,6 +102,8 @@ struct rollout_policy {
 };
 
 bool rollout_policy_is_valid(const struct rollout_policy *policy);
+/* Returns how many of so many admitted hosts may fail. */
+size_t rollout_allowed_failures(const struct rollout_policy *policy, size_t admitted);
 
 /* ---- records ---- */
 
@@ -185,8 +187,15 @@ struct rollout_result {
     /* Level 6, FAILED: no healthy host has failed with the change, so it was not undone, and an
      * operator may want to promote it. */
     bool is_inconclusive;
+    bool repeats_harm; /* but an earlier attempt with these files had failed on healthy hosts */
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
 };
+
+/* For a failure. Returns false if nothing speaks against promoting its change. */
+static inline bool rollout_result_shows_harm(const struct rollout_result *result)
+{
+    return !result->is_inconclusive || result->repeats_harm;
+}
 
 /* One file that differs from the confirmed state, as hashes. */
 struct rollout_sample {

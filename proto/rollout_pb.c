@@ -55,6 +55,7 @@ static void put_result(const struct rollout_result *result, uint32_t field, stru
     message.departed = result->departed;
     message.silent = result->silent;
     message.is_inconclusive = result->is_inconclusive;
+    message.repeats_harm = result->repeats_harm;
     message.outer_size = result->outer_size;
     message.cause = flat_text(result->cause);
     put_message(&message.base, field, ret);
@@ -213,6 +214,7 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
                                    .step = narrow(message.step),
                                    .departed = narrow(message.departed),
                                    .is_inconclusive = message.is_inconclusive,
+                                   .repeats_harm = message.repeats_harm,
                                    .concerned = narrow(message.concerned),
                                    .admitted = narrow(message.admitted),
                                    .applied = narrow(message.applied),

@@ -164,8 +164,7 @@ static size_t count_connected(struct bytes folder, const struct roster_view *hos
 size_t policy_allowed_failures(const struct rollout_policy *policy, struct bytes folder,
                                const struct roster_view *hosts)
 {
-    uint32_t percent = policy->max_failures_percent;
-    return percent ? count_connected(folder, hosts) * percent / 100 : policy->max_failures;
+    return rollout_allowed_failures(policy, count_connected(folder, hosts));
 }
 
 void policy_format_allowed_failures(const struct rollout_policy *policy, struct bytes folder,

@@ -97,7 +97,7 @@ static bool keeps_harmful_change(const struct rollout_record *record)
 {
     for (size_t i = 0; i < record->result_count; i++) {
         const struct rollout_result *result = &record->results[i];
-        if (result->outcome == ROLLOUT_FAILED && !result->is_inconclusive &&
+        if (result->outcome == ROLLOUT_FAILED && rollout_result_shows_harm(result) &&
             result->first > record->base)
             return true;
     }

@@ -182,10 +182,11 @@ static void fail_attempt(struct work *work, const struct steps_input *input,
         return;
     }
     /* These very files may be why no healthy host is left. */
-    bool repeats_harm = record->repeats.count > 1 && !record->results[0].is_inconclusive;
+    bool repeats_harm = record->repeats.count > 1 && rollout_result_shows_harm(&record->results[0]);
     memcpy(record->cause, decision->cause, sizeof record->cause);
     folder_add_result(work, ROLLOUT_FAILED, 0);
-    record->results[0].is_inconclusive = !repeats_harm;
+    record->results[0].is_inconclusive = true;
+    record->results[0].repeats_harm = repeats_harm;
     folder_enter_idle(work);
     folder_write_record(work);
 }

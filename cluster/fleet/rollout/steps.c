@@ -58,9 +58,7 @@ static size_t count_places(const struct census *census)
 
 static size_t allowed_failures(const struct census *census)
 {
-    const struct rollout_policy *policy = &census->input->record->policy;
-    return policy->max_failures_percent ? count_places(census) * policy->max_failures_percent / 100
-                                        : policy->max_failures;
+    return rollout_allowed_failures(&census->input->record->policy, count_places(census));
 }
 
 /* All other hosts run the change by now, so a return would be the greater risk. */
