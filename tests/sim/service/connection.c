@@ -53,6 +53,9 @@ static void close_link(struct daemon *daemon, const char *why, int64_t pause_ms)
 
 void daemon_lose_member(struct daemon *daemon, size_t member, int64_t pause_ms)
 {
+    /* The pause stands for failed attempts, and the first of those ends --once. */
+    if (daemon->process.host.options.is_once)
+        pause_ms = 0;
     if (daemon->link == LINK_UP && daemon->member == member)
         close_link(daemon, "the member has closed the connection", pause_ms);
     daemon->dropped_ms[member] = 0;
