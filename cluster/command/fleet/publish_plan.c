@@ -21,6 +21,7 @@ struct key_list {
 };
 
 struct planner {
+    const struct bytes *rewritten; /* the folder of publish_plan_make_anyway, or NULL */
     struct publish_plan *plan;
     struct err *err;
     struct exclusions_top top;
@@ -494,6 +495,14 @@ static enum err_code obstructed(struct planner *planner, const struct source_key
                    file->entry->path);
 }
 
+/* Writing a file would separate it from its hard links. */
+static bool is_rewritten(const struct planner *planner, const struct history_difference *file)
+{
+    bool is_plain = !file->is_directory && !file->before.has_lease && file->before.meta.links <= 1;
+    return planner->rewritten && !planner->plan->changes.count && is_plain &&
+           bytes_starts_with(file->key, *planner->rewritten);
+}
+
 /* found: what the cluster has at the key; may be NULL. */
 static enum err_code plan_entry(struct planner *planner, const struct source_key *source,
                                 const struct history_difference *found)
@@ -513,6 +522,8 @@ static enum err_code plan_entry(struct planner *planner, const struct source_key
         return obstructed(planner, source);
     enum err_code code = compare_entry(planner, source->entry, &difference);
     find_warning(planner, source->entry, &difference);
+    if (!difference.aspects && is_rewritten(planner, &difference))
+        difference.aspects = HISTORY_CONTENT;
     /* A folder without a record would vanish with its last key. */
     bool needs_record = is_implicit && !is_root && !source->entry->has_children && !has_excluded;
     if (!code && (difference.aspects || needs_record))
@@ -558,9 +569,10 @@ static enum err_code merge(struct planner *planner)
     return code;
 }
 
-enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
+static enum err_code make(struct publish_plan *plan, const struct bytes *rewritten, struct err *err)
 {
-    struct planner planner = {.plan = plan, .err = err, .top = publish_plan_top(plan)};
+    struct planner planner = {
+        .rewritten = rewritten, .plan = plan, .err = err, .top = publish_plan_top(plan)};
     change_list_clear(&plan->changes);
     change_list_clear(&plan->leased);
     arena_clear(&plan->arena);
@@ -582,18 +594,15 @@ enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
     return code;
 }
 
-void publish_plan_repeat(struct publish_plan *plan, const struct change_list *files)
+enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
 {
-    CHECK(plan->changes.count == 0);
-    for (size_t i = 0; i < files->count; i++) {
-        struct history_difference file = files->items[i].difference;
-        if (file.is_directory || !file.after.exists || file.after.has_lease ||
-            !find_source(plan, file.key, false))
-            continue;
-        file.before = file.after;
-        file.aspects = HISTORY_CONTENT;
-        change_list_add(&plan->changes, &file, plan->revision, 0);
-    }
+    return make(plan, NULL, err);
+}
+
+enum err_code publish_plan_make_anyway(struct publish_plan *plan, struct bytes folder,
+                                       struct err *err)
+{
+    return make(plan, &folder, err);
 }
 
 void publish_plan_release(struct publish_plan *plan)

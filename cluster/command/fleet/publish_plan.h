@@ -47,9 +47,10 @@ struct publish_plan {
  *              excluded paths
  *   and those of source_tree.h and client_call */
 enum err_code publish_plan_make(struct publish_plan *plan, struct err *err) MUST_USE;
-/* Adds those of files that the source has to a plan without changes, to write them once more. Their
- * "after" must be the state at plan->revision. */
-void publish_plan_repeat(struct publish_plan *plan, const struct change_list *files);
+/* As publish_plan_make. But if nothing differs before the first file whose key begins with folder,
+ * the plan writes that file once more. */
+enum err_code publish_plan_make_anyway(struct publish_plan *plan, struct bytes folder,
+                                       struct err *err) MUST_USE;
 /* Returns the source of the file at key, which a change creates or modifies. */
 const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key);
 /* Returns true if a file or folder of the cluster's folder is excluded, or has a lease. */

@@ -1,6 +1,5 @@
 #include "cluster/command/fleet/publish_policy.h"
 
-#include "cluster/command/fleet/staged_files.h"
 #include "cluster/command/terminal.h"
 
 static bool is_covered(const struct rollout_list *list, struct bytes key)
@@ -36,17 +35,13 @@ static enum err_code repeat_if_inconclusive(struct publish_plan *plan, struct by
                                             struct err *err)
 {
     struct rollout_view view;
-    struct staged_files files;
     enum err_code code = rollout_view_read(plan->client, folder, &view, err);
     if (code || rollout_view_phase(&view) != ROLLOUT_PHASE_FAILED)
         return code;
     const struct rollout_result *failure = rollout_unconfirmed_failure(&view.record);
     if (!failure || !failure->is_inconclusive)
         return ERR_OK;
-    staged_files_read(plan->client, &view, plan->revision, &files);
-    publish_plan_repeat(plan, &files.changes);
-    staged_files_release(&files);
-    return ERR_OK;
+    return publish_plan_make_anyway(plan, folder, err);
 }
 
 enum err_code publish_policy_repeat(struct publish_plan *plan, struct err *err)

@@ -14,7 +14,7 @@ struct publish_policy {
 };
 
 /* An inconclusive change stays in the folder, so a pipeline that runs again after the outage finds
- * nothing to do. This lets a plan without changes write those files again, which begins a new
+ * nothing to do. This lets a plan without changes write one file again, which begins a new
  * rollout. Errors: those of client_call. */
 enum err_code publish_policy_repeat(struct publish_plan *plan, struct err *err) MUST_USE;
 /* Call it before each attempt to apply plan. It sets is_staged. Errors: INVALID if rolls_back, and

@@ -222,7 +222,8 @@ static void explain_running(struct adviser *self)
         break;
     case ROLLOUT_WAIT_DELAY:
         add_note(self, "delay", ADVICE_BLOCKING,
-                 "the same files have failed repeatedly, so they are delayed; a correction is not");
+                 "some of these changes have failed repeatedly, so they wait; their correction "
+                 "does not");
         suggest_action(self, "retry", "to try them again now");
         break;
     case ROLLOUT_WAIT_NEW_FILE:
