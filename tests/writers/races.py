@@ -94,8 +94,11 @@ class Race:
         own = self.written[self.writers.index(step)]
         return content in (self.old, *own[:own.index(piece)])
 
+    def arrival_hosts(self, writer: Step) -> list[str]:
+        return self.subject.others(writer.get("HOST"))[:1]
+
     def check_arrival(self, step: Step, piece: bytes) -> None:
-        for host in self.subject.others(step.get("HOST"))[:1]:
+        for host in self.arrival_hosts(step):
             got = read_file(self.subject.path(host))
             if self.is_outdated(got or b"", step, piece):
                 self.subject.note_delay(
@@ -103,8 +106,9 @@ class Race:
 
     def prepare_watcher(self, step: Step) -> Callable[[], None]:
         versions = [self.old, *(data for each in self.written for data in each)]
-        is_confused = any(self.subject.may_confuse_sizes(step.get("HOST"), other.get("HOST"))
-                          for other in self.writers + self.watchers if other != step)
+        busy = [other.get("HOST") for other in self.writers + self.watchers if other != step]
+        busy += [host for writer in self.writers for host in self.arrival_hosts(writer)]
+        is_confused = any(self.subject.may_confuse_sizes(step.get("HOST"), host) for host in busy)
         style = "blocks" if is_confused else step.get("STYLE")
 
         def watch() -> None:
