@@ -268,8 +268,9 @@ static void admit(struct machine *machine, struct attempt *attempt)
     attempt->updates_stale_host |= machine->kind != CLIENT_MOUNT &&
                                    !has_proven_host(site, attempt) &&
                                    machine_is_affected(machine, machine->loaded, site->confirmed);
-    attempt->had_no_choice |=
-        !is_fit(machine) && (host->may_be_lost || !has_proven_host(site, attempt));
+    bool was_tested_in_outage = site->backend_up_ms > site->now_ms - SECONDS(2);
+    attempt->had_no_choice |= (!is_fit(machine) || was_tested_in_outage) &&
+                              (host->may_be_lost || !has_proven_host(site, attempt));
     site->totals[SITE_UNAFFECTED] += !attempt->affected[machine->number];
     if (host->attempt && machine_sees_equal(machine, machine->loaded, attempt->files))
         host->attempt = attempt;
