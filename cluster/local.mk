@@ -21,6 +21,7 @@ libcluster_a_SOURCES += \
 	cluster/platform/settler_uv.c \
 	cluster/platform/socket_owner.c cluster/platform/socket_owner.h \
 	cluster/platform/textfile.c cluster/platform/textfile.h \
+	cluster/platform/validity.h \
 	cluster/platform/worker.h \
 	cluster/platform/worker_threads.c
 

@@ -800,6 +800,14 @@ void net_tls_peer_fingerprint(const struct net_stream *stream, struct buf *ret)
     buf_append(ret, bytes_of(stream_of(stream)->key.bytes, MEMBER_KEY_SIZE));
 }
 
+struct tls_validity net_tls_validity(struct net *net)
+{
+    if (!net)
+        return (struct tls_validity){0};
+    struct tls *tls = tls_of(net);
+    return tls_context_validity(tls->server ? tls->server : tls->client);
+}
+
 struct net_listener *net_tls_below(const struct net_listener *listener)
 {
     return ((const struct tls_listener *)listener)->below;

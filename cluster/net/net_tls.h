@@ -55,6 +55,8 @@ void net_tls_free(struct net *net);
 void net_tls_turn(struct net *net);
 /* Replaces the key pair that listeners prove, from the next handshake on. Only with member. */
 void net_tls_replace_key(struct net *net, const struct key_secret *secret);
+/* As tls_context_validity. Returns zeros if net is NULL. */
+struct tls_validity net_tls_validity(struct net *net);
 /* The listener of the net below. */
 struct net_listener *net_tls_below(const struct net_listener *listener);
 /* Appends the last common name of the peer's certificate in UTF-8, or nothing if it has none. */

@@ -324,6 +324,17 @@ SSL_CTX *tls_context_get(struct tls_context *context)
     return context->openssl;
 }
 
+struct tls_validity tls_context_validity(struct tls_context *context)
+{
+    SSL_CTX *openssl = tls_context_get(context);
+    struct tls_validity validity = {0};
+    if (context->paths[FILE_CERTIFICATE])
+        validity.certificate = tls_validity_of_certificate(openssl);
+    if (context->paths[FILE_AUTHORITY])
+        validity.authority = tls_validity_of_authority(openssl, context->is_member);
+    return validity;
+}
+
 /* ---- the other side ---- */
 
 void tls_expect_host(SSL *ssl, const char *host)

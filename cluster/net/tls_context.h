@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "cluster/net/key_tls.h"
+#include "cluster/net/tls_validity.h"
 #include "proto/base/err.h"
 
 /* Paths; copied. */
@@ -47,6 +48,8 @@ enum err_code tls_require_own_keys(struct err *err) MUST_USE;
 void tls_context_free(struct tls_context *context); /* NULL is fine */
 /* The present one; borrowed until the next call. */
 SSL_CTX *tls_context_get(struct tls_context *context);
+/* Returns the validity of the files that the next handshake would use. */
+struct tls_validity tls_context_validity(struct tls_context *context);
 
 /* Wants the server's certificate to be that of the host. */
 void tls_expect_host(SSL *ssl, const char *host);

@@ -1,0 +1,26 @@
+/* Finds out how long the loaded certificates of a TLS context will work.
+ *
+ * A file may have several certificates, and the one that is due first (validity.h) stands for it.
+ * Of an authority's file, these do not count:
+ *   - one for which the file has a successor, with the same subject and a later end;
+ *   - between members, one that the member's own certificate does not depend on;
+ *   - otherwise one that has expired, unless all have.
+ */
+#ifndef CLUSTER_NET_TLS_VALIDITY_H
+#define CLUSTER_NET_TLS_VALIDITY_H
+
+#include <openssl/types.h>
+#include <stdbool.h>
+
+#include "cluster/platform/validity.h"
+
+/* Zeros stand for a file that was not given. */
+struct tls_validity {
+    struct validity certificate, authority;
+};
+
+/* context must have a certificate. Its chain counts too. */
+struct validity tls_validity_of_certificate(SSL_CTX *context);
+struct validity tls_validity_of_authority(SSL_CTX *context, bool is_member);
+
+#endif
