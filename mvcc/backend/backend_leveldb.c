@@ -32,7 +32,7 @@
 #define OPEN_FILES_MAX 200              /* tables kept open, 1.5 GiB of them: opening one again reads
                                            its index and filter, and dwarfs the read it is for */
 #define FILTER_BITS 10                  /* per row: one look in a hundred is in vain */
-#define BATCH_KEPT_MAX (4 * MIB)        /* a larger write batch is given back to the heap */
+#define BATCH_KEPT_PARTS 4              /* a write batch above this part of the buffer is freed */
 #define FLUSH_POLL_MS 1
 
 struct backend_snapshot {
@@ -251,7 +251,7 @@ static enum err_code leveldb_door_write(struct backend *backend, const struct ba
         size += ops[i].key.size + ops[i].value.size;
     }
     enum err_code code = batch_hand_over(self, err);
-    if (size > BATCH_KEPT_MAX) {
+    if (size > self->buffer_size / BATCH_KEPT_PARTS) {
         leveldb_writebatch_destroy(self->batch);
         self->batch = leveldb_writebatch_create();
     } else {

@@ -21,6 +21,7 @@
 #define TABLE_SIZE_MIN 1024
 #define TABLE_SIZE_KEPT 16384           /* a larger one is not cleared for each small batch after it */
 #define ROWS_KEPT TABLE_SIZE_KEPT       /* room for more is given back */
+#define ROWS_KEPT_WITHOUT_CACHE 256
 #define SEED 0x6d766363
 
 struct batch {
@@ -90,11 +91,12 @@ void batch_free(struct batch *batch)
 void batch_clear(struct batch *batch)
 {
     arena_clear(&batch->arena);
-    if (batch->capacity > ROWS_KEPT) {
+    bool is_too_large = batch->capacity > (batch->cache ? ROWS_KEPT : ROWS_KEPT_WITHOUT_CACHE);
+    if (is_too_large) {
         rows_free(batch);
         order_release(&batch->order);
     }
-    if (batch->table_size > TABLE_SIZE_KEPT) {
+    if (is_too_large || batch->table_size > TABLE_SIZE_KEPT) {
         batch->table_size = TABLE_SIZE_MIN;
         free(batch->table);
         batch->table = mem_xzalloc(batch->table_size * sizeof(*batch->table));

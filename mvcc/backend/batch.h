@@ -24,7 +24,7 @@ struct batch;
 /* Borrows the backend. */
 struct batch *batch_new(struct backend *backend);
 void batch_free(struct batch *batch);
-/* Frees the row cache, for a writer that seldom writes. */
+/* For a writer that seldom writes: frees the row cache, and keeps no space for large batches. */
 void batch_drop_cache(struct batch *batch);
 /* Forgets the rows; what batch_get and batch_put_place gave out ends. The row cache stays. */
 void batch_clear(struct batch *batch);
