@@ -59,8 +59,11 @@ enum level {
     LEVEL_UNDO = LEVEL_GENERATIONS,
     /* the rules that protect history and backups from mistakes */
     LEVEL_SAFEGUARDS = 6,
+    /* the membership has the lasting key of a member with a certificate
+     * (cluster/net/tls_identity.h) */
+    LEVEL_LASTING_KEYS = 7,
 
-    LEVEL_KNOWN = LEVEL_SAFEGUARDS /* the highest one that this program knows */
+    LEVEL_KNOWN = LEVEL_LASTING_KEYS /* the highest one that this program knows */
 };
 
 /* The field of an encoded membership that has the level (schema/member.proto). The store reads it

@@ -39,9 +39,12 @@ tests_unit_peer_test_frame_LDADD = libcluster.a libraft.a libbase.a $(CMOCKA_LIB
 
 UNIT += tests/unit/peer/test_peer tests/unit/peer/test_peer_queue tests/unit/peer/test_peer_faults
 PEER_LDADD = libsimnet.a libcluster.a libraft.a libbase.a $(CMOCKA_LIBS)
-EXTRA_DIST += tests/unit/peer/peer_fixture.h tests/unit/peer/stranger.h
+EXTRA_DIST += tests/unit/peer/peer_fixture.h tests/unit/peer/stranger.h tests/unit/peer/trust_fixture.h
 tests_unit_peer_test_peer_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_peer_test_peer_LDADD = $(PEER_LDADD)
+UNIT += tests/unit/peer/test_renewal
+tests_unit_peer_test_renewal_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_peer_test_renewal_LDADD = $(PEER_LDADD) $(NET_LIBS)
 UNIT += tests/unit/peer/test_peer_trust
 tests_unit_peer_test_peer_trust_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_peer_test_peer_trust_LDADD = $(PEER_LDADD) $(NET_LIBS)
@@ -113,6 +116,9 @@ TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
 dist_check_SCRIPTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
 TESTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
+dist_check_SCRIPTS += tests/script/renewal tests/script/upgrade-certificates
+TESTS += tests/script/renewal
+EXTRA_DIST += tests/script/renewal.sh
 dist_check_SCRIPTS += tests/script/harmless-refusals
 TESTS += tests/script/harmless-refusals
 dist_check_SCRIPTS += tests/script/typed tests/script/frozen

@@ -114,6 +114,11 @@ tests_fuzz_fuzz_archive_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_archive_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 # Signed tokens, and the JSON in them.
+FUZZ += tests/fuzz/fuzz_proof
+tests_fuzz_fuzz_proof_SOURCES = tests/fuzz/fuzz_proof.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_proof_LDADD = libcluster.a libbase.a $(NET_LIBS)
+tests_fuzz_fuzz_proof_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
 FUZZ += tests/fuzz/fuzz_jwt
 tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz_jwt.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_jwt_LDADD = libcluster.a libbase.a $(NET_LIBS)

@@ -163,12 +163,17 @@ power-soak: all $(check_PROGRAMS) $(check_DATA)
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
 RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d
 OLD_CONCORDFS = $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs)
-.PHONY: upgrade-check
+.PHONY: upgrade-check upgrade-check-certificates
 $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs):
 	rm -rf $(@D) && $(MKDIR_P) $(@D)
 	git -C $(srcdir) archive $(@D:$(abs_top_builddir)/released-%=%) | tar -x -C $(@D)
 	cd $(@D) && autoreconf -i >build.out 2>&1 && ./configure -q CC='$(CC)' && $(MAKE) -s >>build.out
-upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS)
+upgrade-check-certificates: concordfs $(OLD_CONCORDFS)
+	@for old in $(OLD_CONCORDFS); do \
+	  echo "== upgrade with certificates from $$old"; \
+	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade-certificates $$old || exit 1; \
+	done
+upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificates
 	@for old in $(OLD_CONCORDFS); do \
 	  echo "== upgrade from $$old"; \
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $$old && \

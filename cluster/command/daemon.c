@@ -326,8 +326,7 @@ static enum err_code try_tls(const struct net_tls_options *options, const char *
 
 static enum err_code try_certificates(const struct start *start, struct err *err)
 {
-    struct own_key key = {0};
-    const struct tls_member own = own_key_shown(&key, start);
+    const struct tls_member own = own_key_shown(NULL, start);
     const struct tls_files files = start_client_files(start);
     enum err_code code = own_key_require_algorithms(start, err);
     if (code == ERR_OK && start->peer_certificate[0])

@@ -239,7 +239,7 @@ bool node_is_encrypted(const struct node *node, raft_id id);
 /* Returns true if that member is this one, or is connected with it. */
 bool node_hears(const struct node *node, raft_id id);
 /* The key that this member proves to others; zeros: none. */
-const struct member_key *node_own_key(const struct node *node);
+struct member_key node_own_key(const struct node *node);
 raft_id node_id(const struct node *node);
 /* Tells the operator, once in a while, that a connection from this address was refused before it reached the peers. */
 void node_say_refused(struct node *node, const char *address, const char *text);

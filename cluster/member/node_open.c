@@ -211,7 +211,8 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                        .proposer = &node->proposer,
                        .is_founder = options->is_founder,
                        .said = ENCRYPTION_COUNT,
-                       .key = options->net ? options->net->key : (struct member_key){{0}}};
+                       .net = options->net,
+                       .first_keys = net_own_keys(options->net)};
     node->asks = (struct asks){.common = common, .changes = &node->changes, .trust = &node->trust};
     node->changes = (struct changes){.common = common, .applier = &node->applier};
     node->flow = (struct flow){.common = common,

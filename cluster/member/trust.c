@@ -24,6 +24,29 @@ static bool has_joined(const struct membership_member *member)
     return member->generation != MEMBER_RESERVED;
 }
 
+static bool has_key(const struct trust *trust)
+{
+    return member_key_is_set(&trust->first_keys.handshake);
+}
+
+static bool records_lasting_keys(const struct trust *trust)
+{
+    return trust->common->membership.level >= LEVEL_LASTING_KEYS &&
+           member_key_is_set(&trust->first_keys.lasting);
+}
+
+struct member_key trust_own_key(const struct trust *trust)
+{
+    const struct net_keys keys = net_own_keys(trust->net);
+    return peers_key_to_record(&keys, trust->common->membership.level);
+}
+
+static bool is_own_key(const struct trust *trust, const struct member_key *key)
+{
+    const struct member_key own = trust_own_key(trust);
+    return member_key_equal(&own, key);
+}
+
 /* ---- what holds ---- */
 
 /* What this member does as long as nobody has chosen: in a new cluster, and where it knows no
@@ -37,20 +60,31 @@ static enum encryption encryption_of(const struct trust *trust)
 }
 
 /* Its file was lost, or is that of another folder: the others refuse this member. */
-static void check_own_key(const struct trust *trust)
+static void check_own_key(const struct trust *trust, const struct membership_member *self)
 {
     const struct common *common = trust->common;
-    const struct membership_member *self =
-        membership_find(&common->membership, common->identity.member_id);
+    const struct net_keys keys = net_own_keys(trust->net);
+    const struct member_key own = trust_own_key(trust);
     char key[MEMBER_KEY_TEXT_SIZE];
-    if (common->is_alone || !self || !member_key_is_set(&self->key) ||
-        member_key_equal(&self->key, &trust->key))
+    if (common->is_alone || !member_key_is_set(&self->key) || net_keys_have(&keys, &self->key))
         return;
-    member_key_format(&trust->key, key);
+    member_key_format(&own, key);
     common_say(common, LOG_LEVEL_WARNING,
                "the others know another key of this member and refuse it: run \"concordfs member "
                "key %s %s\" on one of them",
                self->name, key);
+}
+
+static void take_recorded_key(struct trust *trust, const struct member_key *key)
+{
+    bool is_replaced =
+        member_key_is_set(&trust->recorded_key) && !member_key_equal(&trust->recorded_key, key);
+    if (is_replaced && records_lasting_keys(trust) && is_own_key(trust, key))
+        common_say(trust->common, LOG_LEVEL_NOTICE,
+                   "the members now know this one by the key in its data folder, so its "
+                   "certificate can be renewed without a command");
+    trust->recorded_key = *key;
+    net_set_recorded_key(trust->net, key);
 }
 
 /* Says what holds now, when that is another thing than before. */
@@ -76,11 +110,13 @@ static bool is_settled(const struct trust *trust)
     const struct membership *membership = &common->membership;
     if (membership->encryption == ENCRYPTION_UNDECIDED && trust->is_founder)
         return false;
+    if (records_lasting_keys(trust) && !common->is_alone)
+        return false; /* only a member's connection shows which of its keys is recorded */
     for (size_t i = 0; i < membership->count; i++) {
         const struct membership_member *member = &membership->members[i];
         if (has_joined(member) && !member_key_is_set(&member->key))
             return false;
-        if (common->is_alone && !member_key_equal(&member->key, &trust->key))
+        if (common->is_alone && !is_own_key(trust, &member->key))
             return false;
     }
     return true;
@@ -92,10 +128,13 @@ static void on_membership(void *part, raft_index since)
     struct common *common = trust->common;
     const struct membership *membership = &common->membership;
     (void)since;
-    if (!common->peers || !member_key_is_set(&trust->key))
+    if (!common->peers || !has_key(trust))
         return;
-    if (trust->said == ENCRYPTION_COUNT)
-        check_own_key(trust);
+    const struct membership_member *self = membership_find(membership, common->identity.member_id);
+    if (self)
+        take_recorded_key(trust, &self->key);
+    if (self && trust->said == ENCRYPTION_COUNT)
+        check_own_key(trust, self);
     trust->is_settled = is_settled(trust);
     trust->again_ns = 0;
     for (size_t i = 0; i < membership->count; i++)
@@ -104,16 +143,20 @@ static void on_membership(void *part, raft_index since)
     say_encryption(trust);
 }
 
-/* Returns true if the member is connected encrypted, and the key that it proves. */
-static bool proves(const struct trust *trust, raft_id id, struct member_key *ret)
+/* Returns true if the member is connected encrypted, and the keys that it has proved. */
+static bool proves(const struct trust *trust, const struct membership_member *member,
+                   struct net_keys *ret)
 {
     struct peer_status peer;
-    *ret = trust->key;
-    if (id == trust->common->identity.member_id)
-        return member_key_is_set(&trust->key);
-    if (!common_hears(trust->common, id, &peer) || !peer.encrypted)
+    if (member->id == trust->common->identity.member_id) {
+        /* Connections from before a renewal are still open. */
+        bool is_first = net_keys_have(&trust->first_keys, &member->key) && !trust->common->is_alone;
+        *ret = is_first ? trust->first_keys : net_own_keys(trust->net);
+        return has_key(trust);
+    }
+    if (!common_hears(trust->common, member->id, &peer) || !peer.encrypted)
         return false;
-    *ret = peer.key;
+    *ret = peer.keys;
     return true;
 }
 
@@ -122,9 +165,9 @@ void trust_missing(const struct trust *trust, struct buf *ret)
     const struct membership *membership = &trust->common->membership;
     for (size_t i = 0; i < membership->count; i++) {
         const struct membership_member *member = &membership->members[i];
-        struct member_key key;
+        struct net_keys keys;
         if (has_joined(member) &&
-            (!member_key_is_set(&member->key) || !proves(trust, member->id, &key)))
+            (!member_key_is_set(&member->key) || !proves(trust, member, &keys)))
             buf_append_format(ret, "%s%s", ret->size ? ", " : "", member->name);
     }
 }
@@ -140,8 +183,7 @@ void trust_expect_logged(const struct trust *trust, const struct wal_recovery *l
     struct membership *logged = mem_xzalloc(sizeof *logged);
     membership_mark_replay(log, logged);
     for (size_t i = 0; i < logged->count; i++)
-        if (!membership_find(&trust->common->membership, logged->members[i].id))
-            trust_expect(trust, logged->members[i].id, &logged->members[i].key);
+        trust_expect(trust, logged->members[i].id, &logged->members[i].key);
     membership_release(logged);
     free(logged);
 }
@@ -152,7 +194,7 @@ static bool may_write(const struct trust *trust)
 {
     const struct common *common = trust->common;
     return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) &&
-           !common->stopping && member_key_is_set(&trust->key) && trust_may_name_keys(trust);
+           !common->stopping && has_key(trust) && trust_may_name_keys(trust);
 }
 
 /* Finds a member whose key is to be written down. An own key that was replaced harms nobody while
@@ -163,15 +205,17 @@ static bool find_key(const struct trust *trust, struct membership_context *ret)
     const struct membership *membership = &common->membership;
     for (size_t i = 0; i < membership->count; i++) {
         struct membership_member member = membership->members[i];
-        struct member_key key;
-        bool is_open = !member_key_is_set(&member.key) || common->is_alone;
-        if (!is_open || !has_joined(&member) || !proves(trust, member.id, &key) ||
-            member_key_equal(&key, &member.key))
+        struct net_keys keys;
+        if (!has_joined(&member) || !proves(trust, &member, &keys))
+            continue;
+        const struct member_key key = peers_key_to_record(&keys, membership->level);
+        bool may_replace = common->is_alone || member_key_equal(&member.key, &keys.handshake);
+        if (member_key_equal(&key, &member.key) || (member_key_is_set(&member.key) && !may_replace))
             continue;
         member.key = key;
         ret->members[0] = member;
         ret->count = 1;
-        ret->replaces_key = common->is_alone;
+        ret->replaces_key = may_replace;
         return true;
     }
     return false;
@@ -257,7 +301,8 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
     struct trust *trust = part;
     struct peer_status peer;
     bool is_proved = common_has_peers(trust->common) &&
-                     peers_find(trust->common->peers, from, &peer) && member_key_is_set(&peer.key);
+                     peers_find(trust->common->peers, from, &peer) &&
+                     member_key_is_set(&peer.keys.handshake);
     if (is_proved && kind == TRUST_KIND_WHO)
         tell_who(trust, from, bytes);
     else if (is_proved)
@@ -301,7 +346,7 @@ bool trust_is_beginning(const struct trust *trust)
 {
     const struct common *common = trust->common;
     bool is_open = common->membership.encryption == ENCRYPTION_UNDECIDED;
-    if (!trust->is_founder || !is_open || !member_key_is_set(&trust->key))
+    if (!trust->is_founder || !is_open || !has_key(trust))
         return false;
     for (size_t i = 0; i < common->membership.count; i++) {
         struct peer_status peer;
@@ -316,10 +361,10 @@ bool trust_is_beginning(const struct trust *trust)
 bool trust_delays_invitation(const struct trust *trust)
 {
     const struct membership *membership = &trust->common->membership;
-    if (membership->level < LEVEL_ACCESS || !member_key_is_set(&trust->key) || !trust->address[0])
+    if (membership->level < LEVEL_ACCESS || !has_key(trust) || !trust->address[0])
         return false;
     if (trust->common->is_alone)
-        return !member_key_equal(&membership->members[0].key, &trust->key) ||
+        return !is_own_key(trust, &membership->members[0].key) ||
                strcmp(membership->members[0].address, trust->address) != 0;
     for (size_t i = 0; i < membership->count; i++)
         if (membership->members[i].address[0] && member_key_is_set(&membership->members[i].key))

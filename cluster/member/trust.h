@@ -3,6 +3,8 @@
  * Both are stored in the membership (membership.h). This part passes them to the peers (peer.h). On
  * the leader, it also records:
  *   - the key of a member that has none yet, as soon as that member has an encrypted connection,
+ *   - from LEVEL_LASTING_KEYS on, a member's lasting key in place of its certificate's key, when
+ *     one connection has proved both (cluster/net/tls_identity.h),
  *   - ENCRYPTION_REQUIRE for a new cluster, once all members have encrypted connections.
  * A cluster is new if its leader is an initial member that generated its key before the cluster
  * started (is_founder). An older cluster keeps its setting until an operator runs "concordfs member
@@ -32,12 +34,14 @@ enum refused_party {
 struct trust {
     struct common *common;
     const struct proposer *proposer; /* its level: from LEVEL_ACCESS on keys may stand in entries */
-    struct member_key key;           /* this member's own; zeros: it has none, and all this rests */
+    struct net *net;                 /* may be NULL */
+    struct net_keys first_keys; /* this member's, at its start; zeros: this part does nothing */
     bool is_founder;
     char address[MEMBER_ADDRESS_SIZE]; /* where the others reach this process; "": nowhere */
 
-    bool is_settled;      /* nothing is left to be written down */
-    int64_t again_ns;     /* then it is looked at again, or proposed again */
+    struct member_key recorded_key; /* of this member, in the last membership */
+    bool is_settled;                /* nothing is left to be written down */
+    int64_t again_ns;               /* then it is looked at again, or proposed again */
     enum encryption said; /* what the operator knows to hold; ENCRYPTION_COUNT: nothing yet */
     int64_t asked_ns;     /* the others were asked who there is */
     struct stranger {
@@ -49,6 +53,8 @@ struct trust {
 
 extern const struct part_ops trust_part;
 
+/* Returns the key that the membership should have for this member now; zeros: it has none. */
+struct member_key trust_own_key(const struct trust *trust);
 /* Returns true while a new cluster has not come to require encryption yet, and can: nobody may join
  * before that. */
 bool trust_is_beginning(const struct trust *trust);
@@ -65,8 +71,8 @@ void trust_missing(const struct trust *trust, struct buf *ret);
 /* Accepts this key from that member until the membership changes: an operator says so, and the
  * change may need that member's vote. */
 void trust_expect(const struct trust *trust, raft_id id, const struct member_key *key);
-/* For a start without a store: accepts the keys of the members that have joined since the log's
- * mark. Their addresses must be known (prober_take_logged_hints). */
+/* For a start without a store: accepts the keys that were recorded since the log's mark. The
+ * addresses of new members must be known (prober_take_logged_hints). */
 void trust_expect_logged(const struct trust *trust, const struct wal_recovery *log);
 /* Tells the operator that somebody was refused: once in ten minutes for each host, and again if
  * the party is more important. */

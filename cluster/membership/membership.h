@@ -20,7 +20,7 @@
  *       together act once at most, and none undoes what came after it.
  *   M7  the level (proto/level.h) never falls. An entry that raises it is decided on the members that it names
  *       (M6), so nobody who joins meanwhile is left out.
- *   M8  a member's key is replaced only where the change says so: an operator did (context.replaces_key).
+ *   M8  a member's key is replaced only where the change says so: an operator did, or trust.h (context.replaces_key).
  *   M9  an invitation admits one member, once, within INVITATION_MAX_NS (invitation.h).
  *   M10 from LEVEL_FILES on, an update may take the address of the member in its second record, which gets the old one.
  *   M11 from LEVEL_MOUNTS on, a change may mark a learner as demoted. The mark ends when it votes again or is removed.

@@ -271,13 +271,13 @@ static void on_connected(void *context)
 {
     struct connection *connection = context;
     struct grpc_link *link = connection->link;
-    struct member_key key;
+    struct net_keys keys;
     if (!link)
         return;
-    bool has_key = net_peer_key(connection->net, connection->socket, &key);
+    bool has_key = net_peer_keys(connection->net, connection->socket, &keys);
     connection->client = rpc_client_new(link->address);
     enter(link, GRPC_LINK_CONNECTED);
-    link->owner.connected(link->owner.context, has_key ? &key : NULL);
+    link->owner.connected(link->owner.context, has_key ? &keys.handshake : NULL);
 }
 
 static void on_socket_closed(void *context, const struct err *why)

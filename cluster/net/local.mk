@@ -2,6 +2,7 @@
 libcluster_a_SOURCES += \
 	cluster/net/algorithm.c cluster/net/algorithm.h \
 	cluster/net/key_tls.c cluster/net/key_tls.h \
+	cluster/net/lasting_key.c cluster/net/lasting_key.h \
 	cluster/net/net.h \
 	cluster/net/net_internal_uv.h \
 	cluster/net/net_listen_uv.c \
@@ -11,6 +12,7 @@ libcluster_a_SOURCES += \
 	cluster/net/net_uv.c cluster/net/net_uv.h \
 	cluster/net/tls_check.c cluster/net/tls_check.h \
 	cluster/net/tls_context.c cluster/net/tls_context.h \
+	cluster/net/tls_identity.c cluster/net/tls_identity.h \
 	cluster/net/tls_library.c cluster/net/tls_library.h \
 	cluster/net/tls_pipe.c cluster/net/tls_pipe.h \
 	cluster/net/tls_validity.c cluster/net/tls_validity.h

@@ -66,6 +66,18 @@ struct net_acceptor {
     void *context;
 };
 
+/* The keys that one side of an encrypted stream proves (tls_identity.h). */
+struct net_keys {
+    struct member_key handshake;
+    struct member_key lasting;              /* zeros: none */
+};
+
+/* Returns true if key is set, and is one of keys. */
+static inline bool net_keys_have(const struct net_keys *keys, const struct member_key *key)
+{
+    return member_key_is_set(key) && (member_key_equal(&keys->handshake, key) || member_key_equal(&keys->lasting, key));
+}
+
 /* How to connect on a net that knows keys. */
 struct net_way {
     bool is_plain;                          /* without encryption and keys */
@@ -94,15 +106,15 @@ struct net_key_calls {
     enum err_code (*connect)(struct net *net, const char *address, const struct net_way *way,
                              const struct net_handler *handler, struct net_stream **ret_stream,
                              struct err *err);
-    bool (*peer_key)(const struct net *net, const struct net_stream *stream,
-                     struct member_key *ret);
+    bool (*peer_keys)(const struct net *net, const struct net_stream *stream, struct net_keys *ret);
+    struct net_keys (*own_keys)(struct net *net);
+    void (*set_recorded_key)(struct net *net, const struct member_key *key);
 };
 
 /* Implementations embed this. */
 struct net {
     const struct net_calls *calls;
     const struct net_key_calls *key_calls;  /* NULL: it knows no keys */
-    struct member_key key;                  /* that this side proves; zeros: none */
 };
 
 /* acceptor is copied. INVALID: not an address. IO: in use, not ours, ...; the text names it. */
@@ -136,11 +148,20 @@ static inline MUST_USE enum err_code net_connect_way(struct net *net, const char
     return net->key_calls ? net->key_calls->connect(net, address, way, handler, ret_stream, err)
                           : net->calls->connect(net, address, handler, ret_stream, err);
 }
-/* Returns true if the stream is encrypted, and which key the other side has proved. */
-static inline bool net_peer_key(const struct net *net, const struct net_stream *stream,
-                                struct member_key *ret)
+/* Returns true if the stream is encrypted, and which keys the other side has proved. */
+static inline bool net_peer_keys(const struct net *net, const struct net_stream *stream, struct net_keys *ret)
 {
-    return net->key_calls && net->key_calls->peer_key(net, stream, ret);
+    return net->key_calls && net->key_calls->peer_keys(net, stream, ret);
+}
+/* Returns the keys that this side would prove on a new stream; zeros if net is NULL or knows no keys. */
+static inline struct net_keys net_own_keys(struct net *net)
+{
+    return net && net->key_calls ? net->key_calls->own_keys(net) : (struct net_keys){0};
+}
+/* Sets the key that the others expect from this side. Only on a net that knows keys. */
+static inline void net_set_recorded_key(struct net *net, const struct member_key *key)
+{
+    net->key_calls->set_recorded_key(net, key);
 }
 /* Takes the buffer (*from is empty again) and sends it behind what was written before; allowed from
  * connect on. One call is one system call at best; nothing is copied.

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "cluster/platform/net_address.h"
+#include "cluster/net/tls_identity.h"
 #include "cluster/net/tls_pipe.h"
 #include "proto/base/check.h"
 #include "proto/base/list.h"
@@ -22,7 +23,8 @@ struct tls {
     struct net net;
     struct net *below;
     struct tls_context *server, *client;
-    struct list greeting; /* accepted streams whose handshake is under way, oldest first */
+    struct tls_identity *identity; /* in their place, if the net knows keys */
+    struct list greeting;          /* accepted streams whose handshake is under way, oldest first */
     size_t greeting_count;
     size_t reclaimed_count; /* free places in greeting that stalled handshakes had */
     int64_t busy_handshake_max_ms;
@@ -44,13 +46,21 @@ struct tls_listener {
     bool is_closed;
 };
 
+/* The other side's proof, while it arrives. */
+struct partial_proof {
+    struct lasting_proof proof;
+    size_t size;
+};
+
 struct tls_stream {
     struct tls *tls;
     struct net_stream *below;
     SSL *ssl;                      /* NULL: plain text, or not known yet */
     struct tls_pipe pipe;          /* of ssl. out: encrypted, and not taken by the net below yet */
     struct buf first;              /* what came first, until FIRST_SIZE bytes are there */
-    struct member_key key;         /* that the other side must prove; then, that it has proved */
+    struct member_key expected;    /* of the other side; zeros: any */
+    struct net_keys proved;        /* by the other side */
+    struct partial_proof *partial; /* NULL: this side has not sent its own proof */
     struct net_handler owner;      /* events NULL: nobody yet */
     struct tls_listener *listener; /* while it greets */
     struct list link;              /* in silent, queued or greeting */
@@ -112,7 +122,8 @@ static struct tls_stream *stream_new(struct tls *tls)
 
 static void begin_tls(struct tls_stream *stream, struct tls_context *context)
 {
-    stream->ssl = SSL_new(tls_context_get(context));
+    struct tls_identity *identity = stream->tls->identity;
+    stream->ssl = identity ? tls_identity_begin(identity) : SSL_new(tls_context_get(context));
     CHECK(stream->ssl);
     tls_pipe_connect(&stream->pipe, stream->ssl);
 }
@@ -121,6 +132,7 @@ static void stream_free(struct tls_stream *stream)
 {
     leave_greeting(stream);
     SSL_free(stream->ssl);
+    free(stream->partial);
     buf_release(&stream->early);
     buf_release(&stream->pipe.out);
     buf_release(&stream->first);
@@ -177,10 +189,9 @@ static void put(struct tls_stream *stream, struct bytes from)
 
 /* ---- the handshake ---- */
 
-static void refuse(struct tls_stream *stream)
+static void refuse_for(struct tls_stream *stream, const char *why)
 {
-    char why[256], line[512];
-    tls_explain(stream->ssl, why, sizeof(why));
+    char line[512];
     if (stream->listener && stream->tls->refused) {
         stream->tls->refused(stream->tls->say_context,
                              net_address(stream->tls->below, stream->below), why);
@@ -190,6 +201,13 @@ static void refuse(struct tls_stream *stream)
         stream->tls->say(stream->tls->say_context, line);
     }
     give_up(stream, why);
+}
+
+static void refuse(struct tls_stream *stream)
+{
+    char why[256];
+    tls_explain(stream->ssl, why, sizeof(why));
+    refuse_for(stream, why);
 }
 
 /* Shows a client that has proved itself to the acceptor. Returns false if it is not wanted. */
@@ -214,17 +232,15 @@ static bool welcome(struct tls_stream *stream)
  * was expected. */
 static bool take_key(struct tls_stream *stream)
 {
-    struct member_key proved = {0};
-    if (!stream->tls->net.key_calls)
+    if (!stream->tls->identity)
         return true;
-    bool is_known = member_key_is_set(&stream->key), is_there = tls_peer_key(stream->ssl, &proved);
-    CHECK(is_there);
-    if (is_known && !member_key_equal(&proved, &stream->key)) {
+    CHECK(tls_peer_key(stream->ssl, &stream->proved.handshake));
+    if (member_key_is_set(&stream->expected) &&
+        !net_keys_have(&stream->proved, &stream->expected)) {
         give_up_for(stream, ERR_DENIED,
                     "it has another key than the member that was expected there");
         return false;
     }
-    stream->key = proved;
     return true;
 }
 
@@ -243,6 +259,42 @@ static void open_stream(struct tls_stream *stream)
         stream->owner.events->connected(stream->owner.context);
 }
 
+/* Returns true once the other side's proof is complete. */
+static bool read_proof(struct tls_stream *stream)
+{
+    struct partial_proof *partial = stream->partial;
+    while (partial->size < sizeof partial->proof) {
+        size_t size = sizeof partial->proof - partial->size;
+        if (SSL_read_ex(stream->ssl, (uint8_t *)&partial->proof + partial->size, size, &size) !=
+            1) {
+            if (SSL_get_error(stream->ssl, 0) != SSL_ERROR_WANT_READ)
+                refuse(stream);
+            return false;
+        }
+        partial->size += size;
+    }
+    return true;
+}
+
+/* Returns true once the other side has proved its lasting key, or if it need not. */
+static bool exchange_proofs(struct tls_stream *stream)
+{
+    if (!stream->tls->identity || !tls_identity_needs_proofs(stream->ssl))
+        return true;
+    if (!stream->partial) {
+        struct lasting_proof own;
+        stream->partial = mem_xzalloc(sizeof *stream->partial);
+        tls_identity_prove(stream->tls->identity, stream->ssl, &own);
+        put(stream, bytes_of(&own, sizeof own));
+    }
+    if (stream->is_closing || !read_proof(stream))
+        return false;
+    if (tls_identity_verify(stream->ssl, &stream->partial->proof, &stream->proved.lasting))
+        return true;
+    refuse_for(stream, "the proof of its key is invalid");
+    return false;
+}
+
 /* Goes on with the handshake. Returns true once it is done. */
 static bool greet(struct tls_stream *stream)
 {
@@ -252,11 +304,11 @@ static bool greet(struct tls_stream *stream)
     int result = SSL_do_handshake(stream->ssl);
     int why = SSL_get_error(stream->ssl, result);
     flush(stream);
-    if (result == 1)
+    if (result == 1 && exchange_proofs(stream))
         open_stream(stream);
-    else if (why != SSL_ERROR_WANT_READ)
+    else if (result != 1 && why != SSL_ERROR_WANT_READ)
         refuse(stream);
-    return result == 1;
+    return stream->is_open;
 }
 
 /* ---- events of the net below ---- */
@@ -570,7 +622,7 @@ static enum err_code tls_listen(struct net *net, const char *address,
 {
     struct tls *tls = tls_of(net);
     struct tls_listener *listener = mem_xzalloc(sizeof(*listener));
-    CHECK(tls->server);
+    CHECK(tls->server || tls->identity);
     *listener = (struct tls_listener){.tls = tls, .acceptor = *acceptor, .references = 1};
     enum err_code code = net_listen(
         tls->below, address, &(struct net_acceptor){on_accepted, listener}, &listener->below, err);
@@ -610,7 +662,7 @@ static enum err_code tls_connect_way(struct net *net, const char *address,
     struct tls_stream *stream = stream_new(tls_of(net));
     stream->is_plain = stream->is_sorted = stream->is_open = way->is_plain;
     if (!way->is_plain) {
-        stream->key = way->key;
+        stream->expected = way->key;
         begin_tls(stream, stream->tls->client);
         SSL_set_connect_state(stream->ssl);
     }
@@ -637,15 +689,25 @@ static enum err_code tls_connect(struct net *net, const char *address,
     return connect_below(stream, address, handler, ret_stream, err);
 }
 
-static bool tls_stream_key(const struct net *net, const struct net_stream *door,
-                           struct member_key *ret)
+static bool tls_peer_keys(const struct net *net, const struct net_stream *door,
+                          struct net_keys *ret)
 {
     const struct tls_stream *stream = stream_of(door);
     (void)net;
     if (stream->is_plain)
         return false;
-    *ret = stream->key;
+    *ret = stream->proved;
     return true;
+}
+
+static struct net_keys tls_own_keys(struct net *net)
+{
+    return tls_identity_keys(tls_of(net)->identity);
+}
+
+static void tls_set_recorded_key(struct net *net, const struct member_key *key)
+{
+    tls_identity_set_recorded_key(tls_of(net)->identity, key);
 }
 
 static size_t tls_unsent(const struct net *net, const struct net_stream *door)
@@ -724,28 +786,19 @@ static const struct net_calls calls = {
     .retain = tls_retain,
 };
 
-static const struct net_key_calls key_calls = {.connect = tls_connect_way,
-                                               .peer_key = tls_stream_key};
-
-static enum err_code open_member(struct tls *tls, const struct net_tls_options *options,
-                                 struct err *err)
-{
-    enum err_code code = tls_context_new_member(&tls->server, options->member, true, options->say,
-                                                options->say_context, err);
-    if (code == ERR_OK)
-        code = tls_context_new_member(&tls->client, options->member, false, options->say,
-                                      options->say_context, err);
-    if (code == ERR_OK)
-        tls_context_key(tls->server, &tls->net.key);
-    tls->net.key_calls = &key_calls;
-    return code;
-}
+static const struct net_key_calls key_calls = {
+    .connect = tls_connect_way,
+    .peer_keys = tls_peer_keys,
+    .own_keys = tls_own_keys,
+    .set_recorded_key = tls_set_recorded_key,
+};
 
 enum err_code net_tls_new(struct net **ret, const struct net_tls_options *options, struct err *err)
 {
     struct tls *tls = mem_xzalloc(sizeof(*tls));
     enum err_code code = ERR_OK;
     tls->net.calls = &calls;
+    tls->net.key_calls = options->member ? &key_calls : NULL;
     tls->below = options->below;
     tls->say = options->say;
     tls->say_context = options->say_context;
@@ -760,7 +813,8 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
     list_init(&tls->queued);
     list_init(&tls->deferred);
     if (options->member)
-        code = open_member(tls, options, err);
+        code = tls_identity_new(&tls->identity, options->member, options->say, options->say_context,
+                                err);
     else if (options->server)
         code = tls_context_new(&tls->server, options->server, true, options->say,
                                options->say_context, err);
@@ -782,6 +836,7 @@ void net_tls_free(struct net *net)
     CHECK(list_is_empty(&tls->greeting));
     tls_context_free(tls->server);
     tls_context_free(tls->client);
+    tls_identity_free(tls->identity);
     free(tls);
 }
 
@@ -789,15 +844,14 @@ void net_tls_replace_key(struct net *net, const struct key_secret *secret)
 {
     struct tls *tls = tls_of(net);
     const struct tls_member member = {.secret = secret};
-    CHECK(net->key_calls);
-    tls_context_free(tls->server);
-    CHECK(tls_context_new_member(&tls->server, &member, true, NULL, NULL, NULL) == ERR_OK);
-    tls_context_key(tls->server, &net->key);
+    CHECK(tls->identity);
+    tls_identity_free(tls->identity);
+    CHECK(tls_identity_new(&tls->identity, &member, NULL, NULL, NULL) == ERR_OK);
 }
 
 void net_tls_peer_fingerprint(const struct net_stream *stream, struct buf *ret)
 {
-    buf_append(ret, bytes_of(stream_of(stream)->key.bytes, MEMBER_KEY_SIZE));
+    buf_append(ret, bytes_of(stream_of(stream)->proved.handshake.bytes, MEMBER_KEY_SIZE));
 }
 
 struct tls_validity net_tls_validity(struct net *net)
@@ -805,6 +859,8 @@ struct tls_validity net_tls_validity(struct net *net)
     if (!net)
         return (struct tls_validity){0};
     struct tls *tls = tls_of(net);
+    if (tls->identity)
+        return tls_context_validity(tls_identity_context(tls->identity));
     return tls_context_validity(tls->server ? tls->server : tls->client);
 }
 

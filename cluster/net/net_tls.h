@@ -10,8 +10,8 @@
  * while the oldest has waited for half of busy_handshake_max_ms. Without want_turn, the
  * oldest is aborted above TLS_HANDSHAKES_MAX; members use that, because they reconnect at once.
  *
- * With a member's key pair, the net supports keys (net.h). Without want_turn, a listener then also
- * accepts plaintext streams, which it recognizes by their first bytes.
+ * With a member's key pair, the net supports keys (net.h, tls_identity.h). Without want_turn, a
+ * listener then also accepts plaintext streams, which it recognizes by their first bytes.
  *
  * The address that a client connects to is also the name that the server's certificate must have.
  *
@@ -53,7 +53,7 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
 void net_tls_free(struct net *net);
 /* Starts queued handshakes and aborts late ones. Call it after want_turn, and once a second. */
 void net_tls_turn(struct net *net);
-/* Replaces the key pair that listeners prove, from the next handshake on. Only with member. */
+/* Replaces the key pair that this side proves, from the next handshake on. Only with member. */
 void net_tls_replace_key(struct net *net, const struct key_secret *secret);
 /* As tls_context_validity. Returns zeros if net is NULL. */
 struct tls_validity net_tls_validity(struct net *net);

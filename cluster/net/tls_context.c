@@ -28,6 +28,7 @@ struct stamp {
 struct tls_context {
     char *paths[FILE_COUNT]; /* NULL: not given */
     struct stamp stamps[FILE_COUNT];
+    time_t failed_at; /* of the last reload; 0: it has succeeded */
     bool is_server, is_member;
     struct key_secret secret; /* of a member */
     SSL_CTX *openssl;
@@ -214,9 +215,8 @@ static enum err_code make(const struct tls_context *context, SSL_CTX **ret, stru
         return code;
     bool has_only_keys =
         context->is_member && !context->paths[FILE_CERTIFICATE] && !context->paths[FILE_AUTHORITY];
-    SSL_CTX *openssl =
-        SSL_CTX_new_ex(has_only_keys ? tls_library_get() : NULL, NULL,
-                       context->is_server ? TLS_server_method() : TLS_client_method());
+    SSL_CTX *openssl = SSL_CTX_new_ex(has_only_keys ? tls_library_get() : NULL, NULL,
+                                      context->is_server ? TLS_method() : TLS_client_method());
     if (!openssl)
         return algorithm_refuse("TLS", err);
     SSL_CTX_set_min_proto_version(openssl, TLS1_2_VERSION);
@@ -279,7 +279,8 @@ enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_
 {
     const struct tls_context with = {.is_server = is_server,
                                      .is_member = true,
-                                     .secret = *member->secret,
+                                     .secret = member->secret ? *member->secret
+                                                              : (struct key_secret){{0}},
                                      .say = say,
                                      .say_context = say_context};
     return open_context(ret, &with, &member->files, err);
@@ -310,13 +311,18 @@ SSL_CTX *tls_context_get(struct tls_context *context)
     struct err err = {0};
     SSL_CTX *fresh = NULL;
     take_stamps(context, stamps);
-    if (is_same(stamps, context->stamps))
+    bool has_changed = !is_same(stamps, context->stamps);
+    /* The cause may end without a change: a wrong owner, or a lack of descriptors. */
+    bool is_retry_due = context->failed_at && context->failed_at != time(NULL);
+    if (!has_changed && !is_retry_due)
         return context->openssl;
     memcpy(context->stamps, stamps, sizeof(stamps));
-    if (make(context, &fresh, &err) == ERR_OK) {
+    bool is_loaded = make(context, &fresh, &err) == ERR_OK;
+    context->failed_at = is_loaded ? 0 : time(NULL);
+    if (is_loaded) {
         SSL_CTX_free(context->openssl);
         context->openssl = fresh;
-    } else if (context->say) {
+    } else if (has_changed && context->say) {
         char line[sizeof(err.text) + 64];
         snprintf(line, sizeof(line), "the certificate before is still used: %s", err.text);
         context->say(context->say_context, line);

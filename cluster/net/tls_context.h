@@ -1,6 +1,7 @@
 /* Loads certificates and keys for OpenSSL. The files are reloaded when they change, so a
- * certificate is renewed by replacing its file. If a new file is invalid, this is logged once and
- * the previous one stays in use.
+ * certificate is renewed by replacing its file, or a symbolic link on its path. While the new files
+ * cannot be used, as between the replacement of a key and of its certificate, the previous ones
+ * stay in use. That is logged once, and loading is retried at most once a second.
  *
  * Loop thread only.
  */
@@ -29,8 +30,10 @@ struct tls_context;
  * files name an authority, it must have signed the other side's certificate; else any is taken, and
  * the caller compares its key. Errors as tls_context_new. */
 struct tls_member {
-    const struct key_secret *secret;
-    struct tls_files files; /* all NULL: none */
+    const struct key_secret *secret; /* with files, NULL means that there is no lasting key */
+    struct tls_files files;          /* all NULL: none */
+    /* Where the links in files led at an earlier time (tls_identity.h); all NULL: no links. */
+    struct tls_files resolved;
 };
 
 /* Errors: INVALID a file that is no certificate or key, an encrypted key, a key of another
@@ -39,6 +42,7 @@ struct tls_member {
 enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files,
                               bool is_server, void (*say)(void *context, const char *line),
                               void *say_context, struct err *err) MUST_USE;
+/* With is_server, the context is for both directions. */
 enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member,
                                      bool is_server, void (*say)(void *context, const char *line),
                                      void *say_context, struct err *err) MUST_USE;

@@ -372,7 +372,7 @@ void peers_status(const struct peers *peers, size_t place, struct peer_status *r
         .refusal = peer->refusal,
         .heard = incoming,
         .encrypted = connected && incoming && !outgoing->plain && !incoming->plain,
-        .key = peer->proved,
+        .keys = peer->proved,
         .last_contact_ns = peer->last_contact_ns,
         .generation = peer->generation,
         .level = peer->level,

@@ -178,6 +178,8 @@ void peers_hint(struct peers *peers, raft_id id, enum peer_source source, struct
 /* The key of a peer that was set; zeros: it is not known, and the first one that it proves counts. Connections with
  * another key end. */
 void peers_set_key(struct peers *peers, raft_id id, const struct member_key *key);
+/* Returns which of a member's keys the membership should have at that feature level. */
+struct member_key peers_key_to_record(const struct net_keys *keys, unsigned level);
 /* What this member accepts, and how it connects (peer_trust.c). At first UNDECIDED. */
 void peers_set_encryption(struct peers *peers, enum encryption encryption);
 /* Never again anything to or from this id; known or not. Its connections are told REFUSED_REMOVED,
@@ -264,7 +266,7 @@ struct peer_status {
     enum peer_refusal refusal;  /* of that try; 0: none */
     bool heard;                 /* its to us, on RAFT, is open */
     bool encrypted;             /* both of them are */
-    struct member_key key;      /* that it has proved last; zeros: none yet */
+    struct net_keys keys;       /* that it has proved last; zeros: none yet */
     int64_t last_contact_ns;    /* monotonic; bytes from it on any connection; 0: never */
     uint64_t generation;        /* of its last good hello; 0: none yet */
     uint64_t level;             /* the highest one that it knows, by its last good hello */

@@ -231,7 +231,7 @@ bool connection_accepted(void *context, struct net_stream *stream, struct net_ha
     }
     struct connection *connection = connection_new(peers, false);
     connection->stream = stream;
-    connection->plain = !net_peer_key(peers->options.net, stream, &(struct member_key){0});
+    connection->plain = !net_peer_keys(peers->options.net, stream, &(struct net_keys){0});
     begin_reading(connection);
     *ret_handler = (struct net_handler){&connection_events, connection};
     return true;
@@ -419,11 +419,11 @@ static void report_silent_stranger(const struct connection *connection)
 {
     const struct peers *peers = connection->peers;
     const struct peers_handler *handler = &peers->options.handler;
-    struct member_key key;
-    if (!handler->stranger || !net_peer_key(peers->options.net, connection->stream, &key))
+    struct net_keys keys;
+    if (!handler->stranger || !net_peer_keys(peers->options.net, connection->stream, &keys))
         return;
     for (size_t i = 0; i < peers->count; i++)
-        if (!member_key_is_set(&peers->table[i]->key) || member_key_equal(&peers->table[i]->key, &key))
+        if (!member_key_is_set(&peers->table[i]->key) || net_keys_have(&keys, &peers->table[i]->key))
             return;
     handler->stranger(
         handler->context, net_address(peers->options.net, connection->stream), PEER_REFUSED_KEY,

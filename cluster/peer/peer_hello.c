@@ -375,9 +375,9 @@ void join_read(struct connection *connection, struct bytes body)
                           "version %d", request.version, FRAME_VERSION);
         return;
     }
-    struct member_key proved = {0};
-    (void)net_peer_key(peers->options.net, connection->stream, &proved);
-    request.member.key = proved;
+    struct net_keys proved = {0};
+    (void)net_peer_keys(peers->options.net, connection->stream, &proved);
+    request.member.key = peers_key_to_record(&proved, peers->required_level);
     request.origin = net_address(peers->options.net, connection->stream);
     request.is_of_other_user = !request.is_invited && net_address_is_loopback(request.origin) &&
                                !net_is_of_own_user(peers->options.net, connection->stream);

@@ -24,7 +24,7 @@
 
 #define ID "%016" PRIx64
 #define NEVER_NS INT64_MIN
-#define HELLO_ROUND_TRIPS 4     /* TCP, TLS with a second key share, and the hello */
+#define HELLO_ROUND_TRIPS 5     /* TCP, TLS with a second key share, the lasting keys, and the hello */
 
 /* Above this nothing is written to a stream until it is drained, so that one more frame always
  * fits. */
@@ -99,7 +99,7 @@ struct peer {
     struct peer_traffic traffic;
     struct peer_link link;
     struct member_key key;          /* zeros: not known */
-    struct member_key proved;       /* of its last good hello */
+    struct net_keys proved;         /* of its last good hello */
     bool cannot_encrypt, must_encrypt;      /* it has shown so */
     int64_t last_contact_ns, tried_ns;
     enum peer_refusal refusal;

@@ -25,10 +25,19 @@ struct net_way trust_way(const struct peers *peers, const struct peer *peer)
                             .key = peer->key};
 }
 
-/* The key that the peer has to prove: the known one, else the first one that it has proved. */
-static const struct member_key *wanted(const struct peer *peer)
+struct member_key peers_key_to_record(const struct net_keys *keys, unsigned level)
 {
-    return member_key_is_set(&peer->key) ? &peer->key : &peer->proved;
+    bool is_lasting = level >= LEVEL_LASTING_KEYS && member_key_is_set(&keys->lasting);
+    return is_lasting ? keys->lasting : keys->handshake;
+}
+
+/* The peer has to prove the recorded key, or else one that it has proved before. */
+static bool is_same_peer(const struct peer *peer, const struct net_keys *proved)
+{
+    if (member_key_is_set(&peer->key))
+        return net_keys_have(proved, &peer->key);
+    return net_keys_have(proved, &peer->proved.handshake) ||
+           net_keys_have(proved, &peer->proved.lasting);
 }
 
 enum peer_refusal trust_check(const struct connection *connection, raft_id from, struct err *err)
@@ -36,15 +45,16 @@ enum peer_refusal trust_check(const struct connection *connection, raft_id from,
     const struct peers *peers = connection->peers;
     const struct peer *peer = peers_get(peers, from);
     bool is_required = peers->encryption == ENCRYPTION_REQUIRE && peers->options.net->key_calls;
-    struct member_key proved;
-    if (!net_peer_key(peers->options.net, connection->stream, &proved)) {
+    struct net_keys proved;
+    if (!net_peer_keys(peers->options.net, connection->stream, &proved)) {
         if (!is_required)
             return 0;
         (void)err_set(err, ERR_DENIED, "only encrypted connections are accepted here");
         return PEER_REFUSED_PLAIN;
     }
-    bool is_known = peer && member_key_is_set(wanted(peer));
-    if (is_known ? member_key_equal(&proved, wanted(peer)) : !is_required)
+    bool is_known =
+        peer && (member_key_is_set(&peer->key) || member_key_is_set(&peer->proved.handshake));
+    if (is_known ? is_same_peer(peer, &proved) : !is_required)
         return 0;
     (void)err_set(err, ERR_DENIED, "this is not the key of a member that is known here");
     return PEER_REFUSED_KEY;
@@ -59,10 +69,10 @@ bool trust_is_outdated(const struct peers *peers, const struct peer *peer, const
 
 void trust_note(struct connection *connection, struct peer *peer, uint64_t level)
 {
-    struct member_key proved;
+    struct net_keys proved;
     if (level != peer->level) /* another program than before */
         peer->cannot_encrypt = level < LEVEL_ACCESS;
-    if (net_peer_key(connection->peers->options.net, connection->stream, &proved))
+    if (net_peer_keys(connection->peers->options.net, connection->stream, &proved))
         peer->proved = proved;
 }
 
@@ -83,10 +93,10 @@ void peers_set_key(struct peers *peers, raft_id id, const struct member_key *key
     peer->key = *key;
     LIST_FOR_EACH_SAFE(link, &peers->connections) {
         struct connection *connection = container_of(link, struct connection, link);
-        struct member_key proved;
+        struct net_keys proved;
         bool is_its_own = connection->state == CONNECTION_OPEN && connection->id == id;
-        if (is_its_own && net_peer_key(peers->options.net, connection->stream, &proved) &&
-            member_key_is_set(key) && !member_key_equal(&proved, key))
+        if (is_its_own && net_peer_keys(peers->options.net, connection->stream, &proved) &&
+            member_key_is_set(key) && !net_keys_have(&proved, key))
             connection_end(connection, false);
     }
 }

@@ -53,3 +53,17 @@ char *path_absolute(const char *path)
     free(here);
     return whole;
 }
+
+char *path_keep_links(const char *path)
+{
+    if (path[0] == '/')
+        return mem_xstrdup(path);
+    const char *rest = path;
+    while (strncmp(rest, "./", 2) == 0 || strncmp(rest, "../", 3) == 0)
+        rest = strchr(rest, '/') + 1;
+    char *dots = mem_xformat("%.*s.", (int)(rest - path), path), *folder = realpath(dots, NULL);
+    char *whole = folder ? mem_xformat("%s/%s", folder[1] ? folder : "", rest) : NULL;
+    free(folder);
+    free(dots);
+    return whole;
+}

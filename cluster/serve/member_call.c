@@ -17,6 +17,7 @@ struct work {
     struct node_ask ask;
     struct socket_member_call *call;
     struct ticket ticket;           /* of an invitation */
+    bool is_same_key;               /* "member key" names the recorded one */
 };
 
 /* ---- list ---- */
@@ -77,7 +78,8 @@ static bool answer_here(struct node *node, struct socket_member_call *call)
     if (call->request.action == SOCKET_MEMBER_ENCRYPT) {
         buf_append_format(&call->text, "%s\n", encryptions[node_membership(node)->encryption]);
     } else if (call->request.action == SOCKET_MEMBER_KEY) {
-        member_key_format(node_own_key(node), key);
+        const struct member_key own = node_own_key(node);
+        member_key_format(&own, key);
         buf_append_format(&call->text, "%s\n", key);
     } else {
         return false;
@@ -124,7 +126,8 @@ static enum err_code make_invitation(struct work *work, struct socket_member_cal
     const char *name = call->request.target;
     struct ticket *ticket = &work->ticket;
     struct invitation_change *invitation = &work->ask.invitation;
-    if (!member_key_is_set(node_own_key(work->node)))
+    const struct member_key own = node_own_key(work->node);
+    if (!member_key_is_set(&own))
         return err_set(&call->err, ERR_NOT_CAPABLE, "no other member can connect to this one: start it again with --listen "
                        "HOST:PORT");
     if (name[0] && member_name_check(name, &call->err) != ERR_OK)
@@ -163,6 +166,8 @@ static void on_done(struct node_ask *ask, enum err_code code)
     }
     if (code == ERR_OK && ask->kind == NODE_ASK_INVITE)
         code = print_ticket(work, call);
+    else if (code == ERR_OK && work->is_same_key)
+        buf_append_format(&call->text, MEMBER_KEY_UNCHANGED);
     else if (code == ERR_OK)
         buf_append_format(&call->text, "%016" PRIx64 "\n", ask->id);
     else if (code == ERR_NO_LEADER && ask->kind == NODE_ASK_DEMOTE)
@@ -246,6 +251,8 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
     }
     enum err_code code = find(node, call, ask);
     ask->member.key = key;
+    work->is_same_key = code == ERR_OK && ask->kind == NODE_ASK_KEY &&
+                        member_key_equal(&membership_find(node_membership(node), ask->member.id)->key, &key);
     return code;
 }
 

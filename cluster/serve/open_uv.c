@@ -273,7 +273,6 @@ static enum err_code open_net(struct member *member, struct err *err)
 {
     const struct start *start = &member->opening.start;
     const bool is_certified = start->peer_certificate[0] != '\0';
-    const struct tls_member own = own_key_shown(&member->key, start);
     bool has_key;
     enum err_code code = open_key(member, &has_key, err);
     if (code != ERR_OK || !member->opening.start.listen[0])
@@ -282,6 +281,7 @@ static enum err_code open_net(struct member *member, struct err *err)
     member->net = member->tcp = net_uv_new(member_loop(member), &options);
     if (!has_key && !is_certified)
         return ERR_OK;
+    const struct tls_member own = own_key_shown(has_key ? &member->key : NULL, start);
     code = net_tls_new(&member->encrypted, &(struct net_tls_options){.below = member->tcp, .member = &own,
                                                                      .say = say_warning, .say_context = member,
                                                                      .refused = on_refused}, err);

@@ -80,10 +80,22 @@ struct tls_files start_client_files(const struct start *start)
                               start->client_authority[0] ? start->client_authority : NULL};
 }
 
+static const char *given_path(const char *link, const char *resolved)
+{
+    return link[0] ? link : resolved;
+}
+
 struct tls_member own_key_shown(const struct own_key *key, const struct start *start)
 {
-    const struct tls_files files = {start->peer_certificate, start->peer_key,
-                                    start->peer_authority};
-    return (struct tls_member){&key->secret,
-                               start->peer_certificate[0] ? files : (struct tls_files){0}};
+    struct tls_member shown = {.secret = key ? &key->secret : NULL};
+    if (!start->peer_certificate[0])
+        return shown;
+    shown.files =
+        (struct tls_files){given_path(start->peer_certificate_link, start->peer_certificate),
+                           given_path(start->peer_key_link, start->peer_key),
+                           given_path(start->peer_authority_link, start->peer_authority)};
+    if (start->peer_certificate_link[0] || start->peer_key_link[0])
+        shown.resolved =
+            (struct tls_files){start->peer_certificate, start->peer_key, start->peer_authority};
+    return shown;
 }

@@ -24,7 +24,8 @@ enum err_code own_key_require_algorithms(const struct start *start, struct err *
  *   IO, NO_SPACE, NOT_CAPABLE */
 enum err_code own_key_open(struct own_key *ret, const struct start *start,
                            const struct datadir *folder, struct err *err) MUST_USE;
-/* Returns what the member shows to others. It borrows from both. */
+/* Returns what the member shows to others. It borrows from both. key may be NULL if start has
+ * a certificate. */
 struct tls_member own_key_shown(const struct own_key *key, const struct start *start);
 /* The files of the port for clients. The result borrows from start. */
 struct tls_files start_client_files(const struct start *start);

@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <unistd.h>
 
 #include "cluster/platform/net_address.h"
+#include "cluster/platform/path.h"
 #include "cluster/platform/textfile.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -106,6 +108,9 @@ static enum err_code read_options(struct start *start, const struct datadir *fol
         take_line(text, "peer-cert", start->peer_certificate, sizeof start->peer_certificate);
         take_line(text, "peer-key", start->peer_key, sizeof start->peer_key);
         take_line(text, "peer-ca", start->peer_authority, sizeof start->peer_authority);
+        take_line(text, "peer-cert-link", start->peer_certificate_link, sizeof start->peer_certificate_link);
+        take_line(text, "peer-key-link", start->peer_key_link, sizeof start->peer_key_link);
+        take_line(text, "peer-ca-link", start->peer_authority_link, sizeof start->peer_authority_link);
         take_line(text, "auth-token", start->token, sizeof start->token);
         start->password_cost = (unsigned)number_of(text, "bcrypt-cost");
         start->token_ttl_s = (int64_t)number_of(text, "auth-token-ttl");
@@ -177,6 +182,12 @@ enum err_code start_keep(const struct start *start, const struct datadir *folder
         buf_append_format(&text, "peer-cert %s\npeer-key %s\n", start->peer_certificate, start->peer_key);
     if (start->peer_authority[0])
         buf_append_format(&text, "peer-ca %s\n", start->peer_authority);
+    if (start->peer_certificate_link[0])
+        buf_append_format(&text, "peer-cert-link %s\n", start->peer_certificate_link);
+    if (start->peer_key_link[0])
+        buf_append_format(&text, "peer-key-link %s\n", start->peer_key_link);
+    if (start->peer_authority_link[0])
+        buf_append_format(&text, "peer-ca-link %s\n", start->peer_authority_link);
     if (start->token[0])
         buf_append_format(&text, "auth-token %s\n", start->token);
     if (start->password_cost)
@@ -265,7 +276,7 @@ static enum err_code take_addresses(struct start *start, const struct start_opti
     return ERR_OK;
 }
 
-/* Takes the path of a file that is there, or "none". */
+/* Takes the path of a file that is there, or "none". Links stay, because a renewal may move them. */
 static enum err_code take_file(const char *option, const char *path, char ret[PATH_SIZE_MAX], struct err *err)
 {
     if (!path)
@@ -274,7 +285,7 @@ static enum err_code take_file(const char *option, const char *path, char ret[PA
         ret[0] = '\0';
         return ERR_OK;
     }
-    char *whole = realpath(path, NULL);
+    char *whole = access(path, F_OK) == 0 ? path_keep_links(path) : NULL;
     if (!whole)
         return err_set(err, ERR_INVALID, "%s: \"%s\": %s", option, path, strerror(errno));
     enum err_code code = strchr(whole, '\n') || strlen(whole) >= PATH_SIZE_MAX
@@ -283,6 +294,26 @@ static enum err_code take_file(const char *option, const char *path, char ret[PA
     if (code == ERR_OK)
         snprintf(ret, PATH_SIZE_MAX, "%s", whole);
     free(whole);
+    return code;
+}
+
+/* Stores the path both as given and resolved. When a link is stored for the first time, as in the upgrade from 0.5, the
+ * file that was in use stays the resolved one: the link may have moved since, and the members know only that key. */
+static enum err_code take_peer_file(const char *option, const char *path, char resolved[PATH_SIZE_MAX],
+                                    char link[PATH_SIZE_MAX], struct err *err)
+{
+    bool had_plain_file = !link[0] && access(resolved, F_OK) == 0;
+    enum err_code code = take_file(option, path, link, err);
+    if (code != ERR_OK || !path)
+        return code;
+    char *target = realpath(link, NULL);
+    if (!target || strcmp(target, link) == 0) {
+        memcpy(resolved, link, PATH_SIZE_MAX);
+        link[0] = '\0';
+    } else if (!had_plain_file) {
+        code = take_file(option, target, resolved, err);
+    }
+    free(target);
     return code;
 }
 
@@ -302,11 +333,12 @@ static enum err_code take_certificates(struct start *start, const struct start_o
 
 static enum err_code take_peer_certificates(struct start *start, const struct start_options *options, struct err *err)
 {
-    enum err_code code = take_file("--peer-cert", options->peer_certificate, start->peer_certificate, err);
+    enum err_code code = take_peer_file("--peer-cert", options->peer_certificate, start->peer_certificate,
+                                        start->peer_certificate_link, err);
     if (code == ERR_OK)
-        code = take_file("--peer-key", options->peer_key, start->peer_key, err);
+        code = take_peer_file("--peer-key", options->peer_key, start->peer_key, start->peer_key_link, err);
     if (code == ERR_OK)
-        code = take_file("--peer-ca", options->peer_authority, start->peer_authority, err);
+        code = take_peer_file("--peer-ca", options->peer_authority, start->peer_authority, start->peer_authority_link, err);
     bool goes_together = !start->peer_certificate[0] == !start->peer_key[0] &&
                          !start->peer_certificate[0] == !start->peer_authority[0];
     if (code == ERR_OK && !goes_together)

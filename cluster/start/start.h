@@ -6,6 +6,7 @@
  *                  "listen-hosts HOST:PORT,...", "advertise-hosts HOST:PORT,...",
  *                  "cert FILE", "key FILE", "client-ca FILE", "auth-token KIND", "bcrypt-cost N",
  *                  "auth-token-ttl SECONDS", "peer-cert FILE", "peer-key FILE", "peer-ca FILE", "learner",
+ *                  "peer-cert-link FILE", "peer-key-link FILE", "peer-ca-link FILE",
  *                  "first-cluster ID"; lines that do not hold are left out
  *   DATA/joining   text: what a joiner drew and whom it asks, from before it asks until its identity stands
  *
@@ -68,6 +69,8 @@ struct start {
     int64_t progress_ms;                    /* 0: the default */
     char certificate[PATH_SIZE_MAX], key[PATH_SIZE_MAX], client_authority[PATH_SIZE_MAX];  /* absolute; "": none */
     char peer_certificate[PATH_SIZE_MAX], peer_key[PATH_SIZE_MAX], peer_authority[PATH_SIZE_MAX];   /* likewise */
+    /* Those three have their links resolved, as earlier releases expect. These are the paths as given; "": the same. */
+    char peer_certificate_link[PATH_SIZE_MAX], peer_key_link[PATH_SIZE_MAX], peer_authority_link[PATH_SIZE_MAX];
     char token[PATH_SIZE_MAX];              /* struct access_options; these are empty and 0 by default */
     unsigned password_cost;
     int64_t token_ttl_s;

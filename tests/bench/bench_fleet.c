@@ -185,7 +185,7 @@ struct host {
     struct list waiting; /* for a link */
     char name[FLEET_NAME_SIZE];
     struct key_secret key;
-    struct tls_context *contexts[2]; /* by is_server */
+    struct tls_context *context;
     bool is_welcomed;
     struct feed_position position;
     struct feed_point next;
@@ -278,8 +278,8 @@ static struct host_invitation invitation;
 static LIST_HEAD(waiting_hosts);
 static uv_idle_t opener;
 
-/* A real host keeps its link, and so builds its TLS contexts only once. They cost as much as a
- * handshake, so here they outlive the links (ld --wrap). */
+/* A real host keeps its link, and so builds its TLS context only once. That costs as much as a
+ * handshake, so here it outlives the links (ld --wrap). */
 static struct host *opening_host;
 
 __typeof__(tls_context_new_member) real_context_new __asm__("__real_tls_context_new_member");
@@ -290,7 +290,7 @@ enum err_code reuse_context(struct tls_context **ret, const struct tls_member *m
                             bool is_server, void (*say)(void *context, const char *line),
                             void *say_context, struct err *err)
 {
-    struct tls_context **kept = &opening_host->contexts[is_server];
+    struct tls_context **kept = &opening_host->context;
     enum err_code code =
         *kept ? ERR_OK : real_context_new(kept, member, is_server, say, say_context, err);
     *ret = *kept;

@@ -394,14 +394,14 @@ static void test_the_queue_serves_clients_that_will_wait(void **state)
 /* Stored fingerprints are hashes of OpenSSL's encoding. */
 static void assert_fingerprint(const struct talker *talker, EVP_PKEY *key)
 {
-    struct member_key proved;
+    struct net_keys proved;
     uint8_t *encoded = NULL, hash[INVITATION_HASH_SIZE];
     int size = i2d_PUBKEY(key, &encoded);
     key_hash(bytes_of(encoded, (size_t)size), hash);
     OPENSSL_free(encoded);
     assert_non_null(talker->stream);
-    assert_true(net_peer_key(talker->net, talker->stream, &proved));
-    assert_memory_equal(proved.bytes, hash, sizeof proved.bytes);
+    assert_true(net_peer_keys(talker->net, talker->stream, &proved));
+    assert_memory_equal(proved.handshake.bytes, hash, MEMBER_KEY_SIZE);
 }
 
 static void test_a_member_without_files_knows_other_key_types(void **state)

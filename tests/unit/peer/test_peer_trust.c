@@ -1,11 +1,8 @@
 /* Members that know each other's keys, and others who come to their port. */
-#include "tests/unit/peer/peer_fixture.h"
+#include "tests/unit/peer/trust_fixture.h"
 
-#include "cluster/net/net_tls.h"
 #include "cluster/peer/peer_internal.h"
 #include "proto/level.h"
-
-static struct member_key keys[MEMBERS + 1];
 
 /* The member has a key pair of its own; number tells pairs apart. */
 static void give_key(raft_id id, uint8_t number)
@@ -17,17 +14,7 @@ static void give_key(raft_id id, uint8_t number)
     assert_ok(net_tls_new(&nets[id],
                           &(struct net_tls_options){.below = sim_net_host(sim, id), .member = &own},
                           &err));
-    keys[id] = nets[id]->key;
-}
-
-/* Both know the other's key, and accept nothing else. */
-static void trust(raft_id a, raft_id b)
-{
-    acquaint(a, b);
-    peers_set_key(members[a].peers, b, &keys[b]);
-    peers_set_key(members[b].peers, a, &keys[a]);
-    peers_set_encryption(members[a].peers, ENCRYPTION_REQUIRE);
-    peers_set_encryption(members[b].peers, ENCRYPTION_REQUIRE);
+    keys[id] = net_own_keys(nets[id]).handshake;
 }
 
 static int setup_keys(void **state)
@@ -40,35 +27,6 @@ static int setup_keys(void **state)
     return 0;
 }
 
-static void end_peers(raft_id id)
-{
-    peers_close(members[id].peers, on_peers_closed, &members[id]);
-    run_ms(2 * NET_SILENCE_MAX_MS);
-    assert_null(members[id].peers);
-    members[id].closed = 0;
-}
-
-static int teardown_keys(void **state)
-{
-    for (raft_id id = 1; id <= MEMBERS; id++)
-        if (members[id].peers)
-            end_peers(id);
-    for (raft_id id = 1; id <= MEMBERS; id++) {
-        net_tls_free(nets[id]);
-        nets[id] = NULL;
-    }
-    return teardown_all(state);
-}
-
-static void assert_talks(raft_id from, raft_id to)
-{
-    size_t before = members[to].heard_count;
-    send_message(from, to, RAFT_MSG_HEARTBEAT, before);
-    flush(from);
-    run_ms(10);
-    assert_int_equal(members[to].heard_count, before + 1);
-}
-
 /* ---- members ---- */
 
 static void test_members_prove_their_keys(void **state)
@@ -78,7 +36,7 @@ static void test_members_prove_their_keys(void **state)
     run_ms(20);
     struct peer_status status = status_of(1, 2);
     assert_true(status.connected && status.heard && status.encrypted);
-    assert_true(member_key_equal(&status.key, &keys[2]));
+    assert_true(member_key_equal(&status.keys.handshake, &keys[2]));
     assert_talks(1, 2);
     assert_talks(2, 1);
     assert_int_equal(members[1].strangers + members[2].strangers, 0);

@@ -1,0 +1,141 @@
+#include "cluster/net/tls_identity.h"
+
+#include <stdlib.h>
+
+#include "cluster/net/tls_check.h"
+#include "proto/base/check.h"
+#include "proto/base/mem.h"
+
+#define CHALLENGE_SIZE 32
+
+/* An ALPN list with one name. A server that does not know it selects nothing. */
+static const unsigned char protocols[] = "\021concordfs-proof/1";
+
+struct tls_identity {
+    struct tls_context *current;
+    struct tls_context *resolved; /* NULL: there is none, or its files cannot be used */
+    struct lasting_key *lasting;  /* NULL: none */
+    struct member_key recorded;
+    bool is_held_back; /* resolved was chosen last */
+    void (*say)(void *context, const char *line);
+    void *say_context;
+};
+
+enum err_code tls_identity_new(struct tls_identity **ret, const struct tls_member *member,
+                               void (*say)(void *context, const char *line), void *say_context,
+                               struct err *err)
+{
+    struct tls_context *current;
+    enum err_code code = tls_context_new_member(&current, member, true, say, say_context, err);
+    if (code != ERR_OK)
+        return code;
+    struct tls_identity *identity = mem_xzalloc(sizeof *identity);
+    *identity = (struct tls_identity){.current = current, .say = say, .say_context = say_context};
+    if (member->files.certificate && member->secret)
+        identity->lasting = lasting_key_new(member->secret);
+    const struct tls_member resolved = {.files = member->resolved};
+    if (resolved.files.certificate)
+        (void)!tls_context_new_member(&identity->resolved, &resolved, true, NULL, NULL, NULL);
+    *ret = identity;
+    return ERR_OK;
+}
+
+void tls_identity_free(struct tls_identity *identity)
+{
+    if (!identity)
+        return;
+    tls_context_free(identity->current);
+    tls_context_free(identity->resolved);
+    lasting_key_free(identity->lasting);
+    free(identity);
+}
+
+/* ---- the certificate ---- */
+
+void tls_identity_set_recorded_key(struct tls_identity *identity, const struct member_key *key)
+{
+    identity->recorded = *key;
+}
+
+static bool can_prove(struct tls_context *context, const struct member_key *wanted)
+{
+    struct member_key key;
+    const X509 *certificate = SSL_CTX_get0_certificate(tls_context_get(context));
+    tls_context_key(context, &key);
+    return member_key_equal(&key, wanted) && !tls_has_expired(certificate);
+}
+
+struct tls_context *tls_identity_context(struct tls_identity *identity)
+{
+    (void)tls_context_get(identity->current);
+    bool holds_back = identity->resolved && can_prove(identity->resolved, &identity->recorded) &&
+                      !can_prove(identity->current, &identity->recorded);
+    if (holds_back && !identity->is_held_back && identity->say)
+        identity->say(identity->say_context,
+                      "the renewed --peer-cert is not used yet, because the members know only the "
+                      "key of the previous one: upgrade all members before that one expires");
+    identity->is_held_back = holds_back;
+    return holds_back ? identity->resolved : identity->current;
+}
+
+struct net_keys tls_identity_keys(struct tls_identity *identity)
+{
+    struct net_keys keys = {0};
+    tls_context_key(tls_identity_context(identity), &keys.handshake);
+    if (identity->lasting)
+        keys.lasting = lasting_key_fingerprint(identity->lasting);
+    return keys;
+}
+
+/* ---- the proof ---- */
+
+static int select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
+                           const unsigned char *offered, unsigned offered_size, void *argument)
+{
+    (void)ssl, (void)argument;
+    int found = SSL_select_next_proto((unsigned char **)(uintptr_t)ret, ret_size, protocols,
+                                      sizeof protocols - 1, offered, offered_size);
+    return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+SSL *tls_identity_begin(struct tls_identity *identity)
+{
+    SSL_CTX *openssl = tls_context_get(tls_identity_context(identity));
+    if (identity->lasting) {
+        SSL_CTX_set_alpn_select_cb(openssl, select_protocol, NULL);
+        CHECK(SSL_CTX_set_alpn_protos(openssl, protocols, sizeof protocols - 1) == 0);
+    }
+    return SSL_new(openssl);
+}
+
+bool tls_identity_needs_proofs(const SSL *ssl)
+{
+    const unsigned char *name;
+    unsigned size;
+    SSL_get0_alpn_selected(ssl, &name, &size);
+    return size > 0;
+}
+
+/* Only the two ends of this connection have the exported value (RFC 8446, 7.5), so a proof cannot
+ * be replayed or relayed. Each end has its own label, so it cannot be sent back either. */
+static struct bytes export_challenge(SSL *ssl, bool is_for_server, uint8_t to[CHALLENGE_SIZE])
+{
+    const char *label = is_for_server ? "EXPORTER-concordfs-server" : "EXPORTER-concordfs-client";
+    int result =
+        SSL_export_keying_material(ssl, to, CHALLENGE_SIZE, label, strlen(label), NULL, 0, 0);
+    CHECK(result == 1);
+    return bytes_of(to, CHALLENGE_SIZE);
+}
+
+void tls_identity_prove(const struct tls_identity *identity, SSL *ssl, struct lasting_proof *ret)
+{
+    uint8_t challenge[CHALLENGE_SIZE];
+    CHECK(identity->lasting);
+    lasting_key_prove(identity->lasting, export_challenge(ssl, SSL_is_server(ssl), challenge), ret);
+}
+
+bool tls_identity_verify(SSL *ssl, const struct lasting_proof *proof, struct member_key *ret)
+{
+    uint8_t challenge[CHALLENGE_SIZE];
+    return lasting_proof_verify(proof, export_challenge(ssl, !SSL_is_server(ssl), challenge), ret);
+}

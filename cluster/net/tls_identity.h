@@ -1,0 +1,54 @@
+/* What a member shows and proves in TLS, so that its certificate can be renewed with a new key.
+ *
+ * A member with a certificate proves two keys on each connection: that of the certificate, in the
+ * handshake, and then its lasting key (lasting_key.h). The membership records one key for each
+ * member, and a connection must prove that one. The authority's signature is required as well, but
+ * identifies nobody.
+ *
+ *     the membership has         when                       a certificate with a new key
+ *     the certificate's key      below LEVEL_LASTING_KEYS   needs "concordfs member key"
+ *     the lasting key            from then on (trust.h)     needs nothing
+ *
+ * Invariants
+ *   - Once the lasting key is recorded, the key of a certificate alone gives no access.
+ *   - A moved symbolic link does not take the recorded key away. While only the certificate in
+ *     tls_member.resolved has that key, and has not expired, the member shows that certificate.
+ *   - Incoming and outgoing connections get the same certificate.
+ *
+ * Without a certificate, a member or host proves only the key of key_tls.h.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_NET_TLS_IDENTITY_H
+#define CLUSTER_NET_TLS_IDENTITY_H
+
+#include "cluster/net/lasting_key.h"
+#include "cluster/net/net.h"
+#include "cluster/net/tls_context.h"
+
+struct tls_identity;
+
+/* say may be NULL. Errors: as tls_context_new, but only for member->files. */
+enum err_code tls_identity_new(struct tls_identity **ret, const struct tls_member *member,
+                               void (*say)(void *context, const char *line), void *say_context,
+                               struct err *err) MUST_USE;
+void tls_identity_free(struct tls_identity *identity); /* NULL is fine */
+
+/* Sets the key that the membership has for this member; zeros: none. */
+void tls_identity_set_recorded_key(struct tls_identity *identity, const struct member_key *key);
+/* Reloads changed files, and returns the context for a new connection. It is borrowed. */
+struct tls_context *tls_identity_context(struct tls_identity *identity);
+/* Returns the keys that a new connection would prove. */
+struct net_keys tls_identity_keys(struct tls_identity *identity);
+
+/* Creates the state of a connection in either direction. The caller frees it. */
+SSL *tls_identity_begin(struct tls_identity *identity);
+/* After the handshake: returns true if each side must now send a proof, before any other data.
+ * Releases up to 0.5 neither send nor expect one. */
+bool tls_identity_needs_proofs(const SSL *ssl);
+void tls_identity_prove(const struct tls_identity *identity, SSL *ssl, struct lasting_proof *ret);
+/* Returns false unless the other side has made the proof for this connection. */
+bool tls_identity_verify(SSL *ssl, const struct lasting_proof *proof,
+                         struct member_key *ret) MUST_USE;
+
+#endif
