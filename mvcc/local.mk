@@ -11,6 +11,7 @@ libmvcc_a_SOURCES += \
 	mvcc/backend/table_fault.c mvcc/backend/table_fault.h \
 	mvcc/backend/batch.c mvcc/backend/batch.h mvcc/backend/order.c mvcc/backend/order.h \
 	mvcc/backend/manifest.c mvcc/backend/manifest.h \
+	mvcc/backend/manifest_trim.c mvcc/backend/manifest_trim.h \
 	mvcc/backend/unfinished_edit.c mvcc/backend/unfinished_edit.h \
 	mvcc/backend/row_cache.c mvcc/backend/row_cache.h \
 	mvcc/backend/seek_budget.c mvcc/backend/seek_budget.h \

@@ -21,6 +21,8 @@
 #include "mvcc/backend/backend.h"
 #include "mvcc/backend/findings.h"
 #include "mvcc/backend/log_reader.h"
+#include "mvcc/backend/manifest.h"
+#include "mvcc/backend/manifest_trim.h"
 #include "mvcc/backend/unfinished_edit.h"
 #include "mvcc/backend/values.h"
 #include "proto/base/check.h"
@@ -49,6 +51,7 @@ struct leveldb_backend {
     leveldb_readoptions_t *read;
     leveldb_writeoptions_t *write;
     leveldb_writebatch_t *batch;        /* the writer's, used again */
+    struct manifest_trim *trim;
     size_t buffer_size;
     bool flushes_promptly;
     atomic_uint flush_threads;          /* that still use db */
@@ -450,6 +453,7 @@ static void leveldb_door_close(struct backend *backend)
         await_flush_thread(self);
     if (self->db)
         leveldb_close(self->db);
+    manifest_trim_free(self->trim);
     leveldb_options_destroy(self->options);
     leveldb_cache_destroy(self->cache);
     leveldb_filterpolicy_destroy(self->filter);
@@ -631,6 +635,16 @@ static void options_set(struct leveldb_backend *self,
     self->batch = leveldb_writebatch_create();
 }
 
+static enum err_code start_trimming(struct leveldb_backend *self, struct err *err)
+{
+    char *manifest = manifest_find(self->folder);
+    if (!manifest)
+        return err_set_path(err, ERR_IO, "cannot read '%s/CURRENT'", self->folder);
+    self->trim = manifest_trim_new(self->folder, manifest);
+    free(manifest);
+    return ERR_OK;
+}
+
 enum err_code backend_leveldb_open(struct backend **ret,
                                    const struct backend_leveldb_options *options, struct err *err)
 {
@@ -652,6 +666,8 @@ enum err_code backend_leveldb_open(struct backend **ret,
         code = error_of(text, "open the store", err);
     else
         code = folder_sync(self->folder, err);
+    if (!code)
+        code = start_trimming(self, err);
     if (!code)
         return values_open(ret, &(struct values_options){self->folder, &self->backend, may_end_log}, err);
     leveldb_door_close(&self->backend);

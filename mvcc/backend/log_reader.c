@@ -54,6 +54,14 @@ void leveldb_log_encode(struct bytes record, struct buf *ret)
     append_fragment(ret, ret->size ? FRAGMENT_LAST : FRAGMENT_WHOLE, record);
 }
 
+size_t leveldb_log_align(size_t size_min, size_t end)
+{
+    size_t size = (end - FRAGMENT_HEAD) % BLOCK_SIZE; /* of the last fragment */
+    while (size < size_min)
+        size += BLOCK_SIZE - FRAGMENT_HEAD;
+    return size;
+}
+
 /* The checksum does not cover the size, and a size that is too large looks like an unfinished
  * fragment. Returns true if the checksum fits with a smaller size. */
 static bool is_whole_earlier(struct bytes fragment)

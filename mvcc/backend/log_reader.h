@@ -38,6 +38,9 @@ bool log_reader_find_last(struct bytes file, struct bytes key, struct buf *ret);
 
 /* Makes the empty buffer ret a file with one record. */
 void leveldb_log_encode(struct bytes record, struct buf *ret);
+/* Returns the least size of a record, from size_min on, with which that file ends at the same
+ * offset in a block as another one, whose last record is not empty and ends at end. */
+size_t leveldb_log_align(size_t size_min, size_t end);
 
 /* Returns the checksum that LevelDB has stored as masked. */
 uint32_t leveldb_crc_unmask(uint32_t masked);

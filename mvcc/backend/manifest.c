@@ -9,6 +9,7 @@
  */
 #include "mvcc/backend/manifest.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 
 #include "mvcc/backend/log_reader.h"
@@ -242,22 +243,41 @@ static void key_append(struct buf *edit, struct bytes key, uint64_t trailer)
 }
 
 /* The other fields are optional. */
+static void version_append(struct buf *edit, const struct manifest *manifest)
+{
+    field_append(edit, FIELD_LOG, manifest->log);
+    field_append(edit, FIELD_NEXT_FILE, manifest->next_file);
+    field_append(edit, FIELD_LAST_SEQUENCE, manifest->last_sequence);
+    for (size_t i = 0; i < manifest->count; i++) {
+        const struct manifest_table *table = &manifest->tables[i];
+        field_append(edit, FIELD_TABLE_COMES, table->level);
+        buf_append_varint(edit, table->number);
+        buf_append_varint(edit, table->size);
+        key_append(edit, table->first_key, table->first_trailer);
+        key_append(edit, table->last_key, table->last_trailer);
+    }
+}
+
 void manifest_encode(const struct manifest *manifest, struct buf *ret)
 {
     struct buf edit = {0};
-    field_append(&edit, FIELD_LOG, manifest->log);
-    field_append(&edit, FIELD_NEXT_FILE, manifest->next_file);
-    field_append(&edit, FIELD_LAST_SEQUENCE, manifest->last_sequence);
-    for (size_t i = 0; i < manifest->count; i++) {
-        const struct manifest_table *table = &manifest->tables[i];
-        field_append(&edit, FIELD_TABLE_COMES, table->level);
-        buf_append_varint(&edit, table->number);
-        buf_append_varint(&edit, table->size);
-        key_append(&edit, table->first_key, table->first_trailer);
-        key_append(&edit, table->last_key, table->last_trailer);
-    }
+    version_append(&edit, manifest);
     leveldb_log_encode(buf_bytes(&edit), ret);
     buf_release(&edit);
+}
+
+/* The padding consists of fields of two or three bytes, which the version's own field overrides. */
+void manifest_encode_aligned(const struct manifest *manifest, struct buf *ret)
+{
+    struct buf version = {0}, edit = {0};
+    version_append(&version, manifest);
+    size_t padding = leveldb_log_align(version.size + 2, manifest->size) - version.size;
+    while (edit.size < padding)
+        field_append(&edit, FIELD_NEXT_FILE, padding - edit.size == 3 ? 128 : 0);
+    buf_append(&edit, buf_bytes(&version));
+    leveldb_log_encode(buf_bytes(&edit), ret);
+    buf_release(&edit);
+    buf_release(&version);
 }
 
 /* ---- names ---- */
@@ -280,4 +300,17 @@ struct bytes manifest_current_name(struct bytes current)
 {
     struct bytes name = bytes_of(current.data, current.size ? current.size - 1 : 0);
     return manifest_is_name(name) && current.data[name.size] == '\n' ? name : BYTES_EMPTY;
+}
+
+char *manifest_find(const char *folder)
+{
+    struct buf current = {0};
+    char *path = mem_xformat("%s/CURRENT", folder);
+    struct bytes name = log_reader_load(AT_FDCWD, path, &current)
+                            ? manifest_current_name(buf_bytes(&current))
+                            : BYTES_EMPTY;
+    free(path);
+    path = name.size ? mem_xformat("%s/%.*s", folder, (int)name.size, name.data) : NULL;
+    buf_release(&current);
+    return path;
 }

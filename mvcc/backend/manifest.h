@@ -1,5 +1,5 @@
 /* LevelDB's MANIFEST, read without LevelDB: which tables a version of a store consists of. Pure: bytes in,
- * a list out; it never opens a file.
+ * a list out; only manifest_find opens a file.
  *
  * Any thread, no state kept.
  */
@@ -37,6 +37,8 @@ void manifest_release(struct manifest *manifest);       /* harmless on a zeroed 
 
 /* Makes the empty buffer ret a MANIFEST with the same version in one edit. */
 void manifest_encode(const struct manifest *manifest, struct buf *ret);
+/* Does the same, but pads the edit so that the bytes that LevelDB would append to the decoded file can follow it. */
+void manifest_encode_aligned(const struct manifest *manifest, struct buf *ret);
 
 /* Returns the end of the last whole record before any damage. */
 size_t manifest_intact_size(struct bytes from);
@@ -46,5 +48,7 @@ bool leveldb_is_file_number(struct bytes text);
 bool manifest_is_name(struct bytes name);
 /* Returns the name of the MANIFEST in the content of the file CURRENT; empty if it has none. */
 struct bytes manifest_current_name(struct bytes current);
+/* Returns the path of the current MANIFEST in folder, which the caller frees, or NULL. */
+char *manifest_find(const char *folder);
 
 #endif

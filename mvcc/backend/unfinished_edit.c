@@ -50,20 +50,6 @@ static bool has_all_files(const char *folder, const struct manifest *version)
            find_tables(folder, version) == PRESENT;
 }
 
-/* Returns the path of the current MANIFEST, or NULL. */
-static char *find_manifest(const char *folder)
-{
-    struct buf current = {0};
-    char *path = mem_xformat("%s/CURRENT", folder);
-    struct bytes name = log_reader_load(AT_FDCWD, path, &current)
-                            ? manifest_current_name(buf_bytes(&current))
-                            : BYTES_EMPTY;
-    free(path);
-    path = name.size ? mem_xformat("%s/%.*s", folder, (int)name.size, name.data) : NULL;
-    buf_release(&current);
-    return path;
-}
-
 static enum err_code truncate_durably(const char *path, size_t size, struct err *err)
 {
     enum err_code code = ERR_OK;
@@ -80,7 +66,7 @@ enum err_code unfinished_edit_remove(const char *folder, struct err *err)
     struct buf edits = {0};
     struct manifest fallback = {0};
     enum err_code code = ERR_OK;
-    char *path = find_manifest(folder);
+    char *path = manifest_find(folder);
     bool is_broken = path && log_reader_load(AT_FDCWD, path, &edits) &&
                      find_fallback(folder, buf_bytes(&edits), &fallback);
     if (is_broken && has_all_files(folder, &fallback)) {

@@ -23,6 +23,12 @@ static void check_manifest(struct bytes from)
     CHECK(manifest_decode(bytes_of(from.data, manifest.size), TABLES_MAX, &again, NULL) == ERR_OK);
     CHECK(again.size == manifest.size && again.count == manifest.count);
     manifest_release(&again);
+    struct buf condensed = {0};
+    manifest_encode_aligned(&manifest, &condensed);
+    CHECK(manifest_decode(buf_bytes(&condensed), TABLES_MAX, &again, NULL) == ERR_OK);
+    CHECK(again.count == manifest.count && again.next_file == manifest.next_file);
+    buf_release(&condensed);
+    manifest_release(&again);
     manifest_release(&manifest);
 }
 
