@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/command/log_file.h"
 #include "cluster/command/supervisor.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/foreign.h"
@@ -24,7 +24,6 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-#define LOG_SIZE_MAX (1 * MIB)      /* of DATA/log, then it is put aside once */
 #define PROGRESS_MARK 'p'           /* on the pipe: a line of progress follows */
 #define NOTICE_MARK 'n'             /* a line follows that stays on the terminal; any other byte is the status */
 
@@ -32,6 +31,8 @@
 
 void daemon_say(const struct daemon *daemon, enum log_level level, const char *line)
 {
+    if (daemon->has_log_file && daemon->data)
+        (void)log_file_attach(daemon->data->fd);
     log_write(level, !daemon->foreground, line);
 }
 
@@ -106,27 +107,15 @@ void daemon_leave_to_child(struct daemon *daemon)
 /* From here on stderr is DATA/log. */
 static void say_into_log(const struct daemon *daemon)
 {
-    char *path = mem_xformat("%s/log", daemon->data->route);
-    char *aside = mem_xformat("%s/log.1", daemon->data->route);
-    struct stat found;
-    if (stat(path, &found) == 0 && found.st_size > LOG_SIZE_MAX)
-        rename(path, aside);
-    int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     if (null >= 0) {
         dup2(null, STDIN_FILENO);
         dup2(null, STDOUT_FILENO);
-    } else if (fd >= 0) {
-        dup2(fd, STDOUT_FILENO);    /* the caller's pipe must end */
-    }
-    if (fd >= 0 || null >= 0)
-        dup2(fd >= 0 ? fd : null, STDERR_FILENO);
-    if (fd >= 0)
-        close(fd);
-    if (null >= 0)
+        dup2(null, STDERR_FILENO);
         close(null);
-    free(path);
-    free(aside);
+    }
+    if (log_file_attach(daemon->data->fd) && null < 0)
+        dup2(STDERR_FILENO, STDOUT_FILENO);     /* the caller's pipe must end */
 }
 
 /* ---- into the background ---- */
@@ -189,6 +178,14 @@ void daemon_fill_standard_streams(void)
         close(fd);
 }
 
+static int run_with_log_file(struct daemon *daemon, int (*run)(void *context), void *context)
+{
+    daemon->has_log_file = true;
+    int status = run(context);
+    daemon->has_log_file = false;       /* the caller closes the data folder */
+    return status;
+}
+
 int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
 {
     int ends[2];
@@ -198,8 +195,12 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     signal(SIGHUP, SIG_IGN);
     table_fault_catch();
     daemon->ready_fd = -1;
-    if (daemon->foreground || daemon->is_successor)
+    if (daemon->foreground)
         return run(context);
+    if (daemon->is_successor) {
+        (void)log_file_attach(daemon->data->fd);    /* the keeper's descriptor may be of a rotated file */
+        return run_with_log_file(daemon, run, context);
+    }
     if (pipe2(ends, O_CLOEXEC) != 0 || (child = fork()) < 0) {
         fprintf(stderr, "concordfs %s: %s\n", daemon->command, strerror(errno));
         return CMD_FAILED;
@@ -216,7 +217,7 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     if (!daemon->keeps_group)
         setsid();
     say_into_log(daemon);
-    return run(context);
+    return run_with_log_file(daemon, run, context);
 }
 
 /* ---- the command line ---- */

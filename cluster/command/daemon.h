@@ -19,6 +19,7 @@ struct daemon {
     bool foreground;
     bool is_successor;          /* it has the process, or the parent, of an earlier daemon, and so needs no fork */
     bool keeps_group;           /* until it serves: an automounter lets only its own process group reach the mount point */
+    bool has_log_file;          /* standard error is DATA/log; set by daemon_run */
     int ready_fd;               /* the parent waits on its other end; -1: nobody does */
 };
 

@@ -1,0 +1,43 @@
+#include "cluster/command/log_file.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "proto/base/limits.h"
+
+#define LOG_SIZE_MAX ((off_t)MIB)
+
+static bool is_standard_error(const struct stat *file)
+{
+    struct stat own;
+    return fstat(STDERR_FILENO, &own) == 0 && own.st_dev == file->st_dev &&
+           own.st_ino == file->st_ino;
+}
+
+static bool attach(int folder)
+{
+    struct stat log;
+    bool exists = fstatat(folder, "log", &log, 0) == 0;
+    if (exists && log.st_size > LOG_SIZE_MAX)
+        (void)renameat(folder, "log", folder, "log.1");
+    else if (exists && is_standard_error(&log))
+        return true;
+    int fd = openat(folder, "log", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return false;
+    dup2(fd, STDERR_FILENO);
+    close(fd);
+    return true;
+}
+
+bool log_file_attach(int folder)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* or two threads could both rotate */
+    pthread_mutex_lock(&lock);
+    bool is_attached = attach(folder);
+    pthread_mutex_unlock(&lock);
+    return is_attached;
+}
