@@ -74,6 +74,7 @@ include tests/fuzz.mk
 include tests/etcd.mk
 include tests/differ.mk
 include tests/writers.mk
+include tests/soak.mk
 include tests/manual.mk
 include tests/systemd.mk
 include tests/portable.mk
@@ -119,7 +120,7 @@ BUSY_TESTS = \
 LONG_TESTS = \
 	tests/script/rollout tests/script/rollout-advice tests/script/damage tests/script/damage-check tests/script/backups \
 	tests/script/sync-engine tests/script/sync-fleet tests/script/guide-sync tests/mount/92-client-check.sh \
-	tests/script/trust tests/mount/69-disks.sh tests/mount/63-like-ext4.sh \
+	tests/script/trust tests/mount/69-disks.sh tests/soak/check.sh tests/mount/63-like-ext4.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \
 	tests/mount/44-listing.sh tests/script/publish tests/mount/92-client-faults.sh \
 	tests/script/hosts tests/mount/72-founding.sh tests/script/guide-recovery tests/mount/15-rename-folder.sh \

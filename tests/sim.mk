@@ -36,13 +36,13 @@ TESTS += tests/sim/seeds.sh
 EXTRA_DIST += tests/sim/README.md tests/sim/check/README.md tests/sim/door/README.md tests/sim/fault/README.md \
 	tests/sim/world/README.md tests/sim/soak
 
-# make sim SEED=7 replays one; make sim SEEDS=1000 runs that many fresh ones. make soak HOURS=1 goes on where it
+# make sim SEED=7 replays one; make sim SEEDS=1000 runs that many fresh ones. make sim-soak HOURS=1 goes on where it
 # was stopped, with the same program; a fresh start is after "rm soak.state".
 SEEDS = 100
 HOURS = 1
 # make sim-leveldb SEEDS=20 keeps the stores in LevelDB, in a folder of its own that goes afterwards; LevelDB
 # works on a thread of its own, so there a seed need not give the same run twice.
-.PHONY: sim soak sim-twice sim-leveldb
+.PHONY: sim sim-soak sim-twice sim-leveldb
 sim: tests/sim/simulate
 	tests/sim/simulate $(if $(SEED),--seed $(SEED),--seeds $(SEEDS)) $(SIM_FLAGS)
 sim-leveldb: tests/sim/simulate
@@ -73,7 +73,7 @@ sim-mutants:
 sim-read-mutants sim-slow-mutants:
 	@prefix=$(if $(findstring slow,$@),SLOW,READ); \
 	$(MAKE) sim-mutants MUTANTS="$$(sed -n 's/^ *X(\('$$prefix'_[A-Z_]*\),.*/\1/p' $(srcdir)/proto/base/mutant.h | tr '\n' ' ')"
-soak: tests/sim/simulate
+sim-soak: tests/sim/simulate
 	@$(SHELL) $(srcdir)/tests/sim/soak tests/sim/simulate $$(($(HOURS) * 3600)) soak.state $(SIM_FLAGS)
 
 # Whole members, a few at a time: how a cluster begins, and who joins it.
