@@ -105,6 +105,9 @@ tests_unit_cluster_test_proposals_LDADD = $(DIRECTED_LDADD)
 UNIT += tests/unit/cluster/test_read_leases
 tests_unit_cluster_test_read_leases_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_read_leases_LDADD = $(DIRECTED_LDADD)
+UNIT += tests/unit/cluster/test_reports
+tests_unit_cluster_test_reports_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_reports_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_startup
 tests_unit_cluster_test_startup_CFLAGS = $(UNIT_CFLAGS)

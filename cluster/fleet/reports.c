@@ -114,17 +114,6 @@ void reports_disconnect(struct reports *reports, struct reporter *reporter)
     reporter->entry = NULL;
 }
 
-void reports_forget(struct reports *reports, struct bytes id)
-{
-    const struct report_entry *entry, *kept = NULL;
-    while ((entry = report_table_find(&reports->table, id, kept))) {
-        if (entry->is_connected)
-            kept = entry;
-        else
-            report_table_remove(&reports->table, (struct report_entry *)entry);
-    }
-}
-
 void reports_update_mount(struct reports *reports, struct bytes prefix,
                           const struct host_report *report)
 {
@@ -149,6 +138,32 @@ static struct peer *find_peer(struct reports *reports, raft_id id)
         if (reports->peers[i].source.id == id)
             return &reports->peers[i];
     return NULL;
+}
+
+/* Makes the next survey fetch all reports of a member, and drops the responses in flight. */
+static void rewind_peer(struct reports *reports, raft_id id)
+{
+    struct peer *peer = find_peer(reports, id);
+    if (!peer)
+        return;
+    peer->cursor.sequence = 0;
+    peer->responded_ms = peer->requested_ms;
+}
+
+/* Another member drops its entry too, and so never reports the end of a stream that was open at the
+ * last survey. But the host may also have enrolled there again. */
+void reports_forget(struct reports *reports, struct bytes id)
+{
+    const struct report_entry *entry, *kept = NULL;
+    while ((entry = report_table_find(&reports->table, id, kept))) {
+        if (entry->reporter) {
+            kept = entry;
+            continue;
+        }
+        if (entry->is_connected)
+            rewind_peer(reports, entry->member_id);
+        report_table_remove(&reports->table, (struct report_entry *)entry);
+    }
 }
 
 static struct report_source own_source(const struct reports *reports)
