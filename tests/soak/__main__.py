@@ -54,14 +54,17 @@ def play(world: World, options: argparse.Namespace) -> Iterator[Sample]:
     steps = range(0, options.rounds, max(1, options.rounds // STEPS))
     for number in range(options.rounds):
         if number in steps:
+            # The step also skips the two minutes for which rollouts wait after a member's restart.
+            if world.day // RENEWAL_DAYS > fleet.renewals:
+                fleet.renew()
+                cluster.renew(options.keep_keys)
+                fleet.await_hosts()
             world.pass_days(min(DAYS / len(steps), STEP_MAX_DAYS))
             cluster.await_health()
-        if world.day // RENEWAL_DAYS > fleet.renewals:
-            cluster.renew(options.keep_keys)
-            fleet.renew()
-        fleet.await_hosts()
+            fleet.await_hosts()
         with ThreadPoolExecutor(len(loads)) as pool:
-            list(pool.map(lambda load: load(number), loads))
+            for running in [pool.submit(load, number) for load in loads]:
+                running.result()
         yield sampler.take()
     world.concordfs("verify", fleet.admin.data)
     for daemon in *fleet.permanent, *cluster.members:

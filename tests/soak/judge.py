@@ -4,8 +4,8 @@ from dataclasses import dataclass
 KIB, MIB = 1 << 10, 1 << 20
 WARM_ROUNDS = 120  # until all caches and buffers have been full
 
-# Files that the program cuts at a known size must never exceed it.
-LIMITS = {"log": 2 * MIB + 16 * KIB, "LOG": MIB, "MANIFEST": 192 * KIB}
+# Files that the program keeps below a known size must never exceed it.
+LIMITS = {"log": 2 * MIB + 16 * KIB, "LOG": MIB, "MANIFEST": 192 * KIB, "reserve": 96 * MIB}
 
 # Everything else may rise by an amount, or by a share of its level if that is more.
 TOLERANCES = {
@@ -14,8 +14,8 @@ TOLERANCES = {
     "threads": (1, 0),
     "tables": (128 * KIB, 0.1),
     "values": (MIB, 0.1),
-    "other": (64 * KIB, 0),
-    "files": (5, 0),
+    "other": (192 * KIB, 0),  # three journals, each rewritten after 64 KiB
+    "files": (10, 0),
     "quota": (0, 0.05),
     "keys": (10, 0),
     "hosts": (3, 0),

@@ -1,5 +1,6 @@
 """Measures what the daemons use. A sample maps "SUBJECT MEASURE" to a number."""
 import os
+import re
 from collections import Counter
 from contextlib import closing, suppress
 from pathlib import Path
@@ -10,6 +11,16 @@ from .fleet_load import FleetLoad
 from .world import Daemon, expect
 
 Sample = dict[str, int]
+
+# Measured apart, so that large files do not hide the growth of small ones.
+FILE_KINDS = {
+    "log": r"/log(\.1)?$",
+    "LOG": r"/LOG(\.old)?$",
+    "MANIFEST": r"/MANIFEST-\d+$",
+    "reserve": r"/reserve$",
+    "tables": r"\.(ldb|log)$",
+    "values": r"(\.val|/objects/\w+)$",
+}
 
 
 def read_status(pid: int) -> dict[str, int]:
@@ -29,14 +40,8 @@ def measure_processes(daemon: Daemon) -> Counter[str]:
     return use
 
 
-def classify(name: str) -> str:
-    if name in ("log", "log.1"):
-        return "log"
-    if name in ("LOG", "LOG.old"):
-        return "LOG"
-    if name.startswith("MANIFEST-"):
-        return "MANIFEST"
-    return {".ldb": "tables", ".log": "tables", ".val": "values"}.get(Path(name).suffix, "other")
+def classify(path: str) -> str:
+    return next((kind for kind, pattern in FILE_KINDS.items() if re.search(pattern, path)), "other")
 
 
 def measure_disk(daemon: Daemon) -> Counter[str]:
@@ -44,9 +49,9 @@ def measure_disk(daemon: Daemon) -> Counter[str]:
     for root in daemon.data, *([daemon.files] if daemon.command == "sync" else []):
         for folder, folders, names in os.walk(root):
             use["files"] += len(folders) + len(names)
-            for name in names:
+            for path in (f"{folder}/{name}" for name in names):
                 with suppress(FileNotFoundError):
-                    use[classify(name)] += os.lstat(f"{folder}/{name}").st_size
+                    use[classify(path)] += os.lstat(path).st_size
     return use
 
 

@@ -4,7 +4,7 @@ import os
 import subprocess
 import time
 from pathlib import Path
-from typing import Callable
+from typing import Any, Callable
 
 DAY_S = 86400
 PATIENCE_S = 120  # ends a run that hangs; no result depends on speed
@@ -21,7 +21,7 @@ def expect(what: str, got: object, wanted: object) -> None:
         raise Failure(f"{what}: got {got!r:.300}, wanted {wanted!r:.300}")
 
 
-def wait_until(what: str, condition: Callable[[], bool]) -> None:
+def wait_until(what: str, condition: Callable[[], Any]) -> None:
     deadline = time.monotonic() + PATIENCE_S
     while not condition():
         if time.monotonic() > deadline:
