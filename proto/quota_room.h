@@ -5,17 +5,20 @@
  *                                    |<----------- room ---------->|
  *
  * History is deleted for a write, but a little of it counts like live data: deleting that would
- * free little, and end every undo. Pure functions.
+ * free little, and end every undo. Once steady writers have displaced even the last day, they need
+ * that space, and only the margin is kept. Pure functions.
  */
 #ifndef PROTO_QUOTA_ROOM_H
 #define PROTO_QUOTA_ROOM_H
 
 #include "proto/kv.h"
 
+#define QUOTA_RECENT_S (24LL * 3600) /* "the last day" */
+
 struct quota_usage {
-    uint64_t used, live, limit; /* bytes; what is used and not live is history */
-    uint64_t key_count, revision_count;
-    bool is_cut_short; /* the last compaction was made for the quota */
+    uint64_t used, live, limit;    /* bytes; what is used and not live is history */
+    enum kv_history_reason reason; /* of the last compaction */
+    int64_t history_ns;            /* the time that the history covers */
 };
 
 /* Returns the size that is insignificant in a quota of limit bytes. */

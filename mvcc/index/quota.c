@@ -76,7 +76,7 @@ static bool fits(uint64_t used, uint64_t limit, uint64_t bytes, bool frees)
 
 struct quota_usage quota_usage(const struct quota *quota)
 {
-    return (struct quota_usage){.used = quota->used, .live = quota->live, .key_count = quota->keys};
+    return (struct quota_usage){.used = quota->used, .live = quota->live};
 }
 
 static enum err_code exceeded(struct err *err) { return err_set(err, ERR_NO_SPACE, "mvcc: database space exceeded"); }

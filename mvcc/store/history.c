@@ -75,8 +75,8 @@ struct quota_usage history_usage(const struct store *store)
 {
     struct quota_usage usage = quota_usage(store->quota);
     usage.limit = config_current(store->config)->quota_limit;
-    usage.revision_count = (uint64_t)(store->state.revision - store->state.floor);
-    usage.is_cut_short = store->reason == KV_HISTORY_QUOTA;
+    usage.reason = store->reason;
+    usage.history_ns = store->state.clock - store->state.floor_time;
     return usage;
 }
 

@@ -3,6 +3,7 @@
 #include "cluster/write/setting_units.h"
 #include "mvcc/backend/findings.h"
 #include "mvcc/index/index.h"
+#include "proto/quota_room.h"
 
 /* ---- the age of the history ---- */
 
@@ -40,7 +41,7 @@ static void look(struct worker_job *job)
     if (!retainer->code && !retainer->doubted)
         retainer->code = find_older(retainer, retainer->history_s, &retainer->ages.expired);
     if (!retainer->code)
-        retainer->code = find_older(retainer, RETENTION_RECENT_S, &retainer->ages.day_old);
+        retainer->code = find_older(retainer, QUOTA_RECENT_S, &retainer->ages.day_old);
 }
 
 static void looked(struct worker_job *job)

@@ -33,12 +33,10 @@
 /* revisions: a walk of about a second, after which the quota has its bytes */
 #define RETENTION_STEP_MAX 50000
 
-#define RETENTION_RECENT_S (24LL * 3600) /* "the last day" */
-
 /* The newest revisions that are older than a time; 0: none is known. */
 struct retention_ages {
     kv_rev expired; /* than the setting allows */
-    kv_rev day_old; /* than RETENTION_RECENT_S */
+    kv_rev day_old; /* than QUOTA_RECENT_S */
 };
 
 /* What was written since the history exceeded its share. All zeros at the start.

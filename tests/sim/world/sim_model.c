@@ -386,9 +386,7 @@ static enum err_code check_quota(const struct sim_model *model, const struct kv_
     }
     if (!has_put || model->used + bytes <= bound)
         return ERR_OK;
-    struct quota_usage usage = {.used = model->used, .live = live_bytes(model), .limit = model->quota,
-                                .key_count = model->key_count,
-                                .revision_count = (uint64_t)(model->revision - model->floor)};
+    struct quota_usage usage = {.used = model->used, .live = live_bytes(model), .limit = model->quota};
     ret->fits_live = bytes <= quota_room(&usage);
     return ERR_NO_SPACE;
 }

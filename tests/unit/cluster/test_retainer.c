@@ -3,6 +3,7 @@
 
 #include "cluster/member/node_internal.h"
 #include "mvcc/store/store.h"
+#include "proto/quota_room.h"
 
 static struct store_history history_of(struct fixture *fixture)
 {
@@ -175,6 +176,36 @@ static void a_little_history_is_kept_from_writes(void **state)
     assert_true(store_quota_is_full(node_store(fixture->node)));
 }
 
+static void an_oversized_copy_spares_the_last_day(void **state)
+{
+    struct fixture *fixture = *state;
+    char key[16];
+    set(fixture, "quota", "1048576");
+    for (int i = 0; i < 8; i++)
+        assert_ok(put_large(fixture, "/old", SIZE));
+    kv_rev yesterday = history_of(fixture).revision;
+    sleep_through(fixture, (QUOTA_RECENT_S + 3600) * NS_PER_S);
+    for (int i = 0; i < 11; i++)
+        assert_ok(put_large(fixture, "/edited", 2000));
+    enum err_code code = ERR_OK;
+    for (int i = 0; i < 300; i++) {
+        snprintf(key, sizeof key, "/copy/%d", i);
+        code = put_large(fixture, key, 4000);
+    }
+    assert_int_equal(code, ERR_NO_SPACE);
+    assert_int_equal(history_of(fixture).floor, yesterday);
+}
+
+static void steady_writers_use_the_kept_history(void **state)
+{
+    struct fixture *fixture = *state;
+    set(fixture, "quota", "1048576");
+    for (char key[] = "/a"; key[1] < 'a' + 17; key[1]++)
+        assert_ok(put_large(fixture, key, SIZE));
+    for (int i = 0; i < 200; i++)
+        assert_ok(put_large(fixture, "/edited", 500));
+}
+
 static void a_lease_gets_room(void **state)
 {
     struct fixture *fixture = *state;
@@ -277,6 +308,8 @@ int main(void)
         MEMBER(history_is_kept_for_its_time),
         MEMBER(a_short_history_without_a_unit_waits_ten_minutes),
         MEMBER(a_little_history_is_kept_from_writes),
+        MEMBER(an_oversized_copy_spares_the_last_day),
+        MEMBER(steady_writers_use_the_kept_history),
         MEMBER(a_lease_gets_room),
         MEMBER(a_wrong_clock_deletes_little_history),
         MEMBER(a_compaction_says_what_it_freed),
