@@ -105,15 +105,16 @@ static int health_answer(struct api *api, struct bytes query, struct buf *ret)
 {
     struct kv_status status;
     const char *reason = "";
+    bool is_liveness_probe = query_has(query, "serializable", "true");
     kv_status_get(api->kv, &status);
     if (status.no_space && !query_has(query, "exclude", "NOSPACE"))
         reason = "ALARM NOSPACE";
     else if ((status.damage.is_damaged || kv_alarms_have(&status.alarms, KV_ALARM_CORRUPT)) &&
              !query_has(query, "exclude", "CORRUPT"))
         reason = "ALARM CORRUPT";
-    else if (!status.has_quorum && !query_has(query, "serializable", "true"))
+    else if (!status.has_quorum && !is_liveness_probe)
         reason = "RAFT NO LEADER";
-    else if (!has_started(&status))
+    else if (!has_started(&status) && !is_liveness_probe)
         reason = "STARTING";
     buf_append_format(ret, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason[0] ? "false" : "true",
                       reason);

@@ -197,6 +197,11 @@ bool rpc_is_over(const struct rpc *rpc)
     return rpc->protocol == RPC_HTTP2 ? http2_is_over(rpc) : http1_is_over(rpc);
 }
 
+bool rpc_is_unused(const struct rpc *rpc)
+{
+    return rpc->protocol == RPC_HTTP2 && !rpc->has_called && !rpc->is_broken && !rpc->is_shut_down;
+}
+
 void rpc_shut_down(struct rpc *rpc)
 {
     rpc->is_shut_down = true;

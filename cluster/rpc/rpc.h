@@ -130,6 +130,8 @@ bool rpc_wants_to_send(const struct rpc *rpc);
 /* Nothing will be received or sent any more: rpc_take has given all, and the client has gone or is
  * to go. */
 bool rpc_is_over(const struct rpc *rpc);
+/* Returns true for a working connection with HTTP/2 that has not had a call yet. */
+bool rpc_is_unused(const struct rpc *rpc);
 /* Ends calls whose deadline has passed, pings silent clients, closes idle ones. Returns when it is
  * due next (monotonic ms; INT64_MAX: never). */
 int64_t rpc_tick(struct rpc *rpc, int64_t now_ms);

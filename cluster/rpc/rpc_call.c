@@ -53,6 +53,7 @@ struct rpc_call *rpc_call_new(struct rpc *rpc, int32_t stream_id)
     list_init(&call->drains);
     list_init(&call->entry);
     list_push_back(&rpc->calls, &call->link);
+    rpc->has_called = true;
     rpc_call_account(call);
     return call;
 }

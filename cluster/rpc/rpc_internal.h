@@ -123,6 +123,7 @@ struct rpc {
     int64_t opened_ms;
     bool has_sent;    /* HTTP/1: since the last tick, at which the idle time then restarts */
     bool has_greeted; /* HTTP/2: the preface and a frame have arrived */
+    bool has_called;
     enum rpc_protocol protocol;
     int64_t now_ms, heard_ms, pinged_ms; /* pinged_ms: 0: no answer is awaited */
     int64_t due_ms;                      /* no deadline is earlier */

@@ -27,7 +27,7 @@ struct rpc_server {
     size_t turn_bytes; /* written in this turn */
     int64_t alarm_ms;  /* of the next tick */
     int64_t ticked_ms; /* of the last one */
-    bool is_closing;
+    bool is_starting, is_closing;
     int64_t close_ms; /* then calls that are still open end */
     void (*closed)(void *context);
 };
@@ -236,6 +236,8 @@ static bool write_some(struct client *client)
 {
     struct net *net = client->net;
     struct buf buf = {0};
+    if (client->server->is_starting && rpc_is_unused(client->rpc))
+        return false;
     bool is_tight = budget_is_tight(rpc_share(client->rpc));
     if (net_unsent(net, client->stream) >= (is_tight ? 1 : RPC_STREAM_UNSENT_MAX))
         return false;
@@ -322,6 +324,18 @@ enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_o
     }
     *ret = server;
     return ERR_OK;
+}
+
+void rpc_server_set_starting(struct rpc_server *server, bool is_starting)
+{
+    if (server->is_starting == is_starting)
+        return;
+    server->is_starting = is_starting;
+    LIST_FOR_EACH(link, &server->clients) {
+        struct client *client = container_of(link, struct client, link);
+        if (client->rpc)
+            want_flush(client);
+    }
 }
 
 static void tick_clients(struct rpc_server *server, int64_t now_ms)

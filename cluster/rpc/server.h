@@ -47,6 +47,10 @@ enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_o
  * answers. is_trusted: rpc_is_trusted. */
 bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream,
                        bool is_trusted, struct net_handler *ret_handler);
+/* While a server starts, it does not complete the handshake of HTTP/2. A gRPC client then sends its
+ * calls to other servers, or keeps them until this one has started; after a refusal it would pause
+ * first. Clients that call without waiting, and probes over HTTP/1.1, are served as usual. */
+void rpc_server_set_starting(struct rpc_server *server, bool is_starting);
 void rpc_server_tick(struct rpc_server *server);
 void rpc_server_flush(struct rpc_server *server);
 /* Takes no new clients, and lets open calls end until grace_ms have passed. closed runs once,

@@ -196,6 +196,8 @@ void clients_flush(struct clients *clients)
     if (clients->encrypted)
         net_tls_turn(clients->encrypted);
     gateway_flush(clients->gateway);
+    if (clients->main.server)
+        rpc_server_set_starting(clients->main.server, node_is_starting(clients->options.node));
     port_flush(&clients->main);
     port_flush(&clients->metrics);
     if (clients->hosts)

@@ -58,7 +58,9 @@ static enum step step_of(const struct arrival *arrival)
 
 bool arrival_is_behind(const struct arrival *arrival)
 {
-    return step_of(arrival) == STEP_CATCH_UP;
+    const struct node *node = arrival->options.node;
+    bool has_joined = membership_find(node_membership(node), arrival->options.self) && !node_lacks_store(node);
+    return step_of(arrival) == STEP_CATCH_UP && (!has_joined || node_is_starting(node));
 }
 
 /* ---- what is said ---- */
@@ -161,9 +163,9 @@ static void ask(struct arrival *arrival, enum node_ask_kind kind)
 }
 
 /* A start that ends within PROGRESS_NS reports nothing. */
-static bool reports_progress(const struct arrival *arrival, enum step step)
+static bool reports_progress(const struct arrival *arrival)
 {
-    return step == STEP_CATCH_UP ||
+    return arrival_is_behind(arrival) ||
            (node_is_starting(arrival->options.node) && now_of(arrival) >= arrival->began_ns + PROGRESS_NS);
 }
 
@@ -171,7 +173,7 @@ void arrival_turn(struct arrival *arrival)
 {
     int64_t now = now_of(arrival);
     enum step step = step_of(arrival);
-    if (reports_progress(arrival, step))
+    if (reports_progress(arrival))
         tell_progress(arrival, now);
     if (arrival->in_flight || now < arrival->next_ns)
         return;
@@ -190,7 +192,7 @@ int64_t arrival_next_wake_ns(const struct arrival *arrival)
     int64_t next = INT64_MAX;
     if (step != STEP_NONE && !arrival->in_flight)
         next = arrival->next_ns;
-    if (step == STEP_CATCH_UP && arrival->options.progress && arrival->progress_ns < next)
+    if (arrival_is_behind(arrival) && arrival->options.progress && arrival->progress_ns < next)
         next = arrival->progress_ns;
     return next;
 }

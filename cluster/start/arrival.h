@@ -46,7 +46,8 @@ void arrival_init(struct arrival *arrival, const struct arrival_options *options
 /* After each turn of the node, and when arrival_next_wake_ns says so. */
 void arrival_turn(struct arrival *arrival);
 int64_t arrival_next_wake_ns(const struct arrival *arrival);
-/* It is behind: what it is asked now may wait for a state that is still on its way. */
+/* It is behind: what it is asked now may wait for a state that is still on its way. A learner that has
+ * its state and reaches nobody is not behind, once its start is done (cluster/member/kv/startup.h). */
 bool arrival_is_behind(const struct arrival *arrival);
 /* Returns a warning for the user who started this member if it becomes one voter too many, else NULL. Call it once
  * the member has caught up. Borrowed until the next call. */

@@ -87,8 +87,7 @@ static void submit_first_request(struct member_mount *self)
     if (mount_is_successor(&self->mount)) {
         self->first.timeout_ms = is_local ? FS_ELECTION_WAIT_MS : TIMEO_DEFAULT_MS;
         self->first.is_timeout_fixed = true;
-    } else if (is_local && status->member_count > 1 && status->revision > 1 &&
-               !member_is_behind(self->member)) {
+    } else if (is_local && status->member_count > 1 && status->revision > 1) {
         self->first.kind = KV_RANGE;
         self->first.range =
             (struct kv_range){.key = BYTES_LITERAL("\0"), .count_only = true, .serializable = true};

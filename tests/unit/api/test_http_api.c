@@ -80,8 +80,10 @@ static void test_probes(void **state)
     assert_answer(fixture, "/livez", "", 200, "ok\n");
     assert_answer(fixture, "/readyz/non_learner", "", 503,
                   "[+]non_learner ok\n[-]starting: reads wait\n");
-    assert_answer(fixture, "/health", "serializable=true", 503,
-                  "{\"health\":\"false\",\"reason\":\"STARTING\"}");
+    assert_answer(fixture, "/health", "serializable=true", 200,
+                  "{\"health\":\"true\",\"reason\":\"\"}");
+    fixture->direct.status.has_quorum = true;
+    assert_answer(fixture, "/health", "", 503, "{\"health\":\"false\",\"reason\":\"STARTING\"}");
 }
 
 /* Each name has one HELP, one TYPE and a number. */

@@ -158,11 +158,10 @@ static void run_for(int64_t ms)
         turn();
 }
 
-static int setup(void **state)
+static void open_all(void)
 {
     static const struct net_events events = {
         .connected = on_connected, .read = on_read, .closed = on_stream_closed};
-    (void)state;
     sim = sim_net_new(1);
     now_ns = NS_PER_S;
     begun = ended = 0;
@@ -181,6 +180,12 @@ static int setup(void **state)
         struct net_handler handler = {&events, &clients[i]};
         assert_ok(net_connect(clients[i].net, "member", &handler, &clients[i].stream, NULL));
     }
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    open_all();
     run_for(10);
     return 0;
 }
@@ -287,6 +292,20 @@ static void test_silent_client(void **state)
     assert_null(silent.stream);
 }
 
+static void test_starting_server_delays_handshakes(void **state)
+{
+    (void)state;
+    open_all();
+    rpc_server_set_starting(server, true);
+    ask(0, 0, "/t/Echo", true);
+    run_for(1000);
+    assert_int_equal(clients[0].ended[0], 1);
+    assert_int_equal(clients[1].bytes, 0);
+    rpc_server_set_starting(server, false);
+    run_for(10);
+    assert_true(clients[1].bytes > 0);
+}
+
 #define SERVER_TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -297,6 +316,7 @@ int main(void)
         SERVER_TEST(test_client_that_does_not_take),
         SERVER_TEST(test_stop),
         SERVER_TEST(test_silent_client),
+        cmocka_unit_test_teardown(test_starting_server_delays_handshakes, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
