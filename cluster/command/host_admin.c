@@ -42,7 +42,8 @@ enum err_code host_admin_commit_above(struct host_admin *admin, struct fleet_txn
 
 enum err_code host_admin_get(struct host_admin *admin, const char *key, const struct kv_item **ret)
 {
-    struct socket_request request = {.kind = SOCKET_RANGE, .range.key = bytes_of_text(key)};
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = bytes_of_text(key), .want_times = true}};
     const struct kv_range_result *result = &admin->response.result.range;
     enum err_code code = host_admin_connect(admin);
     if (code == ERR_OK)

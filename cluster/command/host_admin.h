@@ -33,7 +33,7 @@ enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn)
 /* Does so only if txn has more than count operations. It splits a change of many records. */
 enum err_code host_admin_commit_above(struct host_admin *admin, struct fleet_txn *txn,
                                       size_t count) MUST_USE;
-/* Reads one record, which lives until the next call. *ret is NULL if there is none. */
+/* Reads one record with its times. It lives until the next call. *ret is NULL if there is none. */
 enum err_code host_admin_get(struct host_admin *admin, const char *key,
                              const struct kv_item **ret) MUST_USE;
 /* Calls each for all records below prefix. */
