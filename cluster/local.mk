@@ -192,6 +192,7 @@ libcluster_a_SOURCES += \
 	cluster/serve/clients.h \
 	cluster/serve/clients_uv.c \
 	cluster/serve/event_loop.h cluster/serve/event_loop_uv.c \
+	cluster/serve/expiry_monitor.c cluster/serve/expiry_monitor.h \
 	cluster/serve/hosts_uv.c cluster/serve/hosts_uv.h cluster/serve/port_uv.c cluster/serve/port_uv.h \
 	cluster/serve/join_source.c cluster/serve/join_source.h \
 	cluster/serve/loop_internal_uv.h \

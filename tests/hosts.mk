@@ -27,3 +27,10 @@ tests_fuzz_fuzz_hosts_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 dist_check_SCRIPTS += tests/script/sync-fleet
 TESTS += tests/script/sync-fleet
+
+check_PROGRAMS += tests/unit/fleet/test_expiry
+dist_check_SCRIPTS += tests/script/expiry
+TESTS += tests/unit/fleet/test_expiry tests/script/expiry
+tests_unit_fleet_test_expiry_SOURCES = tests/unit/fleet/test_expiry.c $(SERVICE_FIXTURE)
+tests_unit_fleet_test_expiry_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_expiry_LDADD = $(CLUSTER_LDADD)

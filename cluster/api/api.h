@@ -49,6 +49,9 @@ struct api {
      * once they do, unless settler_cancel comes before. NULL: they do. */
     bool (*settle)(void *context, struct settle_wait *wait);
     void *settle_context;
+    /* Appends the metrics of higher layers. May be NULL. */
+    void (*write_more_metrics)(void *context, struct buf *ret);
+    void *metrics_context;
     /* answers that may be asked for again (range_cache.h); NULL: none is kept */
     struct range_cache *range_cache;
     /* its own; zeros at first */

@@ -249,6 +249,8 @@ void metrics_write(struct api *api, struct buf *ret)
     store_write(&status, ret);
     if (api->node)
         member_write(api->node, &status, ret);
+    if (api->write_more_metrics)
+        api->write_more_metrics(api->metrics_context, ret);
     register_methods(api);
     call_metrics_write(&api->call_metrics, ret);
     metrics_process_write(ret);

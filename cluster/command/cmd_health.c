@@ -12,6 +12,7 @@
 #include "cluster/command/flags.h"
 #include "cluster/command/report.h"
 #include "cluster/command/terminal.h"
+#include "cluster/fleet/expiry_list.h"
 #include "proto/status.h"
 
 #define TIMEOUT_DEFAULT_MS 3000
@@ -169,8 +170,11 @@ static void probe(const struct remote_options *where, int age_max_ms)
     const struct status_report *report =
         code ? NULL : report_with_codes(response.report, response.status, &client.arena);
     bool is_healthy = report && judge(response.status, report, age_max_ms, &facts);
-    if (report)
+    if (report) {
         warn_of_lost_keeper(&facts, report);
+        /* A failing probe would only bring the outage forward. */
+        add_fact(&facts, response.status, EXPIRY_LIST_FIELD);
+    }
     if (is_healthy && !status_is_of_client(response.status))
         announce_read(response.status);
     if (is_healthy)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/cmd_print.h"
+#include "cluster/fleet/expiry_list.h"
 #include "proto/base/check.h"
 
 /* Returns from as a string. If it is not UTF-8, '?' replaces its bytes above ASCII. */
@@ -58,13 +59,23 @@ static json_t *value_of(const struct status_field *field)
     return json_null();
 }
 
-/* Of several fields with one name, the last counts. */
+static void append_to_array(json_t *object, const char *name, json_t *value)
+{
+    if (!json_object_get(object, name))
+        json_object_set_new(object, name, json_array());
+    json_array_append_new(json_object_get(object, name), value);
+}
+
+/* Of several fields with one name, the last counts, unless they make an array. */
 static void set_field(json_t *object, const struct status_field *field)
 {
     char *name = bytes_to_text(field->name);
     for (char *space = name; (space = strchr(space, ' ')) != NULL;)
         *space = '_';
-    json_object_set_new(object, name, value_of(field));
+    if (strcmp(name, EXPIRY_LIST_FIELD) == 0)
+        append_to_array(object, name, value_of(field));
+    else
+        json_object_set_new(object, name, value_of(field));
     free(name);
 }
 

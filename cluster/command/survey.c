@@ -149,11 +149,16 @@ static enum err_code take_record(void *context, const struct kv_item *item)
 {
     const struct record_walk *walk = context;
     struct fleet_host record;
-    if (!fleet_host_decode(item, &record))
+    bool is_locked_out = bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REFUSED_PREFIX));
+    if (!fleet_host_decode_below(is_locked_out ? FLEET_REFUSED_PREFIX : FLEET_HOST_PREFIX, item,
+                                 &record))
         return damaged(item, walk->err);
     if (is_in_group(walk->survey, record.group)) {
         record.prefix = arena_copy(&walk->survey->arena, record.prefix);
-        host_add(walk->survey)->record = record;
+        *host_add(walk->survey) = (struct survey_host){.record = record,
+                                                       .written = item->mod_revision,
+                                                       .written_time = item->mod_time,
+                                                       .is_locked_out = is_locked_out};
     }
     return ERR_OK;
 }
@@ -164,10 +169,11 @@ static enum err_code read_records(struct survey *survey, struct err *err)
     struct buf end = {0};
     struct client_header header;
     kv_prefix_end(&end, BYTES_LITERAL(FLEET_HOST_PREFIX));
-    struct client_range walk = {
-        .range = {.key = BYTES_LITERAL(FLEET_HOST_PREFIX), .range_end = buf_bytes(&end)},
-        .context = &(struct record_walk){survey, err},
-        .each = take_record};
+    struct client_range walk = {.range = {.key = BYTES_LITERAL(FLEET_HOST_PREFIX),
+                                          .range_end = buf_bytes(&end),
+                                          .want_times = true},
+                                .context = &(struct record_walk){survey, err},
+                                .each = take_record};
     enum err_code code = client_range(survey->client, &walk, &header, err);
     buf_release(&end);
     if (code)
@@ -200,6 +206,24 @@ static enum err_code select_hosts(struct survey *survey, struct err *err)
     survey->change.prefixes = survey->judged =
         ARENA_NEW_ARRAY(&survey->arena, const struct judged_prefix *, count_max);
     return ERR_OK;
+}
+
+enum err_code survey_add_locked_out(struct survey *survey, struct err *err)
+{
+    size_t first = survey->host_count;
+    struct client_range walk = {.range = {.key = BYTES_LITERAL(FLEET_REFUSED_PREFIX),
+                                          .range_end = BYTES_LITERAL(FLEET_REFUSED_END),
+                                          .serializable = true},
+                                .context = &(struct record_walk){survey, err},
+                                .each = take_record};
+    enum err_code code = client_range(survey->client, &walk, &(struct client_header){0}, err);
+    for (size_t i = first; i < survey->host_count && !code; i++) {
+        struct survey_host *host = &survey->hosts[i];
+        host->presence.seen_ms = REPORT_NEVER;
+        host->standing = STANDING_ABSENT;
+        code = prefix_for(survey, host->record.prefix, &host->prefix, err);
+    }
+    return code;
 }
 
 static const struct fleet_mount *find_mount_record(const struct survey *survey, uint64_t member_id)

@@ -46,6 +46,9 @@ struct survey_host {
     struct fleet_host record; /* of a member's mount: name, group and prefix */
     uint64_t member_id;       /* of a member's mount; otherwise 0 */
     struct survey_prefix *prefix;
+    kv_rev written; /* the last change of its record */
+    kv_time written_time;
+    bool is_locked_out; /* see survey_add_locked_out */
     /* These are set by each poll. */
     struct presence presence;
     enum standing standing;
@@ -91,6 +94,9 @@ enum err_code survey_fetch(struct survey *survey, struct err *err) MUST_USE;
 void survey_judge(struct survey *survey);
 /* Polls until survey_is_complete. */
 enum err_code survey_complete(struct survey *survey, struct err *err) MUST_USE;
+/* Adds the hosts that are locked out (cluster/fleet/lockout.h), as absent ones. Call it after the
+ * last poll and the last use of view.hosts. */
+enum err_code survey_add_locked_out(struct survey *survey, struct err *err) MUST_USE;
 /* Returns true once each member has responded since the survey began, or counts as silent. */
 bool survey_is_complete(const struct survey *survey);
 /* Returns when the host was last seen; 0: never. After members have restarted, that is only known

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "cluster/command/terminal.h"
+#include "cluster/fleet/lockout.h"
 #include "proto/base/limits.h"
 
 struct survey_lag survey_lag_of(const struct survey *survey, const struct survey_host *host)
@@ -68,6 +69,10 @@ void survey_format_id(const struct survey_host *host, char ret[MEMBER_KEY_TEXT_S
 
 void survey_format_reason(const struct survey_host *host, struct buf *ret)
 {
+    if (host->is_locked_out) {
+        buf_append_format(ret, LOCKOUT_PROBLEM);
+        return;
+    }
     if (host->later_revision && host->standing != STANDING_FAILED) {
         buf_append_format(ret, "%s revision %" PRId64,
                           host->standing == STANDING_APPLIED ? "as part of a later state, with"

@@ -1,6 +1,7 @@
 #include "cluster/fleet/enrolment.h"
 
 #include "cluster/fleet/cluster_choice.h"
+#include "cluster/fleet/lockout.h"
 
 #define TIMEOUT_MS 3000
 #define ATTEMPTS_MAX 3
@@ -138,6 +139,55 @@ static bool is_other_machine(const uint8_t *left, const uint8_t *right)
            memcmp(left, right, sizeof none) != 0;
 }
 
+/* ---- an unknown host that has a copy, but no valid invitation ---- */
+
+static void refuse_unknown(struct enrolment *enrolment, const char *cause)
+{
+    enrolment->done(
+        enrolment,
+        err_set(&enrolment->err, ERR_DENIED,
+                "the cluster has no record of this host (%s), and %s. This host is "
+                "locked out with old files until it is restarted with a new invitation (--join)",
+                cause, enrolment->refusal));
+}
+
+static const char long_absence[] = "it was absent for more than 30 days";
+
+/* If the write has failed, the host's next attempt repeats it. */
+static void on_refusal_stored(struct kv_request *request, enum err_code code)
+{
+    (void)code;
+    refuse_unknown(enrolment_of(request), long_absence);
+}
+
+static void on_expired_host_read(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    struct fleet_host host;
+    if (try_fail(enrolment, code))
+        return;
+    const struct kv_item *item = item_of(request);
+    if (!item || !fleet_host_decode_below(FLEET_EXPIRED_PREFIX, item, &host)) {
+        refuse_unknown(enrolment, "it was removed, is a clone, or is newer than a restored backup");
+    } else if (enrolment->now - host.seen <= FLEET_DAY_NS) {
+        refuse_unknown(enrolment, long_absence);
+    } else {
+        host.seen = enrolment->now;
+        memcpy(host.address, enrolment->address, sizeof host.address);
+        lockout_add_refusal(&enrolment->txn, &host, item->mod_revision);
+        submit(enrolment, (struct kv_request){.kind = KV_TXN,
+                                              .txn = enrolment->txn.txn,
+                                              .done = on_refusal_stored});
+    }
+}
+
+static void lock_out(struct enrolment *enrolment, const char *refusal)
+{
+    enrolment->refusal = refusal;
+    get(enrolment, fleet_host_key(FLEET_EXPIRED_PREFIX, &enrolment->id, enrolment->key), true,
+        on_expired_host_read);
+}
+
 /* ---- a new host, or one with a new invitation ---- */
 
 static void on_committed(struct kv_request *request, enum err_code code)
@@ -174,6 +224,7 @@ static void enrol(struct enrolment *enrolment, const struct kv_item *item,
     fleet_txn_require(txn, revoked, KV_COMPARE_MOD, KV_EQUAL, enrolment->revocation_revision);
     fleet_txn_put(txn, item->key, item->value);
     fleet_txn_delete(txn, revoked);
+    lockout_add_removal(txn, &enrolment->id);
     commit(enrolment, on_committed);
 }
 
@@ -248,11 +299,7 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
     else if (refusal == used_up && invitation.is_ephemeral)
         read_predecessors(enrolment);
     else if (enrolment->hello.position.cluster_id) /* it has a copy */
-        enrolment->done(enrolment,
-                        err_set(&enrolment->err, ERR_DENIED,
-                                "the cluster has no record of this host (it was removed, is a "
-                                "clone, or is newer than a restored backup), and %s",
-                                refusal));
+        lock_out(enrolment, refusal);
     else
         refuse(enrolment, refusal);
 }

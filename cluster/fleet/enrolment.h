@@ -46,6 +46,7 @@ struct enrolment {
     struct kv_request request;
     struct fleet_txn txn;
     struct buf prefix;
+    const char *refusal; /* why its invitation cannot be used */
     char key[FLEET_RECORD_KEY_SIZE], end[FLEET_RECORD_KEY_SIZE];
     uint8_t hash[INVITATION_HASH_SIZE];
     kv_rev host_revision, revocation_revision; /* of their last changes; 0: there is none */

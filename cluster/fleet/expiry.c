@@ -1,8 +1,10 @@
 #include "cluster/fleet/expiry.h"
 
+#include "cluster/fleet/cluster_choice.h"
+#include "cluster/fleet/lockout.h"
 #include "proto/publisher.h"
 
-#define PAGE_KEYS_MAX (FLEET_TXN_OPS_MAX / 2) /* a credential takes two operations */
+#define PAGE_KEYS_MAX (FLEET_TXN_OPS_MAX / 2) /* a record takes up to two operations */
 
 static void read_page(struct expiry *expiry);
 
@@ -54,6 +56,43 @@ static void expire_credential(struct expiry *expiry, const struct kv_item *item,
                      publisher_key(PUBLISHER_RECEIPTS_PREFIX, publisher_id(publisher.hash), space));
 }
 
+static bool is_before_restore(kv_rev written, kv_rev revision)
+{
+    return cluster_rank(written, revision) > 1;
+}
+
+kv_time expiry_absent_since(kv_rev written, kv_time written_time, kv_rev revision, kv_time now)
+{
+    return is_before_restore(written, revision) ? now : written_time;
+}
+
+static void remove_host(struct expiry *expiry, const struct kv_item *item,
+                        const struct fleet_host *host)
+{
+    char space[FLEET_RECORD_KEY_SIZE];
+    bool is_remembered = expiry->level >= LEVEL_LOCKOUTS && !host->is_ephemeral;
+    if (is_remembered)
+        fleet_txn_put(&expiry->txn, fleet_host_key(FLEET_EXPIRED_PREFIX, &host->id, space),
+                      item->value);
+    fleet_txn_delete(&expiry->txn, item->key);
+    fleet_txn_guard_several(&expiry->txn, is_remembered ? 2 : 1, item->mod_revision);
+}
+
+static void examine_host(struct expiry *expiry, const struct kv_item *item, struct fleet_host *host,
+                         kv_time limit)
+{
+    limit -= FLEET_DAY_NS; /* it may have been connected so long after the last write */
+    if (expiry->is_connected(expiry, &host->id)) {
+        if (expiry->now - host->seen > FLEET_DAY_NS || host->stop)
+            renew(expiry, item, host);
+    } else if (is_before_restore(item->mod_revision, expiry->request.revision)) {
+        fleet_txn_put(&expiry->txn, item->key, item->value);
+        fleet_txn_guard_last(&expiry->txn, item->mod_revision);
+    } else if (host->seen < limit && item->mod_time < limit) {
+        remove_host(expiry, item, host);
+    }
+}
+
 static void examine(struct expiry *expiry, const struct kv_item *item)
 {
     struct fleet_host host;
@@ -70,12 +109,14 @@ static void examine(struct expiry *expiry, const struct kv_item *item)
             fleet_revocation_decode(item->value, &revocation) ? revocation.expires : INT64_MAX;
     } else if (bytes_starts_with(item->key, BYTES_LITERAL(PUBLISHER_PREFIX))) {
         expire_credential(expiry, item, limit);
+    } else if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_EXPIRED_PREFIX))) {
+        last_use = item->mod_time;
+        limit = expiry->previous_time - LOCKOUT_EXPIRED_KEPT_NS;
+    } else if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REFUSED_PREFIX))) {
+        last_use = item->mod_time;
+        limit = expiry->previous_time - LOCKOUT_REFUSED_KEPT_NS;
     } else if (fleet_host_decode(item, &host)) {
-        limit -= FLEET_DAY_NS; /* it may have been connected so long after host.seen */
-        if (!expiry->is_connected(expiry, &host.id))
-            last_use = host.seen;
-        else if (expiry->now - host.seen > FLEET_DAY_NS || host.stop)
-            renew(expiry, item, &host);
+        examine_host(expiry, item, &host, limit);
     }
     if (last_use < limit) {
         fleet_txn_delete(&expiry->txn, item->key);
@@ -116,20 +157,22 @@ static void read_page(struct expiry *expiry)
                                                     .range_end = BYTES_LITERAL(KV_FLEET_END),
                                                     .limit = PAGE_KEYS_MAX,
                                                     .serializable = true,
+                                                    .want_times = true,
                                                     .any_total = true},
                                           .privileged = true,
                                           .done = on_page_read};
     kv_submit(expiry->kv, &expiry->request);
 }
 
-void expiry_sweep(struct expiry *expiry, kv_time now, kv_time stamp)
+void expiry_sweep(struct expiry *expiry, kv_time now, const struct kv_status *status)
 {
     if (!expiry_is_idle(expiry) || expiry->is_stopping)
         return;
     expiry->previous_time = expiry->cluster_time;
-    expiry->cluster_time = now < stamp ? now : stamp;
+    expiry->cluster_time = now < status->clock ? now : status->clock;
+    expiry->level = status->level;
     expiry->now = now;
-    buf_assign(&expiry->next, BYTES_LITERAL(FLEET_HOST_PREFIX));
+    buf_assign(&expiry->next, BYTES_LITERAL(FLEET_EXPIRED_PREFIX));
     read_page(expiry);
 }
 

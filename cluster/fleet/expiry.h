@@ -1,10 +1,13 @@
 /* Keeps the records of hosts that are connected to this member fresh, and deletes hosts that have
  * been absent for FLEET_ABSENCE_MAX_NS, and invitations, revocations and publishing credentials
- * that ended so long ago.
+ * that ended so long ago. It remembers the deleted hosts for a while (lockout.h).
  *
  * Each member that feeds hosts runs a sweep every hour. Its writes are guarded by comparisons. A
  * sweep deletes by the time of the sweep before, so that hosts have an hour to renew their records
- * after a long outage, a restore or a step of the clocks.
+ * after a long outage or a step of the clocks.
+ *
+ * Absence counts from the last write of a host's record. A backup does not know who was connected
+ * after it was made, so the first sweep after a restore writes each record again, unchanged.
  *
  * Loop thread only.
  */
@@ -27,14 +30,19 @@ struct expiry {
     struct fleet_txn txn;
     struct buf next; /* the key at which the sweep continues; empty: it is at its end */
     kv_time now, cluster_time, previous_time;
+    unsigned level;
     bool is_stopping;
 };
 
-/* Begins a sweep, unless one runs. now is this host's wall clock, and stamp kv_status.clock: one
- * wrong clock deletes nothing. */
-void expiry_sweep(struct expiry *expiry, kv_time now, kv_time stamp);
+/* Begins a sweep, unless one runs. now is this host's wall clock. The cluster's clock must
+ * agree, so that one wrong clock deletes nothing. */
+void expiry_sweep(struct expiry *expiry, kv_time now, const struct kv_status *status);
 void expiry_stop(struct expiry *expiry);
 /* It holds no memory then. */
 bool expiry_is_idle(const struct expiry *expiry);
+
+/* Returns the time from which a host counts as absent in a cluster at revision. Its record was last
+ * changed at the revision written, at written_time. */
+kv_time expiry_absent_since(kv_rev written, kv_time written_time, kv_rev revision, kv_time now);
 
 #endif

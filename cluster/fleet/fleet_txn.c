@@ -40,15 +40,23 @@ void fleet_txn_delete(struct fleet_txn *txn, struct bytes key)
 
 void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision)
 {
-    struct kv_op *last = &txn->ops[txn->txn.success_count - 1];
-    struct kv_op *write = ARENA_NEW(&txn->arena, struct kv_op);
+    fleet_txn_guard_several(txn, 1, mod_revision);
+}
+
+void fleet_txn_guard_several(struct fleet_txn *txn, size_t count, kv_rev mod_revision)
+{
+    CHECK(count > 0 && count <= txn->txn.success_count);
+    struct kv_op *writes = ARENA_NEW_ARRAY(&txn->arena, struct kv_op, count);
     struct kv_compare *compare = ARENA_NEW(&txn->arena, struct kv_compare);
-    *write = *last;
-    *compare =
-        (struct kv_compare){.key = write->kind == KV_OP_PUT ? write->put.key : write->del.key,
-                            .target = KV_COMPARE_MOD,
-                            .number = mod_revision};
-    *last = (struct kv_op){
-        .kind = KV_OP_TXN,
-        .txn = {.compares = compare, .compare_count = 1, .success = write, .success_count = 1}};
+    txn->txn.success_count -= count;
+    memcpy(writes, &txn->ops[txn->txn.success_count], count * sizeof *writes);
+    const struct kv_op *last = &writes[count - 1];
+    *compare = (struct kv_compare){.key = last->kind == KV_OP_PUT ? last->put.key : last->del.key,
+                                   .target = KV_COMPARE_MOD,
+                                   .number = mod_revision};
+    add(txn, (struct kv_op){.kind = KV_OP_TXN,
+                            .txn = {.compares = compare,
+                                    .compare_count = 1,
+                                    .success = writes,
+                                    .success_count = count}});
 }

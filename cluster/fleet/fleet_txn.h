@@ -26,5 +26,7 @@ void fleet_txn_delete(struct fleet_txn *txn, struct bytes key);
 /* Lets the last put or delete run only if its key was last changed at mod_revision. The other
  * operations run in any case. */
 void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision);
+/* The same for the last count operations together. The key of the last one is compared. */
+void fleet_txn_guard_several(struct fleet_txn *txn, size_t count, kv_rev mod_revision);
 
 #endif

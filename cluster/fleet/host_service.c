@@ -688,7 +688,7 @@ static void keep_alive(struct host_service *service, int64_t now)
         ephemeral_tick(&service->ephemeral);
     if (serves && now >= service->sweep_ms) {
         service->sweep_ms = now + EXPIRY_INTERVAL_MS;
-        expiry_sweep(&service->expiry, clock_wall_ns(service->options.clock), status.clock);
+        expiry_sweep(&service->expiry, clock_wall_ns(service->options.clock), &status);
     }
 }
 

@@ -85,11 +85,14 @@ static void start_read(struct range_follower *follower)
     bool is_second = follower->shown == &follower->reads[0];
     CHECK(!follower->arrived);
     follower->read_changes = follower->changes;
-    follower->reads[is_second] = (struct kv_request){
-        .kind = KV_RANGE,
-        .range = {.key = follower->key, .range_end = follower->end, .serializable = true},
-        .privileged = true,
-        .done = is_second ? on_second_read : on_first_read};
+    follower->reads[is_second] =
+        (struct kv_request){.kind = KV_RANGE,
+                            .range = {.key = follower->key,
+                                      .range_end = follower->end,
+                                      .serializable = true,
+                                      .want_times = true},
+                            .privileged = true,
+                            .done = is_second ? on_second_read : on_first_read};
     kv_submit(follower->kv, &follower->reads[is_second]);
 }
 

@@ -28,7 +28,8 @@ struct range_follower {
 /* Starts the watch, and a read if the copy is outdated. Returns true if it has replaced the copy by
  * a read that has ended; nothing else does, apart from range_follower_stop. */
 bool range_follower_update(struct range_follower *follower);
-/* Returns the copy, in request->result.range and as of request->revision, or NULL. */
+/* Returns the copy, in request->result.range and as of request->revision, or NULL. Its items have
+ * their times. */
 const struct kv_request *range_follower_copy(const struct range_follower *follower);
 /* Returns true if there is a copy, and no later change is known. */
 bool range_follower_is_current(const struct range_follower *follower);

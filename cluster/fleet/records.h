@@ -1,6 +1,7 @@
 /* What a cluster stores about its client mounts: keys below KV_FLEET_PREFIX, from LEVEL_MOUNTS on.
  *
  *     adoption         the last "host adopt"
+ *     expired/ID, refused/ID       see lockout.h
  *     host/ID          an enrolled host. A machine with several client mounts is several hosts
  *     invitation/ID    its version counts the uses, so that enrolments never conflict
  *     invitation/ID/refunds   its version counts the uses that were returned (enrolment.h)
@@ -28,6 +29,7 @@
 #include "proto/fleet_range.h"
 
 #define FLEET_ADOPTION_KEY KV_FLEET_PREFIX "adoption"
+#define FLEET_EXPIRED_PREFIX KV_FLEET_PREFIX "expired/"
 #define FLEET_HOST_PREFIX KV_FLEET_PREFIX "host/"
 #define FLEET_HOST_END KV_FLEET_PREFIX "host0"
 #define FLEET_INVITATION_PREFIX KV_FLEET_PREFIX "invitation/"
@@ -35,6 +37,8 @@
 #define FLEET_MEMBER_PREFIX KV_FLEET_PREFIX "member/"
 #define FLEET_MOUNT_PREFIX KV_FLEET_PREFIX "mount/"
 #define FLEET_MOUNT_END KV_FLEET_PREFIX "mount0"
+#define FLEET_REFUSED_PREFIX KV_FLEET_PREFIX "refused/"
+#define FLEET_REFUSED_END KV_FLEET_PREFIX "refused0"
 #define FLEET_RETRY_KEY KV_FLEET_PREFIX "retry"
 #define FLEET_REVOKED_PREFIX KV_FLEET_PREFIX "revoked/"
 #define FLEET_RECORD_KEY_SIZE 64
@@ -75,13 +79,16 @@ struct fleet_host {
     enum fleet_stop stop; /* departures.h */
 };
 
-/* prefix is FLEET_HOST_PREFIX or FLEET_REVOKED_PREFIX. The result borrows from space. */
+/* prefix is that of enrolled, expired, refused or revoked hosts. The result borrows from space. */
 struct bytes fleet_host_key(const char *prefix, const struct member_key *id,
                             char space[FLEET_RECORD_KEY_SIZE]);
 /* Returns false if key is not below FLEET_HOST_PREFIX, or has no id. */
 bool fleet_host_id(struct bytes key, struct member_key *ret) MUST_USE;
 void fleet_host_encode(const struct fleet_host *host, struct buf *ret);
 bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret) MUST_USE;
+/* As fleet_host_decode, for a key below another prefix than FLEET_HOST_PREFIX. */
+bool fleet_host_decode_below(const char *prefix, const struct kv_item *item,
+                             struct fleet_host *ret) MUST_USE;
 
 struct fleet_invitation {
     uint8_t hash[INVITATION_HASH_SIZE]; /* of its secret */

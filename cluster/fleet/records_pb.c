@@ -34,15 +34,19 @@ struct bytes fleet_host_key(const char *prefix, const struct member_key *id,
     return bytes_of_text(space);
 }
 
-bool fleet_host_id(struct bytes key, struct member_key *ret)
+static bool parse_id(struct bytes prefix, struct bytes key, struct member_key *ret)
 {
-    struct bytes prefix = BYTES_LITERAL(FLEET_HOST_PREFIX);
     char text[MEMBER_KEY_TEXT_SIZE] = "";
     if (!bytes_starts_with(key, prefix) || key.size != prefix.size + sizeof text - 1)
         return false;
     memcpy(text, key.data + prefix.size, sizeof text - 1);
     *ret = (struct member_key){0};
     return member_key_parse(text, ret);
+}
+
+bool fleet_host_id(struct bytes key, struct member_key *ret)
+{
+    return parse_id(BYTES_LITERAL(FLEET_HOST_PREFIX), key, ret);
 }
 
 void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
@@ -66,6 +70,11 @@ void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
 
 bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret)
 {
+    return fleet_host_decode_below(FLEET_HOST_PREFIX, item, ret);
+}
+
+bool fleet_host_decode_below(const char *prefix, const struct kv_item *item, struct fleet_host *ret)
+{
     Fleet__Host message = FLEET__HOST__INIT;
     bool is_valid = flat_decode(item->value, &message.base);
     *ret = (struct fleet_host){.prefix = message_bytes(message.prefix),
@@ -83,7 +92,7 @@ bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret)
            flat_copy_text(message.mountpoint, ret->mountpoint, sizeof ret->mountpoint) &&
            flat_copy_text(message.address, ret->address, sizeof ret->address) &&
            flat_copy_array(message.machine, ret->machine, sizeof ret->machine) &&
-           fleet_host_id(item->key, &ret->id);
+           parse_id(bytes_of_text(prefix), item->key, &ret->id);
 }
 
 /* ---- invitations ---- */

@@ -7,8 +7,6 @@
 #include "cluster/fleet/host_invitation.h"
 #include "proto/base/mem.h"
 #include "proto/level.h"
-#include "proto/publisher.h"
-#include "proto/rollout.h"
 
 #define MEMBERS_END KV_FLEET_PREFIX "member0"
 
@@ -212,6 +210,13 @@ static void on_created(struct kv_watch *watch, kv_rev revision)
     load(registry);
 }
 
+static bool is_part_of_state(struct bytes key)
+{
+    return bytes_equal(key, BYTES_LITERAL(FLEET_ADOPTION_KEY)) ||
+           bytes_equal(key, BYTES_LITERAL(FLEET_KEY_KEY)) ||
+           bytes_starts_with(key, BYTES_LITERAL(FLEET_MEMBER_PREFIX));
+}
+
 static void on_event(struct registry *registry, const struct kv_event *event)
 {
     const struct kv_item *item = &event->item;
@@ -225,10 +230,7 @@ static void on_event(struct registry *registry, const struct kv_event *event)
     } else if (bytes_equal(item->key, BYTES_LITERAL(FLEET_RETRY_KEY))) {
         if (event->kind == KV_EVENT_PUT && fleet_retry_decode(item->value, &retry))
             registry->options.retry(registry->options.context, &retry, item->mod_revision);
-    } else if (!bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX)) &&
-               !bytes_starts_with(item->key, BYTES_LITERAL(PUBLISHER_RECEIPTS_PREFIX)) &&
-               !bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX)) &&
-               !bytes_starts_with(item->key, BYTES_LITERAL(ROLLOUT_PREFIX))) {
+    } else if (is_part_of_state(item->key)) {
         registry->wants_load = true;
     }
 }

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 
 #include "cluster/import/pager.h"
+#include "cluster/fleet/expiry_list.h"
 #include "cluster/mirror/etcd_items.h"
 #include "cluster/mirror/etcd_link.h"
 #include "cluster/mirror/etcd_messages.h"
@@ -622,6 +623,9 @@ static void describe(struct feeder *feeder, struct buf *ret)
     buf_append_format(ret, "endpoints: %s\n", etcd->options.endpoints);
     if (grpc_link_is_connected(etcd->link.grpc))
         buf_append_format(ret, "endpoint: %s\n", grpc_link_address(etcd->link.grpc));
+    struct expiry_list list = {.now_s = clock_wall_ns(clock_system()) / NS_PER_S};
+    expiry_list_add_tls(&list, grpc_link_validity(etcd->link.grpc), "--cert", "--cacert");
+    expiry_list_write_status(&list, &(struct status_writer){.text = ret});
 }
 
 static void reconnect(struct feeder *feeder)

@@ -74,6 +74,8 @@ struct grpc_link *grpc_link_new(struct uv_loop_s *loop, struct grpc_link_owner o
 /* Allows encrypted targets. The link sets options.below. Errors: as net_tls_new. */
 enum err_code grpc_link_use_tls(struct grpc_link *link, struct net_tls_options options,
                                 struct err *err) MUST_USE;
+/* As net_tls_validity. */
+struct tls_validity grpc_link_validity(const struct grpc_link *link);
 /* No event follows but release, and then closed, which may be NULL. */
 void grpc_link_close(struct grpc_link *link, void (*closed)(void *context), void *context);
 

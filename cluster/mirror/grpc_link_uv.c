@@ -367,6 +367,11 @@ enum err_code grpc_link_use_tls(struct grpc_link *link, struct net_tls_options o
     return net_tls_new(&link->tls, &options, err);
 }
 
+struct tls_validity grpc_link_validity(const struct grpc_link *link)
+{
+    return net_tls_validity(link->tls);
+}
+
 static void on_part_closed(void *context)
 {
     struct grpc_link *link = context;

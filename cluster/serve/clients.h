@@ -47,7 +47,8 @@ struct clients_options {
      * says that they do, else after settle. */
     bool (*is_told)(void *context);
     settle_call settle;
-    void *context; /* also of closed */
+    void (*write_more_metrics)(void *context, struct buf *ret); /* as in struct api */
+    void *context;                                              /* also of closed */
 };
 
 /* Listens, if start says where. Errors as net_listen and net_tls_new; *ret is to be closed then,
@@ -57,6 +58,8 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
 /* Takes a client of the local socket, with fd. first: what it has sent; is_trusted as
  * rpc_is_trusted. */
 void clients_take(struct clients *clients, int fd, struct bytes first, bool is_trusted);
+/* Returns the encrypted net of the client port, until clients_close; NULL: it has none. */
+struct net *clients_tls(const struct clients *clients);
 /* Sends what the turn has brought. */
 void clients_flush(struct clients *clients);
 /* closed runs once, later; everything is freed before it. The node answers until then. */

@@ -135,6 +135,8 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
         .progress_ms = options->start->progress_ms,
         .settle = settle,
         .settle_context = clients,
+        .write_more_metrics = options->write_more_metrics,
+        .metrics_context = options->context,
         .range_cache = range_cache_new(),
     };
     clients->settler = settler_new(options->loop, options->settle, options->context);
@@ -162,6 +164,11 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
         code = hosts_open(&clients->hosts, &clients->ports, options->start, options->node,
                           options->reports, err);
     return code;
+}
+
+struct net *clients_tls(const struct clients *clients)
+{
+    return clients->encrypted;
 }
 
 /* ---- the local socket ---- */

@@ -7,6 +7,7 @@
 #include "cluster/api/auth/access.h"
 #include "cluster/platform/worker.h"
 #include "cluster/serve/clients.h"
+#include "cluster/serve/expiry_monitor.h"
 #include "cluster/serve/loop_uv.h"
 #include "cluster/serve/socket.h"
 #include "cluster/start/opening.h"
@@ -30,6 +31,7 @@ struct member {
     struct mount_record *mount_record;
     struct event_alarm record_alarm; /* until it is stored */
     int64_t record_pause_ms;
+    struct expiry_monitor expiry_monitor;
     struct arrival arrival;
     struct socket *socket;
     char *socket_path;

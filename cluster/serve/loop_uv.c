@@ -70,6 +70,7 @@ static void begin_stop(struct member *member)
     event_alarm_stop(&member->rollouts_alarm);
     if (member->rollouts)
         rollouts_stop(member->rollouts);
+    expiry_monitor_stop(&member->expiry_monitor);
     arrival_stop(&member->arrival);
     if (member->clients)
         clients_close(member->clients, close_socket);
@@ -241,6 +242,8 @@ enum err_code member_open(struct member **ret, const struct member_options *opti
     member->record_alarm.fire = on_record_alarm;
     event_alarm_set(member->events, &member->record_alarm, 0);
     start_rollouts(member);
+    expiry_monitor_start(&member->expiry_monitor, member->events, node_kv(member->node),
+                         member->encrypted, member->clients ? clients_tls(member->clients) : NULL);
     loop_want_turn(member);
     *ret = member;
     return ERR_OK;
@@ -275,6 +278,11 @@ bool member_is_behind(const struct member *member)
 const char *member_warning(struct member *member)
 {
     return arrival_warning(&member->arrival);
+}
+
+void member_write_expiry(struct member *member, const struct status_writer *to)
+{
+    expiry_monitor_write_status(&member->expiry_monitor, to);
 }
 
 void member_stop_now(struct member *member)

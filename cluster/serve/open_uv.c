@@ -130,7 +130,8 @@ static enum err_code socket_mount(void *context, const struct socket_mount *requ
 
 static void socket_mount_status(void *context, const struct status_writer *to)
 {
-    const struct member *member = context;
+    struct member *member = context;
+    member_write_expiry(member, to);
     if (member->mount.status)
         member->mount.status(member->mount.context, to);
 }
@@ -197,6 +198,11 @@ static void client_settle(void *context, void (*settled)(void *argument), void *
     member->mount.kernel(member->mount.context, settled, argument);
 }
 
+static void write_more_metrics(void *context, struct buf *ret)
+{
+    expiry_monitor_write_metrics(&((struct member *)context)->expiry_monitor, ret);
+}
+
 static void say_warning(void *context, const char *line) { loop_say(context, LOG_LEVEL_WARNING, line); }
 
 /* Who may come in: for the log. */
@@ -226,6 +232,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
         .say = say_warning,
         .is_told = client_is_told,
         .settle = client_settle,
+        .write_more_metrics = write_more_metrics,
         .context = member,
     };
     enum err_code code = clients_open(&member->clients, &options, err);

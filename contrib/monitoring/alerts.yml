@@ -218,3 +218,20 @@ groups:
         annotations:
           summary: Changes of {{ $labels.folder }} are blocked.
           description: Run "concordfs rollout status" for the reason, and for the commands that help.
+
+      # The member decides what is due, from the length of the validity.
+      - alert: ConcordfsExpiry
+        expr: concordfs_expiry_timestamp_seconds{job="concordfs", due="true"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.kind }} "{{ $labels.name }}" is only valid until {{ $value | humanizeTimestamp }}.
+          description: Renew or replace it. "concordfs status" on {{ $labels.instance }} says how.
+
+      - alert: ConcordfsHostsLockedOut
+        expr: max by (job) (concordfs_hosts_locked_out{job="concordfs"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Hosts have returned after 30 days, and are locked out with old files.
+          description: Run "concordfs host list" to find them, and restart them with a new invitation.

@@ -447,3 +447,34 @@ tests:
             exp_annotations:
               summary: Changes of /app/ are blocked.
               description: Run "concordfs rollout status" for the reason, and for the commands that help.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_expiry_timestamp_seconds{job="concordfs", instance="a", kind="certificate", name="--cert", due="false"}
+        values: 3600x53 stale _x3 7200x10
+      - series: concordfs_expiry_timestamp_seconds{job="concordfs", instance="a", kind="certificate", name="--cert", due="true"}
+        values: _x54 3600x3 stale
+    alert_rule_test:
+      - {alertname: ConcordfsExpiry, eval_time: 53m}
+      - alertname: ConcordfsExpiry
+        eval_time: 56m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, kind: certificate, name: --cert, due: "true", severity: warning}
+            exp_annotations:
+              summary: The certificate "--cert" is only valid until 1970-01-01 01:00:00 +0000 UTC.
+              description: Renew or replace it. "concordfs status" on a says how.
+      - {alertname: ConcordfsExpiry, eval_time: 59m}
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_hosts_locked_out{job="concordfs", instance="a"}
+        values: 0x17 1x33
+    alert_rule_test:
+      - {alertname: ConcordfsHostsLockedOut, eval_time: 20m}
+      - alertname: ConcordfsHostsLockedOut
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, severity: warning}
+            exp_annotations:
+              summary: Hosts have returned after 30 days, and are locked out with old files.
+              description: Run "concordfs host list" to find them, and restart them with a new invitation.

@@ -44,6 +44,11 @@ static bool resigns(struct mount *mount)
     return member_resign(self_of(mount)->member);
 }
 
+static void write_expiry(struct mount *mount, const struct status_writer *to)
+{
+    member_write_expiry(self_of(mount)->member, to);
+}
+
 static void on_hook_changed(struct mount *mount)
 {
     struct host_report report = {.hook.outcome = HOOK_SUCCEEDED}; /* for no revision yet */
@@ -159,8 +164,10 @@ static void keep_unstored_options(struct start_options *start)
 int member_mount_start(struct mount_arguments *arguments, const char *mountpoint,
                        const char *data_path, struct bytes joined)
 {
-    static const struct mount_owner owner = {
-        .stopped = on_stopped, .hook_changed = on_hook_changed, .resigns = resigns};
+    static const struct mount_owner owner = {.stopped = on_stopped,
+                                             .hook_changed = on_hook_changed,
+                                             .more_status = write_expiry,
+                                             .resigns = resigns};
     struct member_mount self = {.mount = {.owner = &owner,
                                           .options = &arguments->options,
                                           .daemon = &self.daemon,

@@ -107,7 +107,11 @@ static void write_status(struct fs_loop *loop, uid_t uid, struct buf *ret)
 
 static void write_more_status(struct fs_loop *loop, uid_t uid, struct buf *ret)
 {
-    mount_write_status_for(mount_of(loop), uid, &(struct status_writer){.text = ret});
+    struct mount *mount = mount_of(loop);
+    const struct status_writer to = {.text = ret};
+    if (mount->owner->more_status)
+        mount->owner->more_status(mount, &to);
+    mount_write_status_for(mount, uid, &to);
 }
 
 /* ---- waiting for the notifier ---- */

@@ -32,6 +32,8 @@ struct mount_owner {
     void (*hook_changed)(struct mount *mount);
     /* Appends the first part of .fs/status for a user. NULL: the status of the kv. */
     void (*status)(struct mount *mount, uid_t uid, struct buf *ret);
+    /* Adds lines after that part. May be NULL. */
+    void (*more_status)(struct mount *mount, const struct status_writer *to);
     /* Returns true while it is handing its leadership over, before an upgrade. May be NULL. */
     bool (*resigns)(struct mount *mount);
     /* Repeats a failed --check, or returns false. May be NULL. */

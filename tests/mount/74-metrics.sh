@@ -7,6 +7,9 @@
 need_command curl
 # shellcheck source=tests/mount/three.sh
 . "$(dirname "$0")/three.sh"
+pick_port
+hosts_port=$port
+options_of() { [ "$1" != a ] || echo "--listen-hosts 127.0.0.1:$hosts_port"; }
 form
 
 scrape() { curl -sf --noproxy '*' --unix-socket "$(data_of "$1")/sock" http://localhost/metrics; }
@@ -28,6 +31,9 @@ put() { "$program" put --data "$(data_of a)" "$@" >"$work/out"; }
 "$program" rollout set --data "$(data_of a)" '/odd "name"' >"$work/out" 2>&1
 has_rollouts() { scrape "$1" | grep -F 'concordfs_rollout_steps{folder="/odd%20%22name%22/"} 3'; }
 for name in a b c; do until_true "the policy in the metrics of $name" has_rollouts "$name"; done
+"$program" host invite --data "$(data_of a)" ci --prefix /app/ --publish --ttl 90d >"$work/out" 2>&1
+has_credential() { scrape "$1" | grep '^concordfs_expiry_timestamp_seconds{kind="credential"'; }
+for name in a b c; do until_true "the credential in the metrics of $name" has_credential "$name"; done
 scrape a >"$work/metrics"
 names=$(grep -oE '\b(etcd|concordfs|grpc|process)_[a-z_]+' "$SRCDIR/contrib/monitoring/alerts.yml")
 for name in $names; do

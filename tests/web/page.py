@@ -463,6 +463,17 @@ class Test:
         )
         assert "config/quota" in str(problems), problems
 
+    def warns_of_expiry(self) -> None:
+        status = json.loads(self.api("status"))
+        status["fields"].append(["expiry", "a certificate expires", None])
+        text = json.dumps(status)
+        problems = self.open("cluster").evaluate(
+            f"import('./problems.js').then(module => [module.problemsOf({text}),"
+            f" module.problemsOfHosts({text}, [{{state: 'locked-out'}}])])"
+        )
+        assert "A certificate expires." in str(problems), problems
+        assert "1 host is locked out" in str(problems), problems
+
     def explains_a_waiting_rollout(self) -> None:
         self.run("rollout", "set", "/app", "--steps", "typo", "--max-failures", "2%")
         self.run("put", "/app/conf", "port = 82")
@@ -542,6 +553,7 @@ def main() -> None:
             test.fits_a_narrow_window,
             test.names_a_member_that_is_low_on_disk,
             test.advises_by_codes,
+            test.warns_of_expiry,
             test.shows_a_disconnected_host,
             test.shows_lost_members,
             test.has_a_clean_console,

@@ -8,6 +8,7 @@
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/enrolment.h"
 #include "cluster/fleet/expiry.h"
+#include "cluster/fleet/lockout.h"
 #include "proto/base/units.h"
 
 #define ABSENCE_MAX_S (UINT64_C(36500) * 86400)
@@ -24,8 +25,10 @@ static int64_t absence_ms(const struct survey *survey, const struct survey_host 
         if (known_since_ms != REPORT_NEVER && survey->view.now_ms - known_since_ms < ms)
             ms = survey->view.now_ms - known_since_ms;
     }
-    int64_t by_record_ms = (survey->polled - host->record.seen) / NS_PER_MS -
-                           FLEET_DAY_NS / NS_PER_MS - EXPIRY_INTERVAL_MS;
+    kv_time since = expiry_absent_since(host->written, host->written_time, survey->options.revision,
+                                        survey->polled);
+    int64_t by_record_ms =
+        (survey->polled - since) / NS_PER_MS - FLEET_DAY_NS / NS_PER_MS - EXPIRY_INTERVAL_MS;
     if (by_record_ms > ms)
         ms = by_record_ms;
     int64_t since_seen_ms = (survey->polled - survey_last_seen(survey, host)) / NS_PER_MS;
@@ -56,21 +59,24 @@ static enum err_code remove_with_refund(struct host_admin *admin, const struct f
 }
 
 /* The deletion may remain in batch, which the caller commits. */
-static enum err_code remove_host(struct host_admin *admin, const struct fleet_host *host,
+static enum err_code remove_host(struct host_admin *admin, const struct survey_host *host,
                                  struct fleet_txn *batch)
 {
     char space[FLEET_RECORD_KEY_SIZE];
-    if (host->is_ephemeral)
-        return remove_with_refund(admin, host);
-    fleet_txn_delete(batch, fleet_host_key(FLEET_HOST_PREFIX, &host->id, space));
-    return host_admin_commit_above(admin, batch, FLEET_TXN_OPS_MAX - 1);
+    if (host->record.is_ephemeral)
+        return remove_with_refund(admin, &host->record);
+    if (host->is_locked_out)
+        lockout_add_removal(batch, &host->record.id);
+    else
+        fleet_txn_delete(batch, fleet_host_key(FLEET_HOST_PREFIX, &host->record.id, space));
+    return host_admin_commit_above(admin, batch, FLEET_TXN_OPS_MAX - LOCKOUT_OPS);
 }
 
 static enum err_code forget_one(struct host_admin *admin, const struct survey_host *host)
 {
     char id[MEMBER_KEY_TEXT_SIZE];
     struct fleet_txn txn = {0};
-    enum err_code code = remove_host(admin, &host->record, &txn);
+    enum err_code code = remove_host(admin, host, &txn);
     if (!code)
         code = host_admin_commit_above(admin, &txn, 0);
     survey_format_id(host, id);
@@ -113,7 +119,7 @@ static enum err_code forget_absent(struct host_admin *admin, const struct survey
             continue;
         }
         count++;
-        code = remove_host(admin, &host->record, &txn);
+        code = remove_host(admin, host, &txn);
     }
     if (!code)
         code = host_admin_commit_above(admin, &txn, 0);
@@ -154,6 +160,8 @@ int cmd_host_forget(struct host_admin *admin)
     enum err_code code = confirm_unit(absent, least_s, &admin->err);
     if (!code)
         code = host_admin_survey(admin, &survey);
+    if (!code && admin->word) /* a scheduled "forget --absent" must not hide them */
+        code = survey_add_locked_out(survey, &admin->err);
     if (!code)
         code = admin->word ? forget_named(admin, survey)
                            : forget_absent(admin, survey, (int64_t)least_s * 1000);

@@ -6,6 +6,7 @@
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_publishers.h"
 #include "cluster/command/terminal.h"
+#include "cluster/fleet/lockout.h"
 
 struct invited {
     uint64_t id;
@@ -69,7 +70,9 @@ static enum err_code add_host(void *context, const struct kv_item *item)
 {
     struct selection *selection = context;
     struct fleet_host host;
-    if (!fleet_host_decode(item, &host) || !is_selected(selection, &host))
+    bool is_valid = fleet_host_decode(item, &host) ||
+                    fleet_host_decode_below(FLEET_REFUSED_PREFIX, item, &host);
+    if (!is_valid || !is_selected(selection, &host))
         return ERR_OK;
     host.prefix = BYTES_EMPTY; /* it borrows from item */
     buf_append(&selection->targets, bytes_of(&host, sizeof host));
@@ -119,9 +122,10 @@ static enum err_code delete_hosts(struct host_admin *admin, const struct selecti
     for (size_t i = 0; i < count && code == ERR_OK; i++) {
         char space[FLEET_RECORD_KEY_SIZE];
         fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &targets[i].id, space));
+        lockout_add_removal(&txn, &targets[i].id);
         if (stores_revocations)
             add_revocation(&txn, selection, &targets[i]);
-        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 2);
+        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 2 - LOCKOUT_OPS);
     }
     return code ? code : host_admin_commit_above(admin, &txn, 0);
 }
@@ -197,6 +201,8 @@ static enum err_code revoke_selection(struct host_admin *admin, struct selection
         code = delete_invitations(admin, selection, &invitations);
     if (code == ERR_OK)
         code = host_admin_walk(admin, FLEET_HOST_PREFIX, add_host, selection);
+    if (code == ERR_OK)
+        code = host_admin_walk(admin, FLEET_REFUSED_PREFIX, add_host, selection);
     if (code != ERR_OK || selection->host)
         return code ? code : revoke_host(admin, selection);
     if (!selection->group)

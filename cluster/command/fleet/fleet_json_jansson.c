@@ -6,6 +6,7 @@
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/survey_format.h"
+#include "cluster/fleet/lockout.h"
 #include "proto/base/limits.h"
 
 static json_t *number_or_null(int64_t number)
@@ -64,8 +65,11 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
     pack_add(json, "{so? so?}", "lag_changes", pack_number_if(lag.is_known, (int64_t)lag.changes),
              "lag_seconds", pack_number_if(lag.is_known, lag.seconds));
     add_report(json, presence->entry ? &presence->entry->report : &(struct host_report){0});
-    pack_add(json, "{so so}", "problem", escaped_or_null(presence_problem(presence)),
-             "later_revision", number_or_null(host->later_revision));
+    const char *problem = host->is_locked_out ? LOCKOUT_PROBLEM : presence_problem(presence);
+    pack_add(json, "{so so}", "problem", escaped_or_null(problem), "later_revision",
+             number_or_null(host->later_revision));
+    if (host->is_locked_out)
+        pack_add(json, "{sb}", "locked_out", true);
     return json;
 }
 

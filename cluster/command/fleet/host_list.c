@@ -165,6 +165,8 @@ int host_list(struct client *client, const struct host_list_options *options)
     enum err_code code = survey_open(&survey, client, &wanted, &err);
     if (!code)
         code = survey_complete(survey, &err);
+    if (!code)
+        code = survey_add_locked_out(survey, &err);
     if (!code) {
         if (options->invitation)
             keep_invited(survey, options->invitation);

@@ -158,6 +158,8 @@ enum err_code web_activity(struct web_call *call)
 /* The success of a disconnected host may be outdated. */
 static const char *state_of(const struct survey *survey, const struct survey_host *host)
 {
+    if (host->is_locked_out)
+        return "locked-out";
     bool is_disconnected =
         !host->member_id && roster_view_is_disconnected(&survey->view, &host->presence);
     return host->standing == STANDING_APPLIED && is_disconnected ? "disconnected"
@@ -267,15 +269,19 @@ enum err_code web_hosts(struct web_call *call)
     if (!code)
         code = survey_complete(survey, &call->err);
     if (!code) {
-        struct buf silent = {0};
-        json_t *hosts = json_array(), *rollouts = json_array();
+        json_t *rollouts = json_array();
         for (size_t i = 0; i < survey->rollouts.count; i++)
             json_array_append_new(rollouts, rollout_of(survey, &survey->rollouts.views[i]));
+        json_object_set_new(call->response, "rollouts", rollouts);
+        code = survey_add_locked_out(survey, &call->err);
+    }
+    if (!code) {
+        struct buf silent = {0};
+        json_t *hosts = json_array();
         survey_sort(survey); /* only now, because survey->view borrows from the hosts */
         for (size_t i = 0; i < survey->host_count; i++)
             json_array_append_new(hosts, host_of(survey, &survey->hosts[i]));
         survey_format_silent_members(survey, &silent);
-        json_object_set_new(call->response, "rollouts", rollouts);
         json_object_set_new(call->response, "hosts", hosts);
         json_object_set_new(call->response, "silent", web_text(buf_bytes(&silent)));
         buf_release(&silent);

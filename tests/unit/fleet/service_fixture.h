@@ -14,7 +14,7 @@
 
 #define PEERS_MAX 300
 #define TURNS 60
-#define START_NS (20000 * FLEET_DAY_NS)
+#define START_NS (22000 * FLEET_DAY_NS) /* not before the first stamp of kv_direct */
 #define RUNS (-1)
 
 struct peer {

@@ -6,8 +6,8 @@ import {badge, buttonLink, card, command, form, link, pager, remedies, state, ta
 import {commandFor} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
-const STATES = ["failed", "late", "absent", "disconnected", "held", "applied"];
-const RARE_STATES = ["disconnected", "held"];
+const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "held", "applied"];
+const RARE_STATES = ["locked-out", "disconnected", "held"];
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
 const ROLLOUT_BADGES = new Map([["confirmed", "applied"], ["no_hosts", "late"], ["undoing", "failed"],
   ["failed", "failed"], ["blocked", "failed"], ["ended", "absent"]]);

@@ -78,6 +78,10 @@ function ofField(status, name, text, code = null) {
       command: "timedatectl set-ntp true"};
   if (name === "slow disk" || name === "slow link")
     return {isUrgent: false, text: sentence(`${name}: ${text}`), advice: "Saves take longer."};
+  if (name === "expiry") {
+    const [fact, advice] = text.split("; ").map(sentence);
+    return {isUrgent: false, text: fact, advice};
+  }
   // These name their remedy themselves.
   if (["older disk", "waiting", "refused", "transfer", "backup", "scrub", "damaged history", "slow reads",
     "starting"]
@@ -130,12 +134,17 @@ export function problemsOfHosts(status, hosts) {
     !host.cause).length;
   const absent = hosts.filter(host => host.state === "absent").length;
   const disconnected = hosts.filter(host => host.state === "disconnected").length;
+  const lockedOut = hosts.filter(host => host.state === "locked-out").length;
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
       advice: canRetry ? "Publish a correction, or correct the hosts and run their commands again:"
         : "None of them is connected. If one is gone for good, give its name or id:",
       command: commandFor(status, canRetry ? "host retry --all" : "host forget NAME")},
+    {isUrgent: false, count: lockedOut, link: address("hosts", {state: "locked-out"}),
+      text: `${counted(lockedOut, "host")} ${lockedOut === 1 ? "is" : "are"} locked out with old files.`,
+      advice: "After 30 days of absence, a host must be restarted with --join and a new invitation:",
+      command: commandFor(status, "host invite GROUP --prefix PREFIX")},
     {isUrgent: false, text: `The copy on ${counted(diverged, "host")} is from before a restore or recovery.`,
       count: diverged, link: address("hosts", {state: "late"}),
       advice: "If the files of the cluster are right, this replaces it:", command: commandFor(status, "host adopt")},
