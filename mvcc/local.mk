@@ -56,7 +56,8 @@ EXTRA_DIST += mvcc/mirror/README.md
 
 # store: applying entries, reading, compaction
 libmvcc_a_SOURCES += \
-	mvcc/store/alarm.c mvcc/store/last_backup.c mvcc/store/checkpoint.c mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
+	mvcc/store/alarm.c mvcc/store/last_backup.c mvcc/store/checkpoint.c mvcc/store/checkpoint.h \
+	mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
 	mvcc/store/rollout_marks.c mvcc/store/rollout_marks.h \
 	mvcc/history/feed_window.c mvcc/history/feed_window.h \
 	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \

@@ -3,6 +3,8 @@
  * are taken each MiB of writes, one per log with the highest index; so an ordinary rollover is a free
  * checkpoint that lags by a MiB.
  */
+#include "mvcc/store/checkpoint.h"
+
 #include <time.h>
 
 #include "mvcc/store/store_internal.h"
@@ -53,7 +55,10 @@ static void note_add(struct store *store, struct checkpoint_note note)
 void checkpoint_note(struct store *store, size_t bytes)
 {
     struct checkpoint_note note = {.index = store->state.applied};
-    store->unnoted_bytes += bytes;
+    size_t unwritten = store->entry_bytes > bytes ? store->entry_bytes - bytes : 0;
+    store->entry_bytes = 0;
+    store->unwritten_bytes += unwritten;
+    store->unnoted_bytes += bytes + unwritten;
     if (store->unnoted_bytes < NOTE_BYTES)
         return;
     if (store->backend->ops->log_current(store->backend, &note.log, NULL) != ERR_OK)
@@ -123,6 +128,13 @@ bool store_checkpoint_beside(struct store *store)
     for (int i = 0; i < BESIDE_TRIES_MAX && backend->ops->log_exists(backend, log); i++)
         backend->ops->hasten(backend);
     return !backend->ops->log_exists(backend, log);
+}
+
+void store_checkpoint_if_due(struct store *store)
+{
+    size_t unwritten = store->unwritten_bytes;
+    if (unwritten >= WRITE_BUFFER_SIZE && store->backend && store_checkpoint_beside(store))
+        store->unwritten_bytes -= unwritten;
 }
 
 static void keep_newest_state(void *context, struct bytes row)

@@ -774,6 +774,7 @@ static void entry_done(struct store *store, const struct entry *entry, uint64_t 
     store->state.applied = entry->index;
     store->state.term = entry->term;
     store->entries++;
+    store->entry_bytes += blob_bytes(entry->payload).size;
     position_fold(store, answer);
 }
 

@@ -135,6 +135,8 @@ struct store {
     struct checkpoint_note notes[CHECKPOINT_NOTES];
     size_t note_count;
     raft_index durable;
+    size_t entry_bytes;                 /* applied since the last checkpoint_note; the writer's */
+    _Atomic size_t unwritten_bytes;     /* by which entries have exceeded their rows (checkpoint.h) */
     size_t unnoted_bytes;               /* written since the last note; the writer's */
 };
 

@@ -8,6 +8,7 @@
 #include "cluster/member/storage/transfer.h"
 #include "cluster/membership/mark.h"
 #include "mvcc/backend/values.h"
+#include "mvcc/store/checkpoint.h"
 #include "proto/base/mem.h"
 
 #define SNAPSHOTTER_PERIOD_NS NS_PER_S
@@ -173,6 +174,7 @@ static void run(struct worker_job *job)
     struct common *common = snapshotter->common;
     raft_index before = snapshotter->found.durable;
     values_tend(store_backend(common->store));
+    store_checkpoint_if_due(common->store);
     if (snapshotter->gives_back)
         values_settle(store_backend(common->store));
     if (store_backend(common->store))

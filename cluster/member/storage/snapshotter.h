@@ -8,8 +8,9 @@
  *
  * A worker determines A once a second while entries are being applied, and after every 2 MiB of
  * entries. A advances when the write buffer (16 MiB) rolls over, which the job itself causes after
- * up to 48 MiB of value files (values_tend). A mark costs one record in a flush that is already due
- * or soon will be. The same job measures disk space for space.h and reopen.h.
+ * up to 48 MiB of value files (values_tend), or 16 MiB of entries that write nothing. A mark costs
+ * one record in a flush that is already due or soon will be. The same job measures disk space for
+ * space.h and reopen.h.
  *
  * A member is calm when its log has grown by less than 2 MiB a second for three seconds. The job
  * then gives memory back, every five seconds: it makes an early checkpoint (values_settle), which
