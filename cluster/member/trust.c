@@ -197,8 +197,8 @@ static bool may_write(const struct trust *trust)
            !common->stopping && has_key(trust) && trust_may_name_keys(trust);
 }
 
-/* Finds a member whose key is to be written down. An own key that was replaced harms nobody while
- * there is no other member. */
+/* Finds a member whose key is to be recorded. A recorded key is replaced only by the lasting key of
+ * a member that has proved both, or while there is no other member. */
 static bool find_key(const struct trust *trust, struct membership_context *ret)
 {
     const struct common *common = trust->common;

@@ -120,6 +120,7 @@ static struct tls_stream *stream_new(struct tls *tls)
     return stream;
 }
 
+/* context is NULL if the net has an identity. */
 static void begin_tls(struct tls_stream *stream, struct tls_context *context)
 {
     struct tls_identity *identity = stream->tls->identity;

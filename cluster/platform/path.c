@@ -56,14 +56,13 @@ char *path_absolute(const char *path)
 
 char *path_keep_links(const char *path)
 {
-    if (path[0] == '/')
-        return mem_xstrdup(path);
-    const char *rest = path;
-    while (strncmp(rest, "./", 2) == 0 || strncmp(rest, "../", 3) == 0)
-        rest = strchr(rest, '/') + 1;
-    char *dots = mem_xformat("%.*s.", (int)(rest - path), path), *folder = realpath(dots, NULL);
+    const char *rest = path + (path[0] == '/');
+    for (const char *name = rest, *slash; (slash = strchr(name, '/')); name = slash + 1)
+        if (strncmp(name, "../", 3) == 0 || (name == rest && strncmp(name, "./", 2) == 0))
+            rest = slash + 1;
+    char *head = mem_xformat("%.*s.", (int)(rest - path), path), *folder = realpath(head, NULL);
     char *whole = folder ? mem_xformat("%s/%s", folder[1] ? folder : "", rest) : NULL;
     free(folder);
-    free(dots);
+    free(head);
     return whole;
 }

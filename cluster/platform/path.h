@@ -10,9 +10,9 @@ char *path_resolve(const char *path);
 /* Puts the working directory before a relative path. The caller frees the result, which is NULL if
  * path is. */
 char *path_absolute(const char *path);
-/* Returns an absolute path for storing. Only its leading "./" and "../" are resolved, so it keeps
- * its symbolic links, and does not lead through a working directory that it leaves. The caller
- * frees the result; NULL: see errno. */
+/* Returns an absolute path for storing. The part up to the last ".." is resolved, because a folder
+ * that the path leaves again may be removed. The rest keeps its symbolic links. The caller frees
+ * the result; NULL: see errno. */
 char *path_keep_links(const char *path);
 /* Returns true if path is folder or lies below it, after symbolic links in both are resolved. */
 bool path_is_within(const char *path, const char *folder);

@@ -6,7 +6,7 @@
 # shellcheck source=tests/script/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_command openssl
-export CONCORDFS_TEST_SMALL_SEGMENTS=1
+export CONCORDFS_TEST_SMALL_SEGMENTS=yes # also for upgrade-check
 edition=0 writes=0
 
 certify() { # PATH COMMON-NAME OPTION..

@@ -1,6 +1,7 @@
 /* cluster/start: what a start is, by its options and the folder; what is kept for the next one. */
 #include "tests/test.h"
 
+#include <unistd.h>
 #include "cluster/start/start.h"
 #include "proto/base/mem.h"
 #include "tests/sim/door/sim_disk.h"
@@ -127,6 +128,38 @@ static void what_clients_need_is_kept(void **state)
     free(whole);
 }
 
+static void keep_peer_files(const char *path, const char *resolved, const char *link)
+{
+    decide((struct start_options){.peer_certificate = path, .peer_key = path, .peer_authority = path});
+    assert_ok(start_keep(&start, &folder, NULL));
+    decide((struct start_options){0});
+    assert_string_equal(start.peer_certificate, resolved);
+    assert_string_equal(start.peer_key, resolved);
+    assert_string_equal(start.peer_authority, resolved);
+    assert_string_equal(start.peer_certificate_link, link);
+    assert_string_equal(start.peer_key_link, link);
+    assert_string_equal(start.peer_authority_link, link);
+}
+
+static void links_to_certificates_are_kept(void **state)
+{
+    char *first = mem_xformat("%s/lock", folder.path), *second = mem_xformat("%s/options", folder.path);
+    char *link = mem_xformat("%s/..data", folder.path);
+    (void)state;
+    decide((struct start_options){.listen = "h:1"});
+    become_member(1, "x");
+    assert_int_equal(symlink(second, link), 0);
+    keep_peer_files(first, first, "");
+    keep_peer_files(link, first, link);     /* as in an upgrade after the link has moved */
+    keep_peer_files(NULL, first, link);
+    keep_peer_files(link, second, link);
+    keep_peer_files("none", "", "");
+    assert_int_equal(unlink(link), 0);
+    free(first);
+    free(second);
+    free(link);
+}
+
 static void a_list_of_one_is_a_cluster_of_its_own(void **state)
 {
     (void)state;
@@ -240,6 +273,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         IN_FOLDER(alone), IN_FOLDER(one_of_the_first), IN_FOLDER(what_clients_need_is_kept),
+        IN_FOLDER(alone), IN_FOLDER(one_of_the_first), IN_FOLDER(links_to_certificates_are_kept),
         IN_FOLDER(a_list_of_one_is_a_cluster_of_its_own),
         IN_FOLDER(a_joiner_asks_for_the_same_again),
         IN_FOLDER(options_that_cannot_be), IN_FOLDER(damaged_files_are_refused),

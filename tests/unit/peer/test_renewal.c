@@ -8,6 +8,7 @@
 
 #include "cluster/net/tls_identity.h"
 #include "cluster/net/tls_pipe.h"
+#include "proto/level.h"
 
 #define HOUR_S 3600
 #define NO_LASTING_KEY 0 /* as in releases up to 0.5 */
@@ -185,9 +186,12 @@ static void test_recording_the_lasting_key_keeps_connections(void **state)
 {
     const struct net_keys own = net_own_keys(nets[2]);
     (void)state;
-    keys[2] = own.handshake;
+    keys[2] = peers_key_to_record(&own, LEVEL_SAFEGUARDS);
+    assert_true(member_key_equal(&keys[2], &own.handshake));
     reconnect();
-    peers_set_key(members[1].peers, 2, &own.lasting);
+    keys[2] = peers_key_to_record(&own, LEVEL_LASTING_KEYS);
+    assert_true(member_key_equal(&keys[2], &own.lasting));
+    peers_set_key(members[1].peers, 2, &keys[2]);
     assert_true(status_of(1, 2).encrypted);
     assert_shows(own.handshake);
 }
