@@ -378,11 +378,34 @@ static bool is_on_this_host(const struct ask_frame *ask)
     return net_address_is_loopback(ask->origin) && net_address_is_loopback(ask->member.address);
 }
 
-/* An operator has reserved a place, and the joiner connects from its host. */
-static bool is_expected(const struct membership *membership, const struct ask_frame *ask)
+static enum err_code refuse_uninvited(struct err *err)
 {
-    const struct membership_member *place = place_find(membership, &ask->member);
-    return place && net_address_is_same_host(ask->origin, place->address);
+    return err_set(
+        err, ERR_DENIED,
+        "this cluster admits invited hosts only: run \"concordfs member invite\" on a member, "
+        "and give its output to --join here, as a file or with \"--join -\"");
+}
+
+/* Admits a joiner that connects from the host of a place that an operator has reserved. With a host
+ * name, the refusal is not final: DNS often learns of a new host only after its start. */
+static enum err_code admit_to_place(const struct trust *trust, const struct ask_frame *ask,
+                                    struct err *err)
+{
+    const struct membership_member *place = place_find(&trust->common->membership, &ask->member);
+    struct net_address reserved;
+    union net_sockaddr number;
+    if (!place || net_address_parse(place->address, &reserved, NULL) != ERR_OK)
+        return refuse_uninvited(err);
+    if (net_address_is_same_host(ask->origin, place->address))
+        return ERR_OK;
+    if (net_address_number(&reserved, &number))
+        return refuse_uninvited(err);
+    if (net_resolves_to(trust->net, reserved.host, ask->origin))
+        return ERR_OK;
+    return err_set(err, ERR_BUSY,
+                   "the leader does not resolve \"%s\" to this host, which connects from %s: "
+                   "correct the name's address, or join with an invitation",
+                   reserved.host, ask->origin);
 }
 
 enum err_code trust_admits(const struct trust *trust, const struct ask_frame *ask, struct err *err)
@@ -402,13 +425,9 @@ enum err_code trust_admits(const struct trust *trust, const struct ask_frame *as
         return invitations_check(&membership->invitations, &ask->invitation, err);
     if (membership->encryption != ENCRYPTION_REQUIRE)
         return ERR_OK;
-    if (member_key_is_set(&ask->member.key) && !known &&
-        (is_on_this_host(ask) || is_expected(membership, ask)))
-        return ERR_OK;
-    return err_set(
-        err, ERR_DENIED,
-        "this cluster admits invited hosts only: run \"concordfs member invite\" on a member, "
-        "and give its output to --join here, as a file or with \"--join -\"");
+    if (!member_key_is_set(&ask->member.key) || known)
+        return refuse_uninvited(err);
+    return is_on_this_host(ask) ? ERR_OK : admit_to_place(trust, ask, err);
 }
 
 /* ---- refusals ---- */

@@ -81,7 +81,7 @@ void trust_say_refused(struct trust *trust, enum refused_party party, const char
 
 /* Whether a host may become a member, as the leader. Errors:
  *   DENIED   it has no invitation that is valid, and needs one: the text says how to get one
- *   BUSY     the cluster begins: ask again */
+ *   BUSY     the cluster begins, or the host name of its place does not resolve to it: ask again */
 enum err_code trust_admits(const struct trust *trust, const struct ask_frame *ask,
                            struct err *err) MUST_USE;
 

@@ -99,6 +99,7 @@ struct net_calls {
     bool (*is_of_own_user)(const struct net *net, const struct net_stream *stream);    /* NULL: there are no users */
     void (*pause)(struct net *net, struct net_stream *stream, bool is_paused);  /* may be NULL */
     void (*retain)(struct net *net, struct net_stream *stream);                 /* may be NULL */
+    bool (*resolves_to)(struct net *net, const char *name, const char *address);    /* NULL: there are no names */
 };
 
 /* Of nets that know keys. Their listeners take streams of both kinds, and their other connects are encrypted. */
@@ -206,6 +207,12 @@ static inline const char *net_address(const struct net *net, const struct net_st
 static inline bool net_is_of_own_user(const struct net *net, const struct net_stream *stream)
 {
     return !net->calls->is_of_own_user || net->calls->is_of_own_user(net, stream);
+}
+/* Returns true if a recent look-up of the host name gave the host of address, which is from net_address. It never waits:
+ * it starts another look-up, whose result a later call uses. */
+static inline bool net_resolves_to(struct net *net, const char *name, const char *address)
+{
+    return net->calls->resolves_to && net->calls->resolves_to(net, name, address);
 }
 
 #endif

@@ -28,7 +28,7 @@ struct net_uv {
     size_t stream_count;
     struct list replaceable;            /* streams, oldest first: net_uv_options.replace_after_ms */
     size_t replaceable_count;
-    struct list answers;                /* of look-ups that nobody waited for; not counted */
+    struct list answers;                /* the latest of each name; not counted */
     bool is_closing;
     void (*closed)(void *context);
     void *closed_context;
@@ -51,12 +51,13 @@ struct net_lookup_wait {
                  size_t count);
 };
 
-/* done is called later, once, unless cancelled. An error of libuv: it is not called at all. */
+/* done is called later, once, unless cancelled. An error of libuv: it is not called at all. wait may be NULL. */
 int net_lookup(struct net_uv *net, const char *host, struct net_lookup_wait *wait);
 void net_lookup_cancel(struct net_lookup_wait *wait);
-/* True: an answer was left, as done's. It is gone then. */
+/* True: an answer was left, as done's. It can be taken once. */
 bool net_lookup_take(struct net_uv *net, const char *host, union net_sockaddr ret[NET_PLACES_MAX],
                      size_t *ret_count);
+bool net_lookup_resolves_to(struct net *net, const char *name, const char *address);
 void net_lookup_forget_all(struct net_uv *net);
 /* Waits for the answer. Errors as done's. */
 int net_lookup_now(const char *host, union net_sockaddr ret[NET_PLACES_MAX],

@@ -17,6 +17,7 @@
 struct answer {
     struct list link;                   /* in net->answers, the oldest first */
     uint64_t came_ms;
+    bool is_taken;                      /* a stream has used it; the next one asks again */
     union net_sockaddr places[NET_PLACES_MAX];
     size_t count;
     char host[NET_HOST_SIZE_MAX + 1];
@@ -52,7 +53,7 @@ static int collect(const struct addrinfo *from, union net_sockaddr ret[NET_PLACE
     return count ? 0 : UV_EAI_NODATA;
 }
 
-/* ---- answers that came too late ---- */
+/* ---- the latest answer for each name ---- */
 
 static void answer_free(struct answer *answer)
 {
@@ -70,12 +71,29 @@ static void forget_old(struct net_uv *net)
     }
 }
 
-static void keep(const struct net_lookup *lookup, const union net_sockaddr *places, size_t count)
+static struct answer *find_answer(struct net_uv *net, const char *host)
 {
-    struct answer *answer = mem_xzalloc(sizeof(*answer));
+    forget_old(net);
+    LIST_FOR_EACH(link, &net->answers) {
+        struct answer *answer = container_of(link, struct answer, link);
+        if (strcmp(answer->host, host) == 0)
+            return answer;
+    }
+    return NULL;
+}
+
+static void keep(const struct net_lookup *lookup)
+{
+    struct answer *answer = find_answer(lookup->net, lookup->host);
+    if (answer)
+        answer_free(answer);
+    if (lookup->error)
+        return;
+    answer = mem_xzalloc(sizeof(*answer));
     answer->came_ms = uv_now(lookup->net->loop);
-    memcpy(answer->places, places, count * sizeof(*places));
-    answer->count = count;
+    answer->is_taken = !list_is_empty(&lookup->waiting);
+    memcpy(answer->places, lookup->places, sizeof(answer->places));
+    answer->count = lookup->count;
     memcpy(answer->host, lookup->host, sizeof(answer->host));
     list_push_back(&lookup->net->answers, &answer->link);
 }
@@ -83,15 +101,26 @@ static void keep(const struct net_lookup *lookup, const union net_sockaddr *plac
 bool net_lookup_take(struct net_uv *net, const char *host, union net_sockaddr ret[NET_PLACES_MAX],
                      size_t *ret_count)
 {
-    forget_old(net);
-    LIST_FOR_EACH(link, &net->answers) {
-        struct answer *answer = container_of(link, struct answer, link);
-        if (strcmp(answer->host, host) != 0)
-            continue;
-        memcpy(ret, answer->places, answer->count * sizeof(*ret));
-        *ret_count = answer->count;
-        answer_free(answer);
-        return true;
+    struct answer *answer = find_answer(net, host);
+    if (!answer || answer->is_taken)
+        return false;
+    memcpy(ret, answer->places, answer->count * sizeof(*ret));
+    *ret_count = answer->count;
+    answer->is_taken = true;
+    return true;
+}
+
+bool net_lookup_resolves_to(struct net *net, const char *name, const char *address)
+{
+    struct net_uv *own = net_uv_of(net);
+    if (own->is_closing || net_lookup(own, name, NULL) != 0)
+        return false;
+    const struct answer *answer = find_answer(own, name);
+    for (size_t i = 0; answer && i < answer->count; i++) {
+        char found[NET_ADDRESS_TEXT_SIZE];
+        net_sockaddr_format(&answer->places[i], found);
+        if (net_address_is_same_host(found, address))
+            return true;
     }
     return false;
 }
@@ -166,9 +195,7 @@ static void on_finished(uv_async_t *finished)
 {
     struct net_lookup *lookup = container_of(finished, struct net_lookup, finished);
     abandon(lookup);
-    forget_old(lookup->net);
-    if (!lookup->error && list_is_empty(&lookup->waiting))
-        keep(lookup, lookup->places, lookup->count);
+    keep(lookup);
     tell(lookup, lookup->error);
 }
 
@@ -230,6 +257,8 @@ int net_lookup(struct net_uv *net, const char *host, struct net_lookup_wait *wai
         lookup->owners = 2;
         start_thread(lookup);
     }
+    if (!wait)
+        return 0;
     wait->lookup = lookup;
     list_push_back(&lookup->waiting, &wait->link);
     return 0;

@@ -774,6 +774,11 @@ static bool tls_is_of_own_user(const struct net *net, const struct net_stream *d
     return net_is_of_own_user(stream->tls->below, stream->below);
 }
 
+static bool tls_resolves_to(struct net *net, const char *name, const char *address)
+{
+    return net_resolves_to(tls_of(net)->below, name, address);
+}
+
 static const struct net_calls calls = {
     .listen = tls_listen,
     .listener_close = tls_listener_close,
@@ -785,6 +790,7 @@ static const struct net_calls calls = {
     .is_of_own_user = tls_is_of_own_user,
     .pause = tls_pause,
     .retain = tls_retain,
+    .resolves_to = tls_resolves_to,
 };
 
 static const struct net_key_calls key_calls = {
