@@ -47,9 +47,12 @@ static Api__Member **members_of(const struct api *api, struct arena *arena, size
 {
     const struct membership *membership = node_membership(api->node);
     Api__Member **members = ARENA_NEW_ARRAY(arena, Api__Member *, membership->count);
+    /* A member may learn of its own removal from a peer, and never receive that entry. */
+    raft_id removed = node_was_removed(api->node) ? node_id(api->node) : RAFT_NOBODY;
+    *ret_count = 0;
     for (size_t i = 0; i < membership->count; i++)
-        members[i] = member_of(api, &membership->members[i], arena);
-    *ret_count = membership->count;
+        if (membership->members[i].id != removed)
+            members[(*ret_count)++] = member_of(api, &membership->members[i], arena);
     return members;
 }
 

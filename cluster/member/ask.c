@@ -35,6 +35,7 @@ struct join_work {
 void asks_init(struct asks *asks)
 {
     list_init(&asks->waiting);
+    list_init(&asks->granted);
     list_init(&asks->finished);
     list_init(&asks->works);
     list_init(&asks->joins);
@@ -101,13 +102,44 @@ void asks_cancel(struct asks *asks, struct node_ask *ask)
         finish(asks, ask, ERR_CANCELED, NULL, ask->id);
 }
 
+/* Returns true for the kinds that members request by themselves, often all at once. They yield to other changes. */
+static bool is_routine(uint32_t kind)
+{
+    return kind == NODE_ASK_PUBLISH || kind == NODE_ASK_ADD_LEASE_READER || kind == NODE_ASK_REMOVE_LEASE_READER;
+}
+
 static void answered(struct asks *asks, const struct answer_frame *answer)
 {
     LIST_FOR_EACH_SAFE (link, &asks->waiting) {
         struct node_ask *ask = ask_of(link);
-        if (ask->number == answer->number)
+        if (ask->number != answer->number)
+            continue;
+        if (answer->code != ERR_OK || is_routine(ask->kind) || answer->index <= asks->common->membership.index) {
             finish(asks, ask, answer->code, answer->text, answer->id);
+            continue;
+        }
+        ask->id = answer->id;
+        ask->granted_index = answer->index;
+        list_remove(&ask->link);
+        list_push_back(&asks->granted, &ask->link);
     }
+}
+
+static void finish_granted(struct asks *asks, int64_t now)
+{
+    const struct common *common = asks->common;
+    LIST_FOR_EACH_SAFE (link, &asks->granted) {
+        struct node_ask *ask = ask_of(link);
+        if (ask->granted_index <= common->membership.index || now >= ask->deadline_ns || common->is_removed)
+            finish(asks, ask, ERR_OK, NULL, ask->id);
+    }
+}
+
+static void on_membership(void *part, raft_index since)
+{
+    struct asks *asks = part;
+    (void)since;
+    finish_granted(asks, common_now(asks->common));
 }
 
 /* ---- the leader's side ---- */
@@ -116,7 +148,7 @@ static void answer(struct asks *asks, raft_id to, uint64_t number, enum err_code
                    const char *text, raft_id id)
 {
     struct common *common = asks->common;
-    struct answer_frame frame = {.number = number, .code = code, .id = id};
+    struct answer_frame frame = {.number = number, .code = code, .id = id, .index = common->membership.index};
     struct buf body = {0};
     snprintf(frame.text, sizeof frame.text, "%s", code == ERR_OK ? "" : text);
     if (to == common->identity.member_id) {
@@ -199,12 +231,6 @@ static bool is_sure(const struct asks *asks)
 static bool is_early(const struct asks *asks, uint32_t kind)
 {
     return kind == NODE_ASK_INVITE && trust_delays_invitation(asks->trust);
-}
-
-/* Returns true for the kinds that members request by themselves, often all at once. They yield to other changes. */
-static bool is_routine(uint32_t kind)
-{
-    return kind == NODE_ASK_PUBLISH || kind == NODE_ASK_ADD_LEASE_READER || kind == NODE_ASK_REMOVE_LEASE_READER;
 }
 
 static void asked(struct asks *asks, raft_id from, const struct ask_frame *ask)
@@ -313,6 +339,7 @@ static bool work(void *part)
     int64_t now = common_now(asks->common);
     while (try_one(asks, now))
         continue;
+    finish_granted(asks, now);
     watch_transfers(asks, now);
     return false;
 }
@@ -328,6 +355,10 @@ static int64_t next_wake_ns(const void *part)
             due = retry_ns(ask);
         next = due < next ? due : next;
     }
+    for (const struct list *link = asks->granted.next; link != &asks->granted; link = link->next) {
+        const struct node_ask *ask = container_of(link, struct node_ask, link);
+        next = ask->deadline_ns < next ? ask->deadline_ns : next;
+    }
     for (const struct list *link = asks->works.next; link != &asks->works; link = link->next) {
         const struct ask_work *work = container_of(link, struct ask_work, link);
         if (work->ask.kind == NODE_ASK_TRANSFER && work->until_ns < next)
@@ -341,6 +372,7 @@ static void fail(void *part)
 {
     struct asks *asks = part;
     struct common *common = asks->common;
+    finish_granted(asks, INT64_MAX);
     while (!list_is_empty(&asks->waiting)) {
         struct node_ask *ask = ask_of(asks->waiting.next);
         bool is_own_removal = common->is_removed && ask->kind == NODE_ASK_REMOVE &&
@@ -441,6 +473,7 @@ const struct part_ops asks_part = {
     .stop = fail,
     .fail = fail,
     .is_idle = is_idle,
+    .on_membership = on_membership,
     .on_frame = on_frame,
     .frame_first = ASK_KIND_ASK,
     .frame_last = ASK_KIND_ANSWER,

@@ -12,6 +12,10 @@
  * reported; the requester retries with the next leader. A change that another one overtook was
  * validated against an outdated membership. It gets no response, and the next ASK is validated
  * again.
+ *
+ * The requester reports success when it has applied the change too, so that its member list shows
+ * it. It does not wait for that beyond the request's deadline or its own end, nor for the routine
+ * requests that members make by themselves.
  */
 #ifndef CLUSTER_ASK_H
 #define CLUSTER_ASK_H
@@ -30,6 +34,7 @@ struct asks {
     struct trust *trust; /* who may join */
 
     struct list waiting;  /* struct node_ask, of this member */
+    struct list granted;  /* those whose change is not applied here yet */
     struct list finished; /* those whose done is to be called */
     struct list works;    /* of a leader: struct ask_work */
     size_t work_count;

@@ -197,10 +197,12 @@ struct node_ask {
     uint64_t number;
     int64_t submitted_ns, deadline_ns, tried_ns;
     bool was_sent;
+    raft_index granted_index;           /* of a membership that has the change */
     enum err_code code;
 };
 
-/* The callback runs once, on the loop, never inside this call. A request that is fulfilled already is OK. Errors:
+/* The callback runs once, on the loop, never inside this call. A request that is fulfilled already is OK. With OK,
+ * node_membership normally has the change; ask.h lists the exceptions. Errors:
  *   DENIED                       the joiner is not admitted (trust.h), or its program does not know the cluster's level;
  *                                nothing happened
  *   NOT_CAPABLE                  INVITE, ENCRYPT, KEY, DEMOTE: some member's program is too old for it

@@ -178,6 +178,7 @@ void answer_frame_encode(const struct answer_frame *answer, struct buf *buf)
     wire_put_u64(buf, 2, answer->code);
     wire_put_bytes(buf, 3, bytes_of_text(answer->text));
     wire_put_u64(buf, 4, answer->id);
+    wire_put_some_u64(buf, 5, answer->index);
 }
 
 /* For a terminal: printable, and cut to what a sentence holds. */
@@ -202,6 +203,7 @@ enum err_code answer_frame_decode(struct bytes body, struct answer_frame *ret)
             break;
         case 3: take_text(wire_bytes(&cursor, &field), answer.text); break;
         case 4: answer.id = wire_u64(&cursor, &field); break;
+        case 5: answer.index = wire_u64(&cursor, &field); break;
         }
     }
     if (cursor.failed)

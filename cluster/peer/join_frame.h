@@ -65,6 +65,7 @@ struct answer_frame {
     enum err_code code;
     char text[ERR_TEXT_SIZE];
     raft_id id;
+    raft_index index;                       /* of the leader's membership; 0 from releases up to 0.5 */
 };
 
 /* Bodies alone: they travel by peers_send_frame. INVALID: malformed. */

@@ -749,6 +749,24 @@ static void a_reserved_place_is_taken_once(void **state)
     end();
 }
 
+static void a_slow_follower_reports_a_change_when_it_has_it(void **state)
+{
+    struct membership_member place = record_of(77);
+    (void)state;
+    three_that_serve(8);
+    run_for(NS_PER_S);
+    uint64_t asked = leader() == 1 ? 2 : 1;
+    int64_t slow_ns = 50 * NS_PER_MS, began_ns = now_ns;
+    places[asked].host.costs = (struct sim_host_costs){slow_ns, slow_ns, slow_ns, slow_ns};
+    place.generation = MEMBER_RESERVED;
+    assert_ok(ask(asked, NODE_ASK_ADD, place, false));
+    assert_non_null(membership_find(node_membership(node_of(asked)), place.id));
+    assert_ok(ask(asked, NODE_ASK_REMOVE, place, false));
+    assert_null(membership_find(node_membership(node_of(asked)), place.id));
+    assert_true(now_ns - began_ns < 2 * NS_PER_S);              /* neither has waited for its deadline */
+    end();
+}
+
 static void what_would_lose_the_quorum_is_refused(void **state)
 {
     struct membership_member self, dead, other;
@@ -888,6 +906,7 @@ int main(void)
         cmocka_unit_test(who_does_not_know_the_level_is_refused),
         cmocka_unit_test(users_are_the_same_everywhere),
         cmocka_unit_test(a_reserved_place_is_taken_once),
+        cmocka_unit_test(a_slow_follower_reports_a_change_when_it_has_it),
         cmocka_unit_test(what_would_lose_the_quorum_is_refused),
         cmocka_unit_test(a_late_copy_of_a_change_demotes_nobody),
         cmocka_unit_test(whoever_is_removed_says_so_and_ends),
