@@ -2,10 +2,14 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "cluster/member/ticks.h"
+#include "cluster/membership/first_members.h"
+#include "cluster/membership/mark.h"
+#include "proto/base/mem.h"
 
-#define FIRST_SAY_NS (1 * NS_PER_S)     /* the others are being started, too: no alarm yet */
+#define FIRST_SAY_NS (1 * NS_PER_S) /* the others are being started, too: no alarm yet */
 #define SAY_NS (10 * NS_PER_S)
 
 bool forming_is_on(const struct forming *forming)
@@ -88,6 +92,47 @@ static int64_t next_wake_ns(const void *part)
     return forming_is_on(forming) ? forming->say_ns : INT64_MAX;
 }
 
+/* ---- the list at a later start ---- */
+
+static bool describes(const struct first_members *listed, const struct membership *membership,
+                      raft_id self)
+{
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct membership_member *member = &membership->members[i];
+        const struct membership_member *named = first_members_find(listed, member->name);
+        if (member->id != self && named && strcmp(named->address, member->address) == 0)
+            return true;
+    }
+    bool is_joining = !membership_find(membership, self);
+    return is_joining || (listed->count == 1 && membership->count == 1);
+}
+
+enum err_code forming_check_list(const struct forming *forming, const struct first_members *listed,
+                                 const struct wal_recovery *log, struct err *err)
+{
+    const struct common *common = forming->common;
+    if (forming_is_on(forming))
+        return err_set(
+            err, ERR_INVALID,
+            "\"%s\" began to create a cluster, and --cluster names another one: give the first "
+            "list, or empty the data folders of all members if it has never served",
+            common_data_path(common));
+    struct membership *logged = mem_xzalloc(sizeof *logged);
+    membership_mark_replay(log, logged);
+    const struct membership *latest =
+        logged->index > common->membership.index ? logged : &common->membership;
+    bool is_ours = describes(listed, latest, common->identity.member_id);
+    membership_release(logged);
+    free(logged);
+    if (is_ours)
+        return ERR_OK;
+    return err_set(err, ERR_INVALID,
+                   "\"%s\" is a member of cluster %016" PRIx64
+                   ", and --cluster names another one, with none "
+                   "of its other members: start it without --cluster; --peer tells new addresses",
+                   common_data_path(common), common->identity.cluster_id);
+}
+
 /* ---- hellos ---- */
 
 static const char *name_of(const struct forming *forming, raft_id id)
@@ -103,17 +148,22 @@ static enum err_code refuse_another(const struct forming *forming, raft_id id, s
     snprintf(word, sizeof word, "%016" PRIx64, id);
     return err_set(err, ERR_EXISTS,
                    "this cluster exists and knows another data directory of member %s: remove "
-                   "%s, then use --join%s", name ? name : word, name ? name : word,
+                   "%s, then use --join%s",
+                   name ? name : word, name ? name : word,
                    forming_is_on(forming) ? " (if it has never served anybody: empty the data "
-                                            "directories of all its members instead)" : "");
+                                            "directories of all its members instead)"
+                                          : "");
 }
 
 /* Another member serves a cluster already, and tells those that it does not know nothing else. */
 static enum err_code refuse_unknown(const struct forming *forming, struct err *err)
 {
     const char *name = name_of(forming, forming->common->identity.member_id);
-    return err_set(err, ERR_EXISTS, "this cluster exists and does not know this data directory: if it is that of member %s and "
-                   "was emptied, remove %s; then use --join", name ? name : "?", name ? name : "?");
+    return err_set(
+        err, ERR_EXISTS,
+        "this cluster exists and does not know this data directory: if it is that of member %s and "
+        "was emptied, remove %s; then use --join",
+        name ? name : "?", name ? name : "?");
 }
 
 enum err_code forming_hello(struct forming *forming, raft_id from, uint64_t generation,
@@ -141,7 +191,8 @@ void forming_refused(struct forming *forming, enum peer_refusal why, const char 
     if (!forming_is_on(forming) || !is_met || common->fault_code != ERR_OK)
         return;
     forming->was_met_before = true;
-    enum err_code code = why == PEER_REFUSED_KEY ? refuse_unknown(forming, &err) : err_set(&err, ERR_EXISTS, "%s", text);
+    enum err_code code = why == PEER_REFUSED_KEY ? refuse_unknown(forming, &err)
+                                                 : err_set(&err, ERR_EXISTS, "%s", text);
     common_fail(common, code, &err);
     common_wake(common);
 }

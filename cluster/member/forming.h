@@ -14,7 +14,9 @@
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 
+struct first_members;
 struct ticks;
+struct wal_recovery;
 
 struct forming {
     struct common *common;
@@ -30,6 +32,12 @@ extern const struct part_ops forming_part;
 
 /* Returns true while the first members have not all met. */
 bool forming_is_on(const struct forming *forming);
+/* Checks a --cluster that names this member, but is not the list that the cluster was created with.
+ * It has no effect, but reveals the data folder of another cluster. It need not be exact, because
+ * members may have come and gone while this one was stopped. Errors:
+ *   INVALID  it names other members, and none of them is known; or the cluster has not formed */
+enum err_code forming_check_list(const struct forming *forming, const struct first_members *listed,
+                                 const struct wal_recovery *log, struct err *err) MUST_USE;
 /* Keeps or compares the generation in a hello; that of a member that joined later is in the
  * membership. Errors:
  *   EXISTS   another data folder than the one that is known: the text has the commands that help

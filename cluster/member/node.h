@@ -51,6 +51,8 @@
 struct node;
 struct former;
 
+struct first_members;
+
 struct node_options {
     struct identity identity;
     unsigned level;                     /* the highest one that it knows (proto/level.h): LEVEL_KNOWN; in tests
@@ -77,6 +79,7 @@ struct node_options {
     size_t known_count;                     /* the membership, once it has one, takes their place */
     const struct membership_member *hints;  /* names of members, and where else to look for them */
     size_t hint_count;
+    const struct first_members *listed; /* a later --cluster, which must describe this cluster; NULL: none */
     size_t log_keep_entries;            /* in memory below a checkpoint; 0: RAFTLOG_KEEP_ENTRIES */
     uint64_t message_size_max;          /* entry bytes in one append; 0: MESSAGE_SIZE_MAX */
     size_t inflight_messages_max;       /* unanswered, to one peer; 0: INFLIGHT_MESSAGES_MAX */

@@ -519,6 +519,8 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
         code = recovery_notifier_check(&node->recovery_notifier, err);
     if (code == ERR_OK)
         code = prober_check_hints(&node->prober, options->hints, options->hint_count, err);
+    if (code == ERR_OK && options->listed)
+        code = forming_check_list(&node->forming, options->listed, options->recovery, err);
     if (code == ERR_OK)
         code = transport_open(&node->transport, options, err);
     if (code != ERR_OK)

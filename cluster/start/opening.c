@@ -376,6 +376,7 @@ static enum err_code open_node(struct opening *opening, const struct node_option
     options.known_count = opening->joined.count;
     options.hints = start->peers.members;
     options.hint_count = start->peers.count;
+    options.listed = start->has_later_list ? &start->first : NULL;
     options.recovery = &recovery;
     options.data_path = opening->options.folder->path;
     options.trace = opening->options.trace;

@@ -511,6 +511,12 @@ static bool is_of_another(const struct first_members *first, const struct identi
                                   identity->member_id == first_members_id(identity->cluster_id, identity->name);
 }
 
+static bool is_listed(const struct start *start)
+{
+    const struct membership_member *self = first_members_find(&start->first, start->name);
+    return self && strcmp(self->address, start->advertise) == 0;
+}
+
 static enum err_code decide_again(struct start *start, const struct start_options *options,
                                   const struct datadir *folder, struct err *err)
 {
@@ -522,7 +528,13 @@ static enum err_code decide_again(struct start *start, const struct start_option
         code = first_members_parse(options->cluster, &start->first, err);
     if (code != ERR_OK)
         return err_wrap(err, code, "--cluster");
-    if (options->cluster && start->first.cluster_id != start->first_cluster_id && is_of_another(&start->first, identity))
+    bool has_listened = start->listen[0] || !start->has_options;
+    code = take_addresses(start, options, err);
+    if (code != ERR_OK)
+        return code;
+    start->has_later_list =
+        options->cluster && start->first.cluster_id != start->first_cluster_id && is_of_another(&start->first, identity);
+    if (start->has_later_list && !(has_listened && is_listed(start)))
         return err_set(err, ERR_INVALID,
                        "\"%s\" is a member of cluster %016" PRIx64 ", and --cluster names another "
                        "one, %016" PRIx64 ": start it without --cluster; --peer tells new addresses",
@@ -532,12 +544,12 @@ static enum err_code decide_again(struct start *start, const struct start_option
         strcmp(options->name, identity->name) != 0)
         return err_set(err, ERR_INVALID, "\"%s\" is the folder of member \"%s\", not of \"%s\"",
                        folder->path, identity->name, options->name);
-    if (options->join && !start->listen[0] && start->has_options)
+    if (options->join && !has_listened)
         return err_set(err, ERR_INVALID, "\"%s\" is a cluster of its own, so --join would have no effect: join with a new "
                        "folder (--data), and copy the files that you want to keep", folder->path);
     if (options->join && ticket_parse(bytes_of_text(options->join), &start->joining.ticket, NULL) != ERR_OK)
         start->joining.ticket.count = 0;
-    return take_addresses(start, options, err);
+    return ERR_OK;
 }
 
 static enum err_code take_peers(struct start *start, const struct start_options *options, struct err *err)

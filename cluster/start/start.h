@@ -78,7 +78,8 @@ struct start {
     uint64_t first_cluster_id;              /* of a folder that was recovered or has joined again; else 0 */
     bool has_options;                       /* an earlier start has kept some */
     bool has_new_address;                   /* to listen on: one that they do not have */
-    struct first_members first;             /* FORM */
+    struct first_members first;             /* FORM; AGAIN: of --cluster */
+    bool has_later_list;                    /* AGAIN: the cluster was not created with that list, so the node checks it */
     struct first_members peers;             /* AGAIN: names and addresses of --peer */
     struct {                                /* JOIN; AGAIN: only the ticket, for an inquiry (join_frame.h) */
         char at[MEMBER_ADDRESS_SIZE];
@@ -90,8 +91,8 @@ struct start {
 
 /* What the options and the folder make of it; reads DATA/options and DATA/joining, writes nothing. Errors:
  *   INVALID   options that cannot be, do not go together, or contradict what the folder is (each with its
- *             sentence): another --cluster, --name of another member, --join on a folder that never had peers. On
- *             others --join is passed over, and so is the same --cluster: a unit file may keep them
+ *             sentence): another --cluster that lacks this member, --name of another member, --join on a folder that
+ *             never had peers. Otherwise --join and --cluster are passed over: a unit file may keep them
  *   CORRUPT, IO   a file of the folder */
 enum err_code start_decide(struct start *ret, const struct start_options *options,
                            const struct datadir *folder, struct err *err) MUST_USE;

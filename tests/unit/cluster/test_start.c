@@ -169,7 +169,10 @@ static void a_list_of_one_is_a_cluster_of_its_own(void **state)
     become_member(77, "a");                                     /* drawn, like that of one without a list */
     decide((struct start_options){.name = "a", .cluster = "a=h1:1"});
     assert_int_equal(start.kind, START_AGAIN);
-    refuse((struct start_options){.cluster = LIST}, "names another one");
+    assert_false(start.has_later_list);
+    decide((struct start_options){.cluster = LIST});            /* b may have joined, which the node checks */
+    assert_true(start.has_later_list);
+    refuse((struct start_options){.cluster = "a=h9:9,b=h2:2"}, "names another one");
     refuse((struct start_options){.cluster = "b=h1:1"}, "names another one");
 }
 
