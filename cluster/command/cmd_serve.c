@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "cluster/command/daemon.h"
+#include "cluster/command/init_process.h"
 #include "cluster/command/supervisor.h"
 #include "cluster/serve/loop_uv.h"
 #include "proto/base/mem.h"
@@ -130,6 +131,7 @@ static int start(void *state, struct command_line *line)
     struct err err = {0};
     char *path;
     (void)line;
+    serve->daemon.foreground |= init_process_fork("serve");
     serve->options.log_context = serve;
     enum err_code code = daemon_choose_folder(serve->data, &path, &err);
     if (code == ERR_OK)

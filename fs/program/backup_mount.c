@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/client/bounded.h"
+#include "cluster/command/init_process.h"
 #include "cluster/command/terminal.h"
 #include "cluster/member/backup/archive_kv.h"
 #include "cluster/member/backup/salvage.h"
@@ -294,6 +295,7 @@ int backup_mount_start(const struct backup_mount_arguments *arguments)
         .daemon = {.command = "snapshot", .foreground = arguments->foreground, .ready_fd = -1},
         .archive = {.clock = clock_system(), .wake = wake, .context = &self}};
     struct err err = {0};
+    self.daemon.foreground |= init_process_fork("snapshot");
     enum err_code code =
         take_options(&self.options, arguments->options ? arguments->options : "", &err);
     int status = code == ERR_INVALID ? cmd_usage("snapshot", "%s", err.text)

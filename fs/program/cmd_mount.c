@@ -7,6 +7,7 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/command/daemon.h"
+#include "cluster/command/init_process.h"
 #include "cluster/command/supervisor.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
@@ -172,6 +173,7 @@ static int start_first(struct mount_arguments *arguments)
     struct plan plan = {0};
     struct err err = {0};
     int status = CMD_OK;
+    arguments->foreground |= init_process_fork("mount");
     enum err_code code = make_plan(arguments, &plan, &err);
     if (code)
         status = supervisor_status(code, cmd_fail("mount", code, &err));

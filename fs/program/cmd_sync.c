@@ -1,9 +1,5 @@
 /* concordfs sync: refuses what cannot work, before anything changes, and starts the daemon. */
-#include <errno.h>
-#include <signal.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
+#include "cluster/command/init_process.h"
 #include "cluster/command/supervisor.h"
 #include "cluster/fleet/host_invitation.h"
 #include "cluster/net/algorithm.h"
@@ -14,8 +10,6 @@
 #include "fs/program/standby.h"
 #include "fs/program/sync_client.h"
 #include "fs/request/filesystem.h"
-
-#define EXIT_SIGNALED 128
 
 /* Only a first start needs the invitation, so its file may be gone later. */
 static enum err_code read_invitation(const struct mount_arguments *arguments, const char *data_path,
@@ -73,46 +67,11 @@ static int start(struct mount_arguments *arguments, const struct command_line *l
     return status;
 }
 
-/* Passes signals on to daemon and reaps all children. Returns the daemon's exit status. */
-static int reap(pid_t daemon, const sigset_t *signals)
-{
-    for (;;) {
-        int status, number = sigwaitinfo(signals, NULL);
-        if (number > 0 && number != SIGCHLD)
-            (void)kill(daemon, number);
-        for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
-            if (ended == daemon)
-                return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNALED + WTERMSIG(status);
-    }
-}
-
-/* The first process of a container inherits what commands leave in the background. The daemon
- * waits only for its own children, so it runs as a child. */
-static int start_below_init(struct mount_arguments *arguments, const struct command_line *line)
-{
-    sigset_t signals, before;
-    struct err err;
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGCHLD);
-    sigaddset(&signals, SIGTERM);
-    sigaddset(&signals, SIGINT);
-    (void)signal(SIGCHLD, SIG_DFL);
-    sigprocmask(SIG_BLOCK, &signals, &before);
-    pid_t daemon = fork();
-    if (daemon < 0)
-        return cmd_fail("sync", err_set_errno(&err, errno, "start the daemon"), &err);
-    if (daemon > 0)
-        return reap(daemon, &signals);
-    sigprocmask(SIG_SETMASK, &before, NULL);
-    return start(arguments, line);
-}
-
 int cmd_sync_run(void *state, struct command_line *line)
 {
     struct mount_arguments *arguments = state;
-    bool is_init = getpid() == 1; /* whose end would end the daemon */
-    arguments->foreground |= arguments->is_once || is_init;
-    int status = is_init ? start_below_init(arguments, line) : start(arguments, line);
+    arguments->foreground |= init_process_fork("sync") || arguments->is_once;
+    int status = start(arguments, line);
     mount_options_release(&arguments->options);
     return status;
 }
