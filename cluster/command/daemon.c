@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/command/etcd_variables.h"
 #include "cluster/command/log_file.h"
 #include "cluster/command/supervisor.h"
 #include "cluster/command/terminal.h"
@@ -361,6 +362,7 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
 {
     struct datadir folder = {.lock_fd = -1};
     struct start *start = mem_xzalloc(sizeof *start);
+    etcd_variables_warn(daemon->command);
     enum err_code code = foreign_check_owner(data_path, err);
     if (code == ERR_OK)
         code = founding_check_place(data_path, err);

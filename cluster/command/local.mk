@@ -36,6 +36,7 @@ libcluster_a_SOURCES += \
 	cluster/command/completion.c cluster/command/completion.h \
 	cluster/command/daemon.c cluster/command/daemon.h \
 	cluster/command/log_file.c cluster/command/log_file.h \
+	cluster/command/etcd_variables.c cluster/command/etcd_variables.h \
 	cluster/command/init_process.c cluster/command/init_process.h \
 	cluster/command/download_pb.c cluster/command/download.h \
 	cluster/command/file_locks.c cluster/command/file_locks.h \
