@@ -35,8 +35,9 @@ void loop_want_flush(void *context)
 
 static int64_t next_wake_ns(const struct member *member)
 {
-    if (!member->node)
-        return opening_next_wake_ns(&member->opening);
+    if (!member->node)      /* a failed try to join makes the next one due, but does not wake the loop */
+        return opening_is_asking(&member->opening) ? clock_monotonic_ns(clock_system()) + PEER_BACKOFF_MIN_MS * NS_PER_MS
+                                                   : INT64_MAX;
     int64_t node = node_next_wake_ns(member->node);
     int64_t arrival = arrival_next_wake_ns(&member->arrival);
     return node < arrival ? node : arrival;
