@@ -29,8 +29,11 @@ static bool is_stranger(const struct peer_mismatch *mismatch)
 static char *advise_on_stranger(const struct common *common, const char *name)
 {
     if (raft_current_term(common->raft) <= 1)
-        return mem_xstrdup("Start all first members with the same \"concordfs mount --cluster\" "
-                           "list and empty data folders");
+        return mem_xformat(
+            "Start all first members with the same \"concordfs mount --cluster\" "
+            "list and empty data folders, but only if the cluster is new. If it has "
+            "data, replace only this member: \"concordfs member invite --replace %s\"",
+            common->identity.name);
     return mem_xformat("If \"%s\" has moved, run \"concordfs member update %s HOST:PORT\". If its "
                        "data folder was replaced, run there: " REJOIN_COMMAND
                        ". If this member is the outdated one, run \"concordfs rejoin\" here",
