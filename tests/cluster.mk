@@ -109,9 +109,11 @@ tests_unit_cluster_test_change_check_LDADD = $(BEGINNING_LDADD)
 tests_unit_cluster_test_start_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_start_LDADD = libsimdisk.a $(BEGINNING_LDADD)
 dist_check_SCRIPTS += tests/script/members tests/script/recovery tests/script/full-disk \
+	tests/script/like-etcd \
 	tests/script/log-levels tests/script/socket tests/script/commands tests/script/gateway tests/script/trust tests/script/restore tests/script/backups \
 	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
 TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
+	tests/script/like-etcd \
 	tests/script/log-levels tests/script/socket tests/script/commands tests/script/gateway tests/script/trust tests/script/restore tests/script/backups \
 	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
 dist_check_SCRIPTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
