@@ -15,6 +15,12 @@ AC_SUBST([ARFLAGS], [cr])
 AC_PROG_SED
 AC_SYS_LARGEFILE
 
+# A mount reads the system calls of other processes, and knows only their 64-bit forms.
+AC_MSG_CHECKING([for a 64-bit target])
+AC_COMPILE_IFELSE([AC_LANG_SOURCE([[char is_64_bit[sizeof(void *) == 8 ? 1 : -1];]])], [AC_MSG_RESULT([yes])],
+                  [AC_MSG_RESULT([no])
+                   AC_MSG_ERROR([32-bit systems are not supported: build for a 64-bit one, such as x86-64 or arm64])])
+
 # From protobuf-c 1.5.1 on, protoc-c is deprecated in favour of protoc with the plugin.
 AC_PATH_PROG([PROTOC_GEN_C], [protoc-gen-c])
 AC_PATH_PROGS([PROTOC_C], [${PROTOC_GEN_C:+protoc} protoc-c], [no])
