@@ -170,6 +170,12 @@ enum history_query_kind {
     HISTORY_PIN_PLAN,
 };
 
+/* What a revision can do to the keys of a scope, besides modifying them. */
+enum history_trait {
+    HISTORY_CREATES = 1 << 0,
+    HISTORY_DELETES = 1 << 1,
+};
+
 struct history_query {
     enum history_query_kind kind;
     struct history_scope scope;
@@ -182,6 +188,7 @@ struct history_query {
     bool want_obstacles;        /* PLAN: the keys with a lease follow the differences */
     struct bytes undone, edits; /* UNDO_PLAN */
     bool want_notes;            /* LOG */
+    unsigned tested_traits;     /* LOG: enum history_trait, for history_point.absent_traits */
     struct bytes name;          /* PINS */
     const kv_time *times;
     size_t time_count;
@@ -203,6 +210,9 @@ struct history_point {
     /* LOG with want_notes: for note_decode (author.h). Empty: the author is unknown, because an
      * earlier release or an anonymous etcd client made the change, or a lease expired. */
     struct bytes note;
+    /* LOG: those of tested_traits that the revision certainly lacks, which may save the reader a
+     * HISTORY_DIFF. It is 0 for a large revision, and from members up to release 0.5. */
+    unsigned absent_traits;
 };
 
 /* A file or folder on one side of a comparison. */

@@ -111,6 +111,7 @@ void history_query_encode(const struct history_query *query, struct buf *ret)
     message.undone = message_field(query->undone);
     message.edits = message_field(query->edits);
     message.want_notes = query->want_notes;
+    message.tested_traits = query->tested_traits;
     message.name = message_field(query->name);
     message.times = (int64_t *)query->times;
     message.n_times = query->time_count;
@@ -141,6 +142,7 @@ bool history_query_decode(struct bytes from, struct arena *arena, struct history
         .undone = message_bytes(message->undone),
         .edits = message_bytes(message->edits),
         .want_notes = message->want_notes,
+        .tested_traits = message->tested_traits,
         .name = message_bytes(message->name),
         .times = message->times,
         .time_count = message->n_times,
@@ -161,6 +163,7 @@ static History__Point *point_build(const struct history_point *point, struct are
     message->time = point->time;
     message->is_final = point->is_final;
     message->note = message_field(point->note);
+    message->absent_traits = point->absent_traits;
     return message;
 }
 
@@ -292,7 +295,7 @@ bool history_result_decode(struct bytes from, struct arena *arena, struct histor
     for (size_t i = 0; i < message->n_points; i++) {
         const History__Point *point = message->points[i];
         ret->points[i] = (struct history_point){point->revision, point->time, point->is_final,
-                                                message_bytes(point->note)};
+                                                message_bytes(point->note), point->absent_traits};
     }
     for (size_t i = 0; i < message->n_pins; i++)
         ret->pins[i] = pin_of(message->pins[i]);

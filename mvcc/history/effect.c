@@ -5,7 +5,7 @@
 #include "mvcc/index/changes.h"
 #include "mvcc/index/range.h"
 
-#define SKIPPED_MAX 16 /* revisions of others; past more of them, a seek is cheaper */
+#define SKIPPED_MAX 16 /* revisions, or changes of one; past more of them, a seek is cheaper */
 
 /* A position in column r. */
 struct reading {
@@ -28,7 +28,8 @@ static enum err_code step(struct reading *reading)
 static enum err_code skip_to(struct reading *reading, kv_rev revision)
 {
     enum err_code code = ERR_OK;
-    if (revision - reading->row.revision.main > SKIPPED_MAX) {
+    if (revision - reading->row.revision.main > SKIPPED_MAX ||
+        reading->row.revision.sub > SKIPPED_MAX) {
         change_cursor_release(&reading->cursor);
         change_cursor_init(&reading->cursor, reading->source->view, (struct revision){revision, 0});
     }
@@ -111,4 +112,58 @@ enum err_code effect_gather(const struct history_source *source, const struct hi
 void effect_release(struct effect *effect)
 {
     arena_release(&effect->arena);
+}
+
+/* ---- traits ---- */
+
+/* Removes from *absent the trait of the current change. */
+static enum err_code test_change(struct reading *reading, unsigned *absent)
+{
+    const struct change_row *row = &reading->row;
+    if (row->kind == CHANGE_DELETE) {
+        *absent &= ~(unsigned)HISTORY_DELETES;
+        return ERR_OK;
+    }
+    if (!(*absent & HISTORY_CREATES))
+        return ERR_OK;
+    struct head head;
+    enum err_code code = index_get_exact(reading->source->view, row->key, row->revision,
+                                         &reading->scratch, &head, NULL, reading->source->err);
+    if (code || head.create_revision == row->revision.main)
+        *absent &= ~(unsigned)HISTORY_CREATES;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code test_revision(struct reading *reading, const struct history_query *query,
+                                   struct history_point *point)
+{
+    unsigned absent = query->tested_traits & (HISTORY_CREATES | HISTORY_DELETES);
+    enum err_code code = skip_to(reading, point->revision);
+    for (size_t count = 0; !code && reading->row.revision.main == point->revision; count++) {
+        struct bytes key;
+        if (count == EFFECT_TESTED_MAX)
+            return ERR_OK;
+        if (scope_is_changed_by(&query->scope, reading->row.key, &key))
+            code = test_change(reading, &absent);
+        if (!code)
+            code = step(reading);
+    }
+    point->absent_traits = absent;
+    return code;
+}
+
+enum err_code effect_test_traits(const struct history_source *source,
+                                 const struct history_query *query, struct history_result *result)
+{
+    if (!query->tested_traits || !result->count)
+        return ERR_OK;
+    struct reading reading = {.source = source};
+    kv_rev oldest = result->points[result->count - 1].revision;
+    enum err_code code = ERR_OK;
+    change_cursor_init(&reading.cursor, source->view, (struct revision){oldest, 0});
+    for (size_t i = result->count; i > 0 && !code; i--)
+        code = test_revision(&reading, query, &result->points[i - 1]);
+    change_cursor_release(&reading.cursor);
+    arena_release(&reading.scratch);
+    return code;
 }

@@ -1,10 +1,11 @@
-/* Finds the keys that a set of revisions changed, for HISTORY_EFFECT. */
+/* Finds the keys that a set of revisions changed, for HISTORY_EFFECT and HISTORY_LOG. */
 #ifndef MVCC_HISTORY_EFFECT_H
 #define MVCC_HISTORY_EFFECT_H
 
 #include "mvcc/history/source.h"
 
 #define EFFECT_CHANGES_MAX 8192 /* of stored keys of the scope, in one query */
+#define EFFECT_TESTED_MAX 32    /* of stored keys in a revision whose traits are tested */
 
 /* A key that is changed both as a file and as a folder has two of these, the file first. */
 struct effect_key {
@@ -25,5 +26,10 @@ struct effect {
 enum err_code effect_gather(const struct history_source *source, const struct history_query *query,
                             struct effect *ret) MUST_USE;
 void effect_release(struct effect *effect);
+
+/* Sets absent_traits in the points of result, which query has found. */
+enum err_code effect_test_traits(const struct history_source *source,
+                                 const struct history_query *query,
+                                 struct history_result *result) MUST_USE;
 
 #endif

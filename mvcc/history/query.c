@@ -10,6 +10,7 @@
 #include "proto/base/limits.h"
 
 #define PAGE_BYTES_MAX ((size_t)4 * MIB)
+#define PAGE_FIRST_CAPACITY 8
 
 static size_t limit_of(const struct history_query *query)
 {
@@ -52,7 +53,7 @@ static enum err_code run_log(const struct history_source *source, const struct h
             code = history_read_note(source, &ret->points[i]);
         }
     }
-    return code;
+    return code ? code : effect_test_traits(source, query, ret);
 }
 
 /* ---- differences ---- */
@@ -62,7 +63,20 @@ struct page {
     struct arena *arena;
     size_t limit;
     struct history_result *result;
+    size_t capacity; /* of result->differences */
 };
+
+/* Most pages have one or two differences, and the memory of a full one costs more than finding
+ * them. */
+static void page_grow(struct page *page)
+{
+    struct history_result *result = page->result;
+    page->capacity = page->capacity ? page->limit + 1 : PAGE_FIRST_CAPACITY;
+    struct history_difference *grown = arena_alloc(page->arena, page->capacity * sizeof *grown);
+    if (result->count)
+        memcpy(grown, result->differences, result->count * sizeof *grown);
+    result->differences = grown;
+}
 
 static bool page_add(struct tree_visitor *visitor, const struct tree_pair *pair)
 {
@@ -75,6 +89,8 @@ static bool page_add(struct tree_visitor *visitor, const struct tree_pair *pair)
     result->more = is_full && !bytes_equal(result->differences[result->count - 1].key, pair->key);
     if (!result->more) {
         struct tree_pair copy = tree_pair_copy(pair, page->arena);
+        if (result->count == page->capacity)
+            page_grow(page);
         result->differences[result->count++] = tree_pair_difference(&copy);
     }
     return !result->more;
@@ -101,14 +117,13 @@ static enum err_code run_diff(const struct history_source *source,
                                          .before = query->revision,
                                          .after = query->other ? query->other : source->newest,
                                          .start_after = query->has_after ? &query->after : NULL};
-    struct page page = {{page_add}, source->arena, limit_of(query), ret};
+    struct page page = {{page_add}, source->arena, limit_of(query), ret, 0};
     struct history_pin pin;
     enum err_code code = ERR_OK;
     if (comparison.before)
         code = pins_check_source(source, &query->scope, comparison.before, &pin);
     if (!code)
         code = pins_check_source(source, &query->scope, comparison.after, &pin);
-    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, page.limit + 1);
     if (!code)
         code = compare_trees(source, &comparison, &page.visitor);
     return code || !query->want_digests ? code : add_digests(source, comparison.after, ret);
@@ -117,10 +132,9 @@ static enum err_code run_diff(const struct history_source *source,
 static enum err_code run_effect(const struct history_source *source,
                                 const struct history_query *query, struct history_result *ret)
 {
-    struct page page = {{page_add}, source->arena, limit_of(query), ret};
+    struct page page = {{page_add}, source->arena, limit_of(query), ret, 0};
     struct effect effect = {0};
     enum err_code code = effect_gather(source, query, &effect);
-    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, page.limit + 1);
     ret->next = effect.next;
     for (size_t i = 0; i < effect.count && !code && !ret->more; i++) {
         const struct effect_key *key = &effect.keys[i];

@@ -22,6 +22,9 @@ VERSIONS = 50  # of the file whose log is read
 ROUNDS = 15
 RUNS = 3  # of a command in one round
 REMOVED = 20000  # files of one command
+LOGGED_FILES = 2000
+LOGGED_REVISIONS = 20000
+LOG_ROUNDS = 3
 
 
 def field(number: int, content: bytes) -> bytes:
@@ -83,6 +86,17 @@ class Member:
             save(self.top + "/app.conf", f"{version}\n")
         self.times = (begin, time.time_ns())
 
+    def fill_by_shell(self) -> None:
+        """Make a command of each revision. One in a thousand deletes a file."""
+        script = f"""mkdir logged && cd logged && for ((i = 1; i <= {LOGGED_REVISIONS}; i++)); do
+            if ((i % 1000)); then echo $i >$((i % {LOGGED_FILES})); else rm $((i / 1000)); fi
+        done"""
+        subprocess.run(["bash", "-ec", script], cwd=self.top, check=True)
+
+    def whole_log(self, options: str, program: str = "") -> bytes:
+        return subprocess.check_output([program or self.program, "log", *options.split(), "logged"],
+                                       cwd=self.top)
+
     def resolve_time(self) -> None:
         seconds, nanoseconds = divmod(random.randint(*self.times), 10**9)
         os.stat(f"{self.top}/.snapshot/@{seconds}.{nanoseconds:09}")
@@ -116,10 +130,11 @@ class Member:
         subprocess.run(["rm", "-r", f"{self.top}/{folder}"], check=True)
 
 
-def compare(name: str, work: Callable[[Member], object], count: int, members: list[Member]) -> None:
+def compare(name: str, work: Callable[[Member], object], count: int, members: list[Member],
+            rounds: int = ROUNDS) -> None:
     """Print the median cost on two members, which take turns."""
     costs: list[list[float]] = [[], []]
-    for _ in range(ROUNDS):
+    for _ in range(rounds):
         for member, own in zip(members, costs):
             begin = time.perf_counter()
             for _ in range(count):
@@ -127,7 +142,7 @@ def compare(name: str, work: Callable[[Member], object], count: int, members: li
             own.append((time.perf_counter() - begin) / count * 1e6)
     first, second = (statistics.median(own) for own in costs)
     ratio = statistics.median(b / a for a, b in zip(*costs))
-    print(f"{name:28} {first:9.0f} us {second:9.0f} us {ratio:6.2f} times", flush=True)
+    print(f"{name:28} {first:9.0f} us {second:9.0f} us {ratio:6.3f} times", flush=True)
 
 
 def compare_commands(members: list[Member]) -> None:
@@ -138,18 +153,31 @@ def compare_commands(members: list[Member]) -> None:
     compare("undo FILE", lambda member: member.undo("old"), RUNS, members)
 
 
+def compare_whole_logs(baseline: Member, member: Member) -> None:
+    baseline.fill_by_shell()
+    member.fill_by_shell()
+    print(f"{LOGGED_FILES} files and {LOGGED_REVISIONS} revisions")
+    for options in ("--deleted", "--deleted --commands", "--author rm", "--revisions"):
+        def read(reader: Member, options: str = options) -> None:
+            reader.whole_log(options)
+        if member.whole_log(options) != member.whole_log(options, baseline.program):
+            raise SystemExit(f"log {options}: the two programs print different logs")
+        compare(f"log {options}", read, 1, [baseline, member], LOG_ROUNDS)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("concordfs")
     parser.add_argument("--revisions", type=int, default=1000000)
-    parser.add_argument("--baseline", help="another program, whose saves are compared")
+    parser.add_argument("--baseline", help="another program, whose saves and logs are compared")
     options = parser.parse_args()
     program = os.path.abspath(options.concordfs)
     with contextlib.ExitStack() as stack:
         if options.baseline:
             print("the baseline, then this program")
-            pair = [Member(options.baseline, stack), Member(program, stack)]
+            pair = [Member(os.path.abspath(options.baseline), stack), Member(program, stack)]
             compare("save", lambda member: save(member.top + "/f", "8080\n"), 1000, pair)
+            compare_whole_logs(*pair)
         members = [Member(program, stack), Member(program, stack)]
         members[0].fill(10000)
         members[1].fill(options.revisions)

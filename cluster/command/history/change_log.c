@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/command/history/describe.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
@@ -29,6 +30,7 @@ struct change_log {
     struct arena names;
     kv_rev named_at; /* later renames are not followed */
     kv_rev since, until;
+    struct log_filter filter;
     kv_rev floor;
     kv_time floor_time;
 
@@ -42,6 +44,7 @@ struct change_log {
 
     struct log_step step;
     struct log_entry entry;
+    unsigned absent_traits;     /* of entry */
     struct change_list changes; /* its arena also has the notes */
     struct buf earlier_key;     /* of the scope before entry, if was_renamed */
     bool was_renamed;
@@ -82,6 +85,11 @@ void change_log_skim(struct change_log *log)
 void change_log_name_is_of(struct change_log *log, kv_rev revision)
 {
     log->named_at = revision;
+}
+
+void change_log_filter(struct change_log *log, struct log_filter filter)
+{
+    log->filter = filter;
 }
 
 void change_log_free(struct change_log *log)
@@ -433,6 +441,26 @@ static enum err_code note_save(struct change_log *log, struct err *err)
 
 /* ---- revisions ---- */
 
+/* Returns the traits of the revisions that a filtered log must read. A creation or deletion by any
+ * author may end a save, and so hide the earlier steps of that save. */
+static unsigned needed_traits(const struct log_filter *filter)
+{
+    if (filter->only_deletions)
+        return HISTORY_DELETES;
+    return filter->author ? HISTORY_CREATES | HISTORY_DELETES : 0;
+}
+
+/* Returns true if the filter rejects the entry, and its changes affect no other entry. */
+static bool is_filtered_out(const struct change_log *log)
+{
+    const struct log_entry *entry = &log->entry;
+    unsigned needed = needed_traits(&log->filter);
+    if (!needed || log->absent_traits != needed || entry->note.rename_count)
+        return false;
+    return log->filter.only_deletions ||
+           !describe_author_matches(entry->has_note ? &entry->note : NULL, log->filter.author);
+}
+
 static enum err_code read_page(struct change_log *log, struct err *err)
 {
     struct history_result result;
@@ -441,6 +469,7 @@ static enum err_code read_page(struct change_log *log, struct err *err)
                                   .serializable = log->next != 0,
                                   .revision = log->next,
                                   .limit = log->page_size,
+                                  .tested_traits = needed_traits(&log->filter),
                                   .want_notes = true};
     enum err_code code = client_query_history(log->client, &query, &result, err);
     if (code != ERR_OK)
@@ -495,6 +524,7 @@ static void begin_entry(struct change_log *log, const struct history_point *poin
     struct log_entry *entry = &log->entry;
     change_list_clear(&log->changes);
     *entry = (struct log_entry){.revision = point->revision, .time = point->time};
+    log->absent_traits = point->absent_traits;
     entry->has_note =
         point->note.size && note_decode(point->note, &log->changes.arena, &entry->note);
     if (!entry->has_note)
@@ -588,6 +618,8 @@ enum err_code change_log_next(struct change_log *log, const struct log_entry **r
     bool is_found;
     do {
         code = advance(log, &is_found, err);
+        if (is_found && is_filtered_out(log))
+            break;
         if (is_found)
             code = read_entry(log, err);
     } while (code == ERR_OK && is_found && log->entry.change_count == 0);
@@ -616,7 +648,8 @@ static enum err_code read_step(struct change_log *log, struct err *err)
                               .has_note = entry->has_note,
                               .scope = log->scope,
                               .all_renames = entry->note.renames,
-                              .all_rename_count = count};
+                              .all_rename_count = count,
+                              .may_delete = count || !(log->absent_traits & HISTORY_DELETES)};
     for (size_t i = 0; i < count; i++) {
         renames[i] = narrow(log, entry->note.renames[i]);
         may_follow |= is_onto_scope(step, &renames[i]) && entry->revision <= log->named_at;

@@ -27,7 +27,7 @@ struct log_entry {
     bool has_note; /* otherwise the author is unknown */
     struct note note;
     const struct file_change *changes;
-    size_t change_count; /* at least 1 */
+    size_t change_count; /* at least 1, except with change_log_filter */
     bool is_cut;         /* there are more changes; see change_log_skim */
 };
 
@@ -43,6 +43,13 @@ struct log_step {
     struct bytes earlier_name;             /* not empty: the log follows a rename from this name */
     const struct note_rename *all_renames; /* as the revision has noted them */
     size_t all_rename_count;
+    bool may_delete; /* always true, unless the filter wants only deletions */
+};
+
+/* What the reader of a log needs. Zeroed fields select everything. */
+struct log_filter {
+    const char *author; /* for describe_author_matches */
+    bool only_deletions;
 };
 
 /* Reports the revisions above since, up to and including until. scope has the current name. */
@@ -53,6 +60,9 @@ struct change_log *change_log_new(struct client *client, struct history_scope sc
 void change_log_skim(struct change_log *log);
 /* Says that the scope has the name that it had at revision, so later renames are not followed. */
 void change_log_name_is_of(struct change_log *log, kv_rev revision);
+/* Saves the requests for most revisions that filter rejects: their entries have no changes. The
+ * caller must still filter the others. Call it before the first entry; the author is borrowed. */
+void change_log_filter(struct change_log *log, struct log_filter filter);
 void change_log_free(struct change_log *log);
 
 /* Sets *ret to the next entry, which lives until the next call, or to NULL at the end. */

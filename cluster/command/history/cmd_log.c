@@ -23,7 +23,7 @@ static const char help[] =
 struct log_command {
     struct invocation invocation;
     struct log_printer printer;
-    bool wants_deleted, wants_commands, wants_revisions;
+    bool wants_commands, wants_revisions;
     long long limit;
     const char *since, *until;
     struct command_query query;
@@ -41,7 +41,7 @@ static const struct option_row options[] = {
      OPTION_REVISION(struct log_command, until, 1)},
     {"author", 0, "WORDS", "only changes whose user@host or program has these words",
      OPTION_TEXT(struct log_command, query.author), .since = 4},
-    {"deleted", 0, NULL, "only deletions", OPTION_FLAG(struct log_command, wants_deleted)},
+    {"deleted", 0, NULL, "only deletions", OPTION_FLAG(struct log_command, query.only_deletions)},
     {"oneline", 0, NULL, "one line for each command",
      OPTION_FLAG(struct log_command, printer.wants_one_line), .since = 4},
     {"files", 0, NULL, "list all files of each command",
@@ -211,7 +211,7 @@ static enum err_code print_entry(struct log_command *command, struct command_ent
                                  struct err *err)
 {
     struct buf deletions = {0};
-    if (command->wants_deleted) {
+    if (command->query.only_deletions) {
         for (size_t i = 0; i < entry.net.change_count; i++)
             if (entry.net.changes[i].kind == CHANGE_DELETED)
                 buf_append(&deletions, bytes_of(&entry.net.changes[i], sizeof(struct file_change)));

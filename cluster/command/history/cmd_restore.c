@@ -169,13 +169,13 @@ static void find_former_path(struct restore_command *command, struct buf *ret)
     struct history_scope scope = invocation->location.scope;
     struct change_log *log =
         change_log_new(&invocation->client, scope, command->when.source, INT64_MAX);
-    const struct log_entry *entry = NULL;
+    const struct log_step *step = NULL;
     struct err ignored;
     bool existed = false;
     enum err_code code;
     do
-        code = change_log_next(log, &entry, &ignored);
-    while (code == ERR_OK && entry);
+        code = change_log_next_step(log, &step, &ignored);
+    while (code == ERR_OK && step);
     scope.key = change_log_name(log);
     if (code == ERR_OK && change_log_renamed(log) &&
         reader_exists(&invocation->client, scope, command->when.source, &existed, &ignored) ==

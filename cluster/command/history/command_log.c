@@ -24,7 +24,7 @@ struct gathered {
     struct note earliest_note;    /* of earliest */
     struct command_step earliest; /* so far */
     size_t start;                 /* the log's step_count at its last revision */
-    bool is_partial;
+    bool is_partial, may_delete;
     struct buf revisions; /* of kv_rev, descending */
     struct command_effect effect;
 };
@@ -89,6 +89,8 @@ static void reset(struct command_log *log, kv_rev until)
     for (size_t i = 0; i < query->scope_count; i++) {
         log->sources[i] = (struct source){
             .log = change_log_new(log->client, query->scopes[i], query->since, until)};
+        change_log_filter(log->sources[i].log,
+                          (struct log_filter){.only_deletions = query->only_deletions});
     }
 }
 
@@ -268,8 +270,10 @@ static enum err_code take_step(struct command_log *log, struct gathered **ret, s
         struct source *source = &log->sources[i];
         if (!source->step || source->step->revision != revision)
             continue;
-        if (*ret)
+        if (*ret) {
             command_effect_add(&(*ret)->effect, source->step);
+            (*ret)->may_delete |= source->step->may_delete;
+        }
         code = change_log_next_step(source->log, &source->step, err);
     }
     return code;
@@ -379,7 +383,8 @@ static enum err_code begin(struct command_log *log, struct err *err)
 static enum err_code read_entry(struct command_log *log, struct gathered *command, struct err *err)
 {
     enum err_code code = complete(log, command, err);
-    if (code == ERR_OK)
+    change_list_clear(&log->changes);
+    if (code == ERR_OK && (command->may_delete || !log->query.only_deletions))
         code = command_effect_read(&command->effect, log->client, &command->last.note,
                                    &log->changes, err);
     if (code != ERR_OK)

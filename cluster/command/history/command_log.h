@@ -29,6 +29,8 @@ struct command_query {
     kv_rev containing;
     const char *author; /* only commands for which describe_author_matches is true */
     bool is_local;      /* needs no quorum: until is set, and this member has it */
+    /* Saves time: most entries without a deletion are left out, or have no changes. */
+    bool only_deletions;
 };
 
 struct command_entry {

@@ -27,10 +27,13 @@ struct merged_log *merged_log_new(struct client *client, const struct command_qu
     struct merged_log *log = mem_xalloc(sizeof(*log) + count * sizeof(*log->sources));
     *log = (struct merged_log){.query = query,
                                .commands = count ? NULL : command_log_new(client, query)};
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         log->sources[i] = (struct source){
             .log = change_log_new(client, query->scopes[i], query->since, query->until),
             .is_used = true};
+        change_log_filter(log->sources[i].log,
+                          (struct log_filter){query->author, query->only_deletions});
+    }
     return log;
 }
 

@@ -8,7 +8,8 @@ enum log_unit { LOG_OF_REVISIONS, LOG_OF_COMMANDS };
 
 struct merged_log;
 
-/* Of query, which must outlive the log, it uses the scopes, since, until and author. */
+/* Of query, which must outlive the log, it uses the scopes, since, until, author and
+ * only_deletions. */
 struct merged_log *merged_log_new(struct client *client, const struct command_query *query,
                                   enum log_unit unit);
 void merged_log_free(struct merged_log *log);

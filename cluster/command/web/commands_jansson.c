@@ -143,6 +143,7 @@ enum err_code web_deleted(struct web_call *call)
     enum err_code code = read_query(call, &scope, &query);
     if (code || !query.until)
         return code;
+    query.only_deletions = true;
     int64_t until_ms = deadline_after_ms(DELETED_SEARCH_MS);
     struct command_log *log = command_log_new(&call->client, &query);
     const struct command_entry *entry = NULL;

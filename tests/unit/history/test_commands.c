@@ -2,7 +2,9 @@
 #include "cluster/command/history/command_log.h"
 #include "cluster/command/history/command_rule.h"
 #include "cluster/command/history/command_summary.h"
+#include "cluster/command/history/merged_log.h"
 #include "mvcc/history/effect.h"
+#include "proto/base/rand.h"
 #include "proto/job.h"
 #include "tests/unit/history/fixture.h"
 
@@ -132,7 +134,10 @@ enum err_code client_query_history(struct client *client, const struct history_q
     member.request_count++;
     if (member.is_old && query->kind == HISTORY_EFFECT)
         return ERR_INVALID;
-    return try_query(member.tree, *query, ret);
+    struct history_query known = *query;
+    if (member.is_old)
+        known.tested_traits = 0;
+    return try_query(member.tree, known, ret);
 }
 
 enum err_code client_call(struct client *client, const struct socket_request *request,
@@ -376,6 +381,88 @@ static void invalid_revisions_are_refused(void **state)
     }
 }
 
+/* ---- filters ---- */
+
+static const struct {
+    struct command_query query;
+    enum log_unit unit;
+} filters[] = {{{.only_deletions = true}, LOG_OF_REVISIONS},
+               {{.only_deletions = true}, LOG_OF_COMMANDS},
+               {{.author = "mv"}, LOG_OF_REVISIONS}};
+
+static void read_filtered(const char *key, size_t filter, struct buf *text)
+{
+    struct history_scope scope = scope_of(key);
+    struct command_query query = filters[filter].query;
+    query.scopes = &scope;
+    query.scope_count = 1;
+    query.until = INT64_MAX;
+    struct merged_log *log = merged_log_new(NULL, &query, filters[filter].unit);
+    const struct command_entry *entry;
+    do {
+        assert_ok(merged_log_next(log, &entry, &member.tree->err));
+        for (size_t i = 0; entry && i < entry->net.change_count; i++) {
+            if (query.only_deletions && entry->net.changes[i].kind != CHANGE_DELETED)
+                continue;
+            command_summarize(NULL, &entry->net.changes[i], 1, text);
+            buf_append_format(text, " in %d;", (int)entry->net.revision);
+        }
+    } while (entry);
+    merged_log_free(log);
+}
+
+/* An old member reports no traits, so each revision is read. Returns the requests to a new one. */
+static size_t assert_same_with_traits(const char *key, size_t filter)
+{
+    struct buf expected = {0}, text = {0};
+    member.is_old = true;
+    read_filtered(key, filter, &expected);
+    buf_append_u8(&expected, '\0');
+    member.is_old = false;
+    member.request_count = 0;
+    read_filtered(key, filter, &text);
+    assert_text(&text, (const char *)expected.data);
+    buf_release(&expected);
+    return member.request_count;
+}
+
+static void filters_need_no_request_for_other_revisions(void **state)
+{
+    begin(state);
+    for (int i = 0; i <= EFFECT_TESTED_MAX; i++)
+        run("cp", 1, put_number("/c", i));
+    run("cp", 1, put("/d/f"));
+    run("mv", 2, removal("/c/", "/e")); /* /d/f is beyond the changes that are tested */
+    for (uint32_t process = 3; process < 200; process++)
+        run("cp", process, put("/d/f"));
+    for (size_t i = 0; i < ARRAY_COUNT(filters); i++)
+        assert_in_range(assert_same_with_traits("/d", i), 1, 12);
+}
+
+static void filters_keep_saves_and_renames(void **state)
+{
+    static const char *const keys[] = {"/d/f", "/d/f~", "/d/.f.tmp", "/f.bak"};
+    bool exists[ARRAY_COUNT(keys)] = {false};
+    struct rand rand;
+    begin(state);
+    rand_init(&rand, 1);
+    for (uint32_t i = 0; i < 300; i++) {
+        size_t from = rand_below(&rand, ARRAY_COUNT(keys)),
+               to = rand_below(&rand, ARRAY_COUNT(keys));
+        struct kv_op op = put(keys[from]);
+        op.put.value = bytes_of(&i, sizeof i);
+        if (exists[from] && rand_below(&rand, 3))
+            op = from == to ? removal(keys[from], "") : renaming(keys[from], keys[to]);
+        exists[from] = op.kind == KV_OP_PUT;
+        exists[to] |= op.kind == KV_OP_RENAME;
+        run(rand_below(&rand, 2) ? "mv" : "cp", 1 + i / 4, op);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(filters); i++) {
+        assert_same_with_traits("/d", i);
+        assert_same_with_traits("/d/f", i);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -390,6 +477,8 @@ int main(void)
         TEST(large_commands_need_few_requests),
         TEST(an_endless_writer_has_entries_of_bounded_size),
         TEST(invalid_revisions_are_refused),
+        TEST(filters_need_no_request_for_other_revisions),
+        TEST(filters_keep_saves_and_renames),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
