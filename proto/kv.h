@@ -86,6 +86,9 @@ struct kv_range {
     kv_rev known_revision;                      /* the asker has the answer as of then: where nothing of
                                                    the range has changed since, is_unchanged is all that it
                                                    hears. 0: it has none. Not with a revision */
+    /* For reading in chunks: with any_total, in the order of keys, and only within the member's process. */
+    struct bytes after;                         /* not empty: the last key of the previous chunk */
+    size_t size_max;                            /* not 0: like limit; the item that reaches so many bytes is the last */
 };
 
 struct kv_put {

@@ -1,4 +1,4 @@
-/* The etcd API (version 3.6): its services as rpc.h methods, implemented by a kv and a member.
+/* The etcd API (version 3.7): its services as rpc.h methods, implemented by a kv and a member.
  *
  * The kv defines the behavior of keys, transactions, watches and leases, with etcd's semantics and
  * messages. This layer translates requests and responses, and maps errors to gRPC statuses with the

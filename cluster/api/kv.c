@@ -1,5 +1,6 @@
 /* etcdserverpb.KV. */
 #include "cluster/api/range_cache.h"
+#include "cluster/api/range_stream.h"
 #include "cluster/api/response.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
@@ -232,6 +233,7 @@ static const struct rpc_method methods[] = {
     UNARY_METHOD("/etcdserverpb.KV/DeleteRange", delete_range, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.KV/Txn", txn, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.KV/Compact", compact, GUARD_ROOT),
+    UNARY_METHOD("/etcdserverpb.KV/RangeStream", range_stream_begin, GUARD_USER),
 };
 
 const struct service kv_service = SERVICE(methods);

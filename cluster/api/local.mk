@@ -21,6 +21,7 @@ libcluster_a_SOURCES += \
 	cluster/api/metrics_peers.c cluster/api/metrics_peers.h \
 	cluster/api/metrics_process.c cluster/api/metrics_process.h \
 	cluster/api/range_cache.c cluster/api/range_cache.h \
+	cluster/api/range_stream.c cluster/api/range_stream.h \
 	cluster/api/reply.c cluster/api/reply.h \
 	cluster/api/response.c cluster/api/response.h \
 	cluster/api/services.h \

@@ -134,9 +134,8 @@ static bool is_left_to_store(const struct unary *unary)
     return unary->request.kind == KV_TXN && node && node_membership(node)->level >= LEVEL_MOUNTS;
 }
 
-/* Returns whether a client has compacted what is read. The filesystem's snapshots, and root of this
- * host, still have it. What is wrong with a request itself is said first. */
-static bool is_compacted(const struct unary *unary, kv_rev oldest)
+/* What is wrong with a request itself is reported first. */
+bool unary_is_compacted(const struct unary *unary, kv_rev oldest)
 {
     return oldest != INT64_MAX && !rpc_is_trusted(unary->call) && !is_left_to_store(unary) &&
            oldest < reply_floor(unary->api) && is_valid(&unary->request);
@@ -153,7 +152,7 @@ static bool try_reject(struct unary *unary, const struct request_info *info)
     else if ((!unary->request.privileged && info->is_inside) ||
              (!unary->guard.is_trusted && info->is_of_fleet))
         reply_fail(unary->call, ERR_DENIED, NULL);
-    else if (is_compacted(unary, info->oldest))
+    else if (unary_is_compacted(unary, info->oldest))
         reply_fail(unary->call, authorize_result(unary, ERR_COMPACTED), &unary->request.err);
     else if (!reply_require_leader(unary->call))
         return false;

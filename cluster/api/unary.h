@@ -52,6 +52,9 @@ void unary_submit_decoded(struct unary *unary, enum err_code code, const struct 
 /* In answer: prepares another request, to be filled in and submitted; what the one before has
  * answered is gone. */
 void unary_again(struct unary *unary, enum kv_kind kind, void (*answer)(struct unary *unary));
+/* Returns true if a client has compacted the revision oldest, which the request reads. Snapshots of
+ * the filesystem, and root of this host, still have it. unary_submit checks the first request. */
+bool unary_is_compacted(const struct unary *unary, kv_rev oldest);
 /* Runs work on a thread for passwords, then worked on the loop if the client is still there. False:
  * too many wait for that; the call was ended. */
 bool unary_work(struct unary *unary, void (*work)(struct unary *unary),

@@ -54,6 +54,7 @@ void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *m
 static const char *type_of(const struct rpc_method *method)
 {
     static const char *const server_streams[] = {
+        "/etcdserverpb.KV/RangeStream",
         "/etcdserverpb.Maintenance/Snapshot",
         "/v3electionpb.Election/Observe",
         "/grpc.health.v1.Health/Watch",

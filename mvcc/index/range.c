@@ -97,7 +97,7 @@ static bool is_by_value(const struct kv_range *range)
     return range->sort_target == KV_SORT_VALUE;
 }
 
-static bool has_filter(const struct kv_range *range)
+bool range_has_filter(const struct kv_range *range)
 {
     return range->min_mod_revision || range->max_mod_revision || range->min_create_revision ||
            range->max_create_revision;
@@ -107,10 +107,10 @@ static bool has_filter(const struct kv_range *range)
  * which reads everything for an order or a filter alone. */
 static bool is_cut_first(const struct kv_range *range)
 {
-    return range->limit > 0 && range->sort_order == KV_SORT_NONE && !has_filter(range);
+    return range->limit > 0 && range->sort_order == KV_SORT_NONE && !range_has_filter(range);
 }
 
-static bool is_streamed(const struct kv_range *range)
+bool range_is_in_key_order(const struct kv_range *range)
 {
     return range->sort_target == KV_SORT_KEY && range->sort_order != KV_SORT_DESCEND;
 }
@@ -156,6 +156,9 @@ static int gathered_compare(const void *left, const void *right, void *context)
 
 static bool is_full(const struct gather *gather)
 {
+    size_t size_max = gather->range->size_max;
+    if (size_max && gather->count && gather->arena->taken + gather->count * sizeof(struct kv_item) >= size_max)
+        return true;
     return gather->range->limit > 0 && gather->count >= (size_t)gather->range->limit;
 }
 
@@ -208,6 +211,15 @@ static void skip_name(const struct kv_range *range, struct index_cursor *cursor)
     buf_append_u8(&behind, '/' + 1);
     index_cursor_skip_to(cursor, buf_bytes(&behind));
     buf_release(&behind);
+}
+
+static void skip_past(struct index_cursor *cursor, struct bytes key)
+{
+    struct buf next = {0};
+    buf_append(&next, key);
+    buf_append_u8(&next, 0);
+    index_cursor_skip_to(cursor, buf_bytes(&next));
+    buf_release(&next);
 }
 
 static enum err_code stream(struct gather *gather, struct index_cursor *cursor, struct err *err)
@@ -328,10 +340,12 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
     struct gather gather = {.view = view, .range = range, .arena = arena};
     struct index_cursor cursor;
     index_cursor_init(&cursor, view, range->key, range->range_end, at);
-    enum err_code code = is_streamed(range) ? stream(&gather, &cursor, err)
-                                            : gather_all(&gather, &cursor, err);
+    if (range->after.size)
+        skip_past(&cursor, range->after);
+    enum err_code code = range_is_in_key_order(range) ? stream(&gather, &cursor, err)
+                                                      : gather_all(&gather, &cursor, err);
     index_cursor_release(&cursor);
-    if (!code && !is_streamed(range))
+    if (!code && !range_is_in_key_order(range))
         code = gather_finish(&gather, err);
     if (!code)
         answer(&gather, ret);
@@ -345,7 +359,7 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
 enum err_code range_read_newest(const struct view *view, const struct kv_range *range, kv_rev at, struct arena *arena,
                                 struct kv_range_result *ret, struct err *err)
 {
-    if (!range->sizes_only || range->count_only || range->range_end.size || has_filter(range) || !names_covers(range->key))
+    if (!range->sizes_only || range->count_only || range->range_end.size || range_has_filter(range) || !names_covers(range->key))
         return range_read(view, range, at, arena, ret, err);
     struct head head;
     enum err_code code = index_head(view->batch, range->key, &head, err);
@@ -360,7 +374,7 @@ enum err_code range_read_newest(const struct view *view, const struct kv_range *
 /* A reader that needs no total scans once, and would only displace what others read again. */
 static bool is_for_index(const struct kv_range *range, kv_rev at)
 {
-    return range->range_end.size && (is_streamed(range) || range->count_only) && !range->any_total &&
+    return range->range_end.size && (range_is_in_key_order(range) || range->count_only) && !range->any_total &&
            !range->one_of_name && !range->even_compacted && !kv_is_pin(at) && !system_is_inside(range->key);
 }
 

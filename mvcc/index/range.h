@@ -32,4 +32,9 @@ enum err_code range_next(struct index_cursor *cursor, struct bytes range_key,
 /* What a caller hears of a version, without its value. key is borrowed. */
 void range_item(struct kv_item *ret, struct bytes key, const struct head *head, bool want_times);
 
+/* Returns true if range asks for ascending keys, and so needs no sorting. */
+bool range_is_in_key_order(const struct kv_range *range);
+/* Returns true if range selects keys by their revisions. */
+bool range_has_filter(const struct kv_range *range);
+
 #endif

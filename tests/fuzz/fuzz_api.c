@@ -29,6 +29,7 @@ static const char *const paths[] = {
     "/etcdserverpb.Maintenance/HashKV",
     "/etcdserverpb.Maintenance/Downgrade",
     "/grpc.health.v1.Health/Check",
+    "/etcdserverpb.KV/RangeStream",
 };
 
 #define CALLS_MAX 32

@@ -32,7 +32,7 @@ is "a key with a mode of its own" "$(attributes secret)" "0 640"
 
 # Keys: /x, which nobody but root may.
 x=0a022f78
-keys="etcdserverpb.KV/Range=$x etcdserverpb.KV/Put=${x}120176 etcdserverpb.KV/DeleteRange=$x
+keys="etcdserverpb.KV/Range=$x etcdserverpb.KV/RangeStream=$x etcdserverpb.KV/Put=${x}120176 etcdserverpb.KV/DeleteRange=$x
  etcdserverpb.KV/Txn=12060a04$x etcdserverpb.KV/Compact=0801 v3lockpb.Lock/Lock=$x v3lockpb.Lock/Unlock=$x
  v3electionpb.Election/Campaign=$x v3electionpb.Election/Leader=$x v3electionpb.Election/Observe=$x"
 admin="etcdserverpb.Cluster/MemberAdd etcdserverpb.Cluster/MemberRemove etcdserverpb.Cluster/MemberUpdate

@@ -46,6 +46,7 @@ def unread(address: tuple[str, int], path: str, command: list[str]) -> int:
     kinds: list[tuple[int, Union[tuple[str, int], str], bytes]] = [
         (20, address, grpc(b"KV/Range", everything, 100)),
         (4, address, grpc(b"KV/Range", one, 500)),
+        (4, address, grpc(b"KV/RangeStream", everything, 500)),
         (20, address, grpc(b"Watch/Watch", watch, 100)),
         (20, address, grpc(b"KV/Put", bytes(16000), 500, 1500000)),
         (4, address, grpc(b"Maintenance/Snapshot", b"", 20)),
