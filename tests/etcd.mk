@@ -3,9 +3,9 @@ EXTRA_DIST += tests/etcd/README.md tests/etcd/lib.sh tests/etcd/compare tests/et
 	tests/etcd/differ-rounds tests/etcd/leader-kills tests/etcd/python tests/etcd/python_client.py \
 	tests/etcd/go.mod tests/etcd/go.sum tests/etcd/etcd/main.go tests/etcd/etcdctl/main.go \
 	tests/etcd/differ/main.go tests/etcd/differ/gateway.go tests/etcd/differ/draw.go tests/etcd/differ/same.go tests/etcd/differ/server.go \
-	tests/etcd/differ/shift.go tests/etcd/differ/watch.go tests/etcd/survive/main.go tests/etcd/survive/tasks.go \
+	tests/etcd/differ/shift.go tests/etcd/differ/stream.go tests/etcd/differ/watch.go tests/etcd/survive/main.go tests/etcd/survive/tasks.go \
 	tests/etcd/many-watchers tests/etcd/watchers/main.go tests/etcd/flooded \
-	tests/etcd/floods/main.go
+	tests/etcd/floods/main.go tests/etcd/differ/keys_only.go
 
 REQUESTS = 200000
 .PHONY: etcd-compare etcd-differ etcd-kills etcd-python etcd-watchers etcd-floods

@@ -4,7 +4,7 @@
 #
 #     . "$(dirname "$0")/lib.sh"
 #
-# ETCD and ETCDCTL name the programs of etcd 3.6; without them they are built from tests/etcd/go.mod. SIDE=etcd starts
+# ETCD and ETCDCTL name the programs of etcd 3.7; without them they are built from tests/etcd/go.mod. SIDE=etcd starts
 # two clusters of etcd, which shows what the comparison itself gets wrong.
 #
 #   PROGRAMS=NAME..           set before: programs of this folder to build, as $etcd_folder/bin/NAME

@@ -263,7 +263,9 @@ func dropEmptyIntervals(value reflect.Value) {
 			end.SetBytes(nil)
 		}
 		for i := range value.NumField() {
-			dropEmptyIntervals(value.Field(i))
+			if value.Type().Field(i).IsExported() {
+				dropEmptyIntervals(value.Field(i))
+			}
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 
-	protov1 "github.com/golang/protobuf/proto"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
@@ -51,7 +50,7 @@ func route(request message) (string, message) {
 }
 
 func (g *gateway) post(ctx context.Context, path string, request message) (*http.Response, error) {
-	body, err := protojson.Marshal(protov1.MessageV2(request))
+	body, err := protojson.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +96,7 @@ func receive(from *json.Decoder, httpStatus int, into message) error {
 	if wrapper.Result != nil {
 		text = wrapper.Result
 	}
-	return protojson.Unmarshal(text, protov1.MessageV2(into))
+	return protojson.Unmarshal(text, into)
 }
 
 func (g *gateway) send(ctx context.Context, request message) (message, error) {

@@ -51,6 +51,9 @@ func (r *round) ask(request message) answer {
 	if r.hasAuth && r.servers[0].user == anonymous && first.err != "" && strings.HasSuffix(second.err, "user name is empty") {
 		second.err = first.err
 	}
+	if second.err == "" {
+		dropLeases(request, second.message)
+	}
 	if found := first.difference(second); found != "" {
 		r.differs(fmt.Sprintf("%T %s", request, request), found)
 	}
@@ -122,6 +125,8 @@ func (r *round) step() {
 	switch number := r.Intn(1000); {
 	case number < 300:
 		r.askAsAnyUser(r.put())
+	case number < 400 && r.servers[0].session().gateway == nil: // RangeStream has no JSON form
+		r.askAsAnyUser(r.streamRequest())
 	case number < 600:
 		r.askAsAnyUser(r.rangeRequest())
 	case number < 660:

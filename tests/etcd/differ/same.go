@@ -55,8 +55,7 @@ func difference(path string, a, b reflect.Value) string {
 
 func fieldDifference(path string, a, b reflect.Value) string {
 	for i := range a.NumField() {
-		// What is unrecognized is ours alone: the size of a value that is left out.
-		if field := a.Type().Field(i); field.IsExported() && field.Name != "XXX_unrecognized" {
+		if field := a.Type().Field(i); field.IsExported() {
 			if found := difference(path+"."+field.Name, a.Field(i), b.Field(i)); found != "" {
 				return found
 			}

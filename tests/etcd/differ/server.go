@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -12,14 +11,10 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
-// A message as protoc-gen-gogo makes it.
-type message interface {
-	Marshal() ([]byte, error)
-	Unmarshal([]byte) error
-	String() string
-}
+type message = proto.Message
 
 // With authentication, requests come from these users. differ-rounds creates them, each with its name as the password.
 var userNames = []string{"root", "limited", ""}
@@ -88,15 +83,10 @@ func (s session) send(ctx context.Context, request message) (message, error) {
 }
 
 func clone(request message) message {
-	bytes, err := request.Marshal()
-	if err != nil {
-		panic(err)
+	if stream, isStream := request.(streamRequest); isStream {
+		return streamRequest{proto.CloneOf(stream.RangeRequest)}
 	}
-	result := reflect.New(reflect.TypeOf(request).Elem()).Interface().(message)
-	if err := result.Unmarshal(bytes); err != nil {
-		panic(err)
-	}
-	return result
+	return proto.Clone(request)
 }
 
 // send makes the call that takes this request.
@@ -105,6 +95,8 @@ func send(ctx context.Context, conn *grpc.ClientConn, request message) (message,
 	switch request := request.(type) {
 	case *pb.RangeRequest:
 		return kv.Range(ctx, request)
+	case streamRequest:
+		return readStream(ctx, kv, request)
 	case *pb.PutRequest:
 		return kv.Put(ctx, request)
 	case *pb.DeleteRangeRequest:

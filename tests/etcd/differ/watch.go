@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 )
 
 // What one server tells a watch.
@@ -75,17 +76,18 @@ func optionsOf(create *pb.WatchCreateRequest) []clientv3.OpOption {
 	return options
 }
 
-func (s *server) watch(create pb.WatchCreateRequest) *feed {
+func (s *server) watch(create *pb.WatchCreateRequest) *feed {
 	ctx, cancel := context.WithCancel(context.Background())
 	result, base := &feed{cancel: cancel}, s.start
+	create = proto.CloneOf(create)
 	if create.StartRevision > 0 {
 		create.StartRevision += base
 	}
 	if gateway := s.session().gateway; gateway != nil {
-		gateway.watch(ctx, &create, result, base)
+		gateway.watch(ctx, create, result, base)
 		return result
 	}
-	responses := s.session().client.Watch(ctx, string(create.Key), optionsOf(&create)...)
+	responses := s.session().client.Watch(ctx, string(create.Key), optionsOf(create)...)
 	go func() {
 		for response := range responses {
 			result.take(response, base)
@@ -98,7 +100,7 @@ func (r *round) openWatch() {
 	key := []byte(r.keys[r.Intn(keysMax)])
 	end := r.end(key)
 	w := &watch{key: key, start: r.sometimesPast(60)}
-	create := pb.WatchCreateRequest{Key: key, RangeEnd: end, StartRevision: w.start, PrevKv: r.one(50)}
+	create := &pb.WatchCreateRequest{Key: key, RangeEnd: end, StartRevision: w.start, PrevKv: r.one(50)}
 	switch r.Intn(6) {
 	case 0:
 		w.noPut, create.Filters = true, append(create.Filters, pb.WatchCreateRequest_NOPUT)
@@ -107,7 +109,7 @@ func (r *round) openWatch() {
 	}
 	r.drawUser()
 	defer r.setUser(root)
-	adapt(&create, r.servers[0].user)
+	adapt(create, r.servers[0].user)
 	w.text = fmt.Sprintf("watch %q to %q from %d, no puts %v, no deletes %v", key, end, w.start, w.noPut, w.noDelete)
 	for i, s := range r.servers {
 		w.feeds[i] = s.watch(create)
