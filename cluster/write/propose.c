@@ -396,8 +396,17 @@ static enum err_code fill_batch(struct proposer *proposer, struct raft *raft, in
     if (code != ERR_OK) {
         take_back(proposer, requests, count);
         *ret_count = 0;
+    } else {
+        proposer->used_ns = now_ns;
     }
     return dropped(code) ? ERR_OK : code;
+}
+
+/* If a request meets an expired session and has to be repeated, as after an election, its outcome is unknown. */
+static bool needs_fresh_session(const struct proposer *proposer, int64_t now_ns)
+{
+    bool has_requests = proposer->waiting_count || proposer->deferred_count;
+    return has_requests && !proposer->open_count && now_ns - proposer->used_ns > SESSION_IDLE_NS / 2;
 }
 
 enum err_code proposer_fill(struct proposer *proposer, struct raft *raft, int64_t now_ns,
@@ -406,8 +415,11 @@ enum err_code proposer_fill(struct proposer *proposer, struct raft *raft, int64_
     note_applied_bulk(proposer, now_ns);
     if (raft_leader(raft) == RAFT_NOBODY)
         return ERR_OK;
-    if (!proposer->session)
+    if (!proposer->session || needs_fresh_session(proposer, now_ns)) {
+        proposer->session = 0;
+        proposer->used_ns = now_ns;
         return open_session(proposer, raft, wall_ns, nonce);
+    }
     enum err_code code = ERR_OK;
     size_t count = 1;
     while (code == ERR_OK && count > 0)

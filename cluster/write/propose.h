@@ -56,6 +56,7 @@ struct proposer {
     int64_t bulk_applied_sent_ns;       /* when the last of those was proposed */
     struct proposal ring[PROPOSE_RING_SIZE];
     uint64_t session;                   /* 0: none yet */
+    int64_t used_ns;                    /* when it was opened, or got its last request */
     uint64_t next_number, lowest_open;
     uint64_t nonce;                     /* of the opening under way; 0: none */
     int64_t opening_since_ns;

@@ -515,7 +515,7 @@ static void an_expired_session_is_opened_again_and_nothing_is_done_twice(void **
 {
     struct fixture *fixture = *state;
     put_now(fixture, "/a", "1");
-    sim_clock_advance(&fixture->clock, SESSION_IDLE_NS + NS_PER_S);
+    fixture->clock.wall_ns += SESSION_IDLE_NS + NS_PER_S;   /* a step, which the proposer cannot foresee */
     struct kv_status before, after;
     kv_status_get(node_kv(fixture->node), &before);
     struct call calls[3];

@@ -148,6 +148,20 @@ static void a_slow_proposal_admits_few_large_ones(void **state)
                     BULK_BYTES_MIN + LARGE_BYTES / 5);
 }
 
+static void the_first_write_after_an_idle_hour_survives_an_election(void **state)
+{
+    (void)state;
+    write_on(follower(1));
+    now_ns += SESSION_IDLE_NS;
+    run_for(10 * NS_PER_S);
+    struct sim_host *host = follower(1);
+    isolate(await_leader());
+    begin_put(&own, host, "/own", 1);
+    AWAIT(own.is_done, 10 * NS_PER_S);
+    assert_ok(own.code);
+    sim_net_mend_all(net);
+}
+
 /* ---- repeats after a snapshot ---- */
 
 static void a_compacted_response_does_not_end_the_session(void **state)
@@ -183,6 +197,7 @@ int main(void)
         CLUSTER_TEST(a_slow_proposal_is_not_repeated),
         CLUSTER_TEST(missed_heartbeats_repeat_no_proposal),
         CLUSTER_TEST(a_slow_proposal_admits_few_large_ones),
+        CLUSTER_TEST(the_first_write_after_an_idle_hour_survives_an_election),
         CLUSTER_TEST(a_compacted_response_does_not_end_the_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
