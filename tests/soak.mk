@@ -19,10 +19,10 @@ soak: $(if $(CONCORDFS),,all) tests/soak/libshifted_clock.so
 	@$(srcdir)/tests/soak/run --concordfs '$(or $(CONCORDFS),concordfs)' --minutes '$(MINUTES)' \
 	  $(if $(SEED),--seed '$(SEED)') $(SOAK_FLAGS)
 
-# The files that a running daemon cuts.
+# What a running daemon keeps from growing.
 UNIT += tests/unit/mvcc/test_manifest_trim
 tests_unit_mvcc_test_manifest_trim_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_manifest_trim_LDADD = $(MVCC_LIBS)
 tests_unit_mvcc_test_manifest_trim_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=fsync,--wrap=rename,--wrap=write
-TESTS += tests/mount/log-rotation.sh
-EXTRA_DIST += tests/mount/log-rotation.sh
+TESTS += tests/mount/log-rotation.sh tests/mount/pruning.sh
+EXTRA_DIST += tests/mount/log-rotation.sh tests/mount/pruning.sh

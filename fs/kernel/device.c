@@ -17,6 +17,7 @@ enum {
     NOTIFY_INVAL_INODE = 2,
     NOTIFY_INVAL_ENTRY = 3,
     NOTIFY_RESEND = 7,
+    NOTIFY_PRUNE = 9,
     EXPIRE_ONLY = 1,
     INIT_EXT = 1 << 30,
     ALLOW_MMAP = 1 << 4,
@@ -203,6 +204,17 @@ int device_expire(int fd, uint64_t parent, struct bytes name)
               EXPIRE_ONLY};
     char end = 0;
     struct iovec parts[] = {{&note, sizeof(note)}, {(void *)name.data, name.size}, {&end, 1}};
+    return writev(fd, parts, ARRAY_COUNT(parts)) < 0 ? errno : 0;
+}
+
+int device_prune(int fd, struct bytes ids)
+{
+    struct {
+        struct out_header header;
+        uint32_t count, unused[3];
+    } note = {.header = {(uint32_t)(sizeof(note) + ids.size), NOTIFY_PRUNE, 0},
+              .count = (uint32_t)(ids.size / sizeof(uint64_t))};
+    struct iovec parts[] = {{&note, sizeof(note)}, {(void *)ids.data, ids.size}};
     return writev(fd, parts, ARRAY_COUNT(parts)) < 0 ? errno : 0;
 }
 

@@ -37,6 +37,9 @@ int device_invalidate_page(int fd, uint64_t node, uint64_t offset);
 /* Makes the kernel look up a name again at its next use. From Linux 6.2 on it is not dropped for
  * that: what is mounted there stays, and so does a working directory. */
 int device_expire(int fd, uint64_t parent, struct bytes name);
+/* Makes the kernel drop the unused names of nodes, as it does when memory is short. ids is an array
+ * of uint64_t. EINVAL before Linux 6.18. */
+int device_prune(int fd, struct bytes ids);
 
 /* Returns the number of a request, and whether the kernel has resent it. */
 uint64_t device_number_of(struct bytes request, bool *ret_is_resent);

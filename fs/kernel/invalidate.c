@@ -130,6 +130,7 @@ static void own_value_changed(struct fs *fs, struct node *directory, unsigned ch
 static void note_ended(struct node *node)
 {
     node->has_ended = true;
+    node->unlinked_ms = fs_now_ms();
     record_touch(&node->record);
 }
 
@@ -149,6 +150,8 @@ static void walk_from(struct fs *fs, const struct kv_changed *changed, size_t to
                       !is_moving(fs, changed) && is_older(node, changed->revision);
     if (place.has_ended)
         note_ended(node);
+    else if (node && top && place.key.size >= top)
+        node->unlinked_ms = fs_now_ms();
     step_changed(fs, &place, top, changed);
     if (is_last)
         own_value_changed(fs, node, changed->changes);
@@ -207,6 +210,7 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
         return;
     }
     cache_on_change(fs);
+    notify_prune(fs);
     unfinished_on_changed(fs, changed);
     if (changed->own) {
         fs->own_revision = changed->revision;

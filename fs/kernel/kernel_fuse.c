@@ -589,6 +589,9 @@ static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
     case KERNEL_NOTE_ATTR:
         error = device_invalidate(fd, note->node, false);
         break;
+    case KERNEL_NOTE_PRUNE:
+        error = device_prune(fd, note->name);
+        break;
     case KERNEL_NOTE_PAGES:
         error = device_invalidate(fd, note->node, true);
         break;

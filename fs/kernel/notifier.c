@@ -62,7 +62,7 @@ static struct item *item_at(struct list *link)
 
 static bool is_invalidation(const struct item *item)
 {
-    return item->kind == ITEM_ENTRY || item->kind == ITEM_ATTR;
+    return item->kind == ITEM_ENTRY || item->kind == ITEM_ATTR || item->kind == ITEM_PRUNE;
 }
 
 static struct item *queue_first(const struct queue *queue)
@@ -211,8 +211,8 @@ static int64_t search_due_ms(const struct notifier *notifier)
 static void invalidate(struct kernel *kernel, const struct item *item)
 {
     struct kernel_note note = {.kind = KERNEL_NOTE_ATTR, .node = item->node};
-    if (item->kind == ITEM_ENTRY) {
-        note.kind = KERNEL_NOTE_ENTRY;
+    if (item->kind != ITEM_ATTR) {
+        note.kind = item->kind == ITEM_ENTRY ? KERNEL_NOTE_ENTRY : KERNEL_NOTE_PRUNE;
         note.node = item->parent;
         note.name = bytes_of(item->name, item->name_size);
     }

@@ -25,6 +25,7 @@
 enum item_kind {
     ITEM_ENTRY,         /* invalidates name below parent */
     ITEM_ATTR,          /* invalidates the attributes of node */
+    ITEM_PRUNE,         /* drops the unused nodes among the ids in name */
     ITEM_CHANGE,        /* replays change */
     ITEM_SETTLE_KERNEL, /* calls settled after all earlier invalidations */
     ITEM_SETTLE_ALL,    /* and after all earlier replays */

@@ -16,11 +16,14 @@
 #include "proto/base/mem.h"
 
 #define QUEUE_MAX 16384                 /* a burst of changes; beyond it everything is forgotten */
+#define PRUNE_PERIOD_MS 3600000
+#define PRUNE_AGE_MS 60000              /* the replay of a removal uses the cached name */
 
 struct notify {
     struct fs *fs;
     struct notifier *notifier;
     struct replay *replay;              /* NULL: not wanted. The thread's, but for replay_take */
+    int64_t pruned_ms;
     /* OPENs that wait */
     struct fs_job round;                /* posted when the queue has passed the point at which it began */
     bool has_round;
@@ -33,6 +36,7 @@ enum err_code notify_open(struct fs *fs, struct err *err)
 {
     struct notify *notify = mem_xzalloc(sizeof(*notify));
     notify->fs = fs;
+    notify->pruned_ms = fs_now_ms();
     list_init(&notify->in_round);
     list_init(&notify->for_next_round);
     if (fs->options.inotify && fs->options.mountpoint)
@@ -135,6 +139,28 @@ void notify_attr(struct fs *fs, uint64_t node)
 {
     if (!is_blank_root(fs, node))
         push(fs, notifier_item_new(ITEM_ATTR, node, 0, BYTES_EMPTY));
+}
+
+static bool is_prunable(const struct node *node, int64_t now_ms)
+{
+    return node->unlinked_ms ? now_ms - node->unlinked_ms > PRUNE_AGE_MS : node->removed || node->kind != NODE_LIVE;
+}
+
+void notify_prune(struct fs *fs)
+{
+    int64_t now_ms = fs_now_ms();
+    struct buf ids = {0};
+    if (!fs->notify || now_ms - fs->notify->pruned_ms < PRUNE_PERIOD_MS)
+        return;
+    fs->notify->pruned_ms = now_ms;
+    for (uint32_t slot = 0; slot < fs->nodes.ids.slot_count; slot++) {
+        const struct node *node = fs->nodes.ids.slots[slot].item;
+        if (node && is_prunable(node, now_ms))
+            buf_append(&ids, bytes_of(&node->id, sizeof node->id));
+    }
+    if (ids.size)
+        (void)notifier_give(fs->notify->notifier, notifier_item_new(ITEM_PRUNE, 0, 0, buf_bytes(&ids)));
+    buf_release(&ids);
 }
 
 /* ---- replays ---- */

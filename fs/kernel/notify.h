@@ -14,6 +14,9 @@ void notify_close(struct fs *fs);       /* after kernel_abort or the unmount; jo
 /* Queued; coalesced where they repeat. name is the encoded file name; borrowed. */
 void notify_entry(struct fs *fs, uint64_t parent, struct bytes name);
 void notify_attr(struct fs *fs, uint64_t node);
+/* At most once an hour, asks the kernel to forget the nodes of removed files and of snapshots. Nobody looks their names up
+ * again, so it would keep them, and the daemon with it, until the machine is short of memory. */
+void notify_prune(struct fs *fs);
 
 /* Where something happened elsewhere: a raw component below parent, and the node there, if one is known.
  * parent may be NULL: not known here, so nobody watches it; key spells the place in any case. */

@@ -109,6 +109,7 @@ struct node {
     int64_t uncached_until_ms;      /* its name gets no cache time before (fs/kernel/aside.h) */
     uint64_t changed_request;       /* fs->requests when a program last changed its file through it */
     int64_t moved_ms;               /* when another host last renamed its file; 0: never */
+    int64_t unlinked_ms;            /* when another host may last have removed its name; 0: never */
     int64_t valued_ms;              /* a directory: when another host last changed its own value; 0: never */
     uint32_t open_directories;      /* handles from OPENDIR */
     bool has_ended;                 /* another host removed its file, and the watches on it were told (invalidate.c) */

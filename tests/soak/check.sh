@@ -7,6 +7,6 @@ PYTHONPATH=$SRCDIR/tests python3 -B -m unittest soak.test_judge || wrong "the ju
 minutes=0.75
 [ -z "$FULL" ] || minutes=7
 TMPDIR=$work "$SRCDIR/tests/soak/run" --concordfs "$program" --samples "$work/samples" --seed 1 \
-    --clock "$BUILDDIR/tests/soak/libshifted_clock.so" --minutes "$minutes" --hurry --keep-keys ||
+    --clock "$BUILDDIR/tests/soak/libshifted_clock.so" --minutes "$minutes" --hurry ||
     wrong "the run"
 finish
