@@ -4,12 +4,16 @@
  *   - backwards through column r, which is quick if the scope has changed recently;
  *   - through the scope's keys in column k, which is quick if it has few, however old they are.
  *
+ * The second pauses while the first finds a revision every ROUNDS_PER_FIND rounds: at that rate the
+ * page is soon full. Otherwise each page of a busy folder would walk its keys again.
+ *
  * If neither ends within ROUNDS_MAX, the result is what the first has found so far. */
 #include "mvcc/history/query.h"
 #include "mvcc/index/changes.h"
 
 #define ROUNDS_MAX 40000 /* each reads one row of column r */
 #define VERSIONS_PER_ROUND 3
+#define ROUNDS_PER_FIND 4
 
 /* The highest revisions that were added, highest first. */
 struct latest {
@@ -161,7 +165,9 @@ static enum err_code take_turns(struct by_key *keys, struct by_revision *revisio
          round++) {
         if (round >= ROUNDS_MAX && revisions->next < revisions->search.start)
             break;
-        for (int i = 0; i < VERSIONS_PER_ROUND && !code && !keys->search.is_complete; i++)
+        bool keys_pause = round < ROUNDS_PER_FIND * revisions->search.latest.count;
+        int steps = keys_pause ? 0 : VERSIONS_PER_ROUND;
+        for (int i = 0; i < steps && !code && !keys->search.is_complete; i++)
             code = by_key_step(keys);
         if (!code && !is_file)
             code = by_revision_step(revisions);

@@ -11,6 +11,7 @@
 
 #define PAGE_BYTES_MAX ((size_t)4 * MIB)
 #define PAGE_FIRST_CAPACITY 8
+#define NOTE_STEPS_MAX 8 /* past more notes, a seek is cheaper */
 
 static size_t limit_of(const struct history_query *query)
 {
@@ -27,15 +28,70 @@ static enum err_code run_times(const struct history_source *source,
     return code;
 }
 
+/* ---- the log ---- */
+
+/* Reads the notes of descending revisions, which is their order in column k. */
+struct note_reader {
+    const struct history_source *source;
+    struct view_iterator *rows; /* NULL before the first note */
+    kv_rev revision;            /* of the previous read */
+    struct buf row, key;
+};
+
+static void note_reader_release(struct note_reader *reader)
+{
+    view_iterator_free(reader->rows);
+    buf_release(&reader->row);
+    buf_release(&reader->key);
+}
+
+/* Moves to the newest note up to revision. Returns false if there is none. */
+static bool note_reader_move(struct note_reader *reader, kv_rev revision)
+{
+    bool is_near = reader->rows && reader->revision - revision <= NOTE_STEPS_MAX;
+    reader->revision = revision;
+    buf_clear(&reader->row);
+    index_key_append(&reader->row, BYTES_LITERAL(KV_NOTE_KEY),
+                     (struct revision){revision, REVISION_SUB_MAX});
+    struct bytes row = buf_bytes(&reader->row);
+    if (!reader->rows)
+        reader->rows = view_iterator_new(reader->source->view);
+    if (!is_near)
+        view_iterator_seek(reader->rows, row);
+    for (; view_iterator_valid(reader->rows); view_iterator_next(reader->rows)) {
+        struct bytes found = view_iterator_key(reader->rows);
+        if (bytes_compare(found, row) >= 0)
+            return bytes_starts_with(found, bytes_of(row.data, row.size - REVISION_SIZE));
+    }
+    return false;
+}
+
+static enum err_code note_reader_read(struct note_reader *reader, struct history_point *point)
+{
+    const struct history_source *source = reader->source;
+    if (!note_reader_move(reader, point->revision))
+        return view_iterator_status(reader->rows, source->err);
+    struct head head;
+    struct bytes value;
+    buf_clear(&reader->key);
+    enum err_code code =
+        index_key_decode(view_iterator_key(reader->rows), view_iterator_value(reader->rows),
+                         &reader->key, &head, &value, source->err);
+    if (code || head.mod.main != point->revision || head.is_tombstone)
+        return code;
+    if (!head.is_inline)
+        return index_value(source->view, buf_bytes(&reader->key), &head, source->arena,
+                           &point->note, source->err);
+    point->note = arena_copy(source->arena, value);
+    return ERR_OK;
+}
+
 enum err_code history_read_note(const struct history_source *source, struct history_point *point)
 {
-    struct head head;
-    struct bytes note;
-    enum err_code code = index_get(source->view, BYTES_LITERAL(KV_NOTE_KEY), point->revision,
-                                   source->arena, &head, &note, source->err);
-    if (!code && head.mod.main == point->revision)
-        point->note = note;
-    return code == ERR_NOT_FOUND ? ERR_OK : code;
+    struct note_reader reader = {.source = source};
+    enum err_code code = note_reader_read(&reader, point);
+    note_reader_release(&reader);
+    return code;
 }
 
 static enum err_code run_log(const struct history_source *source, const struct history_query *query,
@@ -45,14 +101,16 @@ static enum err_code run_log(const struct history_source *source, const struct h
     enum err_code code = range_check_revision(start, source->floor, source->newest, source->err);
     if (!code)
         code = history_find_changes(source, &query->scope, start, limit_of(query), ret);
+    struct note_reader notes = {.source = source};
     for (size_t i = 0; i < ret->count && query->want_notes && !code; i++) {
         if (i > 0 && source->arena->taken > PAGE_BYTES_MAX) {
             ret->next = ret->points[i].revision;
             ret->count = i;
         } else {
-            code = history_read_note(source, &ret->points[i]);
+            code = note_reader_read(&notes, &ret->points[i]);
         }
     }
+    note_reader_release(&notes);
     return code ? code : effect_test_traits(source, query, ret);
 }
 
