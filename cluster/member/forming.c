@@ -9,7 +9,7 @@
 #include "cluster/membership/mark.h"
 #include "proto/base/mem.h"
 
-#define FIRST_SAY_NS (1 * NS_PER_S) /* the others are being started, too: no alarm yet */
+#define FIRST_SAY_NS (1 * NS_PER_S)     /* the others are being started, too: no alarm yet */
 #define SAY_NS (10 * NS_PER_S)
 
 bool forming_is_on(const struct forming *forming)
@@ -148,22 +148,17 @@ static enum err_code refuse_another(const struct forming *forming, raft_id id, s
     snprintf(word, sizeof word, "%016" PRIx64, id);
     return err_set(err, ERR_EXISTS,
                    "this cluster exists and knows another data directory of member %s: remove "
-                   "%s, then use --join%s",
-                   name ? name : word, name ? name : word,
+                   "%s, then use --join%s", name ? name : word, name ? name : word,
                    forming_is_on(forming) ? " (if it has never served anybody: empty the data "
-                                            "directories of all its members instead)"
-                                          : "");
+                                            "directories of all its members instead)" : "");
 }
 
 /* Another member serves a cluster already, and tells those that it does not know nothing else. */
 static enum err_code refuse_unknown(const struct forming *forming, struct err *err)
 {
     const char *name = name_of(forming, forming->common->identity.member_id);
-    return err_set(
-        err, ERR_EXISTS,
-        "this cluster exists and does not know this data directory: if it is that of member %s and "
-        "was emptied, remove %s; then use --join",
-        name ? name : "?", name ? name : "?");
+    return err_set(err, ERR_EXISTS, "this cluster exists and does not know this data directory: if it is that of member %s and "
+                   "was emptied, remove %s; then use --join", name ? name : "?", name ? name : "?");
 }
 
 enum err_code forming_hello(struct forming *forming, raft_id from, uint64_t generation,
@@ -191,8 +186,7 @@ void forming_refused(struct forming *forming, enum peer_refusal why, const char 
     if (!forming_is_on(forming) || !is_met || common->fault_code != ERR_OK)
         return;
     forming->was_met_before = true;
-    enum err_code code = why == PEER_REFUSED_KEY ? refuse_unknown(forming, &err)
-                                                 : err_set(&err, ERR_EXISTS, "%s", text);
+    enum err_code code = why == PEER_REFUSED_KEY ? refuse_unknown(forming, &err) : err_set(&err, ERR_EXISTS, "%s", text);
     common_fail(common, code, &err);
     common_wake(common);
 }
