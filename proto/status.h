@@ -8,7 +8,7 @@
 
 /* In the status and in the log. */
 #define STATUS_NO_INODES " (no inodes)" /* after the name of a member that is low on disk */
-#define STATUS_QUOTA_FULL "quota full: delete files, or raise the setting \"quota\""
+#define STATUS_QUOTA_FULL "quota full: delete files, or raise the setting \"quota\", which also keeps the history"
 #define STATUS_FMASK "fmask" /* lines of a mount whose mask keeps other users out */
 #define STATUS_DMASK "dmask"
 #define STATUS_KEEPER_LOST "off, because the keeper has ended" /* begins the line "restart" */

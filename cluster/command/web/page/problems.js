@@ -32,7 +32,8 @@ function diskAdvice(status) {
  */
 function ofAlarm(status, text, code) {
   if (code === "quota_full")
-    return {isUrgent: true, text: "Alarm: quota full.", advice: "Delete files, or raise the quota:",
+    return {isUrgent: true, text: "Alarm: quota full.",
+      advice: "Delete files, or raise the quota, which also keeps the history:",
       command: commandFor(status, QUOTA_COMMAND)};
   const remedy = code === "disk_full" ? diskAdvice(status)
     : code === "client_alarm" ? {advice: "When its cause is gone:", command: commandFor(status, "alarm disarm")} : {};
