@@ -25,9 +25,10 @@ void expiry_list_add(struct expiry_list *list, const struct expiry_item *item)
     list->items[at] = *item;
 }
 
-static void add_file(struct expiry_list *list, struct validity validity, const char *option)
+static void add_file(struct expiry_list *list, struct validity validity, const char *option,
+                     const char *path)
 {
-    struct expiry_item item = {.kind = EXPIRY_CERTIFICATE, .validity = validity};
+    struct expiry_item item = {.kind = EXPIRY_CERTIFICATE, .path = path, .validity = validity};
     (void)snprintf(item.name, sizeof item.name, "%s", option);
     if (validity.end_s)
         expiry_list_add(list, &item);
@@ -36,8 +37,8 @@ static void add_file(struct expiry_list *list, struct validity validity, const c
 void expiry_list_add_tls(struct expiry_list *list, struct tls_validity files,
                          const char *certificate_option, const char *authority_option)
 {
-    add_file(list, files.certificate, certificate_option);
-    add_file(list, files.authority, authority_option);
+    add_file(list, files.certificate, certificate_option, files.certificate_path);
+    add_file(list, files.authority, authority_option, files.authority_path);
 }
 
 static bool is_due(const struct expiry_list *list, const struct expiry_item *item)
@@ -59,7 +60,9 @@ static void format_item(const struct expiry_item *item, int64_t now_s, struct bu
     if (item->kind == EXPIRY_CERTIFICATE) {
         buf_append_format(ret, "a certificate in the file of %s", item->name);
         format_end(item->validity.end_s, now_s, ret);
-        buf_append_format(ret, "; renew it there, which needs no restart");
+        buf_append_format(
+            ret, "; renew \"%s\", which needs no restart, and see the log if this warning stays",
+            item->path);
         return;
     }
     buf_append_format(ret, "the %s for \"%s\"", kind_names[item->kind], item->name);

@@ -333,7 +333,8 @@ SSL_CTX *tls_context_get(struct tls_context *context)
 struct tls_validity tls_context_validity(struct tls_context *context)
 {
     SSL_CTX *openssl = tls_context_get(context);
-    struct tls_validity validity = {0};
+    struct tls_validity validity = {.certificate_path = context->paths[FILE_CERTIFICATE],
+                                    .authority_path = context->paths[FILE_AUTHORITY]};
     if (context->paths[FILE_CERTIFICATE])
         validity.certificate = tls_validity_of_certificate(openssl);
     if (context->paths[FILE_AUTHORITY])

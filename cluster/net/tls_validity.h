@@ -17,6 +17,7 @@
 /* Zeros stand for a file that was not given. */
 struct tls_validity {
     struct validity certificate, authority;
+    const char *certificate_path, *authority_path; /* borrowed from the context */
 };
 
 /* context must have a certificate. Its chain counts too. */

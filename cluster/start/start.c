@@ -333,6 +333,8 @@ static enum err_code take_certificates(struct start *start, const struct start_o
 
 static enum err_code take_peer_certificates(struct start *start, const struct start_options *options, struct err *err)
 {
+    if (options->is_successor && (start->peer_certificate_link[0] || start->peer_key_link[0]))
+        return ERR_OK;
     enum err_code code = take_peer_file("--peer-cert", options->peer_certificate, start->peer_certificate,
                                         start->peer_certificate_link, err);
     if (code == ERR_OK)

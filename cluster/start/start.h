@@ -46,6 +46,7 @@ struct start_options {              /* of the command line; NULL: not said */
     const char *peer_certificate, *peer_key;        /* files: what it shows other members in place of its own key; "none" */
     const char *peer_authority;     /* file: that must have signed what they show; "none" */
     const char *token, *password_cost, *token_ttl_s;    /* see struct access_options */
+    bool is_successor;              /* they are those of an earlier daemon, whose peer certificate must stay usable */
 };
 
 enum start_kind {

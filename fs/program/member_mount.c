@@ -1,6 +1,7 @@
 #include "fs/program/member_mount.h"
 
 #include <sys/stat.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "cluster/command/supervisor.h"
@@ -153,10 +154,32 @@ static int run(void *context)
     return daemon_exit(code);
 }
 
-/* The data folder has all other options, with absolute paths. */
-static void keep_unstored_options(struct start_options *start)
+/* Returns a file of the first start's command line, or NULL if it is gone. */
+static const char *find_file(const struct handover *handover, const char *path, struct arena *arena)
 {
-    struct start_options kept = {.peer_count = start->peer_count};
+    if (!path || strcmp(path, "none") == 0)
+        return NULL;
+    char *whole = handover_absolute(handover, path);
+    struct bytes copy = arena_copy(arena, bytes_of(whole, strlen(whole) + 1));
+    bool exists = access(whole, R_OK) == 0;
+    free(whole);
+    return exists ? (const char *)copy.data : NULL;
+}
+
+/* The data folder has all other options. Of certificates, releases up to 0.5 have stored only the
+ * targets of links, which a renewal does not change. */
+static void keep_unstored_options(struct start_options *start, const struct handover *handover,
+                                  struct arena *arena)
+{
+    struct start_options kept = {
+        .is_successor = true,
+        .peer_count = start->peer_count,
+        .certificate = find_file(handover, start->certificate, arena),
+        .key = find_file(handover, start->key, arena),
+        .client_authority = find_file(handover, start->client_authority, arena),
+        .peer_certificate = find_file(handover, start->peer_certificate, arena),
+        .peer_key = find_file(handover, start->peer_key, arena),
+        .peer_authority = find_file(handover, start->peer_authority, arena)};
     memcpy(kept.peers, start->peers, sizeof(kept.peers));
     *start = kept;
 }
@@ -180,6 +203,7 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
                                            .ready_fd = -1},
                                 .start = &arguments->start};
     struct err err = {0};
+    struct arena paths = {0};
     enum err_code code = ERR_OK;
     /* An ordinary user's default data folder is not the one that a line of fstab has for root. */
     const char *claimed = arguments->is_helper && geteuid() != 0 ? NULL : mountpoint;
@@ -187,11 +211,12 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
     if (is_first && claimed && !arguments->options.data_path)
         code = founding_check_mountpoint(mountpoint, data_path, &err);
     if (!is_first)
-        keep_unstored_options(&arguments->start);
+        keep_unstored_options(&arguments->start, arguments->handover, &paths);
     else if (code == ERR_OK)
         code = daemon_try_folder(&self.daemon, data_path, claimed, &arguments->start, &err);
     int status = code == ERR_OK ? mount_run(&self.mount, run, &self)
                                 : supervisor_status(code, cmd_fail("mount", code, &err));
     anchor_close(self.daemon.data);
+    arena_release(&paths);
     return status;
 }
