@@ -41,7 +41,7 @@ static enum err_code await_response(struct opening *opening, struct net *net, uv
     return opening->asked_code;
 }
 
-static enum err_code request(struct opening *opening, const struct own_key *key, struct err *err)
+static enum err_code request(struct opening *opening, struct own_key *key, struct err *err)
 {
     const struct tls_member own = own_key_shown(key, &opening->start);
     uv_loop_t loop;

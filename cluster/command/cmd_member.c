@@ -128,9 +128,6 @@ static int ask(const struct remote_options *where, const struct action *action, 
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_INVALID && strstr(err.text, UNKNOWN_ACTION_TEXT))
         err_set(&err, code, "the running member is too old for \"member %s\": upgrade and restart all members", action->name);
-    if (code == ERR_OK && bytes_equal(response.status, BYTES_LITERAL(MEMBER_KEY_UNCHANGED)))
-        terminal_print_line(stderr, "concordfs member: warning: \"%s\" had this key already, so none was revoked. If its data "
-                            "folder has leaked, stop it, remove the file \"key\" there, and start it for a new key", member->target);
     if (code == ERR_OK && action->done && member->target[0])
         terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)

@@ -47,6 +47,12 @@ static bool is_own_key(const struct trust *trust, const struct member_key *key)
     return member_key_equal(&own, key);
 }
 
+static bool can_prove(const struct trust *trust, const struct member_key *key)
+{
+    const struct net_keys keys = net_own_keys(trust->net);
+    return net_keys_have(&keys, key);
+}
+
 /* ---- what holds ---- */
 
 /* What this member does as long as nobody has chosen: in a new cluster, and where it knows no
@@ -63,10 +69,9 @@ static enum encryption encryption_of(const struct trust *trust)
 static void check_own_key(const struct trust *trust, const struct membership_member *self)
 {
     const struct common *common = trust->common;
-    const struct net_keys keys = net_own_keys(trust->net);
     const struct member_key own = trust_own_key(trust);
     char key[MEMBER_KEY_TEXT_SIZE];
-    if (common->is_alone || !member_key_is_set(&self->key) || net_keys_have(&keys, &self->key))
+    if (common->is_alone || !member_key_is_set(&self->key) || can_prove(trust, &self->key))
         return;
     member_key_format(&own, key);
     common_say(common, LOG_LEVEL_WARNING,
@@ -364,7 +369,7 @@ bool trust_delays_invitation(const struct trust *trust)
     if (membership->level < LEVEL_ACCESS || !has_key(trust) || !trust->address[0])
         return false;
     if (trust->common->is_alone)
-        return !is_own_key(trust, &membership->members[0].key) ||
+        return !can_prove(trust, &membership->members[0].key) ||
                strcmp(membership->members[0].address, trust->address) != 0;
     for (size_t i = 0; i < membership->count; i++)
         if (membership->members[i].address[0] && member_key_is_set(&membership->members[i].key))

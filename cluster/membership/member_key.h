@@ -14,8 +14,6 @@
 
 #define MEMBER_KEY_SIZE 16
 #define MEMBER_KEY_TEXT_SIZE (2 * MEMBER_KEY_SIZE + 1) /* hexadecimal, with the NUL */
-/* The response to "concordfs member key" if the key was recorded already. */
-#define MEMBER_KEY_UNCHANGED "unchanged\n"
 
 /* Zeros: none is known. */
 struct member_key {

@@ -1,6 +1,6 @@
 /* The key pair that identifies a member with a certificate across renewals (tls_identity.h).
  *
- * It is derived from the secret in the member's data folder. It uses ECDSA with P-256 and SHA-256,
+ * It is derived from a secret in the member's keyring.h. It uses ECDSA with P-256 and SHA-256,
  * because certificates are the only choice where FIPS mode forbids Ed25519. Memberships store its
  * fingerprint, so neither the derivation nor the fingerprint may ever change.
  *

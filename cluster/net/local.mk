@@ -2,6 +2,8 @@
 libcluster_a_SOURCES += \
 	cluster/net/algorithm.c cluster/net/algorithm.h \
 	cluster/net/key_tls.c cluster/net/key_tls.h \
+	cluster/net/keyring.c cluster/net/keyring.h \
+	cluster/net/keyring.h cluster/net/lasting_key.h \
 	cluster/net/lasting_key.c cluster/net/lasting_key.h \
 	cluster/net/net.h \
 	cluster/net/net_internal_uv.h \

@@ -66,16 +66,22 @@ struct net_acceptor {
     void *context;
 };
 
+#define NET_LASTING_KEYS_MAX 4
+
 /* The keys that one side of an encrypted stream proves (tls_identity.h). */
 struct net_keys {
     struct member_key handshake;
-    struct member_key lasting;              /* zeros: none */
+    struct member_key lasting;              /* the one in ring that belongs to this certificate; zeros: none */
+    struct member_key ring[NET_LASTING_KEYS_MAX];   /* all lasting keys; zeros: unused */
 };
 
 /* Returns true if key is set, and is one of keys. */
 static inline bool net_keys_have(const struct net_keys *keys, const struct member_key *key)
 {
-    return member_key_is_set(key) && (member_key_equal(&keys->handshake, key) || member_key_equal(&keys->lasting, key));
+    bool is_found = member_key_equal(&keys->handshake, key);
+    for (size_t i = 0; i < NET_LASTING_KEYS_MAX; i++)
+        is_found |= member_key_equal(&keys->ring[i], key);
+    return is_found && member_key_is_set(key);
 }
 
 /* How to connect on a net that knows keys. */

@@ -48,7 +48,7 @@ struct tls_listener {
 
 /* The other side's proof, while it arrives. */
 struct partial_proof {
-    struct lasting_proof proof;
+    struct keyring_proofs proof;
     size_t size;
 };
 
@@ -277,20 +277,20 @@ static bool read_proof(struct tls_stream *stream)
     return true;
 }
 
-/* Returns true once the other side has proved its lasting key, or if it need not. */
+/* Returns true once the other side has proved its lasting keys, or if it need not. */
 static bool exchange_proofs(struct tls_stream *stream)
 {
     if (!stream->tls->identity || !tls_identity_needs_proofs(stream->ssl))
         return true;
     if (!stream->partial) {
-        struct lasting_proof own;
+        struct keyring_proofs own;
         stream->partial = mem_xzalloc(sizeof *stream->partial);
         tls_identity_prove(stream->tls->identity, stream->ssl, &own);
         put(stream, bytes_of(&own, sizeof own));
     }
     if (stream->is_closing || !read_proof(stream))
         return false;
-    if (tls_identity_verify(stream->ssl, &stream->partial->proof, &stream->proved.lasting))
+    if (tls_identity_verify(stream->ssl, &stream->partial->proof, &stream->proved))
         return true;
     refuse_for(stream, "the proof of its key is invalid");
     return false;

@@ -24,13 +24,15 @@ struct tls_files {
     const char *authority;
 };
 
+struct keyring;
 struct tls_context;
 
 /* What members show each other: the key pair alone, or a certificate from files and its key. Where
  * files name an authority, it must have signed the other side's certificate; else any is taken, and
  * the caller compares its key. Errors as tls_context_new. */
 struct tls_member {
-    const struct key_secret *secret; /* with files, NULL means that there is no lasting key */
+    const struct key_secret *secret; /* unused with files */
+    struct keyring *ring;            /* with files; it outlives the net. NULL: no lasting keys */
     struct tls_files files;          /* all NULL: none */
     /* Where the links in files led at an earlier time (tls_identity.h); all NULL: no links. */
     struct tls_files resolved;

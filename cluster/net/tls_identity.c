@@ -1,5 +1,6 @@
 #include "cluster/net/tls_identity.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/net/tls_check.h"
@@ -14,9 +15,10 @@ static const unsigned char protocols[] = "\021concordfs-proof/1";
 struct tls_identity {
     struct tls_context *current;
     struct tls_context *resolved; /* NULL: there is none, or its files cannot be used */
-    struct lasting_key *lasting;  /* NULL: none */
+    struct keyring *ring;         /* borrowed; NULL: none */
     struct member_key recorded;
-    bool is_held_back; /* resolved was chosen last */
+    bool is_held_back;  /* resolved was chosen last */
+    bool is_ring_stale; /* its last update has failed */
     void (*say)(void *context, const char *line);
     void *say_context;
 };
@@ -31,8 +33,7 @@ enum err_code tls_identity_new(struct tls_identity **ret, const struct tls_membe
         return code;
     struct tls_identity *identity = mem_xzalloc(sizeof *identity);
     *identity = (struct tls_identity){.current = current, .say = say, .say_context = say_context};
-    if (member->files.certificate && member->secret)
-        identity->lasting = lasting_key_new(member->secret);
+    identity->ring = member->ring;
     const struct tls_member resolved = {.files = member->resolved};
     if (resolved.files.certificate)
         (void)!tls_context_new_member(&identity->resolved, &resolved, true, NULL, NULL, NULL);
@@ -46,16 +47,10 @@ void tls_identity_free(struct tls_identity *identity)
         return;
     tls_context_free(identity->current);
     tls_context_free(identity->resolved);
-    lasting_key_free(identity->lasting);
     free(identity);
 }
 
 /* ---- the certificate ---- */
-
-void tls_identity_set_recorded_key(struct tls_identity *identity, const struct member_key *key)
-{
-    identity->recorded = *key;
-}
 
 static bool can_prove(struct tls_context *context, const struct member_key *wanted)
 {
@@ -78,13 +73,36 @@ struct tls_context *tls_identity_context(struct tls_identity *identity)
     return holds_back ? identity->resolved : identity->current;
 }
 
+/* ---- the keys ---- */
+
+/* After a failure, the member goes on with the keys that it has, and the next call tries again. */
+static void update_ring(struct tls_identity *identity, const struct member_key *certificate)
+{
+    struct err err = {0};
+    bool is_updated =
+        keyring_update(identity->ring, certificate, &identity->recorded, &err) == ERR_OK;
+    if (!is_updated && !identity->is_ring_stale && identity->say) {
+        char line[sizeof err.text + 64];
+        snprintf(line, sizeof line, "cannot update the keys in the data folder: %s", err.text);
+        identity->say(identity->say_context, line);
+    }
+    identity->is_ring_stale = !is_updated;
+}
+
 struct net_keys tls_identity_keys(struct tls_identity *identity)
 {
-    struct net_keys keys = {0};
-    tls_context_key(tls_identity_context(identity), &keys.handshake);
-    if (identity->lasting)
-        keys.lasting = lasting_key_fingerprint(identity->lasting);
-    return keys;
+    struct member_key certificate;
+    tls_context_key(tls_identity_context(identity), &certificate);
+    if (!identity->ring)
+        return (struct net_keys){.handshake = certificate};
+    update_ring(identity, &certificate);
+    return keyring_keys(identity->ring, &certificate);
+}
+
+void tls_identity_set_recorded_key(struct tls_identity *identity, const struct member_key *key)
+{
+    identity->recorded = *key;
+    (void)tls_identity_keys(identity); /* updates the ring */
 }
 
 /* ---- the proof ---- */
@@ -101,7 +119,7 @@ static int select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *r
 SSL *tls_identity_begin(struct tls_identity *identity)
 {
     SSL_CTX *openssl = tls_context_get(tls_identity_context(identity));
-    if (identity->lasting) {
+    if (identity->ring) {
         SSL_CTX_set_alpn_select_cb(openssl, select_protocol, NULL);
         CHECK(SSL_CTX_set_alpn_protos(openssl, protocols, sizeof protocols - 1) == 0);
     }
@@ -127,15 +145,19 @@ static struct bytes export_challenge(SSL *ssl, bool is_for_server, uint8_t to[CH
     return bytes_of(to, CHALLENGE_SIZE);
 }
 
-void tls_identity_prove(const struct tls_identity *identity, SSL *ssl, struct lasting_proof *ret)
+void tls_identity_prove(struct tls_identity *identity, SSL *ssl, struct keyring_proofs *ret)
 {
     uint8_t challenge[CHALLENGE_SIZE];
-    CHECK(identity->lasting);
-    lasting_key_prove(identity->lasting, export_challenge(ssl, SSL_is_server(ssl), challenge), ret);
+    struct member_key certificate;
+    CHECK(identity->ring);
+    key_of_public(X509_get0_pubkey(SSL_CTX_get0_certificate(SSL_get_SSL_CTX(ssl))), &certificate);
+    update_ring(identity, &certificate);
+    keyring_prove(identity->ring, &certificate,
+                  export_challenge(ssl, SSL_is_server(ssl), challenge), ret);
 }
 
-bool tls_identity_verify(SSL *ssl, const struct lasting_proof *proof, struct member_key *ret)
+bool tls_identity_verify(SSL *ssl, const struct keyring_proofs *proofs, struct net_keys *ret)
 {
     uint8_t challenge[CHALLENGE_SIZE];
-    return lasting_proof_verify(proof, export_challenge(ssl, !SSL_is_server(ssl), challenge), ret);
+    return keyring_verify(proofs, export_challenge(ssl, !SSL_is_server(ssl), challenge), ret);
 }

@@ -1,16 +1,19 @@
 /* What a member shows and proves in TLS, so that its certificate can be renewed with a new key.
  *
- * A member with a certificate proves two keys on each connection: that of the certificate, in the
- * handshake, and then its lasting key (lasting_key.h). The membership records one key for each
- * member, and a connection must prove that one. The authority's signature is required as well, but
- * identifies nobody.
+ * On each connection, a member with a certificate proves the certificate's key in the handshake,
+ * and then all its lasting keys (keyring.h). The membership records one key for each member, and a
+ * connection must prove that one. The authority's signature is required as well, but identifies
+ * nobody.
  *
  *     the membership has         when                       a certificate with a new key
  *     the certificate's key      below LEVEL_LASTING_KEYS   needs "concordfs member key"
- *     the lasting key            from then on (trust.h)     needs nothing
+ *     a lasting key              from then on (trust.h)     needs nothing
  *
  * Invariants
- *   - Once the lasting key is recorded, the key of a certificate alone gives no access.
+ *   - The lasting key that is offered for recording (net_keys.lasting) was generated when its
+ *     certificate was first used. An earlier copy of the data folder does not have it, so a renewal
+ *     and "concordfs member key" lock that copy out, also if the level rises later.
+ *   - Once a lasting key is recorded, the key of a certificate alone gives no access.
  *   - A moved symbolic link does not take the recorded key away. While only the certificate in
  *     tls_member.resolved has that key, and has not expired, the member shows that certificate.
  *   - Incoming and outgoing connections get the same certificate.
@@ -22,7 +25,7 @@
 #ifndef CLUSTER_NET_TLS_IDENTITY_H
 #define CLUSTER_NET_TLS_IDENTITY_H
 
-#include "cluster/net/lasting_key.h"
+#include "cluster/net/keyring.h"
 #include "cluster/net/net.h"
 #include "cluster/net/tls_context.h"
 
@@ -46,9 +49,10 @@ SSL *tls_identity_begin(struct tls_identity *identity);
 /* After the handshake: returns true if each side must now send a proof, before any other data.
  * Releases up to 0.5 neither send nor expect one. */
 bool tls_identity_needs_proofs(const SSL *ssl);
-void tls_identity_prove(const struct tls_identity *identity, SSL *ssl, struct lasting_proof *ret);
-/* Returns false unless the other side has made the proof for this connection. */
-bool tls_identity_verify(SSL *ssl, const struct lasting_proof *proof,
-                         struct member_key *ret) MUST_USE;
+void tls_identity_prove(struct tls_identity *identity, SSL *ssl, struct keyring_proofs *ret);
+/* Sets the lasting keys in ret. Returns false unless the other side has made the proofs for this
+ * connection. */
+bool tls_identity_verify(SSL *ssl, const struct keyring_proofs *proofs,
+                         struct net_keys *ret) MUST_USE;
 
 #endif

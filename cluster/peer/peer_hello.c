@@ -377,7 +377,7 @@ void join_read(struct connection *connection, struct bytes body)
     }
     struct net_keys proved = {0};
     (void)net_peer_keys(peers->options.net, connection->stream, &proved);
-    request.member.key = peers_key_to_record(&proved, peers->required_level);
+    request.member.key = trust_key_of_joiner(peers, &proved);
     request.origin = net_address(peers->options.net, connection->stream);
     request.is_of_other_user = !request.is_invited && net_address_is_loopback(request.origin) &&
                                !net_is_of_own_user(peers->options.net, connection->stream);

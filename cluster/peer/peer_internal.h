@@ -189,6 +189,8 @@ void lane_acknowledged(struct connection *connection, struct bytes body);
 /* peer_trust.c */
 /* How to connect to the peer. */
 struct net_way trust_way(const struct peers *peers, const struct peer *peer);
+/* Returns the key to record. A joiner that repeats its request after a renewal keeps the one that it was admitted with. */
+struct member_key trust_key_of_joiner(const struct peers *peers, const struct net_keys *proved);
 /* Whether the other side of the connection may say hello as that id; 0: it may. */
 enum peer_refusal trust_check(const struct connection *connection, raft_id from, struct err *err);
 /* Time between tries to replace a connection, which works meanwhile. */

@@ -31,6 +31,17 @@ struct member_key peers_key_to_record(const struct net_keys *keys, unsigned leve
     return is_lasting ? keys->lasting : keys->handshake;
 }
 
+struct member_key trust_key_of_joiner(const struct peers *peers, const struct net_keys *proved)
+{
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct member_key *key = &peers->table[i]->key;
+        bool may_be_shared = member_key_equal(key, &proved->handshake);
+        if (net_keys_have(proved, key) && !may_be_shared)
+            return *key;
+    }
+    return peers_key_to_record(proved, peers->required_level);
+}
+
 /* The peer has to prove the recorded key, or else one that it has proved before. */
 static bool is_same_peer(const struct peer *peer, const struct net_keys *proved)
 {

@@ -1,25 +1,66 @@
 #include "cluster/start/own_key.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/net/algorithm.h"
 #include "cluster/platform/textfile.h"
+#include "proto/base/list.h"
 
 #define FORMAT "concordfs key\nsecret %64[0-9a-f]\n%7s"
+#define ENTRY_START "\nlasting "
 
-static enum err_code write_key(const struct own_key *key, const struct datadir *folder,
-                               struct err *err)
+static void format_entry(const struct keyring_entry *entry, struct buf *ret)
+{
+    char secret[2 * KEY_SECRET_SIZE + 1];
+    char fingerprint[MEMBER_KEY_TEXT_SIZE], certificate[MEMBER_KEY_TEXT_SIZE];
+    hex_format(bytes_of(entry->secret.bytes, KEY_SECRET_SIZE), secret);
+    member_key_format(&entry->fingerprint, fingerprint);
+    member_key_format(&entry->certificate, certificate);
+    buf_append_format(ret, "lasting %s %s %s %" PRIu32 "\n", secret, fingerprint, certificate,
+                      entry->rank);
+}
+
+static bool parse_entry(const char *line, struct keyring_entry *ret)
+{
+    char secret[2 * KEY_SECRET_SIZE + 1], rank[10];
+    char fingerprint[MEMBER_KEY_TEXT_SIZE], certificate[MEMBER_KEY_TEXT_SIZE];
+    if (sscanf(line, ENTRY_START "%64s %32s %32s %9[0-9]", secret, fingerprint, certificate,
+               rank) != 4)
+        return false;
+    ret->rank = (uint32_t)strtoul(rank, NULL, 10);
+    return hex_parse(secret, ret->secret.bytes, KEY_SECRET_SIZE) &&
+           member_key_parse(fingerprint, &ret->fingerprint) &&
+           member_key_parse(certificate, &ret->certificate);
+}
+
+static bool parse_ring(const char *text, struct keyring *ret)
+{
+    for (const char *at = strstr(text, ENTRY_START); at; at = strstr(at + 1, ENTRY_START))
+        if (ret->count == NET_LASTING_KEYS_MAX || !parse_entry(at, &ret->entries[ret->count++]))
+            return false;
+    return true;
+}
+
+static enum err_code write_key(const struct own_key *key, struct err *err)
 {
     char digits[2 * KEY_SECRET_SIZE + 1];
     struct buf text = {0};
     hex_format(bytes_of(key->secret.bytes, KEY_SECRET_SIZE), digits);
     buf_append_format(&text, "concordfs key\nsecret %s\n%s", digits,
                       key->is_founder ? "founder\n" : "");
-    enum err_code code = textfile_write(folder->disk, "key", buf_bytes(&text), err);
+    for (size_t i = 0; i < key->ring.count; i++)
+        format_entry(&key->ring.entries[i], &text);
+    enum err_code code = textfile_write(key->folder->disk, "key", buf_bytes(&text), err);
     explicit_bzero(text.data, text.size);
     buf_release(&text);
     return code;
+}
+
+static enum err_code save_ring(struct keyring *ring, struct err *err)
+{
+    return write_key(container_of(ring, struct own_key, ring), err);
 }
 
 static enum err_code read_key(struct own_key *ret, const struct datadir *folder, struct err *err)
@@ -29,7 +70,8 @@ static enum err_code read_key(struct own_key *ret, const struct datadir *folder,
     enum err_code code = textfile_read(folder->disk, "key", &text, err);
     buf_append_u8(&text, '\0');
     bool is_read = code == ERR_OK && sscanf((const char *)text.data, FORMAT, digits, word) >= 1 &&
-                   hex_parse(digits, ret->secret.bytes, KEY_SECRET_SIZE);
+                   hex_parse(digits, ret->secret.bytes, KEY_SECRET_SIZE) &&
+                   parse_ring((const char *)text.data, &ret->ring);
     ret->is_founder = strcmp(word, "founder") == 0;
     explicit_bzero(text.data, text.size);
     buf_release(&text);
@@ -60,7 +102,7 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start,
 {
     bool is_first = start->kind != START_AGAIN,
          is_founder = start->kind == START_ALONE || start->kind == START_FORM;
-    *ret = (struct own_key){0};
+    *ret = (struct own_key){.ring.save = save_ring, .folder = folder};
     enum err_code code = own_key_require_algorithms(start, err);
     if (code == ERR_OK)
         code = read_key(ret, folder, err);
@@ -71,7 +113,7 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start,
     if (code == ERR_NOT_FOUND)
         key_draw(ret->secret.bytes, KEY_SECRET_SIZE);
     ret->is_founder = is_founder;
-    return write_key(ret, folder, err);
+    return write_key(ret, err);
 }
 
 struct tls_files start_client_files(const struct start *start)
@@ -85,11 +127,12 @@ static const char *given_path(const char *link, const char *resolved)
     return link[0] ? link : resolved;
 }
 
-struct tls_member own_key_shown(const struct own_key *key, const struct start *start)
+struct tls_member own_key_shown(struct own_key *key, const struct start *start)
 {
     struct tls_member shown = {.secret = key ? &key->secret : NULL};
     if (!start->peer_certificate[0])
         return shown;
+    shown.ring = key ? &key->ring : NULL;
     shown.files =
         (struct tls_files){given_path(start->peer_certificate_link, start->peer_certificate),
                            given_path(start->peer_key_link, start->peer_key),

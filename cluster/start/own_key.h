@@ -1,20 +1,23 @@
 /* The member's private key, and whether it predates the cluster.
  *
  *   DATA/key    text: "secret HEX"; "founder" if this is an initial member that generated the key
- *               before the cluster started; a checksum last. Readable only by its owner.
+ *               before the cluster started; "lasting SECRET FINGERPRINT CERTIFICATE RANK" for each
+ *               entry of the keyring; a checksum last. Readable only by its owner.
  *
  * This module never transmits the key. Stateless.
  */
 #ifndef CLUSTER_OWN_KEY_H
 #define CLUSTER_OWN_KEY_H
 
-#include "cluster/net/key_tls.h"
+#include "cluster/net/keyring.h"
 #include "cluster/net/tls_context.h"
 #include "cluster/start/start.h"
 
 struct own_key {
     struct key_secret secret;
     bool is_founder;
+    struct keyring ring;          /* saves itself to folder */
+    const struct datadir *folder; /* borrowed */
 };
 
 /* NOT_CAPABLE: OpenSSL lacks an algorithm that a member with these options needs. */
@@ -26,7 +29,7 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start,
                            const struct datadir *folder, struct err *err) MUST_USE;
 /* Returns what the member shows to others. It borrows from both. key may be NULL if start has
  * a certificate. */
-struct tls_member own_key_shown(const struct own_key *key, const struct start *start);
+struct tls_member own_key_shown(struct own_key *key, const struct start *start);
 /* The files of the port for clients. The result borrows from start. */
 struct tls_files start_client_files(const struct start *start);
 

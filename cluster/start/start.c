@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
-#include <unistd.h>
 
 #include "cluster/platform/net_address.h"
 #include "cluster/platform/path.h"

@@ -8,6 +8,7 @@
 
 #include "cluster/net/tls_identity.h"
 #include "cluster/net/tls_pipe.h"
+#include "cluster/peer/peer_internal.h"
 #include "proto/level.h"
 
 #define HOUR_S 3600
@@ -20,6 +21,8 @@ static const struct tls_files earlier = {"earlier.crt", "earlier.key", "ca.crt"}
 static char folder[] = "/tmp/concordfs-renewal-XXXXXX";
 static struct certificate authority;
 static time_t clock_shift_s;
+static struct keyring rings[4], saved[4]; /* by the number of a data folder */
+static bool is_disk_full;
 
 /* Replaces libc's function, also for OpenSSL. */
 time_t time(time_t *ret) /* NOLINT(readability-inconsistent-declaration-parameter-name) */
@@ -50,13 +53,22 @@ static struct member_key issue(const struct tls_files *files, long seconds)
     return key;
 }
 
-static struct net_keys start(raft_id id, uint8_t secret_number, struct tls_member own)
+static enum err_code save(struct keyring *ring, struct err *err)
 {
-    const struct key_secret secret = {{secret_number}};
-    own.secret = secret_number == NO_LASTING_KEY ? NULL : &secret;
+    if (is_disk_full)
+        return err_set(err, ERR_NO_SPACE, "the disk is full");
+    saved[ring - rings] = *ring;
+    return ERR_OK;
+}
+
+static struct net_keys start(raft_id id, uint8_t data_folder, struct tls_member own)
+{
     if (members[id].peers)
         end_peers(id);
     net_tls_free(nets[id]);
+    rings[data_folder] = saved[data_folder];
+    rings[data_folder].save = save;
+    own.ring = data_folder == NO_LASTING_KEY ? NULL : &rings[data_folder];
     const struct net_tls_options options = {.below = sim_net_host(sim, id), .member = &own};
     assert_ok(net_tls_new(&nets[id], &options, NULL));
     member_start(id);
@@ -88,10 +100,13 @@ static void assert_refused(void)
 static int setup_members(void **state)
 {
     setup_empty(state);
+    memset(saved, 0, sizeof saved);
     issue(&one, 10L * HOUR_S);
     issue(&two, HOUR_S);
     keys[1] = start(1, 1, (struct tls_member){.files = one}).lasting;
     keys[2] = start(2, 2, (struct tls_member){.files = two}).lasting;
+    for (raft_id id = 1; id <= 2; id++)
+        net_set_recorded_key(nets[id], &keys[id]);
     reconnect();
     return 0;
 }
@@ -102,7 +117,10 @@ static void test_the_fingerprint_is_stable(void **state)
 {
     char text[MEMBER_KEY_TEXT_SIZE];
     (void)state;
-    member_key_format(&keys[1], text);
+    struct lasting_key *key = lasting_key_new(&(struct key_secret){{1}});
+    const struct member_key fingerprint = lasting_key_fingerprint(key);
+    lasting_key_free(key);
+    member_key_format(&fingerprint, text);
     assert_string_equal(text, "305ab5e545a6ba65c5267293341eb512");
 }
 
@@ -180,7 +198,71 @@ static void test_a_certificate_expires_on_an_open_connection(void **state)
     assert_shows(key);
 }
 
+/* ---- the keyring ---- */
+
+static struct net_keys renew_and_restart(int times)
+{
+    while (times--) {
+        issue(&two, HOUR_S);
+        start(2, 2, (struct tls_member){.files = two});
+    }
+    return net_own_keys(nets[2]);
+}
+
+static void test_a_replay_loses_no_key(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 2 * NET_LASTING_KEYS_MAX; round++) {
+        const struct member_key replaced = keys[2];
+        keys[2] = renew_and_restart(1).lasting;
+        renew_and_restart(1); /* before it learns of the change */
+        net_set_recorded_key(nets[2], &keys[2]);
+        net_set_recorded_key(nets[2], &replaced);
+        const struct net_keys own = renew_and_restart(NET_LASTING_KEYS_MAX);
+        assert_true(net_keys_have(&own, &replaced));
+        assert_true(net_keys_have(&own, &keys[2]));
+        net_set_recorded_key(nets[2], &keys[2]);
+    }
+}
+
+static void test_an_unsaved_key_is_not_offered(void **state)
+{
+    const struct member_key renewed = issue(&two, HOUR_S);
+    (void)state;
+    is_disk_full = true;
+    reconnect();
+    is_disk_full = false;
+    assert_shows(renewed);
+    struct net_keys proved = status_of(1, 2).keys;
+    assert_false(member_key_is_set(&proved.lasting));
+    reconnect();
+    proved = status_of(1, 2).keys;
+    assert_true(member_key_is_set(&proved.lasting));
+}
+
+static void test_a_repeated_join_names_the_recorded_key(void **state)
+{
+    const struct net_keys proved = renew_and_restart(1);
+    const struct member_key named = trust_key_of_joiner(members[1].peers, &proved);
+    (void)state;
+    assert_true(member_key_equal(&named, &keys[2]));
+}
+
 /* ---- upgrades ---- */
+
+static void test_a_revoked_copy_stays_out_when_the_level_rises(void **state)
+{
+    (void)state;
+    saved[3] = saved[2];
+    keys[2] = issue(&two, HOUR_S);
+    reconnect();
+    assert_shows(keys[2]);
+    const struct net_keys proved = status_of(1, 2).keys;
+    keys[2] = peers_key_to_record(&proved, LEVEL_LASTING_KEYS);
+    start(2, 3, (struct tls_member){.files = two});
+    reconnect();
+    assert_refused();
+}
 
 static void test_recording_the_lasting_key_keeps_connections(void **state)
 {
@@ -220,11 +302,11 @@ static void test_a_moved_link_keeps_the_recorded_key(void **state)
 
 static void test_a_certificate_alone_is_refused(void **state)
 {
-    static const uint8_t secrets[] = {3, NO_LASTING_KEY};
+    static const uint8_t data_folders[] = {3, NO_LASTING_KEY};
     (void)state;
     keys[1] = net_own_keys(nets[1]).handshake;
-    for (size_t i = 0; i < ARRAY_COUNT(secrets); i++) {
-        start(2, secrets[i], (struct tls_member){.files = two});
+    for (size_t i = 0; i < ARRAY_COUNT(data_folders); i++) {
+        start(2, data_folders[i], (struct tls_member){.files = two});
         members[2].why = 0;
         reconnect();
         assert_refused();
@@ -276,7 +358,7 @@ static void shake_hands(struct tls_identity *identity, struct end ends[2])
 /* All four ends have the same certificate, as the pods of a StatefulSet may. */
 static void test_a_proof_holds_only_at_the_other_end(void **state)
 {
-    const struct tls_member own = {.secret = &(struct key_secret){{1}}, .files = one};
+    const struct tls_member own = {.ring = &rings[1], .files = one};
     struct tls_identity *identity;
     struct end ends[4];
     (void)state;
@@ -284,11 +366,11 @@ static void test_a_proof_holds_only_at_the_other_end(void **state)
     shake_hands(identity, ends);
     shake_hands(identity, ends + 2);
     for (size_t from = 0; from < ARRAY_COUNT(ends); from++) {
-        struct lasting_proof proof;
-        struct member_key key;
+        struct keyring_proofs proof;
+        struct net_keys proved;
         tls_identity_prove(identity, ends[from].ssl, &proof);
         for (size_t to = 0; to < ARRAY_COUNT(ends); to++)
-            assert_int_equal(tls_identity_verify(ends[to].ssl, &proof, &key), to == (from ^ 1));
+            assert_int_equal(tls_identity_verify(ends[to].ssl, &proof, &proved), to == (from ^ 1));
     }
     for (size_t i = 0; i < ARRAY_COUNT(ends); i++) {
         SSL_free(ends[i].ssl);
@@ -328,6 +410,10 @@ int main(void)
         RENEWAL_TEST(test_one_file_after_the_other),
         RENEWAL_TEST(test_a_failed_reload_is_repeated),
         RENEWAL_TEST(test_a_certificate_expires_on_an_open_connection),
+        RENEWAL_TEST(test_a_replay_loses_no_key),
+        RENEWAL_TEST(test_an_unsaved_key_is_not_offered),
+        RENEWAL_TEST(test_a_repeated_join_names_the_recorded_key),
+        RENEWAL_TEST(test_a_revoked_copy_stays_out_when_the_level_rises),
         RENEWAL_TEST(test_recording_the_lasting_key_keeps_connections),
         RENEWAL_TEST(test_a_moved_link_keeps_the_recorded_key),
         RENEWAL_TEST(test_a_certificate_alone_is_refused),
