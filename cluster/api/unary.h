@@ -24,8 +24,8 @@ struct unary {
     enum err_code accepted;    /* an error that is an answer; OK: none */
     enum err_code code;        /* how request ended */
     struct settle_wait settle; /* until programs on this host see what it has changed */
-    /* Set by answer when it sent only the beginning: sends the next part each time that the client
-     * has taken the one before, and is NULL again after the last. */
+    /* Set by answer when it sent only the beginning: sends or requests the next part each time that
+     * the client has taken the one before, and is NULL again after the last. */
     void (*more)(struct unary *unary);
     bool was_submitted;            /* once: further requests are the service's own */
     struct guard guard;            /* who asks; */

@@ -10,7 +10,7 @@
 static const char help[] =
     "usage: concordfs import --endpoints LIST --data DIR [OPTION..]\n"
     "\n"
-    "Makes a new cluster of one member from a running etcd 3.4 to 3.6. Copies all keys with their\n"
+    "Makes a new cluster of one member from a running etcd 3.4 to 3.7. Copies all keys with their\n"
     "revisions and leases, and users and roles without passwords, and verifies the keys. The\n"
     "source is only read. Stop its clients first: later writes are not copied.\n"
     "\n" OPTIONS_HELP "\n"
