@@ -4,6 +4,8 @@
 
 #include "proto/base/limits.h"
 
+#define PROMOTE_LAG_MIN 16
+
 struct majority {
     size_t voters, reachable, needed;
 };
@@ -89,10 +91,13 @@ static enum err_code check_lag(const struct change_view *view,
     if (!raft_id_set_contains(&view->reachable, member->id))
         return err_set(err, ERR_BUSY, "%s is not reachable: as a voter it would only be counted",
                        member->name);
-    if (view->last > match && view->last - match > MEMBER_PROMOTE_LAG_MAX)
+    /* All the data of a young cluster may be in a few hundred entries. */
+    raft_index of_log = PROMOTE_LAG_MIN + view->last / 10;
+    raft_index lag_max = of_log < MEMBER_PROMOTE_LAG_MAX ? of_log : MEMBER_PROMOTE_LAG_MAX;
+    if (view->last > match && view->last - match > lag_max)
         return err_set(err, ERR_BUSY,
-                       "%s is %" PRIu64 " entries behind; %d at most before it may vote",
-                       member->name, view->last - match, MEMBER_PROMOTE_LAG_MAX);
+                       "%s is %" PRIu64 " entries behind; %" PRIu64 " at most before it may vote",
+                       member->name, view->last - match, lag_max);
     return ERR_OK;
 }
 

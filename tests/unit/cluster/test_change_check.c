@@ -97,11 +97,16 @@ static void promoting(void **state)
                         "d is not reachable: as a voter it would only be counted");
     reachable(3, (raft_id[]){1, 2, 4});
     assert_ok(change_check_promote(&view, 4, NULL));
-    matched(4, 5000 - MEMBER_PROMOTE_LAG_MAX);
+    view.last = 200;
+    matched(4, 100);
+    assert_int_equal(change_check_promote(&view, 4, NULL), ERR_BUSY);
+    view.last = 50000;
+    matched(4, 50000 - MEMBER_PROMOTE_LAG_MAX);
     assert_ok(change_check_promote(&view, 4, NULL));
-    matched(4, 5000 - MEMBER_PROMOTE_LAG_MAX - 1);
+    matched(4, 50000 - MEMBER_PROMOTE_LAG_MAX - 1);
     assert_string_equal(text_of(change_check_promote, 4, ERR_BUSY),
                         "d is 1001 entries behind; 1000 at most before it may vote");
+    view.last = 5000;
     matched(3, 5000);                                       /* nothing is known of it */
     assert_int_equal(change_check_promote(&view, 4, NULL), ERR_BUSY);
     assert_ok(change_check_promote(&view, 3, NULL));        /* it votes already */
