@@ -34,6 +34,8 @@ static const struct {
     {"ETCD_BCRYPT_COST", "--bcrypt-cost"},
     {"ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL", "--watch-progress"},
     {"ETCD_INITIAL_CLUSTER_STATE", "--cluster or --join"},
+    {"ETCD_QUOTA_BACKEND_BYTES", "the setting quota"},
+    {"ETCD_AUTO_COMPACTION_RETENTION", "the setting history"},
 };
 
 static bool matches(const char *pattern, const char *text)
