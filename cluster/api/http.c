@@ -1,13 +1,23 @@
 /* What monitoring asks over HTTP/1.1: etcd's paths, names and forms.
  *
- * A probe is answered from what the member knows: it has a leader for as long as a majority
- * answers, so whoever has one can read what is current. Nothing waits for a quorum that is not
- * there. */
+ * A probe fails at once for what the member knows, so nothing waits for a missing quorum. But a
+ * member with a leader may be minutes behind, and a rolling restart must not go on then. So health
+ * and readiness succeed only after a linearizable read, as in etcd. */
 #include "cluster/api/http.h"
 
+#include <stdlib.h>
+
 #include "cluster/api/reply.h"
+#include "proto/base/mem.h"
 
 #define TEXT "text/plain; charset=utf-8"
+
+struct http_response {
+    int status;
+    const char *type;
+    struct buf body;
+    const char *read_failure; /* the body if a read fails; NULL: success needs no read */
+};
 
 /* ---- queries ---- */
 
@@ -70,12 +80,12 @@ static const struct check {
 
 /* Runs the check of that name, or all if it is empty. Returns false if there is none. */
 static bool checks_answer(struct api *api, struct bytes name, struct bytes query, bool of_life,
-                          int *ret_status, struct buf *ret)
+                          struct http_response *ret)
 {
     struct kv_status status;
     bool is_found = name.size == 0;
     kv_status_get(api->kv, &status);
-    *ret_status = 200;
+    ret->status = 200;
     for (size_t i = 0; i < ARRAY_COUNT(checks); i++) {
         const struct check *check = &checks[i];
         bool is_named = bytes_equal(name, bytes_of_text(check->name));
@@ -83,25 +93,27 @@ static bool checks_answer(struct api *api, struct bytes name, struct bytes query
             (!name.size && query_has(query, "exclude", check->name)))
             continue;
         is_found = true;
+        if (check->holds == has_leader)
+            ret->read_failure = "[-]linearizable_read failed: etcdserver: request timed out\n";
         if (check->holds(&status)) {
-            buf_append_format(ret, "[+]%s ok\n", check->name);
+            buf_append_format(&ret->body, "[+]%s ok\n", check->name);
         } else {
-            buf_append_format(ret, "[-]%s failed: %s\n", check->name, check->failure);
-            *ret_status = 503;
+            buf_append_format(&ret->body, "[-]%s failed: %s\n", check->name, check->failure);
+            ret->status = 503;
         }
     }
     if (!of_life && !has_started(&status)) {
-        buf_append_format(ret, "[-]starting: %s\n", status.notices[KV_NOTICE_STARTING]);
-        *ret_status = 503;
+        buf_append_format(&ret->body, "[-]starting: %s\n", status.notices[KV_NOTICE_STARTING]);
+        ret->status = 503;
     }
-    if (*ret_status == 200 && !query_has(query, "verbose", NULL))
-        buf_clear(ret);
-    if (*ret_status == 200)
-        buf_append(ret, BYTES_LITERAL("ok\n"));
+    if (ret->status == 200 && !query_has(query, "verbose", NULL))
+        buf_clear(&ret->body);
+    if (ret->status == 200)
+        buf_append(&ret->body, BYTES_LITERAL("ok\n"));
     return is_found;
 }
 
-static int health_answer(struct api *api, struct bytes query, struct buf *ret)
+static int health_answer(struct api *api, struct bytes query, struct http_response *ret)
 {
     struct kv_status status;
     const char *reason = "";
@@ -116,8 +128,10 @@ static int health_answer(struct api *api, struct bytes query, struct buf *ret)
         reason = "RAFT NO LEADER";
     else if (!has_started(&status) && !is_liveness_probe)
         reason = "STARTING";
-    buf_append_format(ret, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason[0] ? "false" : "true",
-                      reason);
+    buf_append_format(&ret->body, "{\"health\":\"%s\",\"reason\":\"%s\"}",
+                      reason[0] ? "false" : "true", reason);
+    if (!is_liveness_probe)
+        ret->read_failure = "{\"health\":\"false\",\"reason\":\"RANGE ERROR:request timed out\"}";
     return reason[0] ? 503 : 200;
 }
 
@@ -134,48 +148,98 @@ static bool path_take(struct bytes *path, const char *root)
 }
 
 /* Returns the status; 404: there is nothing at that path. */
-static int answer(struct api *api, const struct rpc_http *request, const char **ret_type,
-                  struct buf *ret)
+static int answer(struct api *api, const struct rpc_http *request, struct http_response *ret)
 {
     struct bytes path = request->path;
-    int status = 200;
-    *ret_type = "application/json";
+    ret->type = "application/json";
     if (bytes_equal(path, BYTES_LITERAL("/health")))
         return health_answer(api, request->query, ret);
     if (bytes_equal(path, BYTES_LITERAL("/version"))) {
-        buf_append(ret, BYTES_LITERAL("{\"etcdserver\":\"" API_VERSION
-                                      "\",\"etcdcluster\":\"" API_VERSION
-                                      "\",\"storage\":\"" API_VERSION "\"}"));
+        buf_append(&ret->body, BYTES_LITERAL("{\"etcdserver\":\"" API_VERSION
+                                             "\",\"etcdcluster\":\"" API_VERSION
+                                             "\",\"storage\":\"" API_VERSION "\"}"));
         return 200;
     }
-    *ret_type = "text/plain; version=0.0.4; charset=utf-8";
+    ret->type = "text/plain; version=0.0.4; charset=utf-8";
     if (bytes_equal(path, BYTES_LITERAL("/metrics"))) {
-        metrics_write(api, ret);
+        metrics_write(api, &ret->body);
         return 200;
     }
-    *ret_type = TEXT;
-    if (path_take(&path, "/livez") && checks_answer(api, path, request->query, true, &status, ret))
-        return status;
+    ret->type = TEXT;
+    if (path_take(&path, "/livez") && checks_answer(api, path, request->query, true, ret))
+        return ret->status;
     path = request->path;
-    if (path_take(&path, "/readyz") &&
-        checks_answer(api, path, request->query, false, &status, ret))
-        return status;
+    if (path_take(&path, "/readyz") && checks_answer(api, path, request->query, false, ret))
+        return ret->status;
     return 404;
+}
+
+/* ---- responding ---- */
+
+struct probe {
+    struct api *api;
+    struct rpc *rpc; /* NULL: the client is gone */
+    uint64_t token;
+    struct http_response response;
+    struct kv_request read;
+};
+
+static void on_read(struct kv_request *read, enum err_code code)
+{
+    struct probe *probe = container_of(read, struct probe, read);
+    struct http_response *response = &probe->response;
+    if (probe->rpc) {
+        rpc_http_answer(probe->rpc, probe->token, code ? 503 : 200, response->type,
+                        code ? bytes_of_text(response->read_failure) : buf_bytes(&response->body));
+        reply_flush(probe->api);
+    }
+    kv_request_release(read);
+    buf_release(&response->body);
+    free(probe);
+}
+
+static void on_gone(void *context)
+{
+    struct probe *probe = context;
+    probe->rpc = NULL;
+    kv_cancel(probe->api->kv, &probe->read);
+}
+
+/* Takes response. */
+static void respond_after_read(struct api *api, struct rpc *rpc, uint64_t token,
+                               struct http_response response)
+{
+    static const struct rpc_http_answerer answerer = {.gone = on_gone, .is_brief = true};
+    struct probe *probe = mem_xalloc(sizeof *probe);
+    *probe = (struct probe){.api = api,
+                            .rpc = rpc,
+                            .token = token,
+                            .response = response,
+                            .read = {.kind = KV_CURRENT,
+                                     .timeout_ms = TIMEO_DEFAULT_MS,
+                                     .is_timeout_fixed = true,
+                                     .is_guest = true,
+                                     .done = on_read}};
+    rpc_http_keep(rpc, token, &answerer, probe);
+    kv_submit(api->kv, &probe->read);
 }
 
 void api_http(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request)
 {
-    struct buf body = {0};
-    const char *type = TEXT;
+    struct http_response response = {0};
     int status = 405;
     if (bytes_equal(request->method, BYTES_LITERAL("GET")) ||
         bytes_equal(request->method, BYTES_LITERAL("HEAD")))
-        status = answer(context, request, &type, &body);
-    if (status == 404 || status == 405) {
-        buf_assign(&body, status == 404 ? BYTES_LITERAL("404 page not found\n")
-                                        : BYTES_LITERAL("Method Not Allowed\n"));
-        type = TEXT;
+        status = answer(context, request, &response);
+    if (status == 200 && response.read_failure) {
+        respond_after_read(context, rpc, token, response);
+        return;
     }
-    rpc_http_answer(rpc, token, status, type, buf_bytes(&body));
-    buf_release(&body);
+    if (status == 404 || status == 405) {
+        buf_assign(&response.body, status == 404 ? BYTES_LITERAL("404 page not found\n")
+                                                 : BYTES_LITERAL("Method Not Allowed\n"));
+        response.type = TEXT;
+    }
+    rpc_http_answer(rpc, token, status, response.type, buf_bytes(&response.body));
+    buf_release(&response.body);
 }

@@ -221,6 +221,10 @@ struct rpc_http_answerer {
     void (*drained)(void *context);
     /* The connection is gone before the answer was whole. Nothing runs after it. */
     void (*gone)(void *context);
+    /* The whole response comes within seconds, and drained is not called. Until then an HTTP/1
+     * connection is not read, so a client that has shut down its side, as nc does, still gets it.
+     */
+    bool is_brief;
 };
 
 /* Only within rpc_host.http. */

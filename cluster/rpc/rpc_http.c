@@ -6,7 +6,7 @@
 
 static void on_drained(struct rpc_call *call)
 {
-    if (call->answerer)
+    if (call->answerer && !call->answerer->is_brief)
         call->answerer->drained(call->user);
 }
 

@@ -215,7 +215,10 @@ void http1_resume(struct rpc *rpc)
 
 bool http1_wants_input(const struct rpc *rpc)
 {
-    return unparsed(rpc->http1) < AHEAD_SIZE_MAX;
+    const struct rpc_call *call =
+        list_is_empty(&rpc->calls) ? NULL : container_of(rpc->calls.next, struct rpc_call, link);
+    bool awaits_brief_response = call && call->answerer && call->answerer->is_brief;
+    return !awaits_brief_response && unparsed(rpc->http1) < AHEAD_SIZE_MAX;
 }
 
 /* ---- output ---- */

@@ -16,12 +16,25 @@ void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *ty
     last_body = bytes_to_text(body);
 }
 
+static const struct rpc_http_answerer *kept;
+static void *kept_context;
+
+void rpc_http_keep(struct rpc *rpc, uint64_t token, const struct rpc_http_answerer *answerer,
+                   void *context)
+{
+    (void)rpc, (void)token;
+    kept = answerer;
+    kept_context = context;
+}
+
 static void ask(struct fixture *fixture, const char *path, const char *query)
 {
     struct rpc_http request = {
         .method = BYTES_LITERAL("GET"), .path = bytes_of_text(path), .query = bytes_of_text(query)};
     last_status = 0;
-    api_http(&fixture->api, NULL, 5, &request);
+    api_http(&fixture->api, (struct rpc *)fixture, 5, &request);
+    if (!fixture->direct.hold_reads)
+        turn(fixture);
 }
 
 static void assert_answer(struct fixture *fixture, const char *path, const char *query, int status,
@@ -86,6 +99,26 @@ static void test_probes(void **state)
     assert_answer(fixture, "/health", "", 503, "{\"health\":\"false\",\"reason\":\"STARTING\"}");
 }
 
+static void test_member_that_is_behind(void **state)
+{
+    static const char *const paths[] = {"/health", "/readyz", "/readyz/linearizable_read"};
+    struct fixture *fixture = *state;
+    fixture->direct.hold_reads = true;
+    assert_answer(fixture, "/livez", "", 200, "ok\n");
+    assert_answer(fixture, "/readyz", "exclude=linearizable_read", 200, "ok\n");
+    for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
+        ask(fixture, paths[i], "");
+        assert_int_equal(last_status, 0);
+        kept->gone(kept_context);
+        turn(fixture);
+        assert_int_equal(last_status, 0);
+    }
+    ask(fixture, "/readyz", "");
+    fixture->direct.hold_reads = false;
+    turn(fixture);
+    assert_int_equal(last_status, 200);
+}
+
 /* Each name has one HELP, one TYPE and a number. */
 static void test_metrics(void **state)
 {
@@ -137,9 +170,8 @@ static int release(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        API_TEST(test_version),
-        API_TEST(test_health),
-        API_TEST(test_probes),
+        API_TEST(test_version), API_TEST(test_health),
+        API_TEST(test_probes),  API_TEST(test_member_that_is_behind),
         API_TEST(test_metrics),
     };
     return cmocka_run_group_tests(tests, NULL, release);
