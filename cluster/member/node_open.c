@@ -206,13 +206,12 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
     node->recovery_notifier =
         (struct recovery_notifier){.common = common, .former = options->former};
     node->removal = (struct removal){.common = common};
-    node->trust =
-        (struct trust){.common = common,
-                       .proposer = &node->proposer,
-                       .is_founder = options->is_founder,
-                       .said = ENCRYPTION_COUNT,
-                       .net = options->net,
-                       .first_keys = net_own_keys(options->net)};
+    node->trust = (struct trust){.common = common,
+                                 .proposer = &node->proposer,
+                                 .is_founder = options->is_founder,
+                                 .said = ENCRYPTION_COUNT,
+                                 .net = options->net,
+                                 .first_keys = net_own_keys(options->net)};
     node->asks = (struct asks){.common = common, .changes = &node->changes, .trust = &node->trust};
     node->changes = (struct changes){.common = common, .applier = &node->applier};
     node->flow = (struct flow){.common = common,
