@@ -8,6 +8,7 @@
 #include "cluster/command/flags.h"
 #include "cluster/command/terminal.h"
 #include "cluster/membership/first_members.h"
+#include "cluster/serve/member_call.h"
 
 static const char help[] =
     "usage: concordfs member [OPTION..] list [--json]\n"
@@ -128,6 +129,9 @@ static int ask(const struct remote_options *where, const struct action *action, 
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_INVALID && strstr(err.text, UNKNOWN_ACTION_TEXT))
         err_set(&err, code, "the running member is too old for \"member %s\": upgrade and restart all members", action->name);
+    if (code == ERR_OK && bytes_equal(response.status, BYTES_LITERAL(MEMBER_KEY_UNCHANGED)))
+        terminal_print_line(stderr, "concordfs member: warning: \"%s\" had this key already, so none was revoked. To revoke it, "
+                            "give that member a new key, and restart it with all its options; see security.md", member->target);
     if (code == ERR_OK && action->done && member->target[0])
         terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)

@@ -17,6 +17,7 @@ struct work {
     struct node_ask ask;
     struct socket_member_call *call;
     struct ticket ticket;           /* of an invitation */
+    bool is_same_key;               /* "member key" names the recorded one */
 };
 
 /* ---- list ---- */
@@ -165,6 +166,8 @@ static void on_done(struct node_ask *ask, enum err_code code)
     }
     if (code == ERR_OK && ask->kind == NODE_ASK_INVITE)
         code = print_ticket(work, call);
+    else if (code == ERR_OK && work->is_same_key)
+        buf_append_format(&call->text, MEMBER_KEY_UNCHANGED);
     else if (code == ERR_OK)
         buf_append_format(&call->text, "%016" PRIx64 "\n", ask->id);
     else if (code == ERR_NO_LEADER && ask->kind == NODE_ASK_DEMOTE)
@@ -248,6 +251,8 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
     }
     enum err_code code = find(node, call, ask);
     ask->member.key = key;
+    work->is_same_key = code == ERR_OK && ask->kind == NODE_ASK_KEY &&
+                        member_key_equal(&membership_find(node_membership(node), ask->member.id)->key, &key);
     return code;
 }
 

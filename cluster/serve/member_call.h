@@ -8,6 +8,9 @@
 #include "cluster/member/node.h"
 #include "cluster/serve/socket.h"
 
+/* The response to "concordfs member key" if the key was recorded already. */
+#define MEMBER_KEY_UNCHANGED "unchanged\n"
+
 /* call->done runs once, later or (for a list, a bad word) before this returns. Members are called by name or
  * id. Errors: NOT_FOUND no such member; INVALID a name or address that cannot be one; as node_ask. */
 void member_call_begin(struct node *node, struct socket_member_call *call);
