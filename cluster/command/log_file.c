@@ -17,17 +17,26 @@ static bool is_standard_error(const struct stat *file)
            own.st_ino == file->st_ino;
 }
 
+/* A link leads to a file that somebody else manages. */
+static bool rotate(int folder)
+{
+    struct stat name;
+    return fstatat(folder, "log", &name, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(name.st_mode) &&
+           renameat(folder, "log", folder, "log.1") == 0;
+}
+
 static bool attach(int folder)
 {
     struct stat log;
     bool exists = fstatat(folder, "log", &log, 0) == 0;
-    if (exists && log.st_size > LOG_SIZE_MAX)
-        (void)renameat(folder, "log", folder, "log.1");
-    else if (exists && is_standard_error(&log))
+    bool is_rotated = exists && log.st_size > LOG_SIZE_MAX && rotate(folder);
+    if (exists && !is_rotated && is_standard_error(&log))
         return true;
     int fd = openat(folder, "log", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (fd < 0)
         return false;
+    if (is_rotated && fchown(fd, (uid_t)-1, log.st_gid) == 0)
+        (void)fchmod(fd, log.st_mode & 0666);
     dup2(fd, STDERR_FILENO);
     close(fd);
     return true;

@@ -2,7 +2,7 @@
  *
  * A rotation is one rename to DATA/log.1, so a crash loses no line, and it needs no free space. A
  * daemon and its keeper share the file. Each notices the other's rotation, or that of a tool such
- * as logrotate, before its next message.
+ * as logrotate, before its next message. The new file gets the group and mode of the old one.
  *
  * Any thread.
  */

@@ -15,9 +15,11 @@ is_rotated() { # first line of the filling
 
 "$program" mount --data "$data" -o restart=on --on-change "echo said \$(cat '$mnt/word')" "$mnt"
 says one
+chgrp 4 "$data/log" && chmod 640 "$data/log"
 fill "first filling"
 says two
 is_rotated "first filling"
+is "the group and mode" "$(stat -c '%g %a' "$data/log")" "4 640"
 
 crash
 says three
@@ -29,5 +31,10 @@ is_rotated "second filling"
 mv "$data/log" "$work/taken-by-logrotate"
 says five
 is "the mode of a new log" "$(stat -c %a "$data/log")" 600
+
+ln -sf "$work/elsewhere" "$data/log"
+fill "third filling"
+says six
+is "a link" "$(readlink "$data/log")" "$work/elsewhere"
 "$program" umount "$mnt"
 finish
