@@ -62,6 +62,8 @@ enum level {
     /* the membership has the lasting key of a member with a certificate
      * (cluster/net/tls_identity.h) */
     LEVEL_LASTING_KEYS = 7,
+    /* hosts that expired or were refused are recorded (cluster/fleet/lockout.h) */
+    LEVEL_LOCKOUTS = LEVEL_LASTING_KEYS,
 
     LEVEL_KNOWN = LEVEL_LASTING_KEYS /* the highest one that this program knows */
 };

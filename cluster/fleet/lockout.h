@@ -21,8 +21,6 @@
 #include "proto/level.h"
 #include "proto/status_report.h"
 
-#define LEVEL_LOCKOUTS LEVEL_LASTING_KEYS
-
 /* How long each record is kept after its last write. */
 #define LOCKOUT_EXPIRED_KEPT_NS (365 * FLEET_DAY_NS)
 #define LOCKOUT_REFUSED_KEPT_NS (7 * FLEET_DAY_NS)
