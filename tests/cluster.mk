@@ -232,7 +232,7 @@ GUIDE_TESTS = tests/script/tour tests/script/tour-fleet tests/script/guide-readm
 	tests/script/guide-import
 dist_check_SCRIPTS += $(GUIDE_TESTS)
 TESTS += $(GUIDE_TESTS)
-EXTRA_DIST += tests/script/guide.sh
+EXTRA_DIST += tests/script/guide.sh tests/script/guide-values.sed
 
 # etcd's API, over a kv without raft; rpc.h is played by the fixture
 noinst_HEADERS += tests/unit/api/api_fixture.h tests/unit/api/fake_rpc.h

@@ -10,7 +10,8 @@
 #
 # Only "console" fences are run. A line that begins with a prompt is a command, continued after a trailing "\". The
 # lines up to the next command are its complete output, in which "..." matches any text. A command that has no
-# output on the page must also exit with 0.
+# output on the page must also exit with 0. Values that vary from run to run, which guide-values.sed lists, match any
+# value of their form, except in a file that "cat" prints. A page shows the user as root, with the home folder /root.
 #
 # Commands after "$ " run in the shell of the test, in a new home folder. A command after "a$ " runs in a new shell on
 # host a. The Nth host has the addresses 10.0.0.N, 10.1.0.N and 10.2.0.N, and its own name, home folder, /mnt and
@@ -34,6 +35,7 @@ export BUILDDIR HOME=$work PATH=${program%/*}:$PATH FLEET=$work/fleet
 unset XDG_STATE_HOME "${!CONCORDFS_@}" "${!ETCDCTL_@}" http_proxy https_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY all_proxy
 cd "$work" || exit 1
 host_names=() hub_pid='' command_count=0
+guide_user=$(id -un) guide_values=$SRCDIR/tests/script/guide-values.sed
 
 mounts() { awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
 clean_up() {
@@ -118,7 +120,7 @@ is_repeatable() {
     esac
     return 1
 }
-output_matches() { # EXPECTED
+text_matches() { # EXPECTED ACTUAL
     local pattern=${1//\\/\\\\}
     pattern=${pattern//\*/\\*}
     pattern=${pattern//\?/\\?}
@@ -126,7 +128,16 @@ output_matches() { # EXPECTED
     pattern=${pattern//\(/\\(}
     pattern=${pattern//.../*}
     # shellcheck disable=SC2053
-    [[ $(<"$work/out") == $pattern ]]
+    [[ $2 == $pattern ]]
+}
+mask_values() {
+    sed -E -e "s|$work(/hosts/[^/]+/home)?|/root|g; s/\b$guide_user@/root@/g" -f "$guide_values" <<<"$1"
+}
+output_matches() { # COMMAND EXPECTED
+    local actual
+    actual=$(<"$work/out")
+    text_matches "$2" "$actual" && return
+    [[ $1 != 'cat '* || $1 == *.fs/* ]] && text_matches "$(mask_values "$2")" "$(mask_values "$actual")"
 }
 # The variables have a prefix because the commands of the page run in this shell and set their own.
 run_command() { # HOST COMMAND EXPECTED
@@ -139,7 +150,7 @@ run_command() { # HOST COMMAND EXPECTED
         rm -f "$work/out"
         if [ -n "$1" ]; then on "$1" "$2"; else eval "$2"; fi >"$work/out" 2>&1 </dev/null 3<&-
         guide_status=$?
-        if output_matches "$guide_expected" && [[ -n $guide_expected || $guide_status = 0 ]]; then return; fi
+        if output_matches "$2" "$guide_expected" && [[ -n $guide_expected || $guide_status = 0 ]]; then return; fi
         if ! is_repeatable "$2" || [ "$SECONDS" -ge "$guide_deadline" ]; then break; fi
         sleep 0.1
     done
