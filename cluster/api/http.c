@@ -13,7 +13,6 @@
 #define TEXT "text/plain; charset=utf-8"
 
 struct http_response {
-    int status;
     const char *type;
     struct buf body;
     const char *read_failure; /* the body if a read fails; NULL: success needs no read */
@@ -71,21 +70,23 @@ static const struct check {
     bool (*holds)(const struct kv_status *status);
     const char *failure;
     bool is_of_life; /* /livez has it, too */
+    const char *read_failure;
 } checks[] = {
-    {"data_corruption", is_sound, "alarm activated: CORRUPT", false},
-    {"serializable_read", reads, "", true},
-    {"linearizable_read", has_leader, "etcdserver: no leader", false},
-    {"non_learner", is_voter, "not supported for learner", false},
+    {"data_corruption", is_sound, "alarm activated: CORRUPT", false, NULL},
+    {"serializable_read", reads, "", true, NULL},
+    {"linearizable_read", has_leader, "etcdserver: no leader", false,
+     "[-]linearizable_read failed: etcdserver: request timed out\n"},
+    {"non_learner", is_voter, "not supported for learner", false, NULL},
 };
 
-/* Runs the check of that name, or all if it is empty. Returns false if there is none. */
-static bool checks_answer(struct api *api, struct bytes name, struct bytes query, bool of_life,
-                          struct http_response *ret)
+/* Runs the check of that name, or all if it is empty. Returns the HTTP status. */
+static int checks_answer(struct api *api, struct bytes name, struct bytes query, bool of_life,
+                         struct http_response *ret)
 {
     struct kv_status status;
     bool is_found = name.size == 0;
     kv_status_get(api->kv, &status);
-    ret->status = 200;
+    bool has_passed = true;
     for (size_t i = 0; i < ARRAY_COUNT(checks); i++) {
         const struct check *check = &checks[i];
         bool is_named = bytes_equal(name, bytes_of_text(check->name));
@@ -93,24 +94,26 @@ static bool checks_answer(struct api *api, struct bytes name, struct bytes query
             (!name.size && query_has(query, "exclude", check->name)))
             continue;
         is_found = true;
-        if (check->holds == has_leader)
-            ret->read_failure = "[-]linearizable_read failed: etcdserver: request timed out\n";
+        if (check->read_failure)
+            ret->read_failure = check->read_failure;
         if (check->holds(&status)) {
             buf_append_format(&ret->body, "[+]%s ok\n", check->name);
         } else {
             buf_append_format(&ret->body, "[-]%s failed: %s\n", check->name, check->failure);
-            ret->status = 503;
+            has_passed = false;
         }
     }
     if (!of_life && !has_started(&status)) {
         buf_append_format(&ret->body, "[-]starting: %s\n", status.notices[KV_NOTICE_STARTING]);
-        ret->status = 503;
+        has_passed = false;
     }
-    if (ret->status == 200 && !query_has(query, "verbose", NULL))
+    if (has_passed && !query_has(query, "verbose", NULL))
         buf_clear(&ret->body);
-    if (ret->status == 200)
+    if (has_passed)
         buf_append(&ret->body, BYTES_LITERAL("ok\n"));
-    return is_found;
+    if (!is_found)
+        return 404;
+    return has_passed ? 200 : 503;
 }
 
 static int health_answer(struct api *api, struct bytes query, struct http_response *ret)
@@ -166,11 +169,10 @@ static int answer(struct api *api, const struct rpc_http *request, struct http_r
         return 200;
     }
     ret->type = TEXT;
-    if (path_take(&path, "/livez") && checks_answer(api, path, request->query, true, ret))
-        return ret->status;
-    path = request->path;
-    if (path_take(&path, "/readyz") && checks_answer(api, path, request->query, false, ret))
-        return ret->status;
+    if (path_take(&path, "/livez"))
+        return checks_answer(api, path, request->query, true, ret);
+    if (path_take(&path, "/readyz"))
+        return checks_answer(api, path, request->query, false, ret);
     return 404;
 }
 
