@@ -63,5 +63,7 @@ libcluster_a_SOURCES += \
 	cluster/command/supervisor.c cluster/command/supervisor.h \
 	cluster/command/survey.c cluster/command/survey.h \
 	cluster/command/survey_format.c cluster/command/survey_format.h \
+	cluster/command/style.c cluster/command/style.h \
+	cluster/command/table.c cluster/command/table.h \
 	cluster/command/terminal.c cluster/command/terminal.h \
 	cluster/command/txn_text.c cluster/command/txn_text.h

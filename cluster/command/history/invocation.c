@@ -8,24 +8,18 @@
 
 #include "cluster/command/pager.h"
 #include "cluster/command/publisher_join.h"
+#include "cluster/command/style.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 
 /* ---- the command line ---- */
-
-static bool is_color_automatic(void)
-{
-    const char *no_color = getenv("NO_COLOR"), *terminal = getenv("TERM");
-    return isatty(STDOUT_FILENO) && !(no_color && no_color[0]) &&
-           !(terminal && strcmp(terminal, "dumb") == 0);
-}
 
 static int take_color(const struct option_use *use)
 {
     const char *mode = use->value ? use->value : "always";
     bool *has_color = use->field;
     if (strcmp(mode, "auto") == 0)
-        *has_color = is_color_automatic();
+        *has_color = style_has_color();
     else if (strcmp(mode, "always") == 0 || strcmp(mode, "never") == 0)
         *has_color = mode[0] == 'a';
     else
@@ -51,7 +45,7 @@ int invocation_parse(void *state, struct command_line *line, int argc, char **ar
 {
     struct invocation *invocation = state;
     *invocation = (struct invocation){
-        .command = line->command->name, .has_color = is_color_automatic(), .dash_index = -1};
+        .command = line->command->name, .has_color = style_has_color(), .dash_index = -1};
     signal(SIGPIPE, SIG_DFL); /* a closed pipe ends the command quietly */
     signal(SIGCHLD, SIG_DFL); /* the status of diff(1) is needed */
     int end = 1;

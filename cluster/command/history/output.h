@@ -3,14 +3,7 @@
 #define CLUSTER_COMMAND_HISTORY_OUTPUT_H
 
 #include "cluster/command/history/invocation.h"
-
-/* Parameters of the terminal's SGR sequence. */
-#define COLOR_NONE ""
-#define COLOR_BOLD "1"
-#define COLOR_RED "31"
-#define COLOR_GREEN "32"
-#define COLOR_YELLOW "33"
-#define COLOR_CYAN "36"
+#include "cluster/command/style.h"
 
 /* Prints a part of a line, in color if the invocation has colours. Control characters are escaped
  * also in a pipe, where a second line could pass for another entry. */
