@@ -20,7 +20,7 @@ libmvcc_a_SOURCES += \
 
 # index: keys, names, revisions
 libmvcc_a_SOURCES += \
-	mvcc/index/changes.c mvcc/index/changes.h mvcc/index/config.c mvcc/index/config.h \
+	mvcc/index/changes.c mvcc/index/changes.h mvcc/index/config.c mvcc/index/config.h mvcc/index/setting_info.h \
 	mvcc/index/folders.c mvcc/index/folders.h mvcc/index/link_rows.c mvcc/index/link_rows.h \
 	mvcc/index/index.c mvcc/index/index.h mvcc/index/names.c mvcc/index/names.h \
 	mvcc/index/names_internal.h mvcc/index/names_life.c mvcc/index/names_past.c mvcc/index/names_validate.c \

@@ -10,6 +10,8 @@ tests_unit_cluster_test_report_LDADD = $(CLUSTER_LDADD)
 
 dist_check_SCRIPTS += tests/script/options tests/script/completion tests/script/spellings
 TESTS += tests/script/options tests/script/completion tests/script/spellings
+dist_check_SCRIPTS += tests/script/config
+TESTS += tests/script/config
 
 UNIT += tests/unit/cluster/test_options
 tests_unit_cluster_test_options_CFLAGS = $(UNIT_CFLAGS)

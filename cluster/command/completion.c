@@ -4,12 +4,13 @@
 
 #include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
+#include "mvcc/index/setting_info.h"
 
 struct completion {
     const struct command *command;
     struct option_list list;
     const struct option_row *pending; /* the option whose value is the next word */
-    const char *action, *operands, *data;
+    const char *action, *operands, *data, *first_operand;
     int position; /* of the next operand */
     bool has_dashes;
 
@@ -56,8 +57,8 @@ static void read_word(struct completion *completion, const char *word)
         row = read_option(completion, word, &value);
     else if (!row && completion->command->actions.count && !completion->action)
         completion->action = word;
-    else if (!row)
-        completion->position++;
+    else if (!row && completion->position++ == 0)
+        completion->first_operand = word;
     completion->pending = row && !value && !row->is_value_optional ? row : NULL;
     if (row && row->name && strcmp(row->name, "data") == 0)
         completion->data = value;
@@ -98,6 +99,21 @@ static void offer_options(struct completion *completion)
     }
 }
 
+/* Offers the operands of "config": a name, and after "set NAME" the words that it can be. */
+static void offer_settings(struct completion *completion)
+{
+    bool wants_name = completion->position == 0 && strcmp(completion->action, "list") != 0;
+    bool wants_value = completion->position == 1 && strcmp(completion->action, "set") == 0;
+    const struct setting_info *setting;
+    for (size_t i = 0; (setting = setting_info_at(i)); i++)
+        if (wants_name)
+            buf_append_format(&completion->candidates, "%s ", setting->name);
+        else if (wants_value && setting->type == SETTING_WORD &&
+                 strcmp(setting->name, completion->first_operand) == 0)
+            buf_append_format(&completion->candidates, "%s %s", setting->words[0],
+                              setting->words[1]);
+}
+
 static void offer_operands(struct completion *completion)
 {
     const struct command *command = completion->command;
@@ -109,6 +125,8 @@ static void offer_operands(struct completion *completion)
     for (int i = 0; (i < completion->position || completion->has_dashes) && strchr(kinds, ' '); i++)
         kinds = strchr(kinds, ' ') + 1;
     completion->kinds = bytes_of(kinds, strcspn(kinds, " "));
+    if (completion->action && strcmp(kinds, "SETTING") == 0)
+        offer_settings(completion);
 }
 
 static void offer_arguments(struct completion *completion, int count, char **words)
@@ -148,13 +166,14 @@ static void print(struct completion *completion, const char *word)
 int completion_print(const struct command *const *table, int count, char **words)
 {
     struct completion completion = {.kinds = BYTES_LITERAL("")};
+    bool wants_command = count <= 1 || (count == 2 && strcmp(words[0], "help") == 0);
     for (; *table; table++)
-        if (count <= 1)
+        if (wants_command)
             buf_append_format(&completion.candidates, "%s ", (*table)->name);
         else if (strcmp((*table)->name, words[0]) == 0)
             completion.command = *table;
     if (count <= 1)
-        buf_append(&completion.candidates, BYTES_LITERAL("--help --version"));
+        buf_append(&completion.candidates, BYTES_LITERAL("help --help --version"));
     else if (completion.command)
         offer_arguments(&completion, count, words);
     print(&completion, count ? words[count - 1] : "");

@@ -11,6 +11,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_auth_pb.c \
 	cluster/command/cmd_bench.c \
 	cluster/command/cmd_compact.c \
+	cluster/command/cmd_config.c cluster/command/cmd_config.h \
 	cluster/command/cmd_del.c \
 	cluster/command/cmd_get.c \
 	cluster/command/cmd_health.c \

@@ -14,24 +14,55 @@ bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds)
     return units_whole_time(from, 1000, ret_seconds);
 }
 
-static bool read_ms(struct bytes from, uint64_t *ret)
+bool setting_units_parse(enum setting_type type, struct bytes from, uint64_t *ret)
 {
-    return units_whole_time(from, 1, ret);
+    switch (type) {
+    case SETTING_BYTES:
+        return units_bytes(from, ret);
+    case SETTING_COUNT:
+        return units_count(from, ret);
+    case SETTING_MILLISECONDS:
+        return units_whole_time(from, 1, ret);
+    case SETTING_SECONDS:
+        return setting_units_parse_time(from, ret);
+    case SETTING_WORD:
+    case SETTING_PREFIXES:
+        break;
+    }
+    return false;
 }
 
-static const struct {
-    const char *key;
-    bool (*read)(struct bytes from, uint64_t *ret);
-} settings[] = {
-    {KV_CONFIG_PREFIX "max_file_size", units_bytes},
-    {KV_CONFIG_PREFIX "quota", units_bytes},
-    {KV_CONFIG_PREFIX "rename_bytes", units_bytes},
-    {KV_CONFIG_PREFIX "rename_keys", units_count},
-    {KV_CONFIG_PREFIX "heartbeat", read_ms},
-    {KV_CONFIG_PREFIX "election", read_ms},
-    {SETTING_HISTORY, setting_units_parse_time},
-    {KV_CONFIG_PREFIX "verify", setting_units_parse_time},
+/* The units of each type, in ascending order. */
+static const struct unit {
+    enum setting_type type;
+    const char *name;
+    uint64_t factor;
+} units[] = {
+    {SETTING_BYTES, "KiB", 1ULL << 10},
+    {SETTING_BYTES, "MB", 1000000},
+    {SETTING_BYTES, "MiB", 1ULL << 20},
+    {SETTING_BYTES, "GB", 1000000000},
+    {SETTING_BYTES, "GiB", 1ULL << 30},
+    {SETTING_BYTES, "TiB", 1ULL << 40},
+    {SETTING_MILLISECONDS, "ms", 1},
+    {SETTING_MILLISECONDS, "s", 1000},
+    {SETTING_SECONDS, "s", 1},
+    {SETTING_SECONDS, "m", 60},
+    {SETTING_SECONDS, "h", 3600},
+    {SETTING_SECONDS, "d", 86400},
+    {SETTING_SECONDS, "y", 365 * 86400ULL},
 };
+
+const char *setting_units_format(enum setting_type type, uint64_t number, struct arena *arena)
+{
+    struct unit best = {type, "", 1};
+    char text[32];
+    for (const struct unit *unit = units; unit < units + ARRAY_COUNT(units); unit++)
+        if (unit->type == type && (number ? number % unit->factor == 0 : unit->factor == 1))
+            best = *unit;
+    snprintf(text, sizeof(text), "%" PRIu64 "%s", number / best.factor, best.name);
+    return arena_text(arena, bytes_of_text(text));
+}
 
 /* ---- a short history ---- */
 
@@ -67,6 +98,14 @@ static bool is_setting(struct bytes key)
     return bytes_starts_with(key, BYTES_LITERAL(KV_CONFIG_PREFIX));
 }
 
+/* Returns NULL unless key is that of a setting that is a number. */
+static const struct setting_info *find_numeric(struct bytes key)
+{
+    const struct setting_info *setting =
+        is_setting(key) ? setting_info_find(bytes_skip(key, strlen(KV_CONFIG_PREFIX))) : NULL;
+    return setting && setting_info_unit(setting) ? setting : NULL;
+}
+
 static bool has_setting(const struct kv_op *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -89,10 +128,8 @@ static struct bytes decimal(const struct kv_put *put, const char *unit_mark, str
                  has_unit(put->value) ? unit_mark : "");
         return arena_copy(arena, bytes_of_text(line));
     }
-    for (size_t i = 0; i < ARRAY_COUNT(settings); i++) {
-        if (!bytes_equal(put->key, bytes_of_text(settings[i].key)) ||
-            !settings[i].read(put->value, &number))
-            continue;
+    const struct setting_info *setting = find_numeric(put->key);
+    if (setting && setting_units_parse(setting->type, put->value, &number)) {
         snprintf(line, sizeof(line), "%" PRIu64 "\n", number);
         if (!bytes_equal(put->value, bytes_of_text(line)))
             return arena_copy(arena, units_trim(bytes_of_text(line)));
@@ -126,11 +163,9 @@ struct kv_txn setting_units_convert_txn(const struct kv_txn *txn, struct arena *
 enum err_code setting_units_convert_put(struct kv_put *put, struct arena *arena, struct err *err)
 {
     uint64_t number;
-    for (size_t i = 0; i < ARRAY_COUNT(settings) && !put->ignore_value; i++)
-        if (bytes_equal(put->key, bytes_of_text(settings[i].key)) &&
-            !settings[i].read(put->value, &number))
-            return config_validate(LEVEL_KNOWN, bytes_skip(put->key, strlen(KV_CONFIG_PREFIX)),
-                                   put->value, err);
+    const struct setting_info *setting = find_numeric(put->key);
+    if (setting && !put->ignore_value && !setting_units_parse(setting->type, put->value, &number))
+        return config_validate(LEVEL_KNOWN, bytes_of_text(setting->name), put->value, err);
     put->value = decimal(put, "s", arena);
     return ERR_OK;
 }

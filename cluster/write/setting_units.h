@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 
+#include "mvcc/index/setting_info.h"
 #include "proto/base/arena.h"
 #include "proto/kv.h"
 
@@ -26,6 +27,10 @@ bool setting_units_had_unit(struct bytes stored);
 
 /* Reads a time of whole seconds, as units_ms does; a number without a unit is seconds. */
 bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds);
+/* Reads a typed or stored number. Returns false if it is invalid, or if type is not a number. */
+bool setting_units_parse(enum setting_type type, struct bytes from, uint64_t *ret);
+/* Returns number in the largest unit that divides it, so that parsing the text gives it back. */
+const char *setting_units_format(enum setting_type type, uint64_t number, struct arena *arena);
 
 /* Returns the txn with each put of a setting as its decimal number; values that cannot be read
  * stay, and are refused when they are applied. The copy lives in arena and borrows from txn. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/command/cmd.h"
+#include "cluster/command/cmd_config.h"
 #include "cluster/command/completion.h"
 #include "cluster/command/history/commands.h"
 #include "fs/hook/overlay.h"
@@ -14,16 +15,25 @@
 
 static const struct command *const commands[] = {&cmd_mount,       &cmd_umount, &cmd_upgrade, &cmd_sync,
                                                  &cmd_conflicts,   &cmd_web,    HISTORY_COMMANDS,
-                                                 &cmd_snapshot,    CLUSTER_COMMANDS, NULL};
+                                                 &cmd_snapshot,    CLUSTER_COMMANDS, &cmd_config, NULL};
 
 static int print_help(void)
 {
     printf("usage: concordfs COMMAND [ARGUMENTS]\n\n"
            "Replicated filesystem with a snapshot of every revision.\n");
     cmd_list(commands);
-    printf("\n\"concordfs COMMAND --help\" describes one command.\n"
+    printf("\n\"concordfs help COMMAND\" or \"concordfs COMMAND --help\" describes one command.\n"
            "Manual pages: concordfs(8) for commands and options, concordfs(7) for the filesystem.\n");
     return cmd_finish("help", CMD_OK);
+}
+
+/* The help of a command describes all its actions, so the words after topic do not matter. */
+static int print_help_of(char *topic)
+{
+    if (!topic || topic[0] == '-' || !strcmp(topic, "help") || !strcmp(topic, "version"))
+        return print_help();
+    char option[] = "--help";
+    return cmd_run(commands, 2, (char *[]){topic, option, NULL});
 }
 
 int main(int argc, char **argv)
@@ -36,8 +46,10 @@ int main(int argc, char **argv)
     /* Without a line in fstab, a remount looks for the helper of the type in the mount table. */
     if (strcmp(name, "mount.concordfs") == 0 || strcmp(name, "mount.fuse.concordfs") == 0)
         return cmd_execute(&cmd_mount_helper, argc, argv);
-    if (argc < 2 || !strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help"))
-        return argc < 2 ? (print_help(), CMD_USAGE) : print_help();
+    if (argc < 2)
+        return print_help(), CMD_USAGE;
+    if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help"))
+        return print_help_of(argv[2]);
     if (!strcmp(argv[1], "--version") || !strcmp(argv[1], "version")) {
         printf("concordfs %s\n", PACKAGE_VERSION);
         return cmd_finish("version", CMD_OK);

@@ -1,10 +1,11 @@
-/* One table row per setting: name, field, default, smallest, largest. */
+/* One table row per setting: description, field, default, smallest, largest. */
 #include "mvcc/index/config.h"
 
 #include <pthread.h>
 #include <stdlib.h>
 
 #include "mvcc/index/index.h"
+#include "mvcc/index/setting_info.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -12,38 +13,46 @@
 #include "proto/level.h"
 
 #define VERIFY_DEFAULT_S (7LL * 24 * 3600)
-#define CLIENT_FOLDERS BYTES_LITERAL("client_folders")      /* the only setting that is a text */
+#define CLIENT_FOLDERS bytes_of_text(client_folders.name)   /* the only setting that is a text */
 
 /* Below LEVEL_FILES a file has to fit into one request. */
 #define FILE_SIZE_WHOLE_LIMIT (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX - XATTR_SIZE_MAX - 4 * KIB)
 
-/* History has no largest worth refusing but an overflow in
- * nanoseconds; timers below the smallest would be elections by themselves. */
-#define SETTINGS(X)                                                                                \
-    X("max_file_size", file_size_max, FILE_SIZE_WHOLE, 0, FILE_SIZE_LIMIT)                         \
-    X("quota", quota_limit, QUOTA_DEFAULT, QUOTA_RESERVE, INT64_MAX)                               \
-    X("rename_keys", rename_keys_max, RENAME_KEYS_MAX_DEFAULT, 0, 1000000)                         \
-    X("rename_bytes", rename_bytes_max, RENAME_BYTES_MAX_DEFAULT, 0, 1024LL * MIB)                 \
-    X("heartbeat", heartbeat_ms, HEARTBEAT_DEFAULT_MS, 5, 60000)                                   \
-    X("election", election_ms, ELECTION_DEFAULT_MS, 25, 300000)                                    \
-    X("verify", verify_s, VERIFY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600)                            \
-    X("history", history_s, HISTORY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600)
-
 struct setting {
-    const char *name;
+    struct setting_info info;
     size_t place;
     uint64_t otherwise, smallest, largest;
-    const char *words[2];                       /* that stand for 0 and 1, from LEVEL_MOUNTS on; NULL: it is a number */
 };
 
+#define FIELD(name) offsetof(struct store_settings, name)
+
+/* History has no largest worth refusing but an overflow in
+ * nanoseconds; timers below the smallest would be elections by themselves. */
 static const struct setting settings[] = {
-#define SETTING(name, field, otherwise, smallest, largest)                                         \
-    {name, offsetof(struct store_settings, field), otherwise, smallest, largest, {NULL}},
-    SETTINGS(SETTING)
-#undef SETTING
-    {"client_keys", offsetof(struct store_settings, has_private_keys), 0, 0, 1, {"shared", "private"}},
-    {"client_compaction", offsetof(struct store_settings, deletes_compacted), 0, 0, 1, {"hide", "delete"}},
+    {{"history", SETTING_SECONDS, .summary = "how long old revisions are kept"},
+     FIELD(history_s), HISTORY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600},
+    {{"quota", SETTING_BYTES, .summary = "maximum size of all data with history"},
+     FIELD(quota_limit), QUOTA_DEFAULT, QUOTA_RESERVE, INT64_MAX},
+    {{"max_file_size", SETTING_BYTES, .summary = "maximum size of one file"},
+     FIELD(file_size_max), FILE_SIZE_WHOLE, 0, FILE_SIZE_LIMIT},
+    {{"rename_keys", SETTING_COUNT, .summary = "keys in one rename, undo or publish"},
+     FIELD(rename_keys_max), RENAME_KEYS_MAX_DEFAULT, 0, 1000000},
+    {{"rename_bytes", SETTING_BYTES, .summary = "data in one rename, undo or publish"},
+     FIELD(rename_bytes_max), RENAME_BYTES_MAX_DEFAULT, 0, 1024LL * MIB},
+    {{"verify", SETTING_SECONDS, .summary = "time between checks for damaged data"},
+     FIELD(verify_s), VERIFY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600},
+    {{"heartbeat", SETTING_MILLISECONDS, .summary = "time between the leader's heartbeats"},
+     FIELD(heartbeat_ms), HEARTBEAT_DEFAULT_MS, 5, 60000},
+    {{"election", SETTING_MILLISECONDS, .summary = "time until a silent leader is replaced"},
+     FIELD(election_ms), ELECTION_DEFAULT_MS, 25, 300000},
+    {{"client_keys", SETTING_WORD, "local access to etcd clients' keys", {"shared", "private"}},
+     FIELD(has_private_keys), 0, 0, 1},
+    {{"client_compaction", SETTING_WORD, "effect of an etcd client's compaction", {"hide", "delete"}},
+     FIELD(deletes_compacted), 0, 0, 1},
 };
+
+static const struct setting_info client_folders = {
+    "client_folders", SETTING_PREFIXES, .summary = "folders reserved for etcd clients"};
 
 struct config {
     struct store_settings current;              /* the writer's */
@@ -71,9 +80,14 @@ static void use_defaults(struct config *config)
             *field_of(&config->current, &settings[i]) = *field_of(&config->defaults, &settings[i]);
 }
 
+static uint64_t file_size_default(unsigned level)
+{
+    return level >= LEVEL_FILES ? FILE_SIZE_MAX_DEFAULT : FILE_SIZE_WHOLE;
+}
+
 void config_set_level(struct config *config, unsigned level)
 {
-    config->defaults.file_size_max = level >= LEVEL_FILES ? FILE_SIZE_MAX_DEFAULT : FILE_SIZE_WHOLE;
+    config->defaults.file_size_max = file_size_default(level);
     use_defaults(config);
 }
 
@@ -104,9 +118,38 @@ void config_free(struct config *config)
 static const struct setting *setting_find(struct bytes name)
 {
     for (size_t i = 0; i < ARRAY_COUNT(settings); i++)
-        if (bytes_equal(name, bytes_of_text(settings[i].name)))
+        if (bytes_equal(name, bytes_of_text(settings[i].info.name)))
             return &settings[i];
     return NULL;
+}
+
+const struct setting_info *setting_info_at(size_t index)
+{
+    if (index < ARRAY_COUNT(settings))
+        return &settings[index].info;
+    return index == ARRAY_COUNT(settings) ? &client_folders : NULL;
+}
+
+const struct setting_info *setting_info_find(struct bytes name)
+{
+    const struct setting *setting = setting_find(name);
+    if (setting)
+        return &setting->info;
+    return bytes_equal(name, CLIENT_FOLDERS) ? &client_folders : NULL;
+}
+
+uint64_t setting_info_default(const struct setting_info *info, unsigned level)
+{
+    const struct setting *setting = setting_find(bytes_of_text(info->name));
+    CHECK(setting);
+    return setting->place == FIELD(file_size_max) ? file_size_default(level) : setting->otherwise;
+}
+
+const char *setting_info_unit(const struct setting_info *info)
+{
+    static const char *const units[] = {[SETTING_BYTES] = "bytes", [SETTING_COUNT] = "keys",
+                                        [SETTING_MILLISECONDS] = "milliseconds", [SETTING_SECONDS] = "seconds"};
+    return info->type < ARRAY_COUNT(units) ? units[info->type] : NULL;
 }
 
 /* Digits, and as a file's content usually has it, one newline after them. */
@@ -130,12 +173,12 @@ static bool decimal(struct bytes from, uint64_t *ret)
 /* A word may have the end of a line after it. */
 static bool parse(const struct setting *setting, struct bytes from, uint64_t *ret)
 {
-    if (!setting->words[0])
+    if (!setting->info.words[0])
         return decimal(from, ret);
     while (from.size && (from.data[from.size - 1] == '\n' || from.data[from.size - 1] == '\r'))
         from.size--;
-    *ret = bytes_equal(from, bytes_of_text(setting->words[1]));
-    return *ret || bytes_equal(from, bytes_of_text(setting->words[0]));
+    *ret = bytes_equal(from, bytes_of_text(setting->info.words[1]));
+    return *ret || bytes_equal(from, bytes_of_text(setting->info.words[0]));
 }
 
 static bool in_bounds(const struct setting *setting, uint64_t value)
@@ -143,33 +186,25 @@ static bool in_bounds(const struct setting *setting, uint64_t value)
     return value >= setting->smallest && value <= setting->largest;
 }
 
-static bool is_in_seconds(const struct setting *setting)
-{
-    return setting->place == offsetof(struct store_settings, history_s) ||
-           setting->place == offsetof(struct store_settings, verify_s);
-}
-
 static unsigned level_needed(const struct setting *setting)
 {
     if (setting->place == offsetof(struct store_settings, verify_s))
         return LEVEL_REPAIR;
-    return setting->words[0] ? LEVEL_MOUNTS : LEVEL_FIRST;
+    return setting->info.words[0] ? LEVEL_MOUNTS : LEVEL_FIRST;
 }
 
 static bool is_time(const struct setting *setting)
 {
-    return is_in_seconds(setting) ||
-           setting->place == offsetof(struct store_settings, heartbeat_ms) ||
-           setting->place == offsetof(struct store_settings, election_ms);
+    return setting->info.type == SETTING_SECONDS || setting->info.type == SETTING_MILLISECONDS;
 }
 
 static const char *accepted_forms(const struct setting *setting)
 {
-    if (is_in_seconds(setting))
+    if (setting->info.type == SETTING_SECONDS)
         return "a time, for example 30d, 12h, 90m, or a number of seconds";
     if (is_time(setting))
         return "a time, for example 500ms, 1.5s, or a number of milliseconds";
-    if (setting->place == offsetof(struct store_settings, rename_keys_max))
+    if (setting->info.type == SETTING_COUNT)
         return "a decimal number";
     return "a size, for example 500M, 1.5GiB, or a whole number of bytes";
 }
@@ -198,18 +233,18 @@ enum err_code config_validate(unsigned level, struct bytes name, struct bytes va
                        (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
     if (level < level_needed(setting))
         return refuse_level(name, err);
-    if (setting->words[0] && !parse(setting, value, &number))
-        return err_set(err, ERR_INVALID, "setting \"%s\" must be \"%s\" or \"%s\"", setting->name, setting->words[0],
-                       setting->words[1]);
+    if (setting->info.words[0] && !parse(setting, value, &number))
+        return err_set(err, ERR_INVALID, "setting \"%s\" must be \"%s\" or \"%s\"", setting->info.name, setting->info.words[0],
+                       setting->info.words[1]);
     if (!parse(setting, value, &number))
-        return err_set(err, ERR_INVALID, "setting \"%s\" must be %s%s", setting->name,
+        return err_set(err, ERR_INVALID, "setting \"%s\" must be %s%s", setting->info.name,
                        accepted_forms(setting), is_time(setting) ? units_time_hint(value) : "");
     if (!in_bounds(setting, number))
-        return err_set(err, ERR_INVALID, "setting \"%s\" must be from %llu to %llu", setting->name,
+        return err_set(err, ERR_INVALID, "setting \"%s\" must be from %llu to %llu %s", setting->info.name,
                        (unsigned long long)setting->smallest,
-                       (unsigned long long)setting->largest);
+                       (unsigned long long)setting->largest, setting_info_unit(&setting->info));
     if (level < LEVEL_FILES && setting->place == offsetof(struct store_settings, file_size_max) && number > FILE_SIZE_WHOLE_LIMIT)
-        return err_set(err, ERR_INVALID, "setting \"%s\" must be from 0 to %d until all members are upgraded", setting->name,
+        return err_set(err, ERR_INVALID, "setting \"%s\" must be from 0 to %d until all members are upgraded", setting->info.name,
                        FILE_SIZE_WHOLE_LIMIT);
     return ERR_OK;
 }

@@ -32,7 +32,7 @@ static void settings_are_decimal_numbers(void **state)
     assert_err(setting("election", "1,5s"), INVALID);
     assert_non_null(strstr(refusal.text, "a number of milliseconds"));
     assert_err(setting("heartbeat", "1"), INVALID);
-    assert_string_equal(refusal.text, "setting \"heartbeat\" must be from 5 to 60000");
+    assert_string_equal(refusal.text, "setting \"heartbeat\" must be from 5 to 60000 milliseconds");
     assert_err(setting("quota", "18446744073709551615"), INVALID);
     assert_err(setting("max_file_size", "1500000000"), INVALID);
 }
