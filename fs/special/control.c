@@ -16,6 +16,7 @@
 #define CONFLICTS_INO 64        /* of .fs/conflicts; those in it follow, by number */
 #define CONFLICTS "conflicts"
 #define CONTROL_REVISION 1      /* in control_files */
+#define CONTROL_NOW 3           /* the last, and not listed: "ls -l .fs" must work without a quorum */
 
 enum { DIRECTORY_CONTROL, DIRECTORY_CONFLICTS };       /* node->control of the two directories */
 
@@ -27,13 +28,14 @@ struct control_file {
 
 static void status_text(struct fs *fs, uid_t uid, struct buf *ret);
 static void revision_text(struct fs *fs, uid_t uid, struct buf *ret);
+static void now_text(struct fs *fs, uid_t uid, struct buf *ret);
 
-/* The texts first: FS_CONTROL_TEXTS of them. */
+/* The first FS_CONTROL_TEXTS have their texts in fs->control_texts. The next daemon gets the indexes. */
 static const struct control_file control_files[] = {
     {"status", 0444, status_text},
     {"revision", 0444, revision_text},
     {"watch", 0400, NULL},      /* it names what lies in directories that others may not read */
-    {NULL, 0, NULL},
+    {"now", 0444, now_text},
 };
 
 /* ---- the texts ---- */
@@ -66,6 +68,23 @@ static void revision_text(struct fs *fs, uid_t uid, struct buf *ret)
     (void)uid;
     kv_status_get(fs->kv, &status);
     buf_append_format(ret, "%" PRId64 "\n", status.revision);
+}
+
+/* The path of the snapshot of the revision that was last taken. If a shell cannot read it, "$(cat .fs/now)" is empty and
+ * cp(1) fails; with only a number, it would copy all of .snapshot. */
+static void now_text(struct fs *fs, uid_t uid, struct buf *ret)
+{
+    (void)uid;
+    buf_append_format(ret, "%s/%s/", fs->options.mountpoint, fs->options.snapshot_name);
+    buf_append(ret, buf_bytes(&fs->control_texts[CONTROL_REVISION]));
+}
+
+static size_t text_size(const struct fs *fs, int file)
+{
+    if (file == CONTROL_NOW)
+        return strlen(fs->options.mountpoint) + strlen("//") + strlen(fs->options.snapshot_name) +
+               fs->control_texts[CONTROL_REVISION].size;
+    return control_files[file].text ? fs->control_texts[file].size : 0;
 }
 
 /* Takes the text anew for a LOOKUP. Its size is told then, and OPEN shows that very text, because sendfile(2) and
@@ -122,7 +141,7 @@ bool control_attr(const struct fs *fs, const struct node *node, struct stat *ret
     else
         layout_virtual(&fs->layout, CONTROL_INO + 1 + (uint64_t)node->control,
                        S_IFREG | control_files[node->control].mode,
-                       control_files[node->control].text ? fs->control_texts[node->control].size : 0,
+                       text_size(fs, node->control),
                        fs->status.clock, ret);
     return true;
 }
@@ -151,7 +170,7 @@ bool control_entry(const struct fs_op *op, const struct node *directory, size_t 
 {
     if (is_conflicts(directory))
         return conflict_entry(op, place, ret);
-    size_t files = ARRAY_COUNT(control_files) - 1;
+    size_t files = CONTROL_NOW;
     if (*place < files)
         *ret = (struct control_entry){control_files[*place].name, CONTROL_INO + 1 + *place, S_IFREG};
     else if (*place == files)
@@ -198,6 +217,16 @@ static bool is_called(const struct control_file *file, struct bytes name)
     return file->text ? bytes_equal(name, bytes_of_text(file->name)) : stream_is_name(name, &revision);
 }
 
+static void now_on_current(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        op_answer_code(op, code, true);
+        return;
+    }
+    text_take(op->task.fs, CONTROL_REVISION, op->request.uid);
+    answer_node(op, NODE_CONTROL_FILE, CONTROL_NOW);
+}
+
 void control_lookup(struct fs_op *op)
 {
     if (is_conflicts(op->node)) {
@@ -208,7 +237,12 @@ void control_lookup(struct fs_op *op)
         answer_node(op, NODE_CONTROL_DIRECTORY, DIRECTORY_CONFLICTS);
         return;
     }
-    for (int i = 0; control_files[i].name; i++) {
+    if (is_called(&control_files[CONTROL_NOW], op->request.name)) {
+        task_prepare(&op->task, KV_CURRENT);    /* also with reads=local */
+        op_submit(op, now_on_current);
+        return;
+    }
+    for (int i = 0; i < CONTROL_NOW; i++) {
         if (is_called(&control_files[i], op->request.name)) {
             text_take(op->task.fs, i, op->request.uid);
             answer_node(op, NODE_CONTROL_FILE, i);
@@ -285,6 +319,9 @@ static void text_open(struct fs_op *op)
         conflict_read(op, conflict, text_on_read);
     } else if (is_conflict(op->node)) {
         op_answer_errno(op, ENOENT);
+    } else if (op->node->control == CONTROL_NOW) {
+        now_text(fs, op->request.uid, &text);
+        text_answer(op, text);
     } else {
         if (fs->control_readers[op->node->control] != op->request.uid)
             text_take(fs, op->node->control, op->request.uid);
