@@ -44,10 +44,20 @@ include tests/local.mk
 include contrib/local.mk
 include contrib/static.mk
 
-# The helper of mount(8), which looks for it in /sbin.
+# mount(8) looks for its helpers only in /sbin, so an installation in this host's /usr/local also links them there, unless a
+# package has done so. Any other installation stays within its prefix.
+HELPER_LINKS = mount.concordfs mount.fuse.concordfs
+LINKS_IN_SBIN = test '$(DESTDIR)$(sbindir)' = /usr/local/sbin && test -w /sbin
 install-exec-hook:
 	$(MKDIR_P) '$(DESTDIR)$(sbindir)'
-	ln -sf '$(bindir)/concordfs' '$(DESTDIR)$(sbindir)/mount.concordfs'
-	ln -sf '$(bindir)/concordfs' '$(DESTDIR)$(sbindir)/mount.fuse.concordfs'
+	for helper in $(HELPER_LINKS); do \
+	  ln -sf '$(bindir)/concordfs' '$(DESTDIR)$(sbindir)'/$$helper || exit; \
+	  if $(LINKS_IN_SBIN) && test ! -e /sbin/$$helper; then ln -sf '$(bindir)/concordfs' /sbin/$$helper || exit; fi; \
+	done
+	@test -n '$(DESTDIR)' || test -e /sbin/mount.concordfs || \
+	  echo "To mount from fstab, run as root: ln -s '$(bindir)/concordfs' /sbin/mount.concordfs"
 uninstall-hook:
-	rm -f '$(DESTDIR)$(sbindir)/mount.concordfs' '$(DESTDIR)$(sbindir)/mount.fuse.concordfs'
+	for helper in $(HELPER_LINKS); do \
+	  rm -f '$(DESTDIR)$(sbindir)'/$$helper || exit; \
+	  if $(LINKS_IN_SBIN) && test "`readlink /sbin/$$helper`" = '$(bindir)/concordfs'; then rm /sbin/$$helper || exit; fi; \
+	done
