@@ -356,6 +356,14 @@ enum err_code daemon_try_running(int folder_fd, const char *name, struct err *er
     return code;
 }
 
+/* The units have data folders of their own, so they do not continue a cluster that was started by hand. */
+static void warn_of_default_cluster(const struct datadir *folder)
+{
+    if (supervisor_is_present() && access(DATADIR_OF_ROOT "/identity", F_OK) == 0)
+        terminal_print_line(stderr, "concordfs: warning: this unit creates a new, empty cluster, but this host already has one in \""
+                            DATADIR_OF_ROOT "\". To use that one, stop both, and replace \"%s\" with that folder", folder->path);
+}
+
 enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
                                 const char *mountpoint, struct start_options *options,
                                 struct err *err)
@@ -391,6 +399,8 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
         log_refusal(&folder, err->text);
     if (code == ERR_OK && folder.has_identity && options->join)
         warn_of_unused_join(daemon, &folder);
+    if (code == ERR_OK && start_founds_cluster(start))
+        warn_of_default_cluster(&folder);
     daemon->data = datadir_unlock(&folder);
     free(start);
     return code;

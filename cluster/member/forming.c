@@ -157,8 +157,8 @@ static enum err_code refuse_another(const struct forming *forming, raft_id id, s
 static enum err_code refuse_unknown(const struct forming *forming, struct err *err)
 {
     const char *name = name_of(forming, forming->common->identity.member_id);
-    return err_set(err, ERR_EXISTS, "this cluster exists and does not know this data directory: if it is that of member %s and "
-                   "was emptied, remove %s; then use --join", name ? name : "?", name ? name : "?");
+    return err_set(err, ERR_EXISTS, "this cluster exists and does not know this data directory: use --join instead of --cluster. "
+                   "If %s was a member before and has lost its data, first run \"concordfs member remove %s\"", name ? name : "?", name ? name : "?");
 }
 
 enum err_code forming_hello(struct forming *forming, raft_id from, uint64_t generation,

@@ -39,6 +39,7 @@ struct member {
     struct budgets budgets;  /* of the clients and the socket */
     struct trace *trace;
     void (*log)(void *context, enum log_level level, const char *line);
+    void (*announce)(void *context, const char *line);
     void *log_context;
     void (*progress)(void *context, const char *line);
     struct member_mount_calls mount; /* zeros: nothing is mounted */

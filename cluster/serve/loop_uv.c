@@ -182,6 +182,7 @@ static struct member *member_new(const struct member_options *options)
     member->log = options->log;
     member->log_context = options->log_context;
     member->progress = options->progress;
+    member->announce = options->announce;
     member->events = event_loop_new(&(struct event_loop_owner){turn, flush_clients, check, member});
     member->budgets = event_loop_budgets(member->events);
     return member;

@@ -94,7 +94,7 @@ static enum err_code make_encrypt(struct socket_member_call *call, struct node_a
             ask->encryption = (enum encryption)i;
     ask->kind = NODE_ASK_ENCRYPT;
     return ask->encryption ? ERR_OK
-                           : err_set(&call->err, ERR_INVALID, "encryption is accept, prefer or require, not \"%.80s\"",
+                           : err_set(&call->err, ERR_INVALID, "encryption must be accept, prefer or require, not \"%.80s\"",
                                      call->request.target);
 }
 
@@ -147,7 +147,7 @@ static enum err_code print_ticket(struct work *work, struct socket_member_call *
 {
     ticket_add_doors(&work->ticket, node_membership(work->node), node_id(work->node));
     if (!work->ticket.count)
-        return err_set(&call->err, ERR_NOT_CAPABLE, "the key and address of no member are recorded yet: check "
+        return err_set(&call->err, ERR_NOT_CAPABLE, "no member has recorded its key and address yet: check "
                        "\"concordfs status\", and try again");
     ticket_format(&work->ticket, &call->text);
     buf_append_u8(&call->text, '\n');
@@ -186,7 +186,7 @@ static enum err_code find(struct node *node, struct socket_member_call *call, st
     const struct membership_member *member =
         membership_find_word(membership, call->request.target);
     if (!member)
-        return err_set(&call->err, ERR_NOT_FOUND, "there is no member \"%.80s\"",
+        return err_set(&call->err, ERR_NOT_FOUND, "there is no member \"%.80s\": see \"concordfs member list\"",
                        call->request.target);
     ask->member = (struct membership_member){.id = member->id};
     return ERR_OK;
@@ -242,7 +242,7 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
     case SOCKET_MEMBER_KEY:
         ask->kind = NODE_ASK_KEY;
         if (!member_key_parse(call->request.address, &key))
-            return err_set(&call->err, ERR_INVALID, "\"%.80s\" is no key: \"concordfs member key\" on that member prints it",
+            return err_set(&call->err, ERR_INVALID, "\"%.80s\" is not a key: \"concordfs member key\" on that member prints it",
                            call->request.address);
         break;
     case SOCKET_MEMBER_REPORTS: return err_set(&call->err, ERR_NOT_CAPABLE, "this member keeps no reports");

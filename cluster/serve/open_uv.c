@@ -32,6 +32,13 @@ static void opening_progress(void *context, const char *line)
         member->progress(member->log_context, line);
 }
 
+static void opening_announce(void *context, const char *line)
+{
+    struct member *member = context;
+    if (member->announce)
+        member->announce(member->log_context, line);
+}
+
 static void opening_asked(void *context)
 {
     struct member *member = context;
@@ -59,6 +66,7 @@ static enum err_code begin(struct member *member, const struct member_options *o
                                                .trace = options->trace,
                                                .say = loop_say,
                                                .progress = opening_progress,
+                                               .announce = opening_announce,
                                                .context = member,
                                                .asked = opening_asked,
                                            }, err);
@@ -272,7 +280,8 @@ static enum err_code open_key(struct member *member, bool *ret_has_key, struct e
     *ret_has_key = code == ERR_OK;
     if (code != ERR_NO_SPACE || start->kind != START_AGAIN)
         return code;
-    loop_say(member, LOG_LEVEL_WARNING, "no room for a key: connections to other members are not encrypted");
+    loop_say(member, LOG_LEVEL_WARNING, "no disk space for a key, so connections to other members are not encrypted: "
+                                        "free some space, and restart this member");
     return ERR_OK;
 }
 

@@ -238,7 +238,7 @@ static void call_encode(struct call *call)
     size_t size = call->out.size;
     if (size > SOCKET_RESPONSE_SIZE_MAX)
         response->code = err_set(&response->err, ERR_TOO_BIG,
-                                 "an answer of %zu bytes is too large; ask with a limit", size);
+                                 "the response of %zu bytes is too large; request fewer keys", size);
     else if (!budget_has_room(&call->connection->share, size) &&
              (response->kind == SOCKET_RANGE || response->kind == SOCKET_HISTORY_QUERY))
         response->code = err_set(&response->err, ERR_BUSY,
@@ -379,7 +379,7 @@ static void call_stop(struct call *call)
         return;
     }
     if (!options->stop) {
-        call_fail(call, err_set(&err, ERR_NOT_CAPABLE, "this member cannot be stopped so"), &err);
+        call_fail(call, err_set(&err, ERR_NOT_CAPABLE, "this member cannot be stopped through its socket; send it SIGTERM"), &err);
         return;
     }
     options->stop(options->context);
@@ -424,7 +424,7 @@ static void call_member(struct call *call)
     const struct socket_options *options = &call->connection->server->options;
     struct err err = {0};
     if (!options->member) {
-        call_fail(call, err_set(&err, ERR_NOT_CAPABLE, "this member has no others"), &err);
+        call_fail(call, err_set(&err, ERR_NOT_CAPABLE, "this daemon is not a member; run the command on a member"), &err);
         return;
     }
     if (!call->connection->is_privileged && call->request.member.action != SOCKET_MEMBER_LIST) {
@@ -457,7 +457,7 @@ static bool call_admit_as_mount(struct call *call)
     struct kv_status status;
     kv_status_get(call->connection->server->options.kv, &status);
     if (!call->connection->is_privileged)
-        call_fail(call, err_set(&err, ERR_DENIED, "only root and the member's user may store pieces"), &err);
+        call_fail(call, err_set(&err, ERR_DENIED, "only root and the member's user may store large files"), &err);
     else if (status.level < LEVEL_MOUNTS)
         call_fail(call, err_set(&err, ERR_NOT_CAPABLE, "this needs all members at version 0.3 or later"), &err);
     return err.code == ERR_OK;
@@ -786,7 +786,7 @@ enum err_code socket_open(struct socket **ret, struct uv_loop_s *loop,
 {
     int fd = bind_path(options);
     if (fd < 0)
-        return err_set_path(err, ERR_IO, "cannot make the socket \"%s\": %s", options->path,
+        return err_set_path(err, ERR_IO, "cannot create the socket \"%s\": %s", options->path,
                             strerror(errno));
     struct socket *server = mem_xzalloc(sizeof(*server));
     server->options = *options;

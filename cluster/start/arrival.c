@@ -10,6 +10,7 @@
 #define RETRY_NS (300 * NS_PER_MS)      /* a step that did not come about: an election */
 #define PROGRESS_NS (1 * NS_PER_S)
 #define SAY_AGAIN_NS (10 * NS_PER_S)    /* the same reason once more */
+#define UNREACHED_NS (10 * NS_PER_S)    /* longer than an election and the leader's next attempt to connect */
 
 void arrival_init(struct arrival *arrival, const struct arrival_options *options)
 {
@@ -70,6 +71,8 @@ const char *arrival_warning(struct arrival *arrival)
     const struct membership *membership = node_membership(arrival->options.node);
     size_t voters = membership->configuration.voters.count + !membership_is_voter(membership, arrival->options.self);
     bool is_new_voter = !arrival->began_as_voter && wants_vote(arrival);
+    if (is_new_voter && voters == 2)
+        return "with two voters, the cluster stops if either is down: add a third, or \"concordfs member demote\" this one";
     return is_new_voter && status_advise_on_voters(voters, arrival->warning) ? arrival->warning : NULL;
 }
 
@@ -102,6 +105,20 @@ static void tell_progress(struct arrival *arrival, int64_t now)
         snprintf(line, sizeof line, "catching up: %" PRIu64 " entries behind",
                  committed > applied ? committed - applied : 0);
     arrival->options.progress(arrival->options.context, line);
+}
+
+/* The request to join used an outgoing connection, but the data comes over one that the leader opens. */
+static void warn_if_unreached(struct arrival *arrival, int64_t now)
+{
+    const struct raft *raft = node_raft(arrival->options.node);
+    bool is_unreached = !arrival->began_as_voter && raft_leader(raft) == RAFT_NOBODY && raft_applied(raft) == 0;
+    if (!is_unreached || arrival->has_warned_of_port || now < arrival->began_ns + UNREACHED_NS || !arrival->options.announce)
+        return;
+    char line[ERR_TEXT_SIZE + MEMBER_ADDRESS_SIZE];
+    snprintf(line, sizeof line, "warning: still waiting for the leader to connect to %s: check that firewalls allow this TCP port, "
+             "and that the other members run and can reach this address", arrival->options.address);
+    arrival->has_warned_of_port = true;
+    arrival->options.announce(arrival->options.context, line);
 }
 
 /* ---- steps ---- */
@@ -143,7 +160,7 @@ static void on_asked(struct node_ask *ask, enum err_code code)
                                             : "the others know this member's new address");
     else
         snprintf(line, sizeof line, "%s %.300s",
-                 is_vote ? "no vote yet:" : "the others do not know this member's new address yet:",
+                 is_vote ? "this member is not a voter yet:" : "the others do not know this member's new address yet:",
                  ask->err.text);
     if (!arrival->is_stopping && ask->kind != NODE_ASK_PUBLISH)
         say(arrival, code == ERR_OK ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING, line);
@@ -175,6 +192,8 @@ void arrival_turn(struct arrival *arrival)
     enum step step = step_of(arrival);
     if (reports_progress(arrival))
         tell_progress(arrival, now);
+    if (step == STEP_CATCH_UP)
+        warn_if_unreached(arrival, now);
     if (arrival->in_flight || now < arrival->next_ns)
         return;
     switch (step) {

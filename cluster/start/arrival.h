@@ -24,6 +24,8 @@ struct arrival_options {
     void (*say)(void *context, enum log_level level, const char *line);
     /* How far it is, once a second at most: for a terminal. */
     void (*progress)(void *context, const char *line);
+    /* A warning for both the log and the user who waits for the start. May be NULL. */
+    void (*announce)(void *context, const char *line);
     void *context;
 };
 
@@ -33,6 +35,7 @@ struct arrival {
     bool in_flight;                 /* current or ask */
     bool is_stopping;
     bool began_as_voter;
+    bool has_warned_of_port;
     struct kv_request current;
     struct node_ask ask;
     int64_t next_ns;                /* then the next step is tried */
@@ -49,8 +52,8 @@ int64_t arrival_next_wake_ns(const struct arrival *arrival);
 /* It is behind: what it is asked now may wait for a state that is still on its way. A learner that has
  * its state and reaches nobody is not behind, once its start is done (cluster/member/kv/startup.h). */
 bool arrival_is_behind(const struct arrival *arrival);
-/* Returns a warning for the user who started this member if it becomes one voter too many, else NULL. Call it once
- * the member has caught up. Borrowed until the next call. */
+/* Returns a warning for the user who started this member if it becomes the second voter or one too many, else NULL.
+ * Call it once the member has caught up. Borrowed until the next call. */
 const char *arrival_warning(struct arrival *arrival);
 /* Nothing new is begun; what is in flight ends with the node. */
 void arrival_stop(struct arrival *arrival);

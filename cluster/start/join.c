@@ -17,6 +17,7 @@
 struct join {
     struct join_options options;
     char *address;
+    char failed_address[MEMBER_ADDRESS_SIZE];   /* of the last try that has ended; "": none */
     struct net_stream *stream;      /* NULL: between two tries */
     struct frame_reader reader;
     int64_t begun_ns, retry_ns, said_ns;
@@ -101,7 +102,7 @@ static enum err_code check_header(void *context, const struct frame_header *head
 {
     (void)context;
     if (header->kind != FRAME_JOINED && header->kind != FRAME_REFUSED)
-        return err_set(err, ERR_INVALID, "what answers is no member of a cluster");
+        return err_set(err, ERR_INVALID, "this is not the --listen port of a concordfs member");
     return ERR_OK;
 }
 
@@ -150,6 +151,7 @@ static void on_closed(void *context, const struct err *why)
     struct join *join = context;
     join->stream = NULL;
     frame_reader_release(&join->reader);
+    snprintf(join->failed_address, sizeof join->failed_address, "%s", join->address);
     if (why->code != ERR_OK && !join->is_over)
         err_set(&join->err, ERR_IO, "%s", why->text);
     if (!join->is_over)
@@ -198,10 +200,10 @@ static void try(struct join *join, int64_t now)
 static void say_who_is_silent(struct join *join, int64_t now)
 {
     char line[ERR_TEXT_SIZE + MEMBER_ADDRESS_SIZE + 32];
-    if (!join->err.text[0] || now - join->said_ns < SAY_NS || !join->options.say)
+    if (join->stream || !join->err.text[0] || now - join->said_ns < SAY_NS || !join->options.say)
         return;
     join->said_ns = now;
-    snprintf(line, sizeof line, "waiting for %s: %s", join->address, join->err.text);
+    snprintf(line, sizeof line, "waiting for %s: %s", join->failed_address, join->err.text);
     join->options.say(join->options.context, line);
 }
 
@@ -218,8 +220,9 @@ void join_turn(struct join *join)
         char last[ERR_TEXT_SIZE];
         snprintf(last, sizeof last, "%.200s", join->err.text);
         err_set(&join->err, ERR_TIMEOUT,
-                "\"%.100s\" did not let this member join within %d s (%s); what was drawn is kept, "
-                "and the same command goes on", join->address, JOIN_PATIENCE_MS / 1000,
+                "cannot join through %.100s within %d s (%s): check that the member there runs and has a quorum, and that "
+                "firewalls allow this TCP port, then repeat the command",
+                join->failed_address[0] ? join->failed_address : join->address, JOIN_PATIENCE_MS / 1000,
                 last[0] ? last : "no answer");
         end(join, ERR_TIMEOUT);
         if (!join->stream)

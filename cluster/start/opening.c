@@ -100,7 +100,7 @@ static enum err_code finish_inquiry(const struct opening *opening, struct err *e
     const struct datadir *folder = opening->options.folder;
     if (opening->asked_code != ERR_CONFLICT)
         return start_keep(&opening->start, folder, err);
-    return err_set(err, ERR_INVALID, "the invitation is for another cluster than the data in \"%s\": pass it to "
+    return err_set(err, ERR_INVALID, "the invitation is for another cluster than that of \"%s\": pass it to "
                    "\"concordfs rejoin\" to join that cluster, or leave --join out to start the old one", folder->path);
 }
 
@@ -173,8 +173,8 @@ static enum err_code open_store(struct opening *opening, struct home *home,
                                                                                           ret_lacks, err);
     if ((code == ERR_CORRUPT || code == ERR_IO) && may_be_fetched(opening, recovery) &&
         home_verdict(home) == HOME_SOUND)
-        return err_wrap(err, code, "open the store in \"%s\" (the log is whole, and \"concordfs rebuild\" "
-                        "has another store fetched from the others)", path);
+        return err_wrap(err, code, "open the store in \"%s\" (the log is intact, so \"concordfs rebuild\" "
+                        "can fetch the data from the other members)", path);
     if (code == ERR_CORRUPT && recovery && home_verdict(home) == HOME_SOUND &&
         (!opening->start.listen[0] || recovery->mark.configuration))     /* it has no peers */
         return err_wrap(err, code, "open the store in \"%s\" (restore a backup into a new folder)", path);
@@ -190,9 +190,9 @@ static enum err_code refuse_log(const struct opening *opening, struct err *err)
 {
     const char *folder = opening->options.folder->path;
     if (!opening->start.listen[0])
-        return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (\"concordfs wal dump %s\" tells how "
-                        "far it is whole)", folder, folder);
-    return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (this member never votes again: "
+        return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (\"concordfs wal dump %s\" shows "
+                        "where the damage begins)", folder, folder);
+    return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (this member cannot safely vote again: run "
                     "\"concordfs member remove %s\" on another host, then \"concordfs rejoin\" here)",
                     folder, opening->options.folder->identity.name);
 }
@@ -386,7 +386,7 @@ static enum err_code open_node(struct opening *opening, const struct node_option
             say(opening, LOG_LEVEL_WARNING, "%s", recovery.dropped_text);
         if (options.lacks_store)
             say(opening, LOG_LEVEL_NOTICE,
-                "without a state: waiting for the leader, to fetch it from there");
+                "this member has no usable data: waiting for a copy from the leader");
         struct err cause = *err;
         options.lacks_store_text = cause.text;
         code = node_open(ret, &options, err);
@@ -426,6 +426,7 @@ void opening_begin_arrival(struct opening *opening, struct node *node, struct ar
                               .stays_learner = opening->start.learner,
                               .say = opening->options.say,
                               .progress = opening->options.progress,
+                              .announce = opening->options.announce,
                               .context = opening->options.context,
                           });
 }

@@ -34,6 +34,7 @@ struct opening_options {
     /* Lines for the operator; progress is for a terminal, and may be NULL. A step that has no text has the line NULL. */
     void (*say)(void *context, enum log_level level, const char *line);
     void (*progress)(void *context, const char *line);
+    void (*announce)(void *context, const char *line);      /* see arrival.h */
     void *context;
     /* The answer to a joiner is there, or there is none: see opening_is_asking. */
     void (*asked)(void *context);

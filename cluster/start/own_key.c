@@ -79,7 +79,7 @@ static enum err_code read_key(struct own_key *ret, const struct datadir *folder,
         return code;
     return err_set(
         err, ERR_CORRUPT,
-        "\"%s/key\" is damaged: remove it, and this member draws another key, which the others "
+        "\"%s/key\" is damaged: remove it, and this member generates a new key, which the others "
         "accept after \"concordfs member key\"",
         folder->path);
 }

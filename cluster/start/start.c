@@ -28,7 +28,7 @@ static enum err_code read_text(const struct datadir *folder, const char *name, c
     else if (code == ERR_NOT_FOUND)
         code = ERR_OK;
     else if (code == ERR_CORRUPT)
-        code = err_set(err, code, "\"%s\" is damaged: remove it, and say the options again", path);
+        code = err_set(err, code, "\"%s\" is damaged: remove it, and give the member's options again", path);
     buf_release(&content);
     free(path);
     return code;
@@ -226,10 +226,10 @@ enum err_code start_check_listen(const char *option, const char *listen, struct 
     struct net_address parsed;
     enum err_code code = net_address_parse(listen, &parsed, err);
     if (code == ERR_OK && strlen(listen) >= MEMBER_ADDRESS_SIZE)
-        code = err_set(err, ERR_INVALID, "an address of more than %d bytes",
+        code = err_set(err, ERR_INVALID, "the address is longer than %d bytes",
                        MEMBER_ADDRESS_SIZE - 1);
     if (code == ERR_OK && parsed.port == 0)
-        code = err_set(err, ERR_INVALID, "port 0 would be another one at each start: \"%s\"",
+        code = err_set(err, ERR_INVALID, "port 0 would change at each start: choose a fixed port in \"%s\"",
                        listen);
     return code == ERR_OK ? code : err_wrap(err, code, "%s", option);
 }
@@ -256,8 +256,7 @@ static enum err_code take_addresses(struct start *start, const struct start_opti
     }
     if (!start->listen[0])
         return options->advertise
-                   ? err_set(err, ERR_INVALID, "--advertise goes with --listen: nobody can be "
-                             "reached where nothing listens")
+                   ? err_set(err, ERR_INVALID, "--advertise needs --listen")
                    : ERR_OK;
     if (options->advertise) {
         code = check_advertise(options->advertise, err);
@@ -269,8 +268,8 @@ static enum err_code take_addresses(struct start *start, const struct start_opti
         return ERR_OK;
     if (member_address_is_wildcard(start->listen))
         return err_set(err, ERR_INVALID,
-                       "\"%s\" is every address of this host: say with --advertise HOST:PORT where "
-                       "the others connect to", start->listen);
+                       "\"%s\" stands for every address of this host: add --advertise HOST:PORT with the one "
+                       "that the other members connect to", start->listen);
     snprintf(start->advertise, sizeof start->advertise, "%s", start->listen);
     return ERR_OK;
 }
@@ -288,7 +287,7 @@ static enum err_code take_file(const char *option, const char *path, char ret[PA
     if (!whole)
         return err_set(err, ERR_INVALID, "%s: \"%s\": %s", option, path, strerror(errno));
     enum err_code code = strchr(whole, '\n') || strlen(whole) >= PATH_SIZE_MAX
-                             ? err_set(err, ERR_INVALID, "%s: \"%s\" has no name that can be kept", option, path)
+                             ? err_set(err, ERR_INVALID, "%s: the path \"%s\" is too long or contains a line break", option, path)
                              : ERR_OK;
     if (code == ERR_OK)
         snprintf(ret, PATH_SIZE_MAX, "%s", whole);
@@ -324,7 +323,7 @@ static enum err_code take_certificates(struct start *start, const struct start_o
     if (code == ERR_OK)
         code = take_file("--client-ca", options->client_authority, start->client_authority, err);
     if (code == ERR_OK && !start->certificate[0] != !start->key[0])
-        code = err_set(err, ERR_INVALID, "--cert and --key go together");
+        code = err_set(err, ERR_INVALID, "--cert and --key must be given together");
     if (code == ERR_OK && start->client_authority[0] && !start->certificate[0])
         code = err_set(err, ERR_INVALID, "--client-ca needs --cert and --key");
     return code;
@@ -343,7 +342,7 @@ static enum err_code take_peer_certificates(struct start *start, const struct st
     bool goes_together = !start->peer_certificate[0] == !start->peer_key[0] &&
                          !start->peer_certificate[0] == !start->peer_authority[0];
     if (code == ERR_OK && !goes_together)
-        code = err_set(err, ERR_INVALID, "--peer-cert, --peer-key and --peer-ca go together");
+        code = err_set(err, ERR_INVALID, "--peer-cert, --peer-key and --peer-ca must be given together");
     return code;
 }
 
@@ -353,7 +352,7 @@ static enum err_code take_number(const char *option, const char *text, uint64_t 
     if (!text)
         return ERR_OK;
     if (!*text || strlen(text) > 9 || text[strspn(text, "0123456789")])
-        return err_set(err, ERR_INVALID, "%s: \"%s\" is no number", option, text);
+        return err_set(err, ERR_INVALID, "%s: \"%s\" is not a number", option, text);
     *ret = strtoull(text, NULL, 10);
     return ERR_OK;
 }
@@ -374,13 +373,13 @@ static enum err_code take_access(struct start *start, const struct start_options
     if (options->token && (strlen(options->token) >= sizeof start->token || strchr(options->token, '\n')))
         return err_set(err, ERR_INVALID, "--auth-token is too long");
     if (options->token && has_relative_key(options->token))
-        return err_set(err, ERR_INVALID, "--auth-token: a key is named by its whole path");
+        return err_set(err, ERR_INVALID, "--auth-token: give the absolute path of each key file");
     if (options->token)
         snprintf(start->token, sizeof start->token, "%s", options->token);
     enum err_code code = take_number("--bcrypt-cost", options->password_cost, &cost, err);
     if (code == ERR_OK && options->token_ttl_s &&
         (!units_whole_time(bytes_of_text(options->token_ttl_s), 1000, &ttl_s) || ttl_s > 999999999))
-        code = err_set(err, ERR_INVALID, "--auth-token-ttl: \"%s\" is no number of seconds, and no time such as 5m%s",
+        code = err_set(err, ERR_INVALID, "--auth-token-ttl: \"%s\" is not a number of seconds or a time such as 5m%s",
                        options->token_ttl_s, units_time_hint(bytes_of_text(options->token_ttl_s)));
     start->password_cost = (unsigned)cost;
     start->token_ttl_s = (int64_t)ttl_s;
@@ -409,7 +408,7 @@ static enum err_code take_name(struct start *start, const struct start_options *
     take_free_name(start, options->name);
     enum err_code code = member_name_check(start->name, err);
     return code == ERR_OK || options->name ? code
-                                           : err_wrap(err, code, "--name is needed: the host's is");
+                                           : err_wrap(err, code, "--name is needed, because the host name cannot be used");
 }
 
 /* ---- first starts ---- */
@@ -465,7 +464,7 @@ static enum err_code decide_join(struct start *start, const struct start_options
     if (start->joining.ticket.name[0] && !options->name)
         options->name = start->joining.ticket.name;
     if (!options->listen && !start->listen[0])
-        return err_set(err, ERR_INVALID, "--join goes with --listen HOST:PORT: the other members "
+        return err_set(err, ERR_INVALID, "--join needs --listen HOST:PORT: the other members "
                        "connect to this one there");
     enum err_code code = take_addresses(start, options, err);
     if (code == ERR_OK && (!is_retry || options->name))
@@ -483,18 +482,18 @@ static enum err_code decide_first(struct start *start, const struct start_option
     if (code != ERR_OK)
         return code;
     if (options->cluster && options->join)
-        return err_set(err, ERR_INVALID, "--cluster begins a cluster and --join enters one that "
-                       "is there: one of them, not both");
+        return err_set(err, ERR_INVALID, "--cluster creates a cluster and --join enters an existing "
+                       "one: use one of them, not both");
     if (options->cluster && is_retry && start->first_cluster_id)
         return err_set(err, ERR_INVALID, "\"%s\" has not joined yet: run \"concordfs rejoin\" again", folder->path);
     if (options->cluster && is_retry)
         return err_set(err, ERR_INVALID,
-                       "\"%s\" began to join the cluster of \"%s\": empty it first", folder->path,
-                       start->joining.at);
+                       "\"%s\" began to join the cluster of \"%s\": repeat the join, or empty the folder to use --cluster",
+                       folder->path, start->joining.at);
     if (options->join || is_retry)
         return decide_join(start, options, is_retry, err);
     if (options->learner)
-        return err_set(err, ERR_INVALID, "--learner goes with --join");
+        return err_set(err, ERR_INVALID, "--learner needs --join");
     if (options->cluster)
         return decide_form(start, options, err);
     start->kind = START_ALONE;
@@ -535,10 +534,16 @@ static enum err_code decide_again(struct start *start, const struct start_option
         return code;
     start->has_later_list =
         options->cluster && start->first.cluster_id != start->first_cluster_id && is_of_another(&start->first, identity);
-    if (start->has_later_list && !(has_listened && is_listed(start)))
+    if (start->has_later_list && !has_listened)
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" already has a cluster of one member, and --cluster names another one. To keep its files, start it "
+                       "with --listen HOST:PORT instead, and add the other hosts with \"concordfs member invite\". For a new, "
+                       "empty cluster, name another folder with --data", folder->path);
+    if (start->has_later_list && !is_listed(start))
         return err_set(err, ERR_INVALID,
                        "\"%s\" is a member of cluster %016" PRIx64 ", and --cluster names another "
-                       "one, %016" PRIx64 ": start it without --cluster; --peer tells new addresses",
+                       "one, %016" PRIx64 ": start it without --cluster. Add hosts with \"concordfs member invite\", and "
+                       "give changed addresses with --peer",
                        folder->path, identity->cluster_id,
                        start->first.cluster_id);
     if ((options->cluster || options->join) && options->name &&

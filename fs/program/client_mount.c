@@ -105,7 +105,7 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
         state->source.is_guarded ? shown_owner_warning(self->mount.options) : NULL;
     if (warning)
         daemon_announce(&self->core.daemon, warning);
-    covered_warn_of_files(&self->mount);
+    covered_warn_of_files(&self->mount, "publish or move those that are still needed");
     if (client_core_choose_prefix(&self->core, state->source.prefix, &err) != ERR_OK ||
         mount_open(&self->mount, mirror_kv(self->core.host.shown), &err) != ERR_OK) {
         fail(&self->mount, &err);

@@ -8,7 +8,7 @@
 
 #define NAMES_MAX 3
 
-void covered_warn_of_files(const struct mount *mount)
+void covered_warn_of_files(const struct mount *mount, const char *advice)
 {
     DIR *folder = mount_is_successor(mount) ? NULL : opendir(mount->mountpoint);
     struct buf line = {0};
@@ -25,7 +25,7 @@ void covered_warn_of_files(const struct mount *mount)
     closedir(folder);
     if (count > NAMES_MAX)
         buf_append_format(&line, " and %zu more", count - NAMES_MAX);
-    buf_append_format(&line, "; publish or move those that are still needed");
+    buf_append_format(&line, "; %s", advice);
     buf_append_u8(&line, '\0');
     if (count)
         daemon_announce(mount->daemon, (const char *)line.data);

@@ -1,4 +1,4 @@
-/* The local folder that a client mount is about to cover, and that a service may be reading.
+/* The local folder that a mount is about to cover, and that a service may be reading.
  *
  * Both functions do nothing in a daemon that takes a mount over: the folder is covered already.
  */
@@ -7,8 +7,8 @@
 
 #include "fs/program/mount.h"
 
-/* Announces the files in the folder, if there are any. */
-void covered_warn_of_files(const struct mount *mount);
+/* Announces the files in the folder, if there are any, followed by advice. */
+void covered_warn_of_files(const struct mount *mount, const char *advice);
 /* Makes the folder's SELinux label the context= of root's mount, unless that has a label option. */
 void covered_inherit_label(struct mount *mount);
 

@@ -8,6 +8,7 @@
 #include "cluster/fleet/reports.h"
 #include "cluster/platform/founding.h"
 #include "cluster/serve/loop_uv.h"
+#include "fs/program/covered.h"
 #include "fs/program/mount.h"
 
 struct member_mount {
@@ -121,6 +122,8 @@ static enum err_code serve(struct member_mount *self, struct err *err)
     mount->events = member_events(self->member);
     if (options.reported_prefix)
         on_hook_changed(mount);
+    covered_warn_of_files(mount, "to share them, unmount, move them elsewhere, mount again, and "
+                                 "copy them in");
     code = mount_open(mount, member_kv(self->member), err);
     if (code != ERR_OK)
         return code;

@@ -520,7 +520,7 @@ static void joiners_that_are_refused(void **state)
     assert_non_null(
         strstr(places[4].join_err.text, "the address \"h:3\" is that of member \"m3\""));
     assert_err(join_as(4, "h:9", record_of(4)), TIMEOUT);       /* nobody there */
-    assert_non_null(strstr(places[4].join_err.text, "the same command goes on"));
+    assert_non_null(strstr(places[4].join_err.text, "then repeat the command"));
     down(2);
     down(3);                                                    /* nobody who could decide */
     assert_err(join_as(4, "h:1", record_of(4)), TIMEOUT);

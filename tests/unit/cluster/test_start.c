@@ -114,12 +114,12 @@ static void what_clients_need_is_kept(void **state)
     assert_string_equal(start.listen_client, "h:1");
     assert_string_equal(start.certificate, whole);
     assert_string_equal(start.key, whole);
-    refuse((struct start_options){.key = "none"}, "go together");
+    refuse((struct start_options){.key = "none"}, "given together");
     refuse((struct start_options){.client_authority = "/nowhere/ca.pem"}, "--client-ca: \"/nowhere/ca.pem\"");
     refuse((struct start_options){.certificate = "none", .key = "none", .client_authority = whole}, "needs --cert");
-    refuse((struct start_options){.token = "jwt,sign-method=RS256,pub-key=here.pem"}, "whole path");
-    refuse((struct start_options){.password_cost = "ten"}, "--bcrypt-cost: \"ten\" is no number");
-    refuse((struct start_options){.token_ttl_s = "-1"}, "--auth-token-ttl: \"-1\" is no number");
+    refuse((struct start_options){.token = "jwt,sign-method=RS256,pub-key=here.pem"}, "absolute path");
+    refuse((struct start_options){.password_cost = "ten"}, "--bcrypt-cost: \"ten\" is not a number");
+    refuse((struct start_options){.token_ttl_s = "-1"}, "--auth-token-ttl: \"-1\" is not a number");
     decide((struct start_options){.listen_client = "none", .certificate = "none", .key = "none"});
     assert_string_equal(start.listen_client, "");
     assert_string_equal(start.certificate, "");
@@ -208,18 +208,18 @@ static void options_that_cannot_be(void **state)
 {
     (void)state;
     refuse((struct start_options){.join = "h:1", .cluster = LIST}, "one of them, not both");
-    refuse((struct start_options){.join = "h:1", .name = "d"}, "--join goes with --listen");
+    refuse((struct start_options){.join = "h:1", .name = "d"}, "--join needs --listen");
     refuse((struct start_options){.join = "h", .name = "d", .listen = "h:1"}, "--join: ");
     refuse((struct start_options){.join = "h:1", .name = "a b", .listen = "h:1"}, "not a name");
     refuse((struct start_options){.join = "h:1", .name = "d", .listen = "[::]:1"}, "every address");
-    refuse((struct start_options){.learner = true}, "--learner goes with --join");
+    refuse((struct start_options){.learner = true}, "--learner needs --join");
     refuse((struct start_options){.cluster = LIST, .name = "c"}, "none of that name");
     refuse((struct start_options){.cluster = LIST, .name = "a", .advertise = "x:1"},
            "not the address of \"a\"");
     refuse((struct start_options){.listen = "h"}, "--listen: ");
     refuse((struct start_options){.listen = "h:0"}, "port 0");
     refuse((struct start_options){.listen = "h:1", .advertise = "0.0.0.0:1"}, "--advertise: ");
-    refuse((struct start_options){.advertise = "h:1"}, "--advertise goes with --listen");
+    refuse((struct start_options){.advertise = "h:1"}, "--advertise needs --listen");
 }
 
 static void damaged_files_are_refused(void **state)
