@@ -111,11 +111,13 @@ tests_unit_cluster_test_start_LDADD = libsimdisk.a $(BEGINNING_LDADD)
 dist_check_SCRIPTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/like-etcd \
 	tests/script/log-levels tests/script/socket tests/script/commands tests/script/gateway tests/script/trust tests/script/restore tests/script/backups \
-	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
+	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install \
+	tests/script/first-steps
 TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/like-etcd \
 	tests/script/log-levels tests/script/socket tests/script/commands tests/script/gateway tests/script/trust tests/script/restore tests/script/backups \
-	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
+	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install \
+	tests/script/first-steps
 dist_check_SCRIPTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
 TESTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
 dist_check_SCRIPTS += tests/script/renewal tests/script/upgrade-certificates
@@ -227,12 +229,12 @@ tests_unit_cluster_test_commands_CFLAGS = $(UNIT_CFLAGS) $(UV_CFLAGS)
 tests_unit_cluster_test_commands_LDADD = $(CLUSTER_LDADD)
 
 # The commands of README.md and of the guides in contrib/doc
-GUIDE_TESTS = tests/script/tour tests/script/tour-fleet tests/script/guide-readme tests/script/guide-deploy \
+GUIDE_TESTS = tests/script/tour tests/script/tour-fleet tests/script/guide-maintenance tests/script/guide-deploy \
 	tests/script/guide-recovery tests/script/guide-security tests/script/guide-etcd tests/script/guide-monitoring \
 	tests/script/guide-import
 dist_check_SCRIPTS += $(GUIDE_TESTS)
 TESTS += $(GUIDE_TESTS)
-EXTRA_DIST += tests/script/guide.sh tests/script/guide-values.sed
+EXTRA_DIST += tests/script/guide.sh tests/script/page.sh tests/script/guide-values.sed
 
 # etcd's API, over a kv without raft; rpc.h is played by the fixture
 noinst_HEADERS += tests/unit/api/api_fixture.h tests/unit/api/fake_rpc.h

@@ -1,5 +1,5 @@
 #!/bin/sh
-# close keeps the times that fstat has shown the writer, unless its host's clock is far off. The README's backup with cp
+# close keeps the times that fstat has shown the writer, unless its host's clock is far off. recovery.md's backup with cp
 # works with any clock.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -18,15 +18,6 @@ times_of() { stat -c "${2-%.9X %.9Y %.9Z}" "$1" | tr -d .; }
 keeps() { # NAME MODE [TEXT]
     shown=$(write "$(at c)/$1" "$2" "${3-text}")
     for host in c a; do is "the times on $host after $*" "$(times_of "$(at $host)/$1")" "$shown"; done
-}
-restart_with_clock() { # OFFSET
-    kill_hosts c
-    until_serves a "$(now_ms)" # so c will follow
-    library=$(faketime -f +0 printenv LD_PRELOAD)
-    LD_PRELOAD=$library FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 ASAN_OPTIONS=verify_asan_link_order=0 start c
-    until_true "c serves" cat "$(at c)/serves"
-    # A kill would leave these behind, and faketime then fails in the next process with that id.
-    rm -f "/dev/shm/faketime_shm_$(pid_of c)" "/dev/shm/sem.faketime_sem_$(pid_of c)"
 }
 
 form
@@ -67,7 +58,7 @@ done
 
 say "the recipe for a backup with cp"
 recipe_of() { sed -n '/^\$ mkdir -p ~.backups/,/[^\\]$/{s/^\$ //;p}' "$SRCDIR/$1"; }
-recipe=$(recipe_of README.md) count=21
+recipe=$(recipe_of contrib/doc/recovery.md) count=21
 [ -z "${FULL-}" ] || count=21000
 mkdir "$work/backups" "$work/third" "$(at a)/many"
 seq $((count / 3)) | split -l 1 -a 3 - "$work/third/"

@@ -12,6 +12,7 @@
 #   start HOST                  in the background; HOST/started is when, in ms
 #   until_serves HOST SINCE     a strict read and a save have succeeded there; HOST/took is how long after SINCE
 #   kill_hosts HOST..           -9, all at once; gone when it returns
+#   restart_with_clock OFFSET   restarts c as a follower, with its clock shifted by faketime(1)
 hosts="a b c" wait_ms=60000 options=
 
 at() { echo "$work/$1/mnt"; }
@@ -78,4 +79,13 @@ form() {
     for host in $hosts; do start "$host"; done
     until_true "the cluster forms" write_first_files || exit 1
     for host in $hosts; do until_serves "$host" "$(now_ms)"; done
+}
+restart_with_clock() { # OFFSET
+    kill_hosts c
+    until_serves a "$(now_ms)" # so c will follow
+    library=$(faketime -f +0 printenv LD_PRELOAD)
+    LD_PRELOAD=$library FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 ASAN_OPTIONS=verify_asan_link_order=0 start c
+    until_true "c serves" cat "$(at c)/serves"
+    # A kill would leave these behind, and faketime then fails in the next process with that id.
+    rm -f "/dev/shm/faketime_shm_$(pid_of c)" "/dev/shm/sem.faketime_sem_$(pid_of c)"
 }

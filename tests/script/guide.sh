@@ -3,7 +3,7 @@
 #
 #   need_network             skips the test if it cannot create namespaces
 #   make_hosts HOST..        creates the hosts for prompts such as "a$ "
-#   make_cluster             creates hosts a, b and c with the cluster of deploy.md
+#   make_cluster             creates hosts a, b and c as voters on /mnt/cfg, with the file "port", as deploy.md does
 #   on HOST COMMAND          runs a shell command on a host
 #   run_page FILE [SECTION]  runs FILE, or its section "## SECTION"; the first wrong command ends the test
 #   finish_page COUNT        ends the test; fails if fewer commands ran, or if a mount is left outside the hosts
@@ -34,8 +34,7 @@ make_work "${0##*/}"
 export BUILDDIR HOME=$work PATH=${program%/*}:$PATH FLEET=$work/fleet
 unset XDG_STATE_HOME "${!CONCORDFS_@}" "${!ETCDCTL_@}" http_proxy https_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY all_proxy
 cd "$work" || exit 1
-host_names=() hub_pid='' command_count=0
-guide_user=$(id -un) guide_values=$SRCDIR/tests/script/guide-values.sed
+host_names=() hub_pid=''
 
 mounts() { awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
 clean_up() {
@@ -103,79 +102,17 @@ END
 }
 make_cluster() {
     make_hosts a b c
-    run_page contrib/doc/deploy.md "Create a cluster"
-    command_count=0
+    local join='mkdir /mnt/cfg && ssh a concordfs member invite | concordfs mount --join - /mnt/cfg'
+    on a 'mkdir /mnt/cfg && concordfs mount --listen 10.0.0.1:2380 /mnt/cfg' && on b "$join" && on c "$join" ||
+        die "the cluster does not start"
+    until_true "three voters" on c 'concordfs member list | grep -c " voter" | grep -x 3' || exit 1
+    on a 'echo 8080 >/mnt/cfg/port' && on c 'cat /mnt/cfg/port' || die "the cluster does not serve"
 }
 
 # --- pages ---
 
-# These commands depend on a state that is reached asynchronously, and are safe to repeat. They are repeated until
-# their output is that of the page.
-is_repeatable() {
-    case $1 in
-    *' dig '* | 'diff <('* | 'concordfs status'* | 'concordfs health'* | 'concordfs member list'*) return 0 ;;
-    'concordfs rollout status'* | 'concordfs host list') return 0 ;;
-    'concordfs member encryption require' | *' member invite --replace '*) return 0 ;;
-    'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics* | 'curl '*/version) return 0 ;;
-    esac
-    return 1
-}
-text_matches() { # EXPECTED ACTUAL
-    local pattern=${1//\\/\\\\}
-    pattern=${pattern//\*/\\*}
-    pattern=${pattern//\?/\\?}
-    pattern=${pattern//\[/\\[}
-    pattern=${pattern//\(/\\(}
-    pattern=${pattern//.../*}
-    # shellcheck disable=SC2053
-    [[ $2 == $pattern ]]
-}
-mask_values() {
-    sed -E -e "s|$work(/hosts/[^/]+/home)?|/root|g; s/\b$guide_user@/root@/g" -f "$guide_values" <<<"$1"
-}
-output_matches() { # COMMAND EXPECTED
-    local actual
-    actual=$(<"$work/out")
-    text_matches "$2" "$actual" && return
-    [[ $1 != 'cat '* || $1 == *.fs/* ]] && text_matches "$(mask_values "$2")" "$(mask_values "$actual")"
-}
-# The variables have a prefix because the commands of the page run in this shell and set their own.
-run_command() { # HOST COMMAND EXPECTED
-    local guide_status guide_expected guide_deadline=$((SECONDS + WAIT_S))
-    guide_expected=$(printf %s "$3")
-    command_count=$((command_count + 1))
-    printf '[%2d s] %s$ %s\n' "$SECONDS" "$1" "$2"
-    while :; do
-        # A new file: a background process of an earlier command may still write to the old one.
-        rm -f "$work/out"
-        if [ -n "$1" ]; then on "$1" "$2"; else eval "$2"; fi >"$work/out" 2>&1 </dev/null 3<&-
-        guide_status=$?
-        if output_matches "$2" "$guide_expected" && [[ -n $guide_expected || $guide_status = 0 ]]; then return; fi
-        if ! is_repeatable "$2" || [ "$SECONDS" -ge "$guide_deadline" ]; then break; fi
-        sleep 0.1
-    done
-    die "$(printf 'exit status %s\n--- the page has:\n%s\n--- it printed:\n%s' "$guide_status" "$guide_expected" \
-        "$(<"$work/out")")"
-}
-run_page() {
-    local guide_line guide_host='' guide_command='' guide_output=''
-    awk -v section="${2-}" 'BEGIN { inside = section == "" }
-        /^## / && section != "" { inside = $0 == "## " section }
-        /^ *```/ { fence = inside && $1 == "```console"; indent = index($0, "`"); next }
-        fence { print substr($0, indent) }' "$SRCDIR/$1" >"$work/lines"
-    while IFS= read -r guide_line <&3; do
-        if [[ $guide_command == *\\ ]]; then
-            guide_command+=$'\n'$guide_line
-        elif [[ $guide_line =~ ^[a-z0-9]*\$\  ]]; then
-            [ -z "$guide_command" ] || run_command "$guide_host" "$guide_command" "$guide_output"
-            guide_host=${guide_line%%\$*} guide_command=${guide_line#*\$ } guide_output=''
-        else
-            guide_output+=$guide_line$'\n'
-        fi
-    done 3<"$work/lines"
-    [ -n "$guide_command" ] || die "$1 has no commands${2:+ in the section \"$2\"}"
-    run_command "$guide_host" "$guide_command" "$guide_output"
-}
+# shellcheck source=tests/script/page.sh
+. "$SRCDIR/tests/script/page.sh"
 finish_page() {
     [ -z "$(mounts)" ] || die "the page leaves its mount behind"
     [ ! -e "$FLEET" ] || die "the page leaves its fleet behind"

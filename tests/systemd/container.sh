@@ -16,7 +16,7 @@ make_control_groups() {
     local type place own
     while read -r type place; do
         [ "$type" = cgroup2 ] && own='^0::' || own='^[0-9]*:name=systemd:'
-        control_groups+=("$place$(sed -n "s/$own//p" /proc/self/cgroup)/${work##*/}")
+        control_groups+=("$place$(sed -n "s/$own//p" /proc/self/cgroup)/${work##*/}-${root##*/}")
     done < <(findmnt -nr -t cgroup2 -o FSTYPE,TARGET; findmnt -nr -t cgroup -O name=systemd -o FSTYPE,TARGET)
     mkdir "${control_groups[@]}"
 }
@@ -37,7 +37,7 @@ boot() {
     (
         for group in "${control_groups[@]}"; do echo "$BASHPID" >"$group/cgroup.procs" || exit; done
         exec systemd-nspawn "$@" --register=no --keep-unit --link-journal=no \
-            --machine="concordfs-$$" --directory="$root" --console=read-only --boot
+            --machine="concordfs-$$-${root##*/}" --directory="$root" --console=read-only --boot
     ) </dev/null >"$work/console" 2>&1 &
     nspawn_pid=$!
     (until_true "the boot" has_booted) && has_booted >/dev/null && return

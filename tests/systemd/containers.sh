@@ -12,7 +12,7 @@ end_host() {
 }
 trap 'end_host; clean_up' EXIT
 # binds_of NAME: the options of the guide's command for that container that bind a file.
-binds_of() { grep "^systemd-nspawn .*/machines/$1 " "$SRCDIR/contrib/doc/deploy.md" | grep -o -- '--bind[^ ]*' | sed "s|/srv/app|$work/app|"; }
+binds_of() { grep "^systemd-nspawn .*/machines/$1 " "$SRCDIR/contrib/doc/services.md" | grep -o -- '--bind[^ ]*' | sed "s|/srv/app|$work/app|"; }
 port_is() { [ "$(inside cat /etc/app/port)" = "$1" ]; }
 publish() { c put --data "$work/source" /app/port "$1" >/dev/null && until_true "the container reads $1" port_is "$1"; }
 invite() { c host invite web --prefix /app/ --uses 2 --data "$work/source" >"$work/web.inv"; }

@@ -23,7 +23,7 @@ boots_late() {
     must sh -c 'echo 8080 >/mnt/cfg/port'
     must systemctl enable app
     power_off
-    # The guide says why the disk of a line of fstab can be busy.
+    # concordfs(8) says why the disk of a line of fstab can be busy.
     [[ $2 = *.mount ]] || is "failures of the shutdown" "$(grep -a FAILED "${work:?}/console")" ""
     boot
     until_true "the boot has reached the services" inside systemctl is-active basic.target

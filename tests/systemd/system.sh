@@ -10,7 +10,7 @@ make_system() {
     (cd "$BUILDDIR" && "$SRCDIR/contrib/debian/build" 1.0 "${work:?}" >/dev/null) || exit 1
     package=$(echo "$work"/concordfs_1.0_*.deb) archive=$BUILDDIR/systemd-services.tar
     "$tools/make-root" "$base" "$package" || exit 1
-    "$tools/extend-root" "$base" "$archive" nginx curl openssh-server nftables iproute2 procps || exit 1
+    "$tools/extend-root" "$base" "$archive" nginx curl openssh-server nftables iproute2 procps make sudo || exit 1
 }
 
 write() { install -D -m 644 /dev/stdin "${root:?}$1"; }
@@ -19,7 +19,7 @@ from_guide() {
     awk -v path="$1" '
         /^```/ { if (found) { printf "%s", block; exit } block = ""; next }
         $1 == "#" && ($2 == path || $2 == path ";") { found = 1; next }
-        { block = block $0 "\n" }' "$SRCDIR"/contrib/doc/{deploy,distribute,sync}.md | grep .
+        { block = block $0 "\n" }' "$SRCDIR"/contrib/doc/{deploy,services,distribute,sync}.md | grep .
 }
 copy_from_guide() { from_guide "$1" | write "$1"; }
 

@@ -1,0 +1,76 @@
+# shellcheck shell=bash
+# run_page, as guide.sh describes it, for any fixture that has $work and "on HOST COMMAND".
+: "${work:?}"
+guide_user=$(id -un) guide_values=$SRCDIR/tests/script/guide-values.sed
+command_count=0
+
+# These commands depend on a state that is reached asynchronously, and are safe to repeat. They are repeated until
+# their output is that of the page.
+is_repeatable() {
+    case $1 in
+    *' dig '* | 'diff <('* | 'concordfs status'* | 'concordfs health'* | 'concordfs member list'*) return 0 ;;
+    'concordfs rollout status'* | 'concordfs host list') return 0 ;;
+    'concordfs member encryption require' | *' member invite --replace '*) return 0 ;;
+    'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics* | 'curl '*/version) return 0 ;;
+    esac
+    return 1
+}
+text_matches() { # EXPECTED ACTUAL
+    local pattern=${1//\\/\\\\}
+    pattern=${pattern//\*/\\*}
+    pattern=${pattern//\?/\\?}
+    pattern=${pattern//\[/\\[}
+    pattern=${pattern//\(/\\(}
+    pattern=${pattern//.../*}
+    # shellcheck disable=SC2053
+    [[ $2 == $pattern ]]
+}
+mask_values() {
+    sed -E -e "s|$work(/hosts/[^/]+/home)?|/root|g; s/\b$guide_user@/root@/g" -f "$guide_values" <<<"$1"
+}
+output_matches() { # COMMAND EXPECTED
+    local actual
+    actual=$(<"$work/out")
+    text_matches "$2" "$actual" && return
+    [[ $1 != 'cat '* || $1 == *.fs/* ]] && text_matches "$(mask_values "$2")" "$(mask_values "$actual")"
+}
+# The variables have a prefix because the commands of the page run in this shell and set their own.
+run_command() { # HOST COMMAND EXPECTED
+    local guide_status guide_expected guide_deadline=$((SECONDS + WAIT_S))
+    guide_expected=$(printf %s "$3")
+    command_count=$((command_count + 1))
+    printf '[%2d s] %s$ %s\n' "$SECONDS" "$1" "$2"
+    while :; do
+        # A new file: a background process of an earlier command may still write to the old one.
+        rm -f "$work/out"
+        if [ -n "$1" ]; then on "$1" "$2"; else eval "$2"; fi >"$work/out" 2>&1 </dev/null 3<&-
+        guide_status=$?
+        if output_matches "$2" "$guide_expected" && [[ -n $guide_expected || $guide_status = 0 ]]; then return; fi
+        if ! is_repeatable "$2" || [ "$SECONDS" -ge "$guide_deadline" ]; then break; fi
+        sleep 0.1
+    done
+    die "$(printf 'exit status %s\n--- the page has:\n%s\n--- it printed:\n%s' "$guide_status" "$guide_expected" \
+        "$(<"$work/out")")"
+}
+page_lines() { # FILE [SECTION]: prints the commands and their output
+    awk -v section="${2-}" 'BEGIN { inside = section == "" }
+        /^## / && section != "" { inside = $0 == "## " section }
+        /^ *```/ { fence = inside && $1 == "```console"; indent = index($0, "`"); next }
+        fence { print substr($0, indent) }' "$SRCDIR/$1"
+}
+run_page() {
+    local guide_line guide_host='' guide_command='' guide_output=''
+    page_lines "$@" >"$work/lines"
+    while IFS= read -r guide_line <&3; do
+        if [[ $guide_command == *\\ ]]; then
+            guide_command+=$'\n'$guide_line
+        elif [[ $guide_line =~ ^[a-z0-9]*\$\  ]]; then
+            [ -z "$guide_command" ] || run_command "$guide_host" "$guide_command" "$guide_output"
+            guide_host=${guide_line%%\$*} guide_command=${guide_line#*\$ } guide_output=''
+        else
+            guide_output+=$guide_line$'\n'
+        fi
+    done 3<"$work/lines"
+    [ -n "$guide_command" ] || die "$1 has no commands${2:+ in the section \"$2\"}"
+    run_command "$guide_host" "$guide_command" "$guide_output"
+}
