@@ -12,9 +12,11 @@ s/\b[0-9][0-9.]* ?(ms|s|m|min) (ago|more)\b/<duration> \2/g
 s/\b(heard=|took |in )[0-9][0-9.]* ?(ms|s)\b/\1<duration>/g
 s/\b[0-9][0-9.]* [KMGT]iB\b/<size>/g
 s/^bytes: [0-9]+$/bytes: <size>/
+s/^(quota|disk): [0-9]+ of [0-9]+ bytes/\1: <size> of <size> bytes/
 
 # Hashes, generated ids and pids.
 s/\b[0-9a-f]{64}\b/<hash>/g
+s/^[0-9a-f]{32}$/<key>/
 s/\b([0-9a-f]{16}|[0-9a-f]{12})\b/<id>/g
 s/"(cluster_id|member_id)":"[0-9]+"/"\1":"<id>"/g
 s/\b(pid:?|process) [0-9]+/\1 <pid>/g
