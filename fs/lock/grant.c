@@ -23,7 +23,7 @@ static void finish(struct fs_op *op, int error)
     op->locking->error = error;
     op->locking->next = answer_error;
     if (error) {
-        table_release(op);
+        lock_table_release(op);
         return;
     }
     if (!file->held.count) /* another thread has closed the file */

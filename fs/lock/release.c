@@ -77,7 +77,7 @@ static void save_next(struct fs_op *op)
         locking->saving = image_ref(image);
         image_save(image, op, on_saved);
     } else if (file && !locking->keeps_lock) {
-        table_release(op);
+        lock_table_release(op);
     } else {
         locking->next(op);
     }

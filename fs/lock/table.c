@@ -200,7 +200,7 @@ static void release_cancel(struct fs_op *op)
     op->locking->next(op);
 }
 
-void table_release(struct fs_op *op)
+void lock_table_release(struct fs_op *op)
 {
     struct fs_locks_table *table = op->task.fs->locks;
     struct locked *file = table_find(table, op->node);

@@ -120,7 +120,7 @@ void table_share(struct locked *file);
 /* Takes a request for op->locking->lock, or a GETLK. Errors: EAGAIN, EDEADLK, EINTR, ENOLCK. */
 void table_ask(struct fs_op *op);
 /* Gives up op->locking->lock. It is not held any more even if others cannot be told yet. */
-void table_release(struct fs_op *op);
+void lock_table_release(struct fs_op *op);
 /* Returns true if no other host needs to know of a new lock. */
 bool table_is_local(struct fs_locks_table *table);
 
