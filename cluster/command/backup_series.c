@@ -161,7 +161,7 @@ static enum old_backup examine(const char *path, struct store *made,
     if (ancestry == ANCESTRY_PRECEDES)
         return is_damaged ? OLD_DAMAGED : OLD_INTACT;
     if (!is_ahead)
-        report->damaged(path, "it has another history than this cluster, and is kept");
+        report->damaged(path, "its history differs from this cluster's, so it is kept");
     return OLD_FOREIGN;
 }
 
@@ -204,7 +204,8 @@ static enum err_code set_aside(const char *folder, const char *path,
     enum err_code code = backup_file_keep_old(&file, &kept, err);
     if (!code) {
         (void)unlink(path); /* the new name protects it in any case */
-        report->damaged(kept, "it has another history than this cluster, and is kept by this name");
+        report->damaged(kept,
+                        "its history differs from this cluster's, so it is kept under this name");
     } else if (access(path, F_OK) != 0 && errno == ENOENT) {
         code = ERR_OK; /* another run has done it */
     }

@@ -51,7 +51,7 @@ int cmd_usage(const char *command, const char *format, ...)
     int size = vasprintf(&text, format, arguments);
     va_end(arguments);
     CHECK(size >= 0);
-    terminal_print_line(stderr, "concordfs %s: %s; \"concordfs %s --help\" tells more", command, text, command);
+    terminal_print_line(stderr, "concordfs %s: %s; see \"concordfs %s --help\"", command, text, command);
     free(text);
     return CMD_USAGE;
 }
@@ -62,7 +62,7 @@ int cmd_parse_keys(const char *command, struct cmd_keys keys, int count, char **
     if (count < 1 || count > 2)
         return cmd_usage(command, count ? "too many arguments" : "KEY is missing");
     if (keys.is_prefix + keys.is_from_key + (count == 2) > 1)
-        return cmd_usage(command, "only one of END, --prefix and --from-key");
+        return cmd_usage(command, "give only one of END, --prefix and --from-key");
     *ret_key = bytes_of_text(words[0]);
     bool is_all = ret_key->size == 0 && (keys.is_prefix || keys.is_from_key);
     if (count == 2)
@@ -94,7 +94,7 @@ int cmd_parse_lease(const char *command, const char *text, int64_t *ret)
     errno = 0;
     unsigned long long id = strtoull(text, NULL, 16);
     if (!*text || errno || text[strspn(text, "0123456789abcdefABCDEF")])
-        return cmd_usage(command, "a lease is a number in hexadecimal, not \"%s\"", text);
+        return cmd_usage(command, "a lease id must be a hexadecimal number, not \"%s\"", text);
     *ret = (int64_t)id;
     return CMD_OK;
 }
@@ -103,7 +103,7 @@ int cmd_finish(const char *command, int status)
 {
     if (fflush(stdout) == 0 && !ferror(stdout))
         return status;
-    fprintf(stderr, "concordfs %s: cannot write the answer: %s\n", command, strerror(errno));
+    fprintf(stderr, "concordfs %s: cannot write the output: %s\n", command, strerror(errno));
     return CMD_FAILED;
 }
 

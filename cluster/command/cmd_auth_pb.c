@@ -23,12 +23,10 @@ static enum err_code change(struct rpc_command *command, const char *path,
 static const char auth_help[] =
     "usage: concordfs auth [OPTION..] enable|disable|status\n"
     "\n"
-    "Makes clients of etcd's API log in, or no longer. There must be a user \"root\", who may do "
-    "everything;\n"
-    "see \"concordfs user --help\" and \"concordfs role --help\".\n"
-    "\n"
-    "root on the host of any member, and the user that runs it, still read and change everything "
-    "there.\n"
+    "Turns authentication of etcd clients on or off. First add the user \"root\", who has all\n"
+    "permissions; see \"concordfs user --help\" and \"concordfs role --help\".\n\n"
+    "root on the host of any member, and the user that runs it, can still read and change "
+    "everything.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs user add root\n"
@@ -102,9 +100,8 @@ static const char user_help[] =
     "       concordfs user [OPTION..] list\n"
     "       concordfs user [OPTION..] grant-role|revoke-role NAME ROLE\n"
     "\n"
-    "The users of etcd's API. add and passwd ask for the password twice, without echo. Where "
-    "standard input is\n"
-    "no terminal, they read it from there, once.\n"
+    "Manages the users of etcd's API. add and passwd ask for the password twice, without echo.\n"
+    "If standard input is not a terminal, they read it from there, once.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs user add alice\n"
@@ -124,7 +121,7 @@ static const struct option_row user_options[] = {
      .choices = "false"},
     {"new-user-password", 0, "P", "the password; other users of this host can see it",
      OPTION_TEXT(struct rpc_command, new_password)},
-    {"no-password", 0, NULL, "the user logs in by a certificate alone",
+    {"no-password", 0, NULL, "the user logs in only with a certificate",
      OPTION_FLAG(struct rpc_command, has_no_password)},
     {"detail", 0, NULL, "with get: also print the permissions of the roles",
      OPTION_FLAG(struct rpc_command, wants_detail)},
@@ -145,7 +142,7 @@ static int read_new_password(const struct rpc_command *command, const char *name
         code = flags_ask_password(prompt, &again, &err);
     free(prompt);
     if (code == ERR_OK && again && strcmp(*ret, again) != 0)
-        code = err_set(&err, ERR_INVALID, "the passwords are different");
+        code = err_set(&err, ERR_INVALID, "the passwords do not match");
     else if (code == ERR_OK && !**ret)
         code = err_set(&err, ERR_INVALID, "the password is empty");
     free(again);

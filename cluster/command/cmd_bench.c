@@ -27,7 +27,7 @@ static int take_size(const struct option_use *use)
 {
     uint64_t size;
     if (!units_bytes(bytes_of_text(use->value), &size) || size < 1 || size > 1000000)
-        return cmd_usage("bench", "--val-size is no size from 1 to 1000000 bytes: \"%s\"",
+        return cmd_usage("bench", "--val-size is not a size from 1 to 1000000 bytes: \"%s\"",
                          use->value);
     *(long long *)use->field = (long long)size;
     return CMD_OK;
@@ -48,7 +48,7 @@ static const struct option_row options[] = {
     {"cert", 0, "FILE", "the certificate of the clients",
      OPTION_TEXT(struct load_options, server.certificate)},
     {"key", 0, "FILE", "the key of that certificate", OPTION_TEXT(struct load_options, server.key)},
-    {"clients", 0, "N", "clients at a time; default: 1. For watch: watchers of one key",
+    {"clients", 0, "N", "concurrent clients; default: 1. For watch: watchers of one key",
      OPTION_NUMBER(struct load_options, clients, 1, 100000)},
     {"conns", 0, "N", "connections that they share; default: one for each client, at most 100",
      OPTION_NUMBER(struct load_options, connections, 1, 10000)},
@@ -66,7 +66,7 @@ static const struct option_row options[] = {
      OPTION_FLAG(struct load_options, is_random)},
     {"val-size", 0, "N", "bytes in a value; default: 256",
      OPTION_CALL(struct load_options, value_size, take_size)},
-    {"rate", 0, "N", "requests a second of all clients; default: as many as are answered",
+    {"rate", 0, "N", "total requests per second; default: no limit",
      OPTION_NUMBER(struct load_options, rate, 1, 10000000)},
     {0},
 };

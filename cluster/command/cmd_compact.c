@@ -14,7 +14,7 @@ static const char help[] =
     "\n"
     "Deletes all versions that were replaced or deleted before REVISION, on every member. The newest\n"
     "version of each key stays, and so do REVISION and all later revisions. The deleted history cannot\n"
-    "be restored. The command returns when the quota has the space of the deleted versions.\n"
+    "be restored. The command returns when the deleted versions no longer count towards the quota.\n"
     "\n"
     REVISION_ARGUMENT_HELP
     "\n"

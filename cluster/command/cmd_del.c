@@ -86,7 +86,7 @@ static enum err_code del_call(struct del *del, struct client *client, struct byt
         return code;
     const struct kv_op_result *result = response.result.txn.results;
     if (response.result.txn.count != 1 || result->kind != KV_OP_DELETE)
-        return err_set(err, ERR_CORRUPT, "the member's answer is not that of a delete");
+        return err_set(err, ERR_CORRUPT, "the member sent an unexpected response to the delete request");
     for (int64_t i = 0; result->del.previous && i < result->del.deleted; i++)
         keep_previous(del, &result->del.previous[i]);
     del->header = print_header_of(&response);
@@ -176,7 +176,7 @@ static enum err_code del_range(struct del *del, struct client *client, struct er
     arena_release(&look.arena);
     if (code != ERR_OK && del->deleted) {
         struct err cause = *err;
-        err_set(err, code, "%" PRId64 " keys were deleted, then: %s", del->deleted, cause.text);
+        err_set(err, code, "%" PRId64 " keys were deleted before this error: %s", del->deleted, cause.text);
     }
     return code;
 }

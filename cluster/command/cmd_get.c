@@ -45,7 +45,7 @@ static const struct option_row options[] = {
     {"limit", 0, "N", "at most N keys", OPTION_NUMBER(struct get, limit, 0, INT64_MAX)},
     {"keys-only", 0, NULL, "without values", OPTION_FLAG(struct get, keys_only)},
     {"print-value-only", 0, NULL, "without keys", OPTION_FLAG(struct get, values_only)},
-    {"count-only", 0, NULL, "only how many there are", OPTION_FLAG(struct get, count_only)},
+    {"count-only", 0, NULL, "print only the number of keys", OPTION_FLAG(struct get, count_only)},
     {.help = "plain (default), fields, or json with keys and values in base64",
      OPTION_FORMAT(struct get, format)},
     FLAGS(struct get, flags),
@@ -146,7 +146,7 @@ static int get_main(void *state, struct command_line *line)
 {
     struct get *get = state;
     if (get->keys_only && get->values_only)
-        return cmd_usage("get", "only one of --keys-only and --print-value-only");
+        return cmd_usage("get", "give only one of --keys-only and --print-value-only");
     int status = cmd_parse_keys("get", get->keys, line->count, line->words, &get->key, &get->end);
     if (status == CMD_OK)
         status = flags_complete(&get->flags, line);

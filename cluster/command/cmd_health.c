@@ -45,12 +45,13 @@ static int take_timeout(const struct option_use *use)
 {
     int status = option_take_time(use);
     if (status == CMD_OK && !*(int *)use->field)
-        return cmd_usage("health", "--timeout is no time such as 3s: \"%s\"", use->value);
+        return cmd_usage("health", "--timeout is not a time such as 3s: \"%s\"", use->value);
     return status;
 }
 
 static const struct option_row options[] = {
-    {"max-age", 0, "TIME", "of a client mount's copy, since its source confirmed it; default: 60s",
+    {"max-age", 0, "TIME",
+     "the longest time since a client's source last confirmed its copy; default: 60s",
      OPTION_TIME(struct health, age_max_ms)},
     {"timeout", 0, "TIME", "unhealthy after this time without an answer; default: 3s",
      OPTION_CALL(struct health, timeout_ms, take_timeout)},

@@ -32,8 +32,7 @@ static const struct option_row options[] = {
     OPTION_DATA(struct import_command, import.data, "the new data folder"),
     {"name", 0, "NAME", "the name of the new member (default: the host name)",
      OPTION_TEXT(struct import_command, import.name)},
-    {"skip-unsupported", 0, NULL,
-     "leave out keys that are reserved or too large, instead of failing",
+    {"skip-unsupported", 0, NULL, "skip keys that are reserved or too large, instead of failing",
      OPTION_FLAG(struct import_command, import.skips_unsupported)},
     {0},
 };

@@ -29,8 +29,7 @@ static const char help[] =
 static const struct option_row options[] = {
     {"keys", 0, NULL, "also print the keys of the lease",
      OPTION_FLAG(struct rpc_command, wants_keys)},
-    {"once", 0, NULL, "keep it alive once, not until it ends or Ctrl-C",
-     OPTION_FLAG(struct rpc_command, is_once)},
+    {"once", 0, NULL, "renew the lease once and exit", OPTION_FLAG(struct rpc_command, is_once)},
     {.group = rpc_command_rows},
     {0},
 };
@@ -40,7 +39,8 @@ static int fill_grant(struct rpc_command *command)
     struct bytes text = bytes_of_text(command->words[0]);
     uint64_t ttl;
     if (!units_whole_time(text, 1000, &ttl))
-        return cmd_usage("lease", "TTL is a number of seconds or a time such as 5m, not \"%s\"%s",
+        return cmd_usage("lease",
+                         "TTL must be a number of seconds or a time such as 5m, not \"%s\"%s",
                          command->words[0], units_time_hint(text));
     Kv__LeaseGrantRequest request = KV__LEASE_GRANT_REQUEST__INIT;
     request.ttl = (int64_t)ttl;

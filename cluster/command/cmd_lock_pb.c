@@ -195,7 +195,7 @@ static int run_locked(struct contest *contest, const Api__LockResponse *lock, ch
     struct err err = {0};
     if (!child_start(&child, argv, environment, -1))
         return cmd_fail_reading(
-            "lock", err_set(&err, ERR_IO, "there is no process for \"%s\"", argv[0]), &err);
+            "lock", err_set(&err, ERR_IO, "cannot start a process for \"%s\"", argv[0]), &err);
     int status = CMD_OK;
     while (status == CMD_OK && !child_has_ended(&child)) {
         if (!session_turn(&contest->session, -1)) {
@@ -218,9 +218,8 @@ static const char lock_help[] =
     "\n"
     "Waits until nobody else has the lock NAME, and runs COMMAND under it. Without COMMAND it "
     "prints the key of\n"
-    "the lock and holds it until Ctrl-C. The lock is given up on every way out. If no server can "
-    "be reached for\n"
-    "the time to live, the lock may be somebody else's: then COMMAND is ended.\n"
+    "the lock and holds it until Ctrl-C. The lock is released on exit. If no server can be\n"
+    "reached for the time of --ttl, another client may get the lock, so COMMAND is terminated.\n"
     "\n" OPTIONS_HELP "\n"
     "COMMAND has the key in ETCD_LOCK_KEY, and in ETCD_LOCK_REV a number that grows with each "
     "holder.\n"
@@ -236,7 +235,8 @@ static int take_ttl(const struct option_use *use)
     uint64_t ttl_s;
     if (!units_whole_time(text, 1000, &ttl_s) || ttl_s < 1 || ttl_s > (uint64_t)TTL_MAX_S)
         return cmd_usage(
-            "lock", "--ttl is a number of seconds from 1 to %d, or a time such as 5m, not \"%s\"%s",
+            "lock",
+            "--ttl must be a number of seconds from 1 to %d, or a time such as 5m, not \"%s\"%s",
             TTL_MAX_S, use->value, units_time_hint(text));
     *(long long *)use->field = (long long)ttl_s;
     return CMD_OK;
@@ -265,18 +265,19 @@ static int lock_run(struct contest *contest, char **argv)
 
 /* ---- elect ---- */
 
-static const char elect_help[] = "usage: concordfs elect [OPTION..] NAME VALUE\n"
-                                 "       concordfs elect [OPTION..] -l NAME\n"
-                                 "\n"
-                                 "Stands for election: waits until it leads, prints its key and "
-                                 "VALUE, and leads until Ctrl-C. With -l it\n"
-                                 "prints the key and the value of each leader.\n"
-                                 "\n" OPTIONS_HELP "\n"
-                                 "Examples:\n"
-                                 "  concordfs elect scheduler \"$(hostname)\"\n"
-                                 "  concordfs elect -l scheduler\n"
-                                 "\n"
-                                 "Exit status: 0 ended by a signal, 1 failed or lost, 2 usage.\n";
+static const char elect_help[] =
+    "usage: concordfs elect [OPTION..] NAME VALUE\n"
+    "       concordfs elect [OPTION..] -l NAME\n"
+    "\n"
+    "Campaigns in an election: waits until it leads, prints its key and "
+    "VALUE, and leads until Ctrl-C. With -l it\n"
+    "prints the key and the value of each leader.\n"
+    "\n" OPTIONS_HELP "\n"
+    "Examples:\n"
+    "  concordfs elect scheduler \"$(hostname)\"\n"
+    "  concordfs elect -l scheduler\n"
+    "\n"
+    "Exit status: 0 ended by a signal, 1 failed or lost, 2 usage.\n";
 
 static const struct option_row elect_options[] = {
     {"listen", 'l', NULL, "watch the election", OPTION_FLAG(struct contest, listens)},
@@ -380,7 +381,7 @@ static int elect_main(void *state, struct command_line *line)
 {
     struct contest *contest = state;
     if (line->count != (contest->listens ? 1 : 2))
-        return cmd_usage("elect", contest->listens ? "NAME alone goes with -l"
+        return cmd_usage("elect", contest->listens ? "-l takes only NAME"
                                                    : "NAME and VALUE are needed, or -l NAME");
     return contest_run(contest, line, contest->listens ? NULL : elect_run);
 }

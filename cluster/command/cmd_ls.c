@@ -19,8 +19,8 @@
 static const char help[] =
     "usage: concordfs ls [OPTION..] [KEY]\n"
     "\n"
-    "Lists the names below KEY as the mount shows them, a '/' after directories. Without KEY the top of\n"
-    "an ordinary mount, \"/\"; with an empty KEY what stands above it, keys without a first '/' included.\n"
+    "Lists the names below KEY as the mount shows them, with a '/' after directories. The default\n"
+    "KEY is \"/\", the root of an ordinary mount. An empty KEY also lists keys without a leading '/'.\n"
     "\n"
     OPTIONS_HELP
     "\n"
@@ -58,7 +58,7 @@ struct ls {
 };
 
 static const struct option_row options[] = {
-    {NULL, 'l', NULL, "revision of the last change, size, time and name of each",
+    {NULL, 'l', NULL, "also print the revision and time of the last change, and the size",
      OPTION_FLAG(struct ls, is_long)},
     {"rev", 0, "WHEN", "as of this revision", OPTION_REVISION(struct ls, revision_text, 0)},
     /* Leaves out names with control characters: a line end would make two names of one. */

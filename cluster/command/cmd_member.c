@@ -148,7 +148,7 @@ static int ask(const struct remote_options *where, const struct action *action, 
 static int take_word(const char *word, char to[SOCKET_WORD_SIZE])
 {
     if (strlen(word) >= SOCKET_WORD_SIZE)
-        return cmd_usage("member", "a word of more than %d bytes", SOCKET_WORD_SIZE - 1);
+        return cmd_usage("member", "an argument is longer than %d bytes", SOCKET_WORD_SIZE - 1);
     snprintf(to, SOCKET_WORD_SIZE, "%s", word);
     return CMD_OK;
 }
@@ -161,7 +161,7 @@ static int run(const struct choices *choices, const struct command_line *line)
     char room[MEMBER_ADDRESS_SIZE];
     int status = CMD_OK;
     if (line->action < 0)
-        return cmd_usage("member", "list, invite, add, remove, promote, demote, transfer, encryption or key is missing");
+        return cmd_usage("member", "an action is missing, such as list, invite or remove");
     const struct action *action = &actions[line->action];
     bool has_words = count > 0 || !action->is_optional;
     if (has_words && count != action->words)
@@ -170,11 +170,11 @@ static int run(const struct choices *choices, const struct command_line *line)
                                    : action->words == 2      ? "NAME and HOST:PORT are needed"
                                                              : "MEMBER is missing");
     if (force && action->action != SOCKET_MEMBER_REMOVE && action->action != SOCKET_MEMBER_UPDATE)
-        return cmd_usage("member", "--force goes with remove and update");
+        return cmd_usage("member", "--force is only for remove and update");
     if (replaces && (action->action != SOCKET_MEMBER_INVITE || !has_words))
-        return cmd_usage("member", "--replace goes with invite NAME");
+        return cmd_usage("member", "--replace is only for invite NAME");
     if (is_json && action->action != SOCKET_MEMBER_LIST)
-        return cmd_usage("member", "--json goes with list");
+        return cmd_usage("member", "--json is only for list");
     member.action = action->action;
     if (has_words && action->words > 0)
         status = take_word(line->words[0], member.target);

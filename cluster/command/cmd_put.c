@@ -77,7 +77,7 @@ static int put_arguments(struct put *put, int count, char **words)
         return cmd_usage("put", "KEY is missing");
     put->key = bytes_of_text(words[0]);
     if (put->ignore_value)
-        return count == 1 ? CMD_OK : cmd_usage("put", "--ignore-value goes without VALUE");
+        return count == 1 ? CMD_OK : cmd_usage("put", "--ignore-value cannot be used with VALUE");
     if (count == 2 && strcmp(words[1], "-")) {
         put->value = bytes_of_text(words[1]);
         return CMD_OK;
@@ -108,7 +108,7 @@ static enum err_code put_call(struct put *put, struct client *client,
     if (code != ERR_OK)
         return code;
     if (response->result.txn.count != 1 || response->result.txn.results[0].kind != KV_OP_PUT)
-        return err_set(err, ERR_CORRUPT, "the member's answer is not that of a put");
+        return err_set(err, ERR_CORRUPT, "the member sent an unexpected response to the put request");
     return ERR_OK;
 }
 

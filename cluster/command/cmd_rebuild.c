@@ -48,7 +48,9 @@ static enum err_code check_log(const struct datadir *folder, struct err *err)
     const struct wal_recovery log = {.mark = read.replay.mark, .state = read.replay.state,
                                      .entries = read.replay.entries, .entry_count = read.replay.count};
     if (!membership_mark_has_peers(&log, folder->identity.member_id))
-        code = err_set(err, ERR_INVALID, "only \"%s\" has this data: there is nobody to fetch it from, and the store is kept",
+        code = err_set(err, ERR_INVALID,
+                       "only \"%s\" has this data: there is no other member to fetch it from, so "
+                       "the store is kept",
                        folder->identity.name);
     recover_release(&read);
     return code;

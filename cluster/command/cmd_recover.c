@@ -17,7 +17,8 @@ static const char help[] =
     "\n"
     "Makes a stopped member a new cluster of one, when the majority of its cluster is lost for "
     "good. It\n"
-    "shows what the member holds, and asks. Changes that had not reached this member are lost. "
+    "shows what the member holds, and asks first. Changes that had not reached this member are "
+    "lost. "
     "Old\n"
     "members are told to stop when they appear; \"concordfs rejoin\" brings their hosts back.\n"
     "\n"
@@ -65,11 +66,10 @@ static enum err_code check_silence(const struct opening *opening, struct err *er
     struct buf names = {0};
     enum err_code code = opening->former.count ? repair_probe(opening, &names, err) : ERR_OK;
     if (!code && names.size)
-        code = err_set(
-            err, ERR_INVALID,
-            "nothing was changed, because members still answer. Start this one if that makes a "
-            "majority; else stop them: %.*s",
-            (int)names.size - 2, (const char *)names.data + 2);
+        code = err_set(err, ERR_INVALID,
+                       "nothing was changed, because members still answer. Start this one if that "
+                       "makes a majority; otherwise stop them: %.*s",
+                       (int)names.size - 2, (const char *)names.data + 2);
     buf_release(&names);
     return code;
 }

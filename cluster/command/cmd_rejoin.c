@@ -50,7 +50,7 @@ static const struct option_row options[] = {
     {"data", 'd', "DIR", "the member's data folder", OPTION_TEXT(struct choices, data)},
     {"name", 0, "NAME", "another name", OPTION_TEXT(struct choices, given.name)},
     {"listen", 0, "H:P", "another address", OPTION_TEXT(struct choices, given.listen)},
-    {"advertise", 0, "H:P", "where the others reach it",
+    {"advertise", 0, "H:P", "the address that the other members connect to",
      OPTION_TEXT(struct choices, given.advertise)},
     {"learner", 0, NULL, "stay a learner, which does not vote",
      OPTION_FLAG(struct choices, given.learner)},

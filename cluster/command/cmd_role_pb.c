@@ -13,7 +13,7 @@ static const char help[] =
     "       concordfs role [OPTION..] grant-permission ROLE read|write|readwrite KEY [END]\n"
     "       concordfs role [OPTION..] revoke-permission ROLE KEY [END]\n"
     "\n"
-    "The roles of etcd's API: a user may do what one of his roles has permission for.\n"
+    "Manages the roles of etcd's API. Users have the permissions of all their roles.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs role add app\n"
@@ -56,7 +56,7 @@ static int fill_grant(struct rpc_command *command)
     while (type < ARRAY_COUNT(types) && strcmp(types[type], command->words[1]) != 0)
         type++;
     if (type == ARRAY_COUNT(types))
-        return cmd_usage("role", "a permission is read, write or readwrite, not \"%s\"",
+        return cmd_usage("role", "the permission must be read, write or readwrite, not \"%s\"",
                          command->words[1]);
     permission.permtype = (Api__Permission__Type)type;
     int status = parse_range(command, 2, &permission.key, &permission.range_end);

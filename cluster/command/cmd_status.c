@@ -149,14 +149,14 @@ static enum err_code wait_for_lock(const char *folder, struct err *err)
     int fd = open(path, O_RDONLY | O_CLOEXEC), left_ms = SOCKET_ANSWER_MAX_S * 1000;
     free(path);
     if (fd < 0)
-        return errno == ENOENT ? ERR_OK : err_set_errno(err, errno, "cannot open the lock");
+        return errno == ENOENT ? ERR_OK : err_set_errno(err, errno, "cannot open the lock file of the data folder");
     while (flock(fd, LOCK_SH | LOCK_NB) != 0 && left_ms > 0) {
         poll(NULL, 0, STOP_POLL_MS);
         left_ms -= STOP_POLL_MS;
     }
     close(fd);
     return left_ms > 0 ? ERR_OK
-                       : err_set(err, ERR_TIMEOUT, "the member still runs after %d s",
+                       : err_set(err, ERR_TIMEOUT, "the member is still running after %d s; see its log",
                                  SOCKET_ANSWER_MAX_S);
 }
 

@@ -69,15 +69,17 @@ static int read_part(struct txn *txn, uint32_t part)
         char *text = line + (stripped.data - raw.data);
         text[stripped.size] = '\0';
         if (text_is_binary(stripped))
-            code = err_set(&err, ERR_INVALID,
-                           "the txn is UTF-16 or binary; save it as UTF-8, and NUL as \"\\x00\"");
+            code = err_set(
+                &err, ERR_INVALID,
+                "the transaction is UTF-16 or binary; save it as UTF-8, and NUL as \"\\x00\"");
         else if (!text[strspn(text, " \t\r")])
             break;
         else
             code = part == TXN_COMPARE ? txn_text_compare(text, &txn->request, &err)
                                        : txn_text_operation(text, part, &txn->request, &err);
         if (code == ERR_OK && txn->request.size > REQUEST_SIZE_MAX)
-            code = err_set(&err, ERR_TOO_BIG, "the txn is larger than %d bytes", REQUEST_SIZE_MAX);
+            code = err_set(&err, ERR_TOO_BIG, "the transaction is larger than %d bytes",
+                           REQUEST_SIZE_MAX);
     }
     free(line);
     if (code == ERR_OK)
@@ -156,7 +158,7 @@ static int txn_main(void *state, struct command_line *line)
 {
     struct txn *txn = state;
     if (line->count)
-        return cmd_usage("txn", "it reads standard input, and takes no arguments");
+        return cmd_usage("txn", "this command reads standard input, and takes no arguments");
     int status = flags_complete(&txn->flags, line);
     if (status == CMD_OK)
         status = run(txn);

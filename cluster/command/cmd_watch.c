@@ -69,12 +69,11 @@ static const struct option_row options[] = {
      OPTION_REVISION(struct watch, first_revision, 0)},
     {"prev-kv", 0, NULL, "also print the key and value before the change",
      OPTION_FLAG(struct watch, wants_previous)},
-    {"progress-notify", 0, NULL,
-     "print the revision that was reached now and then when nothing changes",
+    {"progress-notify", 0, NULL, "print the current revision periodically while nothing changes",
      OPTION_FLAG(struct watch, wants_progress)},
     {"batch", 0, NULL,
-     "run COMMAND once for all changes that have come, with one JSON object for each on its "
-     "standard input",
+     "run COMMAND once for all pending changes, with one JSON object for each on its standard "
+     "input",
      OPTION_FLAG(struct watch, is_batch)},
     {OPTION_FORMAT(struct watch, format)},
     FLAGS(struct watch, flags),
@@ -147,7 +146,9 @@ static int run_command(const struct watch *watch, char *const *environment, int 
     int number = 0;
     if (!child_start(&child, watch->command, environment, input))
         return cmd_fail_reading(
-            "watch", err_set_errno(&err, errno, "no process for \"%s\"", watch->command[0]), &err);
+            "watch",
+            err_set_errno(&err, errno, "cannot start a process for \"%s\"", watch->command[0]),
+            &err);
     while (!child_has_ended(&child)) {
         signals_wait(-1);
         int next = signals_end();
@@ -199,7 +200,7 @@ static int run_for_batch(struct watch *watch)
     int fd = memfd_create("events", MFD_CLOEXEC), status;
     if (fd < 0 || !write_all(fd, buf_bytes(&watch->batch)) || lseek(fd, 0, SEEK_SET) != 0)
         status = cmd_fail_reading(
-            "watch", err_set_errno(&err, errno, "the events cannot be handed over"), &err);
+            "watch", err_set_errno(&err, errno, "cannot pass the events to the command"), &err);
     else
         status = run_command(watch, NULL, fd);
     if (fd >= 0)
@@ -436,7 +437,7 @@ static int watch_main(void *state, struct command_line *line)
 {
     struct watch *watch = state;
     if (watch->is_batch && !watch->command)
-        return cmd_usage("watch", "--batch goes with \"-- COMMAND\"");
+        return cmd_usage("watch", "--batch needs \"-- COMMAND\"");
     int status =
         cmd_parse_keys("watch", watch->keys, line->count, line->words, &watch->key, &watch->end);
     if (status == CMD_OK)

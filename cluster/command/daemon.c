@@ -94,7 +94,8 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence)
     daemon->ready_fd = -1;
     /* Files of the command line were found from where it was called; from here on that folder may be unmounted. */
     if (status == CMD_OK && chdir("/") != 0)
-        daemon_say(daemon, LOG_LEVEL_WARNING, "the working directory stays in use");
+        daemon_say(daemon, LOG_LEVEL_WARNING,
+                   "cannot change to \"/\", so the daemon keeps its working directory in use");
 }
 
 void daemon_leave_to_child(struct daemon *daemon)
@@ -151,7 +152,10 @@ static int listen_to_child(const struct daemon *daemon, FILE *pipe)
     if (shown && isatty(STDERR_FILENO))
         fprintf(stderr, "\r\033[K");
     if (status < 0)
-        fprintf(stderr, "concordfs %s: the daemon ended before it served\n", daemon->command);
+        fprintf(stderr,
+                "concordfs %s: the daemon exited during startup; see the file \"log\" in its data "
+                "folder, or run it with -f\n",
+                daemon->command);
     else if (status != CMD_OK)
         cmd_print_failure(daemon->command, line, "");
     else if (line[0])
@@ -247,9 +251,9 @@ const struct option_row daemon_option_rows[] = {
      OPTION_TEXT(struct start_options, join)},
     {"learner", 0, NULL, "with --join: stay a learner, which does not vote",
      OPTION_FLAG(struct start_options, learner)},
-    {"listen-hosts", 0, "H:P,...", "feed client mounts (concordfs host) there; \"none\" turns it off",
+    {"listen-hosts", 0, "H:P,...", "serve client mounts and sync clients on this address; \"none\" turns it off",
      OPTION_TEXT(struct start_options, listen_hosts)},
-    {"advertise-hosts", 0, "H:P,...", "addresses that invitations give them",
+    {"advertise-hosts", 0, "H:P,...", "addresses of this member to put into host invitations",
      OPTION_TEXT(struct start_options, advertise_hosts)},
     {"listen-client", 0, "H:P,...", "serve clients of etcd on these addresses; \"none\" turns it off",
      OPTION_TEXT(struct start_options, listen_client)},
@@ -264,20 +268,20 @@ const struct option_row daemon_option_rows[] = {
     {"key", 0, "FILE", "the key of --cert", OPTION_TEXT(struct start_options, key)},
     {"client-ca", 0, "FILE", "accept only clients with a certificate of this authority",
      OPTION_TEXT(struct start_options, client_authority)},
-    {"peer-cert", 0, "FILE", "show other members this certificate",
+    {"peer-cert", 0, "FILE", "present this certificate to other members",
      OPTION_TEXT(struct start_options, peer_certificate)},
     {"peer-key", 0, "FILE", "the key of --peer-cert", OPTION_TEXT(struct start_options, peer_key)},
     {"peer-ca", 0, "FILE", "accept only members with a certificate of this authority",
      OPTION_TEXT(struct start_options, peer_authority)},
-    {"auth-token", 0, "KIND", "what clients get for their password: simple, or jwt,...",
+    {"auth-token", 0, "KIND", "type of the authentication tokens: simple, or jwt,...",
      OPTION_TEXT(struct start_options, token)},
-    {"auth-token-ttl", 0, "S", "seconds that a simple token lives unused; default: 300",
+    {"auth-token-ttl", 0, "S", "seconds until an unused simple token expires; default: 300",
      OPTION_TEXT(struct start_options, token_ttl_s)},
-    {"bcrypt-cost", 0, "N", "what it costs to hash a password, 4 to 31; default: 10",
+    {"bcrypt-cost", 0, "N", "bcrypt cost of password hashes, 4 to 31; default: 10",
      OPTION_TEXT(struct start_options, password_cost)},
     {.help = "  These options are stored in the data folder at the first start; later starts do "
              "not need them."},
-    {"peer", 0, "LIST", "also look for these members there, in this run: NAME=H:P,...",
+    {"peer", 0, "LIST", "also look for these members at these addresses, in this run only: NAME=H:P,...",
      OPTION_CALL(struct start_options, peers, take_peers)},
     {0},
 };
@@ -412,7 +416,10 @@ enum err_code daemon_choose_folder(const char *named, char **ret_path, struct er
     if (named && !*named)
         return err_set(err, ERR_INVALID, "the name of the data folder is empty");
     *ret_path = named ? path_absolute(named) : datadir_default();
-    return *ret_path ? ERR_OK : err_set(err, ERR_INVALID, "no data folder is named, and there is no $HOME");
+    return *ret_path ? ERR_OK
+                     : err_set(err, ERR_INVALID,
+                               "there is no default data folder, because $HOME is not set; name "
+                               "one with --data");
 }
 
 int daemon_exit(enum err_code code)

@@ -99,7 +99,7 @@ static enum err_code read_line(int fd, char **ret, struct err *err)
         size += got > 0;
     }
     if (size == sizeof(line))
-        return err_set(err, ERR_INVALID, "a password has at most %d bytes", PASSWORD_SIZE_MAX);
+        return err_set(err, ERR_INVALID, "the password is longer than %d bytes", PASSWORD_SIZE_MAX);
     if (text_is_binary(bytes_of(line, size)))
         return err_set(err, ERR_INVALID, "the password is UTF-16 or binary; save it as UTF-8");
     *ret = bytes_to_text(text_strip_line(bytes_of(line, size)));
@@ -175,9 +175,9 @@ int flags_complete(struct flags *flags, struct command_line *line)
 {
     flags->command = line->command->name;
     if (flags->remote.endpoints && flags->remote.data)
-        return cmd_usage(flags->command, "only one of --endpoints and --data");
+        return cmd_usage(flags->command, "give only one of --endpoints and --data");
     int status = read_environment(flags);
     if (status == CMD_OK && !flags->remote.certificate != !flags->remote.key)
-        status = cmd_usage(flags->command, "--cert and --key go together");
+        status = cmd_usage(flags->command, "--cert and --key must be given together");
     return status == CMD_OK && flags->login ? complete_user(flags, &line->arena) : status;
 }

@@ -27,7 +27,9 @@ enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn)
     if (code == ERR_OK)
         code = client_call(&admin->client, &request, &admin->response, &admin->err);
     if (code == ERR_OK && !admin->response.result.txn.succeeded)
-        code = err_set(&admin->err, ERR_CONFLICT, "another command has interfered: try again");
+        code =
+            err_set(&admin->err, ERR_CONFLICT,
+                    "another command changed the hosts or invitations at the same time; try again");
     if (code == ERR_INVALID && strstr(admin->err.text, "nothing defines"))
         code = err_set(&admin->err, ERR_NOT_CAPABLE,
                        "client mounts need a newer version of concordfs on every member");
@@ -161,7 +163,7 @@ enum err_code host_admin_require_machine(struct host_admin *admin, const struct 
         for (size_t j = 0; j < i; j++)
             if (!are_of_one_machine(&all[i], &all[j]))
                 return err_set(&admin->err, ERR_INVALID,
-                               "\"%s\" fits %zu hosts: use an id from \"concordfs host list\"",
+                               "\"%s\" matches %zu hosts: use an id from \"concordfs host list\"",
                                admin->word, count);
     return ERR_OK;
 }

@@ -401,7 +401,7 @@ static enum err_code run(struct load *load, struct err *err)
             code = connection_write(load, i, err);
         if (code == ERR_OK && poll(load->polls, (nfds_t)count, deadline_left_ms(until_ms)) < 0 &&
             errno != EINTR)
-            code = err_set_errno(err, errno, "poll");
+            code = err_set_errno(err, errno, "cannot wait for the servers");
         for (long i = 0; i < count && code == ERR_OK; i++)
             if (load->polls[i].revents & (POLLIN | POLLHUP | POLLERR)) {
                 code = connection_read(load, i, err);

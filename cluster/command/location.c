@@ -155,8 +155,8 @@ static enum err_code locate(struct location *location, const struct mount_table 
     const struct mount_entry *mount = mount_table_find(mounts, location->path);
     if (!mount || !mount->prefix)
         return err_set(err, ERR_NOT_FOUND,
-                       "\"%s\" is not in a concordfs mount; name a path in one, or use --data and "
-                       "a key",
+                       "\"%s\" is not in a concordfs mount; name a path in one. Without a mount, "
+                       "add --data with the member's data folder, and name a key such as /app",
                        location->path);
     const struct mount_entry *whole =
         mount_entry_is_our_root(mount) ? mount : mount_table_find_root(mounts, mount->device);

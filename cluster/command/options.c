@@ -41,7 +41,7 @@ int option_take_number(const struct option_use *use)
         return CMD_OK;
     if (row->minimum == 0 && row->maximum == INT64_MAX)
         return cmd_usage(use->command, "%s is not a number: \"%s\"", use->name, use->value);
-    return cmd_usage(use->command, "%s is no number from %lld to %lld: \"%s\"", use->name,
+    return cmd_usage(use->command, "%s is not a number from %lld to %lld: \"%s\"", use->name,
                      row->minimum, row->maximum, use->value);
 }
 
@@ -50,7 +50,7 @@ int option_take_time(const struct option_use *use)
     struct bytes text = bytes_of_text(use->value);
     uint64_t ms;
     if (!units_ms(text, 1000, &ms) || ms > TIME_MAX_MS)
-        return cmd_usage(use->command, "%s is no time such as 5s, up to 1d: \"%s\"%s", use->name,
+        return cmd_usage(use->command, "%s is not a time such as 5s, up to 1d: \"%s\"%s", use->name,
                          use->value, units_time_hint(text));
     *(int *)use->field = (int)ms;
     return CMD_OK;
@@ -400,8 +400,8 @@ static int take_action(const struct parser *parser, struct command_line *line)
     for (size_t i = 0; i < parser->list.count; i++)
         if (parser->is_given[i] && !parser->list.rows[i].has_own_refusal &&
             !option_goes_with(&parser->list.rows[i], word))
-            return cmd_usage(command->name, "--%s does not go with %s", parser->list.rows[i].name,
-                             word);
+            return cmd_usage(command->name, "--%s cannot be used with %s",
+                             parser->list.rows[i].name, word);
     return CMD_OK;
 }
 

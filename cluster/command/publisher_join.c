@@ -50,7 +50,7 @@ int publisher_join(struct client *client, const char *command, const char *file,
     struct host_invitation credential;
     struct err err = {0};
     if (data)
-        return cmd_usage(command, "--join and --data exclude each other");
+        return cmd_usage(command, "--join and --data cannot be used together");
     enum err_code code = load(file, &credential, &err);
     if (!code)
         code = publish_link_open(client, &credential, signals_are_kept, &err);
@@ -66,7 +66,7 @@ int publisher_join_or_open(struct client *client, const char *command, const cha
     if (file)
         return publisher_join(client, command, file, options->data);
     if (options->endpoints)
-        return cmd_usage(command, "it needs a local member, not --endpoints");
+        return cmd_usage(command, "this command needs a local member, not --endpoints");
     enum err_code code = client_open_at(client, options, &err);
     return code ? cmd_fail_reading(command, code, &err) : CMD_OK;
 }

@@ -139,7 +139,7 @@ static enum err_code copy_extent(struct file *file, struct packer *packer,
         packer->source_id = extent->id;
     }
     if (packer->source.size < extent->offset + extent->size)
-        return err_set(file->err, ERR_CORRUPT, "a piece is shorter than its extent");
+        return err_set(file->err, ERR_CORRUPT, "a stored chunk of the file is too short");
     buf_append(&packer->pending, bytes_of(packer->source.data + extent->offset, extent->size));
     return ERR_OK;
 }

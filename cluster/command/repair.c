@@ -19,7 +19,9 @@ enum err_code repair_open(const char *place, struct datadir *ret, struct err *er
     if (code == ERR_OK)
         code = remains_check_log(ret, err);
     if (code == ERR_OK && !ret->has_identity)
-        code = err_set(err, ERR_NOT_FOUND, "\"%s\" is not the data folder of a member", ret->path);
+        code =
+            err_set(err, ERR_NOT_FOUND,
+                    "\"%s\" is not the data folder of a member; name that with --data", ret->path);
     free(path);
     return code;
 }

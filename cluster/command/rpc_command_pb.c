@@ -16,8 +16,8 @@ static int refuse_no_action(const struct command *spec)
     struct buf names = {0};
     for (size_t i = 0; i < spec->actions.count; i++)
         buf_append_format(&names, "%s%s", i ? ", " : "", cmd_action_name(spec, i));
-    int status =
-        cmd_usage(spec->name, "one of these is missing: %.*s", (int)names.size, (char *)names.data);
+    int status = cmd_usage(spec->name, "an action is missing; use one of %.*s", (int)names.size,
+                           (char *)names.data);
     buf_release(&names);
     return status;
 }

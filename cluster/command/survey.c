@@ -43,8 +43,8 @@ static enum err_code find_changes(struct survey *survey, struct survey_prefix *p
     }
     if (options->only_changed && options->revision <= found.floor)
         return err_set(err, ERR_COMPACTED,
-                       "history no longer tells what revision %" PRId64 " has changed; wait "
-                       "without a revision",
+                       "the changes of revision %" PRId64
+                       " have been compacted; wait without a revision",
                        options->revision);
     prefix->change_count = found.count;
     prefix->changes = ARENA_NEW_ARRAY(&survey->arena, struct history_point, found.count);

@@ -274,7 +274,7 @@ int overlay_run(const char *kind, const char *mountpoint, char **command)
     if (remount_enter_namespace() && mount_table_read(&table) &&
         (is_layer ? show_layer : show_tree)(&table, mountpoint))
         execv(command[0], command);
-    fprintf(stderr, "cannot show the candidate at \"%s\"%s: %s\n", mountpoint,
+    fprintf(stderr, "cannot show the new files to --check at \"%s\"%s: %s\n", mountpoint,
             is_layer ? " with overlayfs (--check-uses-candidate needs none)" : "", strerror(errno));
     mount_table_release(&table);
     return EXIT_NOT_STARTED;

@@ -22,7 +22,7 @@ static const char *find_obstacle(const struct host *host, const struct mirror_st
         return host->outage.text;
     if (!has_stalled)
         return NULL;
-    return state->problem ? state->problem : "the source sends nothing";
+    return state->problem ? state->problem : "the source is not sending any data";
 }
 
 int64_t one_shot_turn(struct one_shot *shot, const struct host *host, struct engine *engine)

@@ -669,7 +669,7 @@ static struct kernel_fuse *door_new(const struct kernel_options *options, struct
     if (door->session)
         return door;
     free(door);
-    err_set(err, ERR_INVALID, "the mount options of \"%s\" were refused", options->mountpoint);
+    err_set(err, ERR_INVALID, "libfuse rejected the mount options of \"%s\"", options->mountpoint);
     return NULL;
 }
 
@@ -693,7 +693,7 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0) {
         int error = errno;
         kernel_close(&door->kernel);
-        return err_set_errno(err, error, "the descriptor of \"%s\"", options->mountpoint);
+        return err_set_errno(err, error, "cannot configure the FUSE descriptor of \"%s\"", options->mountpoint);
     }
     *ret = &door->kernel;
     return ERR_OK;

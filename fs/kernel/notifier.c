@@ -387,7 +387,8 @@ enum err_code notifier_open(struct notifier **ret, struct kernel *kernel, struct
     int error = pthread_create(&notifier->thread, NULL, notifier_main, notifier);
     if (error) {
         notifier_free(notifier);
-        return err_set_errno(err, error, "cannot start the notifier");
+        return err_set_errno(err, error,
+                             "cannot start the thread that invalidates the kernel's cache");
     }
     pthread_mutex_lock(&notifier->mutex);
     while (!notifier->thread_id)

@@ -193,7 +193,7 @@ static void keep_limits(struct conflicts *conflicts)
     for (size_t at; (at = find_surplus(conflicts)) < conflicts->count;) {
         const struct conflict *oldest = conflicts->all[at];
         say(conflicts->fs, LOG_LEVEL_WARNING,
-            mem_xformat("the conflict \"%s\" of \"%.*s\" is dropped: more than %d conflicts or %lld MiB are not kept",
+            mem_xformat("the conflict \"%s\" of \"%.*s\" is dropped: at most %d conflicts and %lld MiB are kept",
                         oldest->name, (int)oldest->key.size, (const char *)oldest->key.data, CONFLICTS_MAX,
                         CONFLICT_BYTES_MAX / MIB));
         conflicts->evicted++;
@@ -238,7 +238,7 @@ static void read_folder(struct conflicts *conflicts)
     size_t cleaned = conflict_store_clean(conflicts->folder);
     if (cleaned)
         say(conflicts->fs, LOG_LEVEL_NOTICE,
-            mem_xformat("%zu conflicts in \"%s\" were not written to their end, and are removed", cleaned,
+            mem_xformat("%zu conflicts in \"%s\" were only partly written, and have been removed", cleaned,
                         anchor_show(conflicts->folder).text));
     if (conflict_store_list(conflicts->folder, &files, &err) != ERR_OK) {
         say(conflicts->fs, LOG_LEVEL_WARNING, mem_xstrdup(err.text));

@@ -203,7 +203,7 @@ static enum err_code salvage(const char *path, struct store **ret, struct err *e
         return err_set(err, ERR_IO, "%s", strerror(errno));
     enum err_code code = salvage_open_store(file, ret, err);
     if (code)
-        return err_wrap(err, code, "the backup is too damaged for a salvage");
+        return err_wrap(err, code, "the backup is too damaged to be salvaged");
     size_t count = salvage_list_doubtful(*ret, print_doubtful);
     terminal_print_line(
         stderr,
@@ -242,12 +242,15 @@ static enum err_code open_folder(struct backup_mount *self, struct err *err)
     if (code)
         return code;
     if (path_is_within(self->folder.path, self->mountpoint))
-        return err_set(err, ERR_INVALID, "the mount would cover \"%s\"; set TMPDIR",
-                       self->folder.path);
+        return err_set(
+            err, ERR_INVALID,
+            "the mount would cover \"%s\"; set TMPDIR to a folder outside the mount point",
+            self->folder.path);
     if (mknodat(self->folder.fd, DATADIR_BACKUP_MARK, S_IFREG | 0600, 0) == 0)
         self->daemon.data = anchor_open(self->folder.path);
-    return self->daemon.data ? ERR_OK
-                             : err_set_errno(err, errno, "prepare \"%s\"", self->folder.path);
+    return self->daemon.data
+               ? ERR_OK
+               : err_set_errno(err, errno, "cannot prepare \"%s\"", self->folder.path);
 }
 
 static enum err_code prepare(struct backup_mount *self,

@@ -66,8 +66,9 @@ static enum err_code mount_files(struct candidate *candidate, bool is_detached, 
     int fd = is_detached ? remount_detached(path, open_kernel, candidate) : -open_kernel(candidate);
     if (fd < 0)
         return err_set(err, ERR_INVALID, "%s",
-                       candidate->failure.code ? candidate->failure.text
-                                               : "there is no right to make a mount namespace");
+                       candidate->failure.code
+                           ? candidate->failure.text
+                           : "this process is not permitted to create a mount namespace");
     candidate->fd = fd;
     return fs_attach(candidate->fs, candidate->kernel, err);
 }
@@ -96,7 +97,7 @@ enum err_code candidate_open(struct candidate **ret, struct event_loop *events, 
     if (!code)
         code = mount_files(candidate, !options->check_uses_candidate, err);
     if (code)
-        return err_wrap(err, code, "cannot mount the candidate");
+        return err_wrap(err, code, "cannot mount the new files for --check");
     candidate->poll.fd = kernel_fd(candidate->kernel);
     event_poll_start(events, &candidate->poll);
     return ERR_OK;

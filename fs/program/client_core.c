@@ -77,7 +77,9 @@ static void on_retry(void *context)
     struct buf text = {0};
     struct socket_mount request = {.action = SOCKET_MOUNT_RETRY};
     if (self->owner->socket.mount(self->context, &request, &text, &(struct err){0}) == ERR_OK)
-        say(self, LOG_LEVEL_NOTICE, "\"host retry\" on a member repeats the failed command");
+        say(self, LOG_LEVEL_NOTICE,
+            "running the failed command again, as requested by \"concordfs host retry\" on a "
+            "member");
     buf_release(&text);
 }
 
@@ -138,7 +140,7 @@ static void on_fetch_alarm(struct event_alarm *alarm)
     }
     if (fs_now_ms() - self->fetched_ms > HOST_STALL_MS)
         fail_without_copy(self, ERR_NO_LEADER,
-                          state.problem ? state.problem : "the source sends nothing");
+                          state.problem ? state.problem : "the source is not sending any data");
     snprintf(line, sizeof line, "fetching the first copy: %" PRIu64 " KiB", state.seed_bytes / KIB);
     daemon_progress(&self->daemon, is_checking        ? "checking the first copy"
                                    : state.is_seeding ? line
@@ -492,9 +494,9 @@ enum err_code client_core_check_rights(const struct mount_options *options, stru
     if (!options->check || options->check_uses_candidate || candidate_may_detach())
         return ERR_OK;
     return err_set(err, ERR_INVALID,
-                   "without the right to mount, --check would test the old files: run as "
-                   "root (in a chroot, first bind its root onto itself), or have the command "
-                   "read $CONCORDFS_CANDIDATE and add --check-uses-candidate");
+                   "without permission to mount, --check would test the old files: run as root (in "
+                   "a chroot, first bind its root onto itself), or have the command read "
+                   "$CONCORDFS_CANDIDATE and add --check-uses-candidate");
 }
 
 enum err_code client_core_try_folder(struct client_core *self, const char *path, struct err *err)

@@ -248,8 +248,9 @@ static enum err_code put(struct client *client, const struct conflict_record *re
                                              .success_count = version ? 1 : 2}};
     enum err_code code = client_call(client, &request, &response, err);
     if (code == ERR_OK && !response.result.txn.succeeded)
-        code =
-            err_set(err, ERR_CONFLICT, "the file was changed at this moment; nothing was restored");
+        code = err_set(err, ERR_CONFLICT,
+                       "the file was changed during the command; nothing was restored, so check "
+                       "the file and try again");
     buf_release(&meta_name);
     buf_release(&meta_value);
     return code;
@@ -315,7 +316,7 @@ static int run(void *state, struct command_line *line)
     char **words = line->words;
     bool lists = action == LIST, restores = action == RESTORE, drops = action == DROP;
     if (choices->force && !restores)
-        return cmd_usage("conflicts", "--force goes with restore");
+        return cmd_usage("conflicts", "--force is only for restore");
     if (!lists && count < 1)
         return cmd_usage("conflicts", "NAME is missing");
     if (count > (lists ? 0 : restores ? 2 : count))

@@ -145,7 +145,9 @@ static enum err_code make_plan(const struct mount_arguments *arguments, struct p
     if (!code)
         code = mountpoint_prepare(directory, &plan->mountpoint, err);
     if (!code && path_is_within(plan->data_path, plan->mountpoint))
-        code = err_set(err, ERR_INVALID, "the data folder \"%s\" lies in its own mount \"%s\"",
+        code = err_set(err, ERR_INVALID,
+                       "the data folder \"%s\" is inside its own mount \"%s\"; choose another "
+                       "folder with --data",
                        plan->data_path, plan->mountpoint);
     return code;
 }
@@ -196,9 +198,9 @@ static int check_handover(const struct handover *handover)
 {
     struct err err;
     if (handover->version > HANDOVER_VERSION)
-        fputs("it is too old for the open files of the running one\n", stderr);
+        fputs("it is too old to take over the open files of the running daemon\n", stderr);
     else if (handover->level > LEVEL_KNOWN)
-        fprintf(stderr, "it knows feature level %d, and the data has %u\n", LEVEL_KNOWN,
+        fprintf(stderr, "it supports feature level %d, but the data needs %u\n", LEVEL_KNOWN,
                 handover->level);
     else if (!handover->is_client &&
              daemon_try_running(handover->fds[HANDOVER_DATA], handover->data_name, &err))

@@ -52,7 +52,7 @@ static enum err_code remount(struct client *client, const char *mountpoint, cons
     if (code)
         return code;
     if (!set_flags(mountpoint, flags.after))
-        return err_set(err, ERR_IO, "the kernel refuses: %s", strerror(errno));
+        return err_set(err, ERR_IO, "the kernel rejected the new flags: %s", strerror(errno));
     code = request(client, options, true, &flags, err);
     if (code)
         (void)set_flags(mountpoint, flags.before);
@@ -72,9 +72,10 @@ int cmd_remount(const struct mount_arguments *arguments)
     char *data = NULL, *mountpoint = mountpoint_resolve(arguments->directory);
     struct client client = {0};
     struct err err = {0};
-    enum err_code code = mountpoint_is_ours(mountpoint)
-                             ? client_find(mountpoint, &data, &err)
-                             : err_set(&err, ERR_INVALID, "no concordfs is mounted there");
+    enum err_code code =
+        mountpoint_is_ours(mountpoint)
+            ? client_find(mountpoint, &data, &err)
+            : err_set(&err, ERR_INVALID, "no concordfs filesystem is mounted there");
     if (data && named && !is_same_folder(named, data))
         code = err_set(&err, ERR_CONFLICT,
                        "a remount cannot change the option \"data\"; the data is in \"%s\"", data);

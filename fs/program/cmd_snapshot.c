@@ -139,7 +139,8 @@ static int run(void *state, struct command_line *line)
     struct flags *flags = &choices->flags;
     bool is_save = line->action == SAVE, is_restore = line->action == RESTORE;
     if (line->action < 0)
-        return cmd_usage("snapshot", "one of these is missing: save, status, mount, restore");
+        return cmd_usage("snapshot",
+                         "an action is missing; use one of save, status, mount, restore");
     if (line->action == MOUNT && line->count != 2)
         return cmd_usage("snapshot", "mount needs FILE and DIR");
     if (line->action != MOUNT && line->count != 1)

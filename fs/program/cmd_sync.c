@@ -19,8 +19,8 @@ static enum err_code read_invitation(const struct mount_arguments *arguments, co
     bool is_first = !datadir_is_of_client(data_path);
     if (!join && is_first && !arguments->options.endpoints)
         return err_set(err, ERR_INVALID,
-                       "\"%s\" has no data of a sync client: give the invitation of a host with "
-                       "--join, or --endpoints",
+                       "\"%s\" has no data of a sync client: give an invitation from \"concordfs "
+                       "host invite\" with --join, or --endpoints",
                        data_path);
     if (!join)
         return ERR_OK;

@@ -60,7 +60,7 @@ static int umount_main(void *state, struct command_line *line)
 {
     bool lazy = *(bool *)state;
     if (line->count != 1)
-        return cmd_usage("umount", "one DIR is needed");
+        return cmd_usage("umount", "exactly one DIR is needed, the mount point");
     struct err err = {0};
     enum err_code code = bounded_check_mount(line->words[0], &err);
     char *data = code == ERR_OK ? data_of(line->words[0]) : NULL;

@@ -265,7 +265,9 @@ static void on_serving(struct keeper *keeper, const int *fds)
     int error = handover_exec(handover, HANDOVER_KEEPER, keeper->program);
     keeper->is_outdated = false;
     say(keeper, LOG_LEVEL_WARNING,
-        mem_xformat("the keeper goes on with the old program: %s", strerror(error)));
+        mem_xformat(
+            "the keeper, which restarts the daemon after a crash, still runs the old program: %s",
+            strerror(error)));
 }
 
 /* Returns false at the end of the link. */
@@ -303,7 +305,7 @@ static char *note_crash(struct keeper *keeper)
                                     : mem_xstrdup("died");
     char *why = NULL;
     if (has_exited && keeper->deadline_ms)
-        why = mem_xformat("the new daemon has %s before it served", how);
+        why = mem_xformat("the new daemon has %s during startup", how);
     else if (!count_crash(keeper))
         why = mem_xformat("the daemon has %s, which is crash %u within a minute (restart_limit)",
                           how, keeper->crash_limit);

@@ -54,7 +54,8 @@ static void write_expiry(struct mount *mount, const struct status_writer *to)
 static void on_hook_changed(struct mount *mount)
 {
     struct host_report report = {.hook.outcome = HOOK_SUCCEEDED}; /* for no revision yet */
-    const char *problem = mount->hook ? mount_problem(mount) : "the mount does not serve yet";
+    const char *problem =
+        mount->hook ? mount_problem(mount) : "the mount is still starting; try again later";
     if (mount->hook)
         hook_status_get(mount->hook, &report.hook);
     snprintf(report.problem, sizeof report.problem, "%s", problem ? problem : "");

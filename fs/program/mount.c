@@ -191,7 +191,7 @@ static void store_inner(struct mount *mount)
         code = text.size ? textfile_write(disk, INNER_FILE, buf_bytes(&text), &err)
                          : textfile_remove(disk, INNER_FILE, &err);
     if (code) {
-        err_wrap(&err, code, "cannot remember the inner mounts");
+        err_wrap(&err, code, "cannot record the mounts below the mount point");
         mount_say(mount, LOG_LEVEL_WARNING, err.text);
     }
     disk_posix_free(disk);
@@ -707,6 +707,7 @@ int mount_run(struct mount *mount, int (*run)(void *context), void *context)
         handover_describe(handover, mount->mountpoint, daemon->data);
     if (daemon->data)
         return daemon_run(daemon, run_process, mount);
-    daemon_say(daemon, LOG_LEVEL_ERROR, "the data folder was not handed over");
+    daemon_say(daemon, LOG_LEVEL_ERROR,
+               "the previous daemon did not pass on its data folder; mount again");
     return CMD_FAILED;
 }

@@ -19,7 +19,7 @@ static const char help[] =
     "Mounts the files of the cluster on DIR. With a new data folder it creates a cluster of one\n"
     "member, unless --cluster or --join is given. With the invitation of a host, or with "
     "--endpoints,\n"
-    "it makes a client mount instead: a read-only local copy of one prefix, which is no "
+    "it makes a client mount instead: a read-only local copy of one prefix, which is not a "
     "member.\n\n" OPTIONS_HELP "\n"
     "  concordfs mount ~/cfg\n"
     "  concordfs mount -o prefix=/app/ --data /srv/concordfs /etc/app\n"
@@ -59,7 +59,7 @@ static const struct option_row foreground_rows[] = {
 };
 
 static const struct option_row change_rows[] = {
-    {"on-change", 0, "COMMAND", "run it with sh after files have changed",
+    {"on-change", 0, "COMMAND", "run this shell command after files have changed",
      OPTION_TEXT(struct mount_arguments, options.on_change)},
     {"on-change-timeout", 0, "TIME",
      "kill each command after this time; default: 60s, and 10s for --probe",
@@ -83,7 +83,8 @@ static const struct option_row client_rows[] = {
     {"cacert", 0, "FILE", "verify etcd with this authority",
      OPTION_TEXT(struct mount_arguments, options.authority)},
     {"user", 0, "NAME", "log in to etcd", OPTION_TEXT(struct mount_arguments, options.login)},
-    {"password-file", 0, "FILE", "has the password; without the file, set CONCORDFS_PASSWORD",
+    {"password-file", 0, "FILE",
+     "read the password from this file; without it, set CONCORDFS_PASSWORD",
      OPTION_TEXT(struct mount_arguments, options.password_file)},
     {0},
 };
@@ -159,7 +160,7 @@ static const struct option_row sync_rows[] = {
      OPTION_FLAG(struct mount_arguments, options.forgets_render)},
     {.group = change_rows},
     {.group = client_rows},
-    {"cert", 0, "FILE", "show etcd this certificate",
+    {"cert", 0, "FILE", "present this certificate to etcd",
      OPTION_TEXT(struct mount_arguments, start.certificate)},
     {"key", 0, "FILE", "the key of --cert", OPTION_TEXT(struct mount_arguments, start.key)},
     {0},
@@ -268,9 +269,9 @@ static int complete(struct mount_arguments *arguments, const char *directory)
     if (options->check_uses_candidate && !options->check)
         return cmd_usage(command, "--check-uses-candidate needs --check");
     if (options->endpoints && start->join)
-        return cmd_usage(command, "only one of --endpoints and --join");
+        return cmd_usage(command, "give only one of --endpoints and --join");
     if (options->endpoints && !start->certificate != !start->key)
-        return cmd_usage(command, "--cert and --key go together");
+        return cmd_usage(command, "--cert and --key must be given together");
     if (!options->endpoints && (options->authority || options->login || options->password_file))
         return cmd_usage(command, "--cacert, --user and --password-file need --endpoints");
     arguments->directory = directory;
@@ -280,7 +281,7 @@ static int complete(struct mount_arguments *arguments, const char *directory)
 static int take_directory(void *state, const struct command_line *line)
 {
     return line->count == 1 ? complete(state, line->words[0])
-                            : cmd_usage("mount", "one DIR is needed");
+                            : cmd_usage("mount", "exactly one DIR is needed, the mount point");
 }
 
 static int take_sync_operands(struct mount_arguments *arguments, const struct command_line *line)

@@ -38,7 +38,7 @@ static enum err_code write_note(const char *data, unsigned device, const char *m
     char *text = mem_xformat("%d %" PRIu64 " %u %s", (int)getpid(), process_start(getpid()), device,
                              mountpoint);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    enum err_code code = fd < 0 ? err_set_errno(err, errno, "open \"%s\"", path)
+    enum err_code code = fd < 0 ? err_set_errno(err, errno, "cannot open \"%s\"", path)
                                 : note_overwrite(fd, path, text, err);
     if (fd >= 0)
         close(fd);
@@ -51,7 +51,7 @@ enum err_code mount_note_write(const char *data, const char *mountpoint, struct 
 {
     unsigned device = 0;
     if (!mountpoint_device(mountpoint, &device))
-        return err_set(err, ERR_INVALID, "nothing of concordfs is mounted on \"%s\"", mountpoint);
+        return err_set(err, ERR_INVALID, "no concordfs filesystem is mounted on \"%s\"", mountpoint);
     return write_note(data, device, mountpoint, err);
 }
 
@@ -173,8 +173,8 @@ enum err_code mount_note_let_go(const char *data, struct err *err)
         return is_mounted(&note) ? ERR_OK : wait_for_end(&note, "no longer serves", advice, err);
     if (!remount_abort(note.mountpoint, note.device))
         return err_set(err, ERR_DENIED,
-                       "process %d was killed while it served \"%s\", and the kernel still holds it: end it "
-                       "with \"umount -f %s\", as root or as who mounted it",
+                       "process %d was killed while it served \"%s\", and the kernel still holds "
+                       "it: end it with \"umount -f %s\", as root or as the user who mounted it",
                        note.process, note.mountpoint, note.mountpoint);
     return wait_for_end(&note, "was killed while it served", "", err);
 }

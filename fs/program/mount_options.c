@@ -259,7 +259,7 @@ static enum err_code take_option(struct mount_options *options, const struct opt
         note_value(options, option, value);
         return ERR_OK;
     }
-    return err_set(err, ERR_INVALID, "bad value of %s option: \"%s%s%s\"%s",
+    return err_set(err, ERR_INVALID, "invalid value for %s option: \"%s%s%s\"%s",
                    options->is_of_sync_client ? "an" : "a mount", option->name, value ? "=" : "",
                    value ? value : "", option->kind == DURATION && value ? units_time_hint(bytes_of_text(value)) : "");
 }

@@ -86,7 +86,7 @@ void mount_remount_recall(struct mount *mount)
     if (!code || code == ERR_NOT_FOUND)
         return;
     mount->options->fs.read_only = true;
-    err_wrap(&err, code, "the last remount is not known, so the mount is read-only");
+    err_wrap(&err, code, "cannot read the options of the last remount, so the mount is read-only");
     mount_say(mount, LOG_LEVEL_WARNING, err.text);
 }
 
@@ -117,7 +117,8 @@ static enum err_code check(const struct mount *mount, const struct mount_options
                        "even if it was not given; name the source and all flags: mount -t "
                        "concordfs -o remount,rw|ro[,FLAG..] concordfs:/ DIR");
     if (!mount->is_serving || mount->is_stopping || mount->upgrade.phase != UPGRADE_NONE)
-        return err_set(err, ERR_BUSY, "the daemon is starting, stopping or being upgraded");
+        return err_set(err, ERR_BUSY,
+                       "the daemon is starting, stopping or being upgraded; try again later");
     if (next->fs.read_only && !now->fs.read_only && handles_have_writers(mount->fs))
         return err_set(err, ERR_BUSY, "the mount is busy: a file is open for writing");
     return ERR_OK;

@@ -153,7 +153,7 @@ static void on_keeper_ended(struct event_poll *poll)
         return;
     mount_restart_unprepare(mount);
     mount_say(mount, LOG_LEVEL_WARNING,
-              "the keeper has ended; the mount goes on, but " NEEDS_REMOUNT
+              "the keeper has ended; the mount keeps working, but " NEEDS_REMOUNT
               " until \"concordfs upgrade\" has started another keeper");
 }
 

@@ -56,7 +56,7 @@ static enum err_code check(struct mount_upgrade *upgrade)
     if (ended == 0 && fs_now_ms() < upgrade->until_ms)
         return ERR_OK;
     if (ended == 0)
-        return err_set(&upgrade->failure, ERR_BUSY, "the new program does not start within %d s",
+        return err_set(&upgrade->failure, ERR_BUSY, "the new program did not start within %d s",
                        UPGRADE_WAIT_MS / 1000);
     upgrade->checker = 0;
     (void)!pread(upgrade->output, said, sizeof(said) - 1, 0);
@@ -120,7 +120,7 @@ static enum err_code pause_mount(struct mount_upgrade *upgrade)
     if (fs_now_ms() >= upgrade->until_ms)
         return time_out(upgrade);
     if (fs_now_ms() >= upgrade->asked_ms + ABANDONED_MS)
-        return err_set(&upgrade->failure, ERR_CANCELED, "the command has stopped waiting");
+        return err_set(&upgrade->failure, ERR_CANCELED, "the upgrade command has stopped waiting");
     if (is_running_hook(mount))
         restart_unpause(mount->fs);
     else

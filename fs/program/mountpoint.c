@@ -95,10 +95,10 @@ static enum err_code helper_unmount(const char *path, enum attempt attempt, stru
     if (error == ENOENT)
         return err_set(err, ERR_IO, "cannot unmount \"%s\": " MOUNT_ERROR_NO_HELPER, path);
     if (error)
-        return err_set_errno(err, error, "fusermount3 did not start");
+        return err_set_errno(err, error, "cannot run fusermount3");
     while (waitpid(child, &status, 0) < 0)
         if (errno != EINTR)
-            return err_set_errno(err, errno, "waiting for fusermount3");
+            return err_set_errno(err, errno, "cannot wait for fusermount3");
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
         return ERR_OK;
     /* Its exit status does not tell why it has failed. */
@@ -113,8 +113,11 @@ static enum err_code unmount_one(const char *path, enum attempt attempt, struct 
     if (errno == EPERM)
         return helper_unmount(path, attempt, err);
     if (errno == EBUSY)
-        return err_set(err, ERR_BUSY, "\"%s\" is in use", path);
-    return err_set_errno(err, errno, "unmounting \"%s\"", path);
+        return err_set(err, ERR_BUSY,
+                       "\"%s\" is in use; close its files and leave its directories, or use "
+                       "\"concordfs umount -l\"",
+                       path);
+    return err_set_errno(err, errno, "cannot unmount \"%s\"", path);
 }
 
 /* The mount's own commands and inotify events use it for moments that the caller cannot foresee. */
@@ -150,7 +153,7 @@ enum err_code mountpoint_unmount(const char *path, bool lazy, struct err *err)
     char *real = resolve_dead(path);
     enum err_code code = ERR_OK;
     if (!real || !mountpoint_is_ours(real))
-        code = err_set(err, ERR_INVALID, "nothing of concordfs is mounted on \"%s\"", path);
+        code = err_set(err, ERR_INVALID, "no concordfs filesystem is mounted on \"%s\"", path);
     else
         code = lazy ? unmount_one(real, ATTEMPT_LAZY, err) : unmount_when_idle(real, err);
     if (code == ERR_OK)
@@ -167,8 +170,10 @@ static enum err_code prepare_dead(const char *path, char **ret_path, struct err 
     char *real = resolve_dead(path);
     enum err_code code = ERR_OK;
     if (!real || !mountpoint_is_ours(real))
-        code = err_set(err, ERR_INVALID,
-                       "the daemon of another filesystem died and left its mount on \"%s\"", path);
+        code = err_set(
+            err, ERR_INVALID,
+            "the daemon of another filesystem died and left its mount on \"%s\"; unmount it first",
+            path);
     if (code == ERR_OK)
         *ret_path = real;
     else
@@ -182,12 +187,12 @@ enum err_code mountpoint_prepare(const char *path, char **ret_path, struct err *
     if (remount_is_dead(path))
         return prepare_dead(path, ret_path, err);
     if (stat(path, &found) != 0)
-        return err_set_errno(err, errno, "the mount point \"%s\"", path);
+        return err_set_errno(err, errno, "cannot use the mount point \"%s\"", path);
     if (!S_ISDIR(found.st_mode))
-        return err_set(err, ERR_INVALID, "the mount point \"%s\" is no folder", path);
+        return err_set(err, ERR_INVALID, "the mount point \"%s\" is not a folder", path);
     char *real = realpath(path, NULL);
     if (!real)
-        return err_set_errno(err, errno, "the mount point \"%s\"", path);
+        return err_set_errno(err, errno, "cannot use the mount point \"%s\"", path);
     if (mountpoint_is_ours(real)) {
         free(real);
         return err_set(err, ERR_EXISTS, "\"%s\" is mounted already", path);

@@ -172,7 +172,7 @@ static enum err_code store(const struct datadir *folder, const char *name,
 
 static void announce_failure(const struct daemon *daemon, const struct err *err)
 {
-    announce(daemon, mem_xformat("cannot remember the commands: %s", err->text));
+    announce(daemon, mem_xformat("cannot store the commands for the next start: %s", err->text));
 }
 
 void remembered_store_first(const struct datadir *folder, const struct daemon *daemon,
@@ -277,7 +277,7 @@ void remembered_store_view(const struct datadir *folder, const struct daemon *da
     struct err err = {0};
     commands_text_format_options(options, view_names, ARRAY_COUNT(view_names), &text);
     if (store_text(folder, VIEW_FILE_NAME, &text, &err) != ERR_OK)
-        announce(daemon, mem_xformat("cannot remember the options: %s", err.text));
+        announce(daemon, mem_xformat("cannot store the options for the next start: %s", err.text));
 }
 
 /* ---- the paths of a sync client ---- */
@@ -297,7 +297,7 @@ enum err_code remembered_store_paths(const struct datadir *folder, struct bytes 
     struct buf text = {0};
     buf_append(&text, paths);
     enum err_code code = store_text(folder, PATHS_FILE_NAME, &text, err);
-    return code ? err_wrap(err, code, "cannot remember the PATHs") : ERR_OK;
+    return code ? err_wrap(err, code, "cannot store the PATHs for the next start") : ERR_OK;
 }
 
 /* ---- without the lock ---- */

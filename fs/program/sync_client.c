@@ -86,7 +86,7 @@ static enum err_code act(void *context, const struct socket_mount *request, stru
     if (request->action == SOCKET_MOUNT_ADOPT)
         return client_core_adopt(&self->core, ret, err);
     if (request->action != SOCKET_MOUNT_RETRY)
-        return err_set(err, ERR_INVALID, "a sync client cannot do that");
+        return err_set(err, ERR_INVALID, "a sync client does not support this request");
     enum err_code code = sync_output_retry(&self->sync, request->token != 0, err);
     if (!code)
         buf_append_format(ret, "trying again; \"concordfs status\" has the result\n");

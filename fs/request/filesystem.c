@@ -28,12 +28,14 @@ enum err_code fs_options_check(const struct fs_options *options, struct err *err
     struct bytes prefix = bytes_of_text(options->prefix);
     struct bytes snapshot = bytes_of_text(options->snapshot_name);
     if (!layout_prefix_is_valid(prefix))
-        return err_set(err, ERR_INVALID, "prefix \"%s\" is neither empty nor ends in '/'",
+        return err_set(err, ERR_INVALID, "prefix \"%s\" must end with \"/\", or be empty",
                        options->prefix);
     if (bytes_starts_with(prefix, bytes_of_text(KV_SYSTEM_PREFIX)))
-        return err_set(err, ERR_INVALID, "prefix \"%s\" lies in the system range", options->prefix);
+        return err_set(err, ERR_INVALID,
+                       "prefix \"%s\" is reserved for the keys of concordfs itself; choose another",
+                       options->prefix);
     if (!bytes_equal(snapshot, bytes_of_text(LAYOUT_SNAPSHOT)))
-        return err_set(err, ERR_INVALID, "the snapshot directory is called \"%s\"",
+        return err_set(err, ERR_INVALID, "the snapshot directory must be named \"%s\"",
                        LAYOUT_SNAPSHOT);
     if (options->timeo_ms <= 0)
         return err_set(err, ERR_INVALID, "timeo must be above 0");

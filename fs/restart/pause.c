@@ -54,7 +54,7 @@ static const char *obstacle_of(const struct image *image)
         image->orphans.state == ORPHANS_WAITING)
         return "has unsaved data in";
     if (content && (content->is_kept || content->is_outdated) && !carry_takes(image))
-        return "has a version open that history no longer has:";
+        return "still uses a compacted version of";
     LIST_FOR_EACH(link, &image->shown_by) {
         const struct node *node = container_of(link, struct handle, of_image)->node;
         if (inode_may_be_dirty(node) && !lost_has_plain_pages(node) && !node->has_lost_pages)
@@ -88,7 +88,7 @@ void restart_describe(struct fs *fs, struct buf *ret)
         if (user)
             buf_append_format(ret, "process %d (%s)", (int)user->opener, command);
         else
-            buf_append_format(ret, "a save that has not ended");
+            buf_append_format(ret, "a save in progress");
         buf_append_format(ret, " %s \"%.*s\"", obstacle, (int)image->place.size,
                           (const char *)image->place.data);
     }
@@ -97,7 +97,8 @@ void restart_describe(struct fs *fs, struct buf *ret)
     if (count == 0)
         buf_append_format(ret, "%s",
                           fs_status(fs)->has_quorum
-                              ? "the mount was never without unsaved data or requests in flight"
+                              ? "the mount always had unsaved data or requests in progress; try "
+                                "again when it is less busy"
                               : "requests wait for a quorum");
 }
 

@@ -252,7 +252,8 @@ enum err_code table_open(struct table **ret, int fd,
         return fail(table, err_set(err, ERR_CORRUPT, "the table of open files is damaged"));
     if (header->version > TABLE_VERSION)
         return fail(table, err_set(err, ERR_OUTDATED,
-                                   "the table of open files is damaged, or of a later program"));
+                                   "the table of open files is damaged, or was written by a newer "
+                                   "version of concordfs"));
     *ret_is_damaged = scan(table, visit, context);
     *ret = table;
     return ERR_OK;

@@ -167,7 +167,7 @@ void share_refused(struct share *share)
     share->was_refused = true;
     process_command(share->process, command);
     say(share->of, mem_xformat("process %d (%s) has %" PRIu64
-                               " MiB in open files that are not saved, and gets no "
-                               "more room for it",
+                               " MiB in open files that are not saved, and cannot write more until "
+                               "it closes or syncs them",
                                (int)share->process, command, (share->memory + share->disk) / MIB));
 }

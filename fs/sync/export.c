@@ -238,7 +238,8 @@ static void add_entry(struct exporter *self, struct bytes key, const struct kv_n
     if (is_wanted && !is_own_value)
         add_chunk_folders(self, key, path);
     if (is_wanted && !file_path_is_valid(bytes_of_text(path)))
-        reject(self, strlen(path) > FILE_PATH_SIZE_MAX ? "so long a path" : "a reserved name",
+        reject(self,
+               strlen(path) > FILE_PATH_SIZE_MAX ? "a path that is too long" : "a reserved name",
                path);
     else if (is_wanted && is_folder)
         add_folder(self, key, path, file.attr.st_mode);

@@ -203,7 +203,7 @@ static int save_step(struct installer *installer, const struct install_step *ste
 {
     char *name = name_copy(step), *path = mem_xformat("%s/%s", folder, name);
     int error = write_copy(&installer->target, step, path, flusher);
-    static const char *const reasons[COPY_NONE] = {[COPY_ORIGINAL] = "is taken over",
+    static const char *const reasons[COPY_NONE] = {[COPY_ORIGINAL] = "is taken over by sync",
                                                    [COPY_EDIT] = "was edited locally",
                                                    [COPY_STRAY] =
                                                        "is not published, and will be deleted"};

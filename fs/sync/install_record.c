@@ -14,7 +14,7 @@ static void record_edit(struct installer *installer, const struct install_step *
         manifest->local_edits++;
         if (is_absent || file_version_same_content(found, &record->installed))
             installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                          is_absent ? "was removed locally" : "got another mode locally");
+                          is_absent ? "was removed locally" : "had its mode changed locally");
     }
     sync_manifest_set(manifest, record, is_absent ? OWNERSHIP_CLAIMED : OWNERSHIP_OWNED, *found);
     sync_manifest_set_pending(manifest, record, true);

@@ -26,7 +26,7 @@ crash() {
 say "unchanged options"
 options=data=$data,timeo=7s,reads=local,listen_hosts=127.0.0.1:2390,_netdev,nofail
 line "$mnt" "$options"
-fails_with "no concordfs is mounted there" "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -o remount
+fails_with "no concordfs filesystem is mounted there" "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -o remount
 mount "$mnt"
 note_client "$mnt"
 mount --bind "$mnt" "$work/bind"

@@ -15,7 +15,7 @@ static const char help[] =
     "       concordfs host retry [--force] [DIR] | HOST | --group GROUP | --all\n"
     "       concordfs host rekey [--finish]\n"
     "\n"
-    "Manages hosts: read-only client mounts of one prefix. A member with --listen-hosts feeds\n"
+    "Manages hosts: read-only client mounts of one prefix. A member with --listen-hosts serves\n"
     "them. Run the command on a member, as root or the member's user.\n"
     "\n"
     "  invite              print an invitation, for \"concordfs mount --join FILE DIR\"\n"
@@ -40,8 +40,8 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct host_admin, prefix), .actions = "invite", .is_once = true},
     {"uses", 0, "N", "how many hosts can enrol with it; default: 1",
      OPTION_TEXT(struct host_admin, uses), .actions = "invite", .is_once = true},
-    {"ttl", 0, "TIME", "for how long; default: 1d", OPTION_TEXT(struct host_admin, ttl),
-     .actions = "invite", .is_once = true},
+    {"ttl", 0, "TIME", "how long the invitation is valid; default: 1d",
+     OPTION_TEXT(struct host_admin, ttl), .actions = "invite", .is_once = true},
     {"ephemeral", 0, NULL, "remove its hosts after ten minutes of absence, and return their uses",
      OPTION_FLAG(struct host_admin, is_ephemeral), .actions = "invite", .since = 5},
     {"publish", 0, NULL,
@@ -54,7 +54,7 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct host_admin, invitation), .actions = "list revoke", .is_once = true},
     {"with-hosts", 0, NULL, "also revoke the hosts that have used the invitation",
      OPTION_FLAG(struct host_admin, includes_hosts), .actions = "revoke", .is_once = true},
-    {"absent", 0, "TIME", "all hosts that have been absent for so long; 0: for any time",
+    {"absent", 0, "TIME", "all hosts that have been absent for this long; 0: for any time",
      OPTION_TEXT(struct host_admin, absent), .actions = "forget", .is_once = true},
     {"all", 0, NULL, "all hosts whose command has failed",
      OPTION_FLAG(struct host_admin, selects_all), .actions = "retry", .is_once = true},

@@ -30,7 +30,8 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
     if (!admin->word)
         return cmd_usage("host", "GROUP is missing");
     if (!fleet_name_is_valid(bytes_of_text(admin->word)))
-        return cmd_usage("host", "a group has up to 64 letters, digits and \".-_\", not \"%s\"",
+        return cmd_usage("host",
+                         "a group name can have up to 64 letters, digits and \".-_\", not \"%s\"",
                          admin->word);
     if (strcmp(admin->word, "members") == 0)
         return cmd_usage("host", "the group \"members\" is reserved for the mounts of members");
@@ -41,9 +42,10 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
         return cmd_usage("host", "--prefix must be a folder that ends in \"/\", not \"%s\"",
                          prefix);
     if (uses && admin->publishes)
-        return cmd_usage("host", "--publish excludes --uses; limit a credential with --ttl");
+        return cmd_usage("host",
+                         "--publish cannot be used with --uses; limit a credential with --ttl");
     if (admin->is_ephemeral && admin->publishes)
-        return cmd_usage("host", "--publish excludes --ephemeral");
+        return cmd_usage("host", "--publish cannot be used with --ephemeral");
     if (uses && cmd_parse_number(uses, 1, USES_MAX, &count) != ERR_OK)
         return cmd_usage("host", "--uses takes a number from 1 to %d, not \"%s\"", USES_MAX, uses);
     if (ttl && (!units_whole_time(bytes_of_text(ttl), 1000, &ttl_s) || !ttl_s || ttl_s > TTL_MAX_S))

@@ -51,7 +51,7 @@ static enum err_code change_key(struct host_admin *admin, bool finishes, kv_time
         return code;
     if (!item || !fleet_key_decode(item->value, &key))
         return err_set(&admin->err, ERR_INVALID,
-                       "there is no fleet key: no member has listened for hosts");
+                       "there is no fleet key: no member has been started with --listen-hosts");
     if (finishes && !key.has_next)
         return err_set(&admin->err, ERR_INVALID,
                        "no new key is announced: run \"concordfs host rekey\" first");

@@ -93,7 +93,7 @@ static const struct option_row options[] = {
      OPTION_FLAG(struct publish_command, waits)},
     {"rollback", 0, NULL, "wait, and restore the previous state if a host's command fails",
      OPTION_FLAG(struct publish_command, wait.rolls_back)},
-    {"timeout", 0, "TIME", "wait at most so long (default: 2m; 0: no limit)",
+    {"timeout", 0, "TIME", "wait at most this long (default: 2m; 0: no limit)",
      OPTION_TIMEOUT(struct publish_command, wait.options.timeout_ms)},
     {"group", 0, "NAME", "wait only for the hosts of this group",
      OPTION_TEXT(struct publish_command, wait.options.group)},
@@ -132,11 +132,12 @@ static int check_usage(const struct publish_command *command)
     if (command->check && !command->check[strspn(command->check, " \t\n")])
         return cmd_usage("publish", "the command of --check is empty");
     if (invocation->join && command->plan.preserves)
-        return cmd_usage("publish", "a credential sets no owners, so --join excludes --preserve");
-    if (invocation->join && policy_options_are_given(&command->policy.options))
         return cmd_usage(
             "publish",
-            "a credential sets no policy, so --join excludes --steps, --bake and --max-failures");
+            "--preserve cannot be used with --join, because a credential may not set owners");
+    if (invocation->join && policy_options_are_given(&command->policy.options))
+        return cmd_usage("publish", "--steps, --bake and --max-failures cannot be used with "
+                                    "--join, because a credential may not set a policy");
     if (!command->waits && (wait->timeout_ms || wait->group || wait->ignores_absent))
         return cmd_usage("publish", "--timeout, --group and --ignore-absent need --wait");
     return CMD_OK;

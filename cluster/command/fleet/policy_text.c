@@ -44,15 +44,15 @@ static const char *parse_step(struct bytes word, struct rollout_step *ret)
     *ret = (struct rollout_step){.kind = ROLLOUT_STEP_GROUP};
     if (!is_percent && span(word, "0123456789.+-", true) < word.size) {
         if (!fleet_name_copy(word, ret->group))
-            return "is no group, number of hosts or percentage";
+            return "is not a group, number of hosts or percentage";
         return strcmp(ret->group, REPORT_MOUNT_GROUP) == 0
                    ? "names the mounts of members, which always show the newest state"
                    : NULL;
     }
     if (!units_count(bytes_of(word.data, word.size - is_percent), &number) || number == 0 ||
         number > (is_percent ? 100 : UINT32_MAX))
-        return is_percent ? "is no whole percentage from 1% to 100%"
-                          : "is no whole number of 1 or more hosts";
+        return is_percent ? "is not a whole percentage from 1% to 100%"
+                          : "is not a whole number of 1 or more hosts";
     ret->kind = is_percent ? ROLLOUT_STEP_PERCENT : ROLLOUT_STEP_COUNT;
     ret->number = (uint32_t)number;
     return NULL;

@@ -266,7 +266,8 @@ enum err_code publish_rollback_run(const struct publish_rollback *self,
     change_list_release(&undone);
     change_list_release(&locked);
     if (code == ERR_COMPACTED)
-        err_set(err, code, "a compaction has discarded the previous state; publish a good source");
+        err_set(err, code,
+                "a compaction has discarded the previous state; publish the correct files again");
     return code;
 }
 

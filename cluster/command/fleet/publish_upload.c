@@ -76,9 +76,10 @@ static enum err_code flush_pieces(struct upload *upload)
     upload->put_count = upload->put_bytes = 0;
     arena_clear(&upload->put_arena);
     if (code == ERR_EXISTS)
-        return err_set(upload->err, ERR_CONFLICT, "the id of a staged piece is in use");
-    return code == ERR_NOT_FOUND ? err_set(upload->err, ERR_CONFLICT, "the staged data has expired")
-                                 : code;
+        return err_set(upload->err, ERR_CONFLICT, "the id of an uploaded chunk is already in use");
+    return code == ERR_NOT_FOUND
+               ? err_set(upload->err, ERR_CONFLICT, "the uploaded data has expired")
+               : code;
 }
 
 /* Stages data as the piece upload->last_piece. */

@@ -35,12 +35,11 @@ enum err_code publish_wait_check(struct publish_wait *wait, struct err *err)
     survey_free(survey);
     if (code || has_host)
         return code;
-    return err_set(
-        err, ERR_INVALID,
-        "no %shost%s%s%s is concerned; nothing was changed. \"concordfs host list\" shows "
-        "the hosts and their groups",
-        wait->options.ignores_absent ? "connected " : "", group ? " of the group \"" : "",
-        group ? group : "", group ? "\"" : "");
+    return err_set(err, ERR_INVALID,
+                   "no %shost%s%s%s would receive this change; nothing was changed. \"concordfs "
+                   "host list\" shows the hosts and their groups",
+                   wait->options.ignores_absent ? "connected " : "",
+                   group ? " of the group \"" : "", group ? group : "", group ? "\"" : "");
 }
 
 /* ---- after the publish ---- */
@@ -74,7 +73,7 @@ static struct ending wait_and_print(struct invocation *invocation, struct publis
 
 static const char *repair_advice(const struct invocation *invocation)
 {
-    return invocation->join ? "publish a good source"
+    return invocation->join ? "publish the correct files again"
                             : "find a good revision with \"concordfs log\", and use \"concordfs "
                               "restore REVISION DIR\"";
 }

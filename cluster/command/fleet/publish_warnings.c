@@ -13,8 +13,8 @@ static void warn_of_hard_links(const struct invocation *invocation,
         const struct history_difference *difference = &changes->items[i].difference;
         if (!difference->is_directory && difference->before.meta.links > 1)
             invocation_warn(invocation, difference->key,
-                            "leaves its other hard links; a rollback or restore joins only those "
-                            "within the folder again");
+                            "is separated from its other hard links; a rollback or restore joins "
+                            "only those within the folder again");
     }
 }
 

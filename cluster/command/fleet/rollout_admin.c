@@ -40,7 +40,7 @@ static int take_bake(const struct option_use *use)
     struct bytes text = bytes_of_text(use->value);
     uint64_t ms;
     if (!units_ms(text, 1000, &ms) || ms > (uint64_t)ROLLOUT_BAKE_MAX_MS)
-        return cmd_usage(use->command, "%s is no time such as 2m, up to 7d: \"%s\"%s", use->name,
+        return cmd_usage(use->command, "%s is not a time such as 2m, up to 7d: \"%s\"%s", use->name,
                          use->value, units_time_hint(text));
     options->given.bake_ms = (int64_t)ms;
     options->has_bake = true;
@@ -56,8 +56,8 @@ static int take_max_failures(const struct option_use *use)
     if (!units_count(bytes_of(text.data, text.size - is_percent), &count) ||
         count > (is_percent ? 99 : UINT32_MAX))
         return cmd_usage(use->command,
-                         "%s is no number of hosts, or percentage below 100%%: \"%s\"", use->name,
-                         use->value);
+                         "%s is not a number of hosts, or a percentage below 100%%: \"%s\"",
+                         use->name, use->value);
     options->given.max_failures = is_percent ? 0 : (uint32_t)count;
     options->given.max_failures_percent = is_percent ? (uint32_t)count : 0;
     options->has_max_failures = true;
@@ -68,8 +68,8 @@ const struct option_row policy_option_rows[] = {
     {"steps", 0, "STEPS",
      "the hosts that get a change first: groups, numbers and percentages (default: 1,10%,100%)",
      .take = take_steps, .since = 4},
-    {"bake", 0, "TIME", "watch the hosts so long after each step (default: 30s)", .take = take_bake,
-     .since = 4},
+    {"bake", 0, "TIME", "watch the hosts for this long after each step (default: 30s)",
+     .take = take_bake, .since = 4},
     {"max-failures", 0, "N",
      "undo a change if more hosts fail; N% is a share of those that got it (default: 0)",
      .take = take_max_failures, .since = 4},
@@ -144,7 +144,7 @@ static enum err_code check_folder(struct invocation *invocation, struct bytes fo
         is_folder = response.result.range.count == 0;
     }
     return is_folder ? ERR_OK
-                     : err_set(err, ERR_INVALID, "\"%s\" is no folder that hosts can mount",
+                     : err_set(err, ERR_INVALID, "\"%s\" is not a folder that hosts can mount",
                                invocation_path(invocation));
 }
 
@@ -190,8 +190,8 @@ static enum err_code check_hosts(struct invocation *invocation, struct bytes fol
             if (rollout_overlaps(list->folders[k], prefix) &&
                 !bytes_equal(list->folders[k], folder))
                 return err_set(err, ERR_INVALID,
-                               "the host %s mounts \"%.*s\", so the policy of \"%s\" concerns it "
-                               "already; set one policy on a folder that contains both",
+                               "the host %s mounts \"%.*s\", so the policy of \"%s\" already "
+                               "applies to it; set one policy on a folder that contains both",
                                host->record.name, (int)prefix.size, (const char *)prefix.data,
                                rollout_path(invocation, list->folders[k]));
     }
@@ -302,7 +302,7 @@ static enum err_code commit(struct client *client, const struct rollout_view *vi
     struct socket_request request = {.kind = SOCKET_TXN, .txn = txn->txn};
     enum err_code code = client_call(client, &request, &response, err);
     if (!code && !response.result.txn.succeeded)
-        code = err_set(err, ERR_CONFLICT, "the record keeps changing; try again");
+        code = err_set(err, ERR_CONFLICT, "the state of the rollout keeps changing; try again");
     fleet_txn_release(txn);
     buf_release(&key);
     buf_release(&value);
@@ -311,7 +311,8 @@ static enum err_code commit(struct client *client, const struct rollout_view *vi
 
 static enum err_code busy(struct err *err)
 {
-    return err_set(err, ERR_CONFLICT, "the leader has not carried out an earlier request yet");
+    return err_set(err, ERR_CONFLICT,
+                   "the leader has not carried out an earlier request yet; try again later");
 }
 
 /* Returns true, after a pause, if an attempt that ended with code is to be repeated. */

@@ -95,8 +95,8 @@ static enum err_code add_entry(struct source_tree *tree, const char *path, size_
     char *full = full_path(tree, path);
     enum err_code code = get_status(tree, full, &status) == 0 ? ERR_OK : no_status(full, err);
     if (!code && !is_publishable(status.st_mode))
-        code = err_set(err, ERR_INVALID, "\"%s\" is no file, folder or symbolic link; --exclude it",
-                       full);
+        code = err_set(err, ERR_INVALID,
+                       "\"%s\" is not a file, folder or symbolic link; --exclude it", full);
     free(full);
     if (code ||
         (path[0] && S_ISDIR(status.st_mode) && exclusions_match_path(tree->exclusions, path, true)))

@@ -118,7 +118,7 @@ static enum err_code check_exists(struct diff_command *command, struct err *err)
         return err_set(err, ERR_NOT_FOUND, "no such file or folder in the history: \"%s\"",
                        invocation_path(invocation));
     return err_set(err, ERR_NOT_FOUND,
-                   "\"%s\" is no pin, and no file or folder in either of the two revisions",
+                   "\"%s\" is not a pin, nor a file or folder in either of the two revisions",
                    invocation_path(invocation));
 }
 
@@ -264,9 +264,10 @@ static int run(struct diff_command *command)
 {
     struct invocation *invocation = &command->invocation;
     if (invocation->word_count == 0)
-        return cmd_usage("diff", "the revision A is missing, or a PATH for its last change");
+        return cmd_usage("diff",
+                         "give a revision to compare with, or a PATH to see its last change");
     if (command->wants_stat && invocation->is_json)
-        return cmd_usage("diff", "only one of --stat and --json");
+        return cmd_usage("diff", "give only one of --stat and --json");
     int status = read_revisions(command);
     int skipped = (command->before_text != NULL) + (command->after_text != NULL);
     int count = invocation->word_count - skipped;

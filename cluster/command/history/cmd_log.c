@@ -97,9 +97,9 @@ static int choose_form(struct log_command *command)
     struct log_printer *printer = &command->printer;
     bool is_json = command->invocation.is_json;
     if (command->wants_commands && command->wants_revisions)
-        return cmd_usage("log", "--commands and --revisions exclude each other");
+        return cmd_usage("log", "--commands and --revisions cannot be used together");
     if (is_json && printer->wants_one_line)
-        return cmd_usage("log", "--oneline and --json exclude each other");
+        return cmd_usage("log", "--oneline and --json cannot be used together");
     bool wants_commands = command->wants_commands || printer->wants_one_line ||
                           printer->wants_files || (!is_json && terminal_is_shown(stdout));
     printer->unit =

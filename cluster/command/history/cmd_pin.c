@@ -245,7 +245,7 @@ static int create_pin(struct invocation *invocation)
     if (code == ERR_OK)
         code = invocation_change(invocation, &change, &response, &err);
     if (code == ERR_NOT_FOUND)
-        err_set(&err, code, "\"%s\" is no folder%s", invocation_path(invocation),
+        err_set(&err, code, "\"%s\" is not a folder%s", invocation_path(invocation),
                 when_text ? " at that revision" : "");
     else if (code == ERR_OK && (code = find_pin(invocation, &pin, &err)) != ERR_OK)
         err_wrap(&err, code, "the pin was created, but cannot be read");
@@ -259,7 +259,7 @@ static int run(struct pin_command *command)
 {
     struct invocation *invocation = &command->invocation;
     if (command->lists && command->deletes)
-        return cmd_usage("pin", "only one of --list and --delete");
+        return cmd_usage("pin", "give only one of --list and --delete");
     if (command->lists)
         return list_pins(invocation);
     if (invocation->word_count == 0 || !invocation->words[0][0])

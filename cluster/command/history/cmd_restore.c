@@ -19,7 +19,7 @@
 static const char help[] =
     "usage: concordfs restore [OPTION..] WHEN PATH..\n"
     "\n"
-    "Makes a file or folder what it was at the revision WHEN, with its attributes, in one new\n"
+    "Returns a file or folder to its state at the revision WHEN, with its attributes, in one new\n"
     "revision. Files that were created since then are deleted. It lists what it changes, and "
     "prints\n"
     "the command that undoes it. Several paths are all checked first, and get a revision each.\n"
@@ -377,6 +377,6 @@ static int restore_main(void *state, struct command_line *line)
     return invocation_finish(&command->invocation, status);
 }
 
-COMMAND(restore, CMD_GROUP_HISTORY, "WHEN PATH..", "make a file or folder what it was", help,
-        options, restore_main, CMD_STATE(struct restore_command),
+COMMAND(restore, CMD_GROUP_HISTORY, "WHEN PATH..", "return a file or folder to an earlier state",
+        help, options, restore_main, CMD_STATE(struct restore_command),
         CMD_OPERANDS("WHEN PATH", INT_MAX), .parse = invocation_parse);

@@ -94,7 +94,7 @@ static int read_revisions(struct undo_command *command, int *ret_count)
     command->undo.wanted = runs;
     for (int size; at < end && (size = parse_revisions(words + at, end - at, runs)); at += size) {
         if (runs->first > runs->last)
-            return cmd_usage("undo", "a range of revisions begins with the lower one");
+            return cmd_usage("undo", "a range of revisions must begin with the lower one");
         if (dash < 0 && !invocation->data && (at || size == end) && lstat(words[at], &ignored) == 0)
             return cmd_usage("undo",
                              "\"%s\" is both a revision and a file; write \"--\" after a revision, "
@@ -307,7 +307,7 @@ static int run(struct undo_command *command)
                                    &err);
     if (has_work && !code && !command->is_dry_run)
         code = risk_count
-                   ? err_set(&err, ERR_CONFLICT, "nothing was changed; --force undoes anyway")
+                   ? err_set(&err, ERR_CONFLICT, "nothing was changed; --force undoes it anyway")
                    : undo_apply(undo, &err);
     if (code && !undo->overlap_count)
         return explain_failure(command, code, &err);

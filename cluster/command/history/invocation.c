@@ -23,7 +23,7 @@ static int take_color(const struct option_use *use)
     else if (strcmp(mode, "always") == 0 || strcmp(mode, "never") == 0)
         *has_color = mode[0] == 'a';
     else
-        return cmd_usage(use->command, "--color is always, never or auto, not \"%s\"", mode);
+        return cmd_usage(use->command, "--color must be always, never or auto, not \"%s\"", mode);
     return CMD_OK;
 }
 
@@ -210,7 +210,7 @@ void invocation_warn_if_unknown(struct invocation *invocation)
 {
     if (!has_existed(invocation))
         invocation_warn(invocation, invocation->location.scope.key,
-                        "is no file or folder, now or in the history");
+                        "is not a file or folder, now or in the history");
 }
 
 static void explain_limit(const struct err *cause, struct err *ret)

@@ -275,7 +275,7 @@ static enum err_code find_command(struct undo *undo, struct err *err)
     if (!code && !undo->last && undo->containing)
         return find_from_outside(undo, err);
     if (!code && !undo->last)
-        return err_set(err, ERR_NOT_FOUND, "the history has no change");
+        return err_set(err, ERR_NOT_FOUND, "the history has no change to undo");
     /* The save of one file under a temporary name needs no look at the rest of a large command. */
     if (!code && undo->crossing_count == 1) {
         undo->crossing_count = 0;
@@ -410,7 +410,7 @@ static enum err_code find_several(struct undo *undo, struct err *err)
     kv_rev last = !code && entry ? entry->net.revision : 0;
     command_log_free(log);
     if (!last)
-        return code ? code : err_set(err, ERR_NOT_FOUND, "the history has no change");
+        return code ? code : err_set(err, ERR_NOT_FOUND, "the history has no change to undo");
     return add_commands(undo, &(struct revision_run){last, last}, 1, err);
 }
 

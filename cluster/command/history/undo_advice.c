@@ -145,7 +145,7 @@ bool advise_of_colleague(const struct undo_advice *advice)
         describe_author(undo->has_note ? &undo->note : NULL, &author);
         terminal_print_line(stderr,
                             "concordfs undo: the last command, revision %" PRId64
-                            " (%.*s), is of another user or host; nothing was changed",
+                            " (%.*s), came from another user or host; nothing was changed",
                             undo->last, (int)author.size, (const char *)author.data);
         print_own_command(advice, &caller);
         print_command(advice, "to undo that command",
@@ -235,6 +235,7 @@ void advise_of_copies(const struct undo_advice *advice)
                 "returns to its old name as a copy; restart programs that have it open");
     }
     if (found > COPIES_NAMED_MAX)
-        terminal_print_line(stderr, "concordfs undo: so do %zu more", found - COPIES_NAMED_MAX);
+        terminal_print_line(stderr, "concordfs undo: the same applies to %zu more",
+                            found - COPIES_NAMED_MAX);
     free(returning);
 }

@@ -52,7 +52,7 @@ static enum err_code draw_token(char *ret, struct err *err)
 {
     uint8_t drawn[WEB_TOKEN_LENGTH];
     if (getrandom(drawn, sizeof(drawn), 0) != sizeof(drawn))
-        return err_set_errno(err, errno, "cannot make a token");
+        return err_set_errno(err, errno, "cannot generate a token");
     for (size_t i = 0; i < sizeof(drawn); i++)
         ret[i] = DIGITS[drawn[i] % 16];
     return ERR_OK;
@@ -65,7 +65,8 @@ static enum err_code exchange_token(int fd, const char *path, char *token, struc
     struct stat file;
     if (fstat(fd, &file) != 0 || !S_ISREG(file.st_mode) || file.st_uid != geteuid() ||
         file.st_mode & (S_IRWXG | S_IRWXO))
-        return err_set(err, ERR_DENIED, "\"%s\" must be a file of this user, with mode 600", path);
+        return err_set(err, ERR_DENIED, "\"%s\" must be a file owned by this user, with mode 600",
+                       path);
     if (file.st_size == 0)
         return dprintf(fd, "%s\n", token) > 0 && fsync(fd) == 0
                    ? ERR_OK

@@ -102,7 +102,7 @@ static void refuse(const struct connection *connection, int status, const char *
     const char *text = status == WEB_FORBIDDEN
                            ? "Open the whole address that \"concordfs web\" has printed, at "
                              "127.0.0.1 or localhost. It changes with each start.\n"
-                           : "This request is not served.\n";
+                           : "This request is not supported.\n";
     respond(connection, status, "text/plain", (const char *)more.data, bytes_of_text(text));
     buf_release(&more);
 }

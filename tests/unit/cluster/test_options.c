@@ -133,9 +133,9 @@ static void an_abbreviation_means_the_older_option(void **state)
 static void errors_name_the_word(void **state)
 {
     (void)state;
-    refuses("--limit 0", "--limit is no number from 1 to 9: \"0\"");
-    refuses("--limit 10", "--limit is no number from 1 to 9: \"10\"");
-    refuses("--time 25h", "--time is no time such as 5s, up to 1d: \"25h\"");
+    refuses("--limit 0", "--limit is not a number from 1 to 9: \"0\"");
+    refuses("--limit 10", "--limit is not a number from 1 to 9: \"10\"");
+    refuses("--time 25h", "--time is not a time such as 5s, up to 1d: \"25h\"");
     refuses("--limit", "option needs a value: \"--limit\"");
     refuses("-Wt", "option needs a value: \"-Wt\"");
     refuses("--wait=1", "unknown option: \"--wait=...\" (the option takes no value);");
@@ -148,7 +148,7 @@ static void errors_name_the_word(void **state)
     refuses("-\xff", "unknown option: \"-\xff\";");
     refuses("--jsno", "unknown option: \"--jsno\";");
     refuses("-t a --text b", "--text is given twice");
-    refuses("--limit 1 drop", "--limit does not go with drop");
+    refuses("--limit 1 drop", "--limit cannot be used with drop");
     refuses("lst", "unknown action: \"lst\" (did you mean \"list\"?)");
     refuses("list a b c", "too many arguments");
 }

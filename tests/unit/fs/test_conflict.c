@@ -346,7 +346,7 @@ static void test_limit(void **state)
     assert_string_equal(conflicts_get(lost->mount.fs, 0)->name, "3");
     assert_true(conflict_store_lacks(lost->folder, "2"));
     assert_true(
-        has_said(lost, "the conflict \"2\" of \"/a\nb\" is dropped: more than 1000 conflicts"));
+        has_said(lost, "the conflict \"2\" of \"/a\nb\" is dropped: at most 1000 conflicts"));
 
     /* Many lost files displace one conflict with content, not one each. */
     for (int i = 0; i < 3; i++)
