@@ -164,10 +164,9 @@ static const char *find_file(const struct handover *handover, const char *path, 
     if (!path || strcmp(path, "none") == 0)
         return NULL;
     char *whole = handover_absolute(handover, path);
-    struct bytes copy = arena_copy(arena, bytes_of(whole, strlen(whole) + 1));
-    bool exists = access(whole, R_OK) == 0;
+    const char *found = access(whole, R_OK) == 0 ? arena_text(arena, bytes_of_text(whole)) : NULL;
     free(whole);
-    return exists ? (const char *)copy.data : NULL;
+    return found;
 }
 
 /* The data folder has all other options. Of certificates, releases up to 0.5 have stored only the
