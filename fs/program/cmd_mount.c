@@ -22,6 +22,7 @@
 #include "fs/program/mount_remount.h"
 #include "fs/program/mountpoint.h"
 #include "fs/program/shown_owner.h"
+#include "fs/request/filesystem.h"
 
 /* each waits for the patience; the keeper gives up earlier, unless there is progress */
 #define RESTART_TRIES 6
@@ -136,6 +137,8 @@ static enum err_code make_plan(const struct mount_arguments *arguments, struct p
         code = await_restart(directory, plan, err);
     if (plan->is_restarted)
         return ERR_OK;
+    if (!code && !plan->is_client) /* before a new cluster is created */
+        code = fs_options_check(&arguments->options.fs, err);
     if (!code)
         code = mount_note_let_go(plan->data_path, err);
     if (!code)

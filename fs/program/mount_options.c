@@ -245,6 +245,20 @@ static void note_value(struct mount_options *options, const struct option *optio
     options->values[option - options_table] = value ? value : "";
 }
 
+static const char *value_hint(const struct option *option, const char *value)
+{
+    const char *unit_hint = units_time_hint(bytes_of_text(value ? value : ""));
+    switch (option->kind) {
+    case FLAG: return " (it takes no value)";
+    case SWITCH: return " (use on or off)";
+    case NUMBER: return option->value ? " (use a number above 0)" : " (use a number)";
+    case OCTAL: return " (use an octal mask such as 027)";
+    case DURATION: return unit_hint[0] ? unit_hint : " (use a time such as 5s, up to 1d)";
+    case SIZE: return " (use a size such as 64M)";
+    default: return "";
+    }
+}
+
 static enum err_code take_option(struct mount_options *options, const struct option *option, const char *value,
                                  struct err *err)
 {
@@ -259,9 +273,12 @@ static enum err_code take_option(struct mount_options *options, const struct opt
         note_value(options, option, value);
         return ERR_OK;
     }
+    if (option->kind == CHOICE)
+        return err_set(err, ERR_INVALID, "invalid value for a mount option: \"%s%s%s\" (use %s)",
+                       option->name, value ? "=" : "", value ? value : "", option->words);
     return err_set(err, ERR_INVALID, "invalid value for %s option: \"%s%s%s\"%s",
                    options->is_of_sync_client ? "an" : "a mount", option->name, value ? "=" : "",
-                   value ? value : "", option->kind == DURATION && value ? units_time_hint(bytes_of_text(value)) : "");
+                   value ? value : "", value_hint(option, value));
 }
 
 enum err_code mount_options_set(struct mount_options *options, const char *name, const char *value, struct err *err)
