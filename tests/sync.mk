@@ -62,6 +62,8 @@ TESTS += tests/script/sync-engine
 # the command
 dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts
 TESTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts
+dist_check_SCRIPTS += tests/script/first-messages
+TESTS += tests/script/first-messages
 
 # real programs
 dist_check_SCRIPTS += tests/script/guide-sync tests/script/sync-haproxy tests/script/sync-preview

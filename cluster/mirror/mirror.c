@@ -183,6 +183,18 @@ static void note_durable(struct mirror *mirror)
         mirror->pack_due_ns = mirror_now(mirror) + PACK_DELAY_NS;
 }
 
+static void log_new_copy(const struct mirror *mirror)
+{
+    kv_rev returned_to = copy_label(mirror->current)->source.returned_to;
+    const char *verb = mirror->options.is_behind_gate ? "accepted" : "fetched";
+    char *line =
+        returned_to
+            ? mem_xformat("returned to the confirmed files of revision %" PRId64, returned_to)
+            : mem_xformat("%s a new copy at revision %" PRId64, verb, mirror->durable);
+    mirror_say(mirror, LOG_LEVEL_INFO, line);
+    free(line);
+}
+
 static void switch_to_seed(struct mirror *mirror)
 {
     struct copy *old = mirror->current;
@@ -203,13 +215,8 @@ static void switch_to_seed(struct mirror *mirror)
         mirror->options.adopted(mirror->options.context);
     if (!mirror->previous)
         copy_close(old);
-    kv_rev returned_to = copy_label(mirror->current)->source.returned_to;
-    char *line =
-        returned_to
-            ? mem_xformat("returned to the confirmed files of revision %" PRId64, returned_to)
-            : mem_xformat("fetched a new copy at revision %" PRId64, mirror->durable);
-    mirror_say(mirror, LOG_LEVEL_INFO, line);
-    free(line);
+    if (old || !mirror->options.is_behind_gate)
+        log_new_copy(mirror);
     if (mirror->seed_stream != mirror->intake.number && mirror->intake.feeder) {
         struct err why;
         err_set(&why, ERR_CANCELED, "the copy was replaced after the stream began");

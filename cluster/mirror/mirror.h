@@ -54,6 +54,7 @@ struct mirror_options {
     /* Revisions that lie in a gap (proto/gaps.h) wait in the stream. They are applied together with
      * the end of the gap, with no read between them. */
     bool avoids_gaps;
+    bool is_behind_gate;         /* another mirror of this host fetches its copies (gate.h) */
     bool saves_at_once;          /* a checkpoint follows each change without a delay */
     int64_t timeo_ms;            /* of a request that has no timeout; 0: TIMEO_DEFAULT_MS */
     void (*wake)(void *context); /* requests a call of mirror_turn */

@@ -174,6 +174,7 @@ enum err_code host_open(struct host *host, const struct host_options *options, s
     struct mirror_options shown = mirror_options_of(host, options->slots, on_shown_adopted);
     shown.is_strict = options->is_strict;
     shown.avoids_gaps = !options->is_strict;
+    shown.is_behind_gate = host_needs_gate(host);
     shown.saves_at_once = options->is_sync;
     shown.timeo_ms = options->timeo_ms;
     return mirror_open(&host->shown, &shown, err);

@@ -9,6 +9,7 @@
 #include "cluster/platform/running_syncs.h"
 #include "fs/host/sync_output.h"
 #include "fs/program/client_core.h"
+#include "fs/program/shown_owner.h"
 #include "fs/request/filesystem.h"
 #include "proto/base/mem.h"
 
@@ -141,11 +142,21 @@ static void warn_of_absent_files(const struct sync_client *self)
     free(warning);
 }
 
+static void warn_of_private_keys(const struct client_core *core)
+{
+    struct mirror_state state;
+    mirror_state_get(core->host.shown, &state);
+    const char *warning = state.source.is_guarded ? shown_owner_warning(core->options) : NULL;
+    if (warning)
+        daemon_announce(&core->daemon, warning);
+}
+
 static void on_ready(void *context, const struct err *problem)
 {
     struct sync_client *self = context;
     struct client_core *core = &self->core;
     const struct err *warning = problem ? problem : &core->host.refusal;
+    warn_of_private_keys(core);
     if (core->arguments->is_once) {
         warn_of_absent_files(self);
         return;

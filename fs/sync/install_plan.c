@@ -101,7 +101,8 @@ static void create_steps(struct install_plan *plan, struct installer *installer,
 static enum err_code refuse(const struct installer *installer, const struct install_step *step,
                             enum err_code code, const char *reason, struct err *err)
 {
-    return err_set(err, code, "\"%s/%s\" %s", installer->options.directory, step->path, reason);
+    return err_set(err, code, "\"%s/%s\" %s", target_name_prefix(installer->options.directory),
+                   step->path, reason);
 }
 
 /* A folder in the place of an owned file is not an edit of it, nor is the reverse. */
@@ -297,7 +298,7 @@ static enum err_code plan_step(struct installer *installer, struct install_step 
         return err_set(err, ERR_CONFLICT,
                        "only its private folder protects \"%s/%s\", and another user may have put "
                        "\"%s\" there; move that away, or publish the file with mode 600",
-                       target->directory, step->path, step->untrusted_folder);
+                       target_name_prefix(target->directory), step->path, step->untrusted_folder);
     if (step->action == INSTALL_ADD && new_parent && new_parent->action == INSTALL_CONVERT)
         step->action = INSTALL_ADD_LATER;
     return ERR_OK;
@@ -339,7 +340,7 @@ static enum err_code vet_emptying(struct installer *installer, const struct inst
         code = err_set(err, ERR_CONFLICT,
                        "\"%s/%s\" cannot become a file, because it has files that do not belong to "
                        "sync; move \"%s\" away",
-                       target->directory, step->path, emptying.last_path);
+                       target_name_prefix(target->directory), step->path, emptying.last_path);
     free(emptying.last_path);
     return code;
 }

@@ -38,7 +38,7 @@ static inline void installer_log(const struct installer *installer, enum log_lev
                                  const char *path, const char *text)
 {
     const struct installer_options *options = &installer->options;
-    char *line = mem_xformat("\"%s/%s\" %s", options->directory, path, text);
+    char *line = mem_xformat("\"%s/%s\" %s", target_name_prefix(options->directory), path, text);
     if (options->say)
         options->say(options->context, level, line);
     free(line);

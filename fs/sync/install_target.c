@@ -413,14 +413,16 @@ enum err_code target_error(const struct target *target, int error, const char *v
     case ENOENT:
         return err_set(err, ERR_CONFLICT,
                        "cannot %s \"%s/%s\": another program has just changed it", verb,
-                       target->directory, path);
+                       target_name_prefix(target->directory), path);
     case EACCES:
     case EPERM:
     case EROFS:
         return err_set(err, ERR_DENIED,
                        "cannot %s \"%s/%s\": %s; user %u needs access to it and to its folder",
-                       verb, target->directory, path, strerror(error), (unsigned)geteuid());
+                       verb, target_name_prefix(target->directory), path, strerror(error),
+                       (unsigned)geteuid());
     default:
-        return err_set_errno(err, error, "cannot %s \"%s/%s\"", verb, target->directory, path);
+        return err_set_errno(err, error, "cannot %s \"%s/%s\"", verb,
+                             target_name_prefix(target->directory), path);
     }
 }

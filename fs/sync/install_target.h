@@ -100,4 +100,10 @@ int target_read_link(struct target *target, const char *path, struct buf *ret) M
 enum err_code target_error(const struct target *target, int error, const char *verb,
                            const char *path, struct err *err) MUST_USE;
 
+/* Returns directory as messages print it before "/PATH": the root is empty. */
+static inline const char *target_name_prefix(const char *directory)
+{
+    return strcmp(directory, "/") == 0 ? "" : directory;
+}
+
 #endif

@@ -1,6 +1,7 @@
 /* The layer is a tmpfs, since the data folder's filesystem may not hold overlayfs's whiteouts. A
  * merged folder shows the attributes of its top layer, so each parent gets those of the real one.
  */
+#include "fs/sync/install_target.h"
 #include "fs/sync/preview.h"
 
 #include <errno.h>
@@ -41,7 +42,8 @@ struct layer {
 
 static enum err_code fail(const struct layer *layer, const char *path, struct err *err)
 {
-    return err_set_errno(err, errno, "cannot show \"%s/%s\" to --check", layer->directory, path);
+    return err_set_errno(err, errno, "cannot show \"%s/%s\" to --check",
+                         target_name_prefix(layer->directory), path);
 }
 
 /* They matter to a check that changes its user. Not every kernel's tmpfs has them. */

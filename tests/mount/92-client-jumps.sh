@@ -10,7 +10,7 @@ start_source
 rollout() { ends 0 "$program" rollout "$@" "$app"; }
 hold() { rollout set --steps nobody --bake 0; }
 applied() { ends 0 concordfs wait --timeout "${WAIT_S}s"; }
-seeds() { grep -c 'fetched a new copy' "$(field "$1" data)/log"; }
+seeds() { grep -c 'a new copy at revision' "$(field "$1" data)/log"; }
 # Each rollout checks the confirmed files again, so checks count once for each state.
 runs() { sort -u "$work/checks" | cat - "$work/runs" | wc -l; }
 has_no_problem() { is "the last error of $1" "$(field "$1" 'last error')" none; }

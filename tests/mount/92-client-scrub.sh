@@ -13,7 +13,7 @@ find_secret() { python3 "$(dirname "$0")/../script/find_secret.py" "$@"; }
 has_secret() { [ -n "$(find_secret "$secret" "$work/$1.data" 2>/dev/null)" ]; }
 is_clean() { ! has_secret "$1"; }
 assert_clean() { for name; do is "files of $name with $secret" "$(find_secret "$secret" "$work/$name.data")" ""; done; }
-seeds() { cat "$work"/*.data/log | grep -c 'fetched a new copy'; }
+seeds() { cat "$work"/*.data/log | grep -c 'a new copy at revision'; }
 join() {
     name=$1
     shift
