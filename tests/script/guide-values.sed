@@ -22,7 +22,7 @@ s/"(cluster_id|member_id)":"[0-9]+"/"\1":"<id>"/g
 s/\b(pid:?|process) [0-9]+/\1 <pid>/g
 
 # Revisions, and positions in the log.
-s/\brevisions [0-9]+ to [0-9]+/revisions <n> to <n>/g
+s/\b(revisions?) [0-9]+ to [0-9]+/\1 <n> to <n>/g
 s/(\b|_)(revision|term|index)(:? |":"?)[0-9]+/\1\2\3<n>/g
 s/Z_r[0-9]+/Z_r<n>/g
 s/(concordfs (undo|wait|restore)) [0-9]+/\1 <n>/g
