@@ -123,7 +123,8 @@ bool history_is_swap_file(struct bytes key)
 static enum err_code undo_validate(struct bytes revisions, struct bytes edits, struct err *err)
 {
     if (revisions.size + edits.size > HISTORY_EDITS_SIZE_MAX)
-        return err_set(err, ERR_TOO_BIG, "the undo has too many revisions and paths");
+        return err_set(err, ERR_TOO_BIG,
+                       "the undo has too many revisions and paths: undo fewer at a time");
     if (revision_set_bounds(revisions).first <= 1)
         return err_set(err, ERR_INVALID, "the undo has no valid revisions");
     return ERR_OK;
@@ -176,7 +177,8 @@ enum err_code history_change_validate(const struct history_change *change, struc
     if ((!is_restore && (change->has_new_times || change->ends_guard)) ||
         (!is_publish && (change->guard.size || change->continues_guard)) ||
         (!is_undo && change->undone.size))
-        return err_set(err, ERR_INVALID, "the request has an option of another action");
+        return err_set(err, ERR_INVALID,
+                       "the request has an option that does not apply to its action");
     if ((!(is_restore || is_undo) || change->ends_guard) && change->scope.kind == HISTORY_FILE)
         return err_set(err, ERR_INVALID, "only folders can be %s",
                        is_pin_change ? "pinned" : "published");

@@ -873,7 +873,7 @@ static enum err_code entry_decode(struct decoder *decoder, struct bytes from,
     }
     if (cursor.failed)
         return broken(decoder, "entry");
-    return ret->kind ? ERR_OK : err_set(decoder->err, ERR_CORRUPT, "entry without a request");
+    return ret->kind ? ERR_OK : err_set(decoder->err, ERR_CORRUPT, "a log entry has no request");
 }
 
 enum err_code entry_request_decode(struct bytes payload, struct arena *arena,
@@ -883,7 +883,7 @@ enum err_code entry_request_decode(struct bytes payload, struct arena *arena,
     decoder.is_entry = true;
     struct entry_request request = {0};
     if (payload.size < ENTRY_STAMP_SIZE)
-        return err_set(err, ERR_CORRUPT, "entry of %zu bytes has no stamp", payload.size);
+        return err_set(err, ERR_CORRUPT, "a log entry of %zu bytes has no timestamp", payload.size);
     enum err_code code = entry_decode(&decoder, bytes_skip(payload, ENTRY_STAMP_SIZE), &request);
     if (!code)
         *ret = request;

@@ -22,7 +22,8 @@
 #define PUBLISHER_LEASE_MAX_S 60
 #define PUBLISHER_RECEIPTS_MAX 60 /* so that they are an inline value */
 #define PUBLISHER_REFUSED_TEXT                                                                     \
-    "the credential is unknown or was revoked: \"concordfs host invite --publish\" prints another"
+    "the credential is unknown or was revoked: create a new one with \"concordfs host invite "     \
+    "--publish\""
 
 struct publisher {
     uint8_t hash[PUBLISHER_HASH_SIZE]; /* of its secret */

@@ -52,8 +52,8 @@ enum err_code publisher_load(struct bytes stored, kv_time now, struct publisher 
         return err_set(err, ERR_DENIED, PUBLISHER_REFUSED_TEXT);
     if (ret->expires && ret->expires <= now)
         return err_set(err, ERR_DENIED,
-                       "the credential has expired: \"concordfs host invite --publish\" prints "
-                       "another");
+                       "the credential has expired: create a new one with \"concordfs host invite "
+                       "--publish\"");
     return ERR_OK;
 }
 

@@ -158,7 +158,7 @@ static enum err_code write_zeros(struct disk *disk, struct disk_file *file, uint
     for (uint64_t offset = 0; offset < size && !code && (!is_slow || is_needed); offset += FOLDER_SLICE_SIZE) {
         uint64_t rest = size - offset;
         if (zeroing.stop && atomic_load(zeroing.stop))
-            code = err_set(err, ERR_CANCELED, "told to stop");
+            code = err_set(err, ERR_CANCELED, "canceled because the log is closing");
         else
             code = disk_write(disk, file, offset, zeros,
                               rest < FOLDER_SLICE_SIZE ? (size_t)rest : FOLDER_SLICE_SIZE, !is_slow,

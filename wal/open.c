@@ -196,7 +196,7 @@ static void describe_drop(const struct recover *recover, struct wal_recovery *re
         return;
     snprintf(recovery->dropped_text, sizeof recovery->dropped_text,
              "cut %" PRIu64 " bytes from the tail of \"%.100s\" at offset %" PRIu64
-             ": %s; nothing shows that their flush had ended",
+             ": %s; this looks like a write that a crash interrupted",
              recovery->dropped_bytes,
              folder_name(name, recover->name, FOLDER_SEGMENT, recover->end.segment),
              recover->end.offset, record_fault_text(recover->fault));

@@ -13,10 +13,10 @@ const char *record_fault_text(enum record_fault fault)
         [RECORD_FINE] = "fine",
         [RECORD_ABSENT] = "nothing was written there",
         [RECORD_CUT] = "the record is cut off",
-        [RECORD_DAMAGED] = "the checksum does not hold",
-        [RECORD_MISPLACED] = "the record belongs elsewhere",
+        [RECORD_DAMAGED] = "the checksum does not match",
+        [RECORD_MISPLACED] = "the record belongs to another segment or offset",
         [RECORD_UNCHAINED] = "the record does not follow the one before it",
-        [RECORD_STALE] = "the record is of an earlier opening",
+        [RECORD_STALE] = "the record is left over from an earlier start",
     };
     return texts[fault];
 }

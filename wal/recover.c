@@ -69,10 +69,13 @@ static enum err_code check_head(struct recover *recover, const struct record *re
     char name[FOLDER_NAME_SIZE];
     folder_name(name, recover->name, FOLDER_SEGMENT, record->segment);
     if (!record_get_head(record, &head))
-        return corrupt(recover, record->segment, 0, "it does not begin as a segment", err);
+        return corrupt(recover, record->segment, 0, "it has no valid segment header", err);
     if (head.version != RECORD_VERSION)
-        return err_set(err, ERR_INVALID, "\"%s\" has format %" PRIu32 ", this program knows %d",
-                       name, head.version, RECORD_VERSION);
+        return err_set(
+            err, ERR_INVALID,
+            "\"%s\" has format %" PRIu32
+            ", but this program supports format %d: use the version of concordfs that wrote it",
+            name, head.version, RECORD_VERSION);
     if (!identity_equal(&head.identity, &recover->identity))
         return err_set(err, ERR_CONFLICT,
                        "\"%s\" is the log of member %" PRIx64 " of cluster %" PRIx64
@@ -84,7 +87,7 @@ static enum err_code check_head(struct recover *recover, const struct record *re
     if (head.segment_size != file_size)
         return corrupt(recover, record->segment,
                        file_size < head.segment_size ? file_size : head.segment_size,
-                       "the file does not have the length its head says", err);
+                       "the length of the file does not match its header", err);
     push_segment(recover, (struct segment){record->segment, file_size, 0, head.fresh});
     return ERR_OK;
 }
@@ -255,7 +258,8 @@ static enum err_code take_headless(struct recover *recover, uint64_t number, str
     if (!code)
         code = peek_head(&reader, &head, err);
     if (!code && number == last_segment(recover) && head.segment_size != reader.size)
-        code = corrupt(recover, number, 0, "its head does not confirm the length of the file", err);
+        code =
+            corrupt(recover, number, 0, "its header does not confirm the length of the file", err);
     if (!code)
         push_segment(recover, (struct segment){number, reader.size, 0, false});
     reader_close(&reader);
@@ -511,7 +515,7 @@ static enum err_code recover_unsealed(struct recover *recover, struct err *err)
     /* The record that proved the damage to be no tear may have been in the cache alone. */
     if (!code && recover->skipped_count < skipped_count)
         return corrupt(recover, recover->fault_segment, fault_offset(recover),
-                       "a later flush had begun, and has failed", err);
+                       "a later flush was started and failed", err);
     if (!code && recover->end.segment == segment && recover->tail_end < tail_end)
         recover->tail_end = tail_end;
     return code;
@@ -562,7 +566,8 @@ static enum err_code check_rest(struct recover *recover, const struct seal *seal
     if (code || crc == seal->rest)
         return code;
     if (found.offset < size)
-        return corrupt(recover, seal->end.segment, found.offset, "a record stands behind the seal", err);
+        return corrupt(recover, seal->end.segment, found.offset,
+                       "a record follows the end that was recorded at shutdown", err);
     char name[FOLDER_NAME_SIZE];
     offset = touched ? touched : seal->end.offset;
     note_skipped(recover, folder_name(name, recover->name, FOLDER_SEGMENT, seal->end.segment), offset, size - offset);
@@ -621,8 +626,9 @@ static enum err_code recover_without_seal(struct recover *recover, struct err *e
     folder_path(name, recover->name, "seal");
     if (!recover->end_is_seal || recover->tail_end != recover->end.offset ||
         recover->end.segment != last_segment(recover))
-        return err_set(err, ERR_CORRUPT, "\"%s\" is damaged at offset 0: it is not the seal of "
-                       "this log", name);
+        return err_set(err, ERR_CORRUPT,
+                       "\"%s\" is damaged at offset 0: it is not the shutdown marker of this log",
+                       name);
     note_skipped(recover, name, 0, SEAL_SIZE);
     return ERR_OK;
 }
@@ -641,9 +647,10 @@ static enum err_code recover_sealed(struct recover *recover, struct err *err)
     bool extra = count > 0 && recover->folder.segments[count - 1] > seal.end.segment;
     if (!ends_at(recover, &seal) || extra) {
         char why[160];
-        snprintf(why, sizeof why, "%s, and the log was sealed at offset %" PRIu64
-                 " of segment %" PRIu64, record_fault_text(recover->fault), seal.end.offset,
-                 seal.end.segment);
+        snprintf(why, sizeof why,
+                 "%s, although the log was closed cleanly at offset %" PRIu64
+                 " of segment %" PRIu64,
+                 record_fault_text(recover->fault), seal.end.offset, seal.end.segment);
         return corrupt(recover, recover->fault_segment ? recover->fault_segment
                                                        : seal.end.segment,
                        fault_offset(recover), why, err);
@@ -660,9 +667,9 @@ static enum err_code check_numbers(const struct recover *recover, struct err *er
     for (size_t i = 1; i < folder->segment_count; i++)
         if (folder->segments[i] != folder->segments[i - 1] + 1) {
             char name[FOLDER_NAME_SIZE];
-            return err_set(err, ERR_CORRUPT, "\"%s\" is missing, at offset 0 and on",
-                           folder_name(name, recover->name, FOLDER_SEGMENT,
-                                       folder->segments[i - 1] + 1));
+            return err_set(
+                err, ERR_CORRUPT, "the log segment \"%s\" is missing entirely (from offset 0)",
+                folder_name(name, recover->name, FOLDER_SEGMENT, folder->segments[i - 1] + 1));
         }
     return ERR_OK;
 }
@@ -701,7 +708,9 @@ static enum err_code recover_all(struct recover *recover, struct err *err)
     if (code)
         return code;
     if (recover->folder.sealed && recover->folder.segment_count == 0)
-        return err_set(err, ERR_CORRUPT, "\"%s\" holds a seal and no segment", recover->name);
+        return err_set(err, ERR_CORRUPT,
+                       "\"%s\" has a shutdown marker, but its log segments are missing",
+                       recover->name);
     code = recover->folder.sealed ? recover_sealed(recover, err)
                                   : recover_unsealed(recover, err);
     if (!code)

@@ -93,7 +93,7 @@ static const char *on_entry(struct replay *replay, const struct record *record)
     if (entry.index == 0 || entry.term == 0)
         return "the entry has no index or no term";
     if (entry.index <= replay->mark.index)
-        return "the entry lies below the mark";
+        return "the entry is older than the last checkpoint";
     if (entry.index > replay->last + 1 && replay->seen_entry)
         return "entries are missing before this one";
     if (MUTANT(TAIL_NOT_CUT) && replay->count > 0 && entry.index <= replay->last)
@@ -113,9 +113,9 @@ static const char *on_mark(struct replay *replay, const struct record *record)
     struct snapshot_mark mark;
     struct bytes configuration;
     if (!record_get_mark(record, &mark, &configuration))
-        return "the mark is malformed";
+        return "the checkpoint record is malformed";
     if (mark.index < replay->mark.index)
-        return "the mark goes back";
+        return "the checkpoint is older than the previous one";
     replay->doubts.mark = (struct gap){0};
     if (!(record->kind & RECORD_MARK_REPLACE))
         note_reached(replay, mark.index);
@@ -126,11 +126,11 @@ static const char *on_mark(struct replay *replay, const struct record *record)
         replay->seen_entry = true;
     } else if (replay->count > 0 && replay->entries[0].index <= mark.index) {
         if (replay->last < mark.index)
-            return "the mark lies above the log";
+            return "the checkpoint is beyond the end of the log";
         cover_front(replay, (size_t)(mark.index - replay->entries[0].index + 1));
     } else if (replay->count == 0) {
         if (replay->seen_entry && mark.index > replay->last)
-            return "the mark lies above the log";
+            return "the checkpoint is beyond the end of the log";
         replay->last = mark.index > replay->last ? mark.index : replay->last;
     }
     blob_unref(replay->mark.configuration);
@@ -146,7 +146,9 @@ const char *replay_record(struct replay *replay, const struct record *record)
     switch (record->type) {
     case RECORD_STATE:
         replay->doubts.state = replay->doubts_if_entry.state = (struct gap){0};
-        return record_get_state(record, &replay->state) ? NULL : "the state is malformed";
+        return record_get_state(record, &replay->state)
+                   ? NULL
+                   : "the record of the term and vote is malformed";
     case RECORD_ENTRY:
         return on_entry(replay, record);
     case RECORD_MARK:
@@ -184,7 +186,7 @@ const char *replay_end(const struct replay *replay, struct gap *ret_cause)
     bool lacks_first = replay->count > 0 && replay->entries[0].index != replay->mark.index + 1;
     *ret_cause = replay->entry_gap;
     if (lacks_first && !ret_cause->segment)
-        return "entries are missing between the mark and the oldest segment";
+        return "entries are missing between the checkpoint and the oldest segment";
     if (!lacks_first && MUTANT(NEEDED_RECORD_SKIPPED))
         return NULL;
     if (lacks_first || replay->hidden_last || replay->doubts.mark.segment)

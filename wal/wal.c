@@ -20,7 +20,9 @@ static struct batch *active_batch(struct wal *wal)
 
 enum err_code wal_say_dead(struct err *err)
 {
-    return err_set(err, ERR_IO, "the log failed before and takes nothing any more");
+    return err_set(err, ERR_IO,
+                   "the log accepts no writes after an earlier failure: check the disk, and "
+                   "restart the member");
 }
 
 enum err_code wal_die(struct wal *wal, struct err *err)
@@ -272,7 +274,7 @@ enum err_code wal_reserve(struct wal *wal, const size_t *sizes, size_t count, si
     size_t heading = heading_size(wal) + record_size_of(24);
     for (size_t i = 0; i < count; i++)
         if (sizes[i] > RECORD_ENTRY_SIZE_MAX || !fits(heading, sizes[i], wal->segment_size))
-            return err_set(err, ERR_TOO_BIG, "a record of %zu bytes does not fit the log",
+            return err_set(err, ERR_TOO_BIG, "a record of %zu bytes is too large for the log",
                            sizes[i]);
     size_t cuts = count_cuts(wal, sizes, count);
     while (cuts > 0 && wal->spare_count < cuts + held_back) {
@@ -406,7 +408,7 @@ enum err_code wal_mark(struct wal *wal, const struct snapshot_mark *mark, struct
     struct bytes configuration = blob_bytes(mark->configuration);
     size_t size = record_size_of(16 + configuration.size);
     if (size > wal->segment_size / 8)
-        return err_set(err, ERR_TOO_BIG, "a configuration of %zu bytes does not fit the log",
+        return err_set(err, ERR_TOO_BIG, "a configuration of %zu bytes is too large for the log",
                        configuration.size);
     enum err_code code = reserve_mark(wal, mark, err);
     if (code)

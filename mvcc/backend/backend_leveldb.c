@@ -124,13 +124,13 @@ static enum err_code for_each_log(const char *folder, void *context,
     uint64_t number;
     DIR *dir = opendir(folder);
     if (!dir)
-        return err_set_errno(err, errno, "open folder '%s'", folder);
+        return err_set_errno(err, errno, "cannot open folder '%s'", folder);
     errno = 0;
     for (struct dirent *entry; !code && (entry = readdir(dir)); errno = 0)
         if (is_log(entry->d_name, &number))
             code = visit(context, entry->d_name, number, err);
     if (!code && errno)
-        code = err_set_errno(err, errno, "read folder '%s'", folder);
+        code = err_set_errno(err, errno, "cannot read folder '%s'", folder);
     closedir(dir);
     return code;
 }
@@ -154,7 +154,7 @@ static enum err_code log_move_aside(void *context, const char *name, uint64_t nu
     char *from = mem_xformat("%s/%s", folder, name);
     char *to = aside_name(folder, number);
     if (rename(from, to) != 0) {
-        code = err_set_errno(err, errno, "move '%s' aside", from);
+        code = err_set_errno(err, errno, "cannot move '%s' aside", from);
         code = code == ERR_NO_SPACE ? code : ERR_IO;
     }
     free(from);
@@ -167,7 +167,7 @@ static enum err_code logs_move_aside(const char *folder, struct err *err)
     char *aside = mem_xformat("%s/aside", folder);
     enum err_code code = ERR_OK;
     if (mkdir(aside, 0700) != 0 && errno != EEXIST)
-        code = err_set_errno(err, errno, "make folder '%s'", aside);
+        code = err_set_errno(err, errno, "cannot create folder '%s'", aside);
     free(aside);
     return code ? code : for_each_log(folder, (void *)(uintptr_t)folder, log_move_aside, err);
 }
@@ -187,9 +187,9 @@ static enum err_code folder_sync(const char *folder, struct err *err)
     enum err_code code = ERR_OK;
     int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
-        return err_set_errno(err, errno, "open folder '%s'", folder);
+        return err_set_errno(err, errno, "cannot open folder '%s'", folder);
     if (fsync(fd) != 0)
-        code = err_set_errno(err, errno, "sync folder '%s'", folder);
+        code = err_set_errno(err, errno, "cannot sync folder '%s'", folder);
     close(fd);
     return code;
 }
@@ -202,7 +202,7 @@ static enum err_code folder_lock(const char *folder, int *ret, struct err *err)
     enum err_code code = ERR_OK;
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
-        code = err_set_errno(err, errno, "open '%s'", path);
+        code = err_set_errno(err, errno, "cannot open '%s'", path);
     else if (flock(fd, LOCK_EX | LOCK_NB) != 0)
         code = err_set_path(err, ERR_IO, "the store in '%s' is open in another process", folder);
     if (code && fd >= 0)
@@ -224,7 +224,7 @@ static enum err_code leveldb_door_get(struct backend *backend,
     char *value = leveldb_get(self->db, snapshot ? snapshot->options : self->read,
                               (const char *)key.data, key.size, &size, &text);
     if (text)
-        return error_noted(backend->findings, text, "read a row of the store", err);
+        return error_noted(backend->findings, text, "cannot read a row of the store", err);
     if (!value)
         return ERR_NOT_FOUND;
     buf_append(ret, bytes_of(value, size));
@@ -236,7 +236,8 @@ static enum err_code batch_hand_over(struct leveldb_backend *self, struct err *e
 {
     char *text = NULL;
     leveldb_write(self->db, self->write, self->batch, &text);
-    return text ? error_noted(self->backend.findings, text, "write to the store", err) : ERR_OK;
+    return text ? error_noted(self->backend.findings, text, "cannot write to the store", err)
+                : ERR_OK;
 }
 
 static enum err_code leveldb_door_write(struct backend *backend, const struct backend_op *ops,
@@ -424,7 +425,7 @@ static enum err_code aside_delete(void *context, const char *name, uint64_t numb
     char *path = mem_xformat("%s/%s", (const char *)context, name);
     enum err_code code = ERR_OK;
     if (unlink(path) != 0)
-        code = err_set_errno(err, errno, "delete '%s'", path);
+        code = err_set_errno(err, errno, "cannot delete '%s'", path);
     free(path);
     return code;
 }
@@ -436,7 +437,7 @@ static enum err_code leveldb_door_forget_logs(struct backend *backend, struct er
     enum err_code code = ERR_OK;
     DIR *dir = opendir(aside);
     if (!dir)
-        code = err_set_errno(err, errno, "open folder '%s'", aside);
+        code = err_set_errno(err, errno, "cannot open folder '%s'", aside);
     for (struct dirent *entry; !code && (entry = readdir(dir));)
         if (entry->d_name[0] != '.')
             code = aside_delete(aside, entry->d_name, 0, err);
@@ -535,7 +536,7 @@ static enum err_code leveldb_door_iter_status(const struct backend_iterator *ite
     char *text = NULL;
     leveldb_iter_get_error(it_of(iterator), &text);
     struct findings *findings = container_of(iterator, const struct leveldb_iterator, iterator)->findings;
-    return text ? error_noted(findings, text, "read rows of the store", err) : ERR_OK;
+    return text ? error_noted(findings, text, "cannot read rows of the store", err) : ERR_OK;
 }
 
 static void leveldb_door_iter_free(struct backend_iterator *iterator)
@@ -597,7 +598,7 @@ static enum err_code folder_prepare(const struct backend_leveldb_options *option
     if (!exists && !options->create)
         code = err_set_path(err, ERR_NOT_FOUND, "no store in '%s'", options->folder);
     else if (!exists && mkdir(options->folder, 0700) != 0 && errno != EEXIST)
-        code = err_set_errno(err, errno, "make folder '%s'", options->folder);
+        code = err_set_errno(err, errno, "cannot create folder '%s'", options->folder);
     free(current);
     if (!code)
         code = folder_lock(options->folder, ret_lock, err);
@@ -663,7 +664,7 @@ enum err_code backend_leveldb_open(struct backend **ret,
     /* LevelDB has replaced CURRENT and leaves that to a later sync. What is found counts as durable from here on,
      * and the CURRENT of before names a MANIFEST whose last edits a process that died may never have synced. */
     if (!self->db)
-        code = error_of(text, "open the store", err);
+        code = error_of(text, "cannot open the store", err);
     else
         code = folder_sync(self->folder, err);
     if (!code)

@@ -449,7 +449,7 @@ static bool spend(size_t *left, size_t steps)
 
 static enum err_code out_of_steps(struct err *err)
 {
-    return err_set(err, ERR_BUSY, "the read takes longer than it may");
+    return err_set(err, ERR_BUSY, "the read exceeded its limit");
 }
 
 enum err_code view_spend(const struct view *view, size_t steps, struct err *err)

@@ -92,11 +92,11 @@ static bool read_fragment(struct log_reader *reader, size_t *offset, uint8_t *re
         return false;
     size_t size = (size_t)(rest.data[4] | rest.data[5] << 8);
     if (reader->at % BLOCK_SIZE + FRAGMENT_HEAD + size > BLOCK_SIZE)
-        return stop(reader, "a fragment leaves its block");
+        return stop(reader, "a fragment extends beyond its block");
     if (rest.size < FRAGMENT_HEAD + size)
         return stop(reader, is_whole_earlier(rest) ? LOG_READER_WRONG_SIZE : NULL);
     if (crc32c(0, bytes_of(rest.data + 6, 1 + size)) != leveldb_crc_unmask(get_le32(rest.data)))
-        return stop(reader, "a checksum does not fit");
+        return stop(reader, "a checksum does not match");
     *ret_kind = rest.data[6];
     *ret_payload = bytes_of(rest.data + FRAGMENT_HEAD, size);
     *offset = reader->at + FRAGMENT_HEAD + size;
@@ -112,7 +112,7 @@ bool log_reader_next(struct log_reader *reader, struct bytes *ret_record)
     for (bool is_first = true; read_fragment(reader, &offset, &kind, &payload); is_first = false) {
         bool ends = kind == (is_first ? FRAGMENT_WHOLE : FRAGMENT_LAST);
         if (!ends && kind != (is_first ? FRAGMENT_FIRST : FRAGMENT_MIDDLE))
-            return stop(reader, "fragments do not follow each other");
+            return stop(reader, "fragments are out of order");
         buf_append(&reader->record, payload);
         if (ends) {
             reader->end = offset;

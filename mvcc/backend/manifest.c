@@ -69,7 +69,7 @@ static enum err_code table_comes(struct reader *reader, struct manifest_table ta
     bool found;
     size_t place = place_of(reader, table.number, table.level, &found);
     if (found)
-        return damaged(reader, "a table comes twice", err);
+        return damaged(reader, "a table is added twice", err);
     if (reader->count == reader->tables_max)
         return err_set(err, ERR_TOO_BIG, "the store has more than %zu tables", reader->tables_max);
     if (reader->count == reader->capacity) {
@@ -90,7 +90,7 @@ static enum err_code table_goes(struct reader *reader, uint64_t number, uint64_t
     bool found;
     size_t place = place_of(reader, number, level, &found);
     if (!found)
-        return damaged(reader, "a table goes that is not there", err);
+        return damaged(reader, "an unknown table is deleted", err);
     reader->count--;
     memmove(&reader->tables[place], &reader->tables[place + 1],
             (reader->count - place) * sizeof(*reader->tables));
@@ -159,7 +159,7 @@ static enum err_code edit_read(struct reader *reader, struct bytes edit, struct 
     while (!code && !cursor.failed && cursor.rest.size)
         code = field_read(reader, cursor_varint(&cursor), &cursor, err);
     if (!code && cursor.failed)
-        code = damaged(reader, "an edit does not decode", err);
+        code = damaged(reader, "an edit is malformed", err);
     reader->edits++;
     return code;
 }
@@ -184,7 +184,7 @@ static enum err_code tables_give(const struct reader *reader, struct manifest *r
 {
     for (size_t i = 1; i < reader->count; i++)
         if (reader->tables[i - 1].number == reader->tables[i].number)
-            return damaged(reader, "a table stands at two levels", err);
+            return damaged(reader, "a table is listed at two levels", err);
     *ret = (struct manifest){.count = reader->count, .size = reader->end, .arena = reader->arena,
                              .last_edit_offset = reader->last_edit_offset, .log = reader->log,
                              .next_file = reader->next_file, .last_sequence = reader->last_sequence};
@@ -200,7 +200,7 @@ enum err_code manifest_decode(struct bytes from, size_t tables_max, struct manif
     struct reader reader = {.file.from = from, .tables_max = tables_max};
     enum err_code code = edits_read(&reader, err);
     if (!code && reader.edits == 0)
-        code = damaged(&reader, "it holds no whole edit", err);
+        code = damaged(&reader, "it contains no complete edit", err);
     if (!code)
         code = tables_give(&reader, ret, err);
     if (code)

@@ -159,7 +159,7 @@ static struct iovec part_of(const char *text)
 static bool replace(char *page, const char *path)
 {
     struct iovec parts[] = {part_of("concordfs: the disk cannot read a part of \""), part_of(path),
-                            part_of("\"; the rest is served\n")};
+                            part_of("\"; the rest is still readable; check the disk\n")};
     (void)!writev(STDERR_FILENO, parts, 3);
     return mmap(page, page_size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) !=
            MAP_FAILED;

@@ -55,7 +55,7 @@ static enum err_code truncate_durably(const char *path, size_t size, struct err 
     enum err_code code = ERR_OK;
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0 || ftruncate(fd, (off_t)size) != 0 || fsync(fd) != 0)
-        code = err_set_errno(err, errno, "remove the unfinished edit of '%s'", path);
+        code = err_set_errno(err, errno, "cannot remove the unfinished edit of '%s'", path);
     if (fd >= 0)
         close(fd);
     return !code || code == ERR_NO_SPACE ? code : ERR_IO;

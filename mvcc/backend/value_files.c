@@ -86,7 +86,7 @@ static int by_file(const void *left, const void *right)
 
 static enum err_code fail_folder(const char *folder, const char *verb, struct err *err)
 {
-    enum err_code code = err_set_errno(err, errno, "%s folder '%s'", verb, folder);
+    enum err_code code = err_set_errno(err, errno, "cannot %s folder '%s'", verb, folder);
     return code == ERR_NO_SPACE ? code : ERR_IO;
 }
 
@@ -94,7 +94,7 @@ static enum err_code fail_file(const struct value_files *files, const char *verb
                                struct err *err)
 {
     enum err_code code =
-        err_set_errno(err, errno, "%s '%s/%06" PRIu64 ".val'", verb, files->folder, number);
+        err_set_errno(err, errno, "cannot %s '%s/%06" PRIu64 ".val'", verb, files->folder, number);
     return code == ERR_NO_SPACE ? code : ERR_IO;
 }
 
@@ -465,7 +465,8 @@ static enum err_code fail_unreadable(struct value_files *files, const struct val
 {
     struct err line;
     err_set_path(&line, ERR_CORRUPT,
-                 "the disk cannot read a part of \"%s/%06" PRIu64 ".val\"; the rest is served",
+                 "the disk cannot read a part of \"%s/%06" PRIu64
+                 ".val\"; the rest is still readable; check the disk",
                  files->folder, pointer->file);
     if (atomic_exchange(&files->unreadable, pointer->file) != pointer->file)
         log_write(LOG_LEVEL_WARNING, false, line.text);

@@ -526,7 +526,7 @@ enum err_code values_make_durable(struct values *values, struct err *err)
         if (code)
             return code;
     }
-    return err_set(err, ERR_BUSY, "the store does not become durable beside its writer");
+    return err_set(err, ERR_BUSY, "cannot flush the store because of concurrent writes");
 }
 
 /* The damaged bytes become garbage of their file. */
@@ -711,7 +711,7 @@ static enum err_code load_end(struct values *values, struct err *err)
     enum err_code code =
         values->tables->ops->get(values->tables, NULL, BYTES_LITERAL(VALUES_END_ROW), &row, err);
     if (!code && row.size != END_SIZE)
-        code = err_set(err, ERR_CORRUPT, "row '" VALUES_END_ROW "' of the store does not decode");
+        code = err_set(err, ERR_CORRUPT, "row '" VALUES_END_ROW "' of the store is damaged");
     if (!code)
         values->end = (struct value_extent){get_le64(row.data), get_le64(row.data + 8)};
     buf_release(&row);

@@ -25,7 +25,8 @@ static enum err_code find_piece(const struct history_source *source, uint64_t id
     enum err_code code = index_get(source->view, piece_key(id, source->arena), source->newest,
                                    source->arena, ret, ret_value, source->err);
     if (code == ERR_NOT_FOUND || (!code && (ret->size < size || !may_use_piece(source, id, ret))))
-        return err_set(source->err, ERR_CONFLICT, "the staged data has expired");
+        return err_set(source->err, ERR_CONFLICT,
+                       "the staged data has expired: repeat the command");
     return code;
 }
 

@@ -16,7 +16,7 @@
 
 enum err_code files_failed(struct err *err, const char *what, const char *path)
 {
-    enum err_code code = err_set_errno(err, errno, "%s '%s'", what, path);
+    enum err_code code = err_set_errno(err, errno, "cannot %s '%s'", what, path);
     if (code != ERR_NOT_FOUND)
         return code;
     if (err)
@@ -89,7 +89,7 @@ enum err_code files_read(const char *path, struct buf *ret, struct err *err)
     size_t before = ret->size;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return err_set_errno(err, errno, "open '%s'", path);
+        return err_set_errno(err, errno, "cannot open '%s'", path);
     ssize_t size;
     do {
         buf_reserve(ret, CHUNK_SIZE);
@@ -166,7 +166,7 @@ enum err_code files_read_at(const char *path, uint64_t offset, void *to, size_t 
         if (got < 0 && errno != EINTR)
             code = files_failed(err, "read", path);
         else if (got == 0)
-            code = err_set_path(err, ERR_IO, "'%s' is shorter than it was", path);
+            code = err_set_path(err, ERR_IO, "'%s' is shorter than expected", path);
         if (got > 0) {
             place += got;
             offset += (uint64_t)got;

@@ -151,7 +151,8 @@ static enum err_code pointed(const struct leveldb_home *self, const char *name,
     enum err_code code = files_read(path, &text, err);
     buf_append_u8(&text, 0);
     if (!code && !pointed_parse((const char *)text.data, name, ret_number, ret_id))
-        code = err_set_path(err, ERR_CORRUPT, "'%s' is damaged: it names no folder of a store", path);
+        code = err_set_path(err, ERR_CORRUPT, "'%s' is damaged: it does not name a store folder",
+                            path);
     free(path);
     buf_release(&text);
     return code;
@@ -329,7 +330,8 @@ static enum err_code room_check(struct home *home, const struct home_manifest *m
     if (code || room >= need)
         return code;
     return err_set_path(err, ERR_NO_SPACE,
-                        "a store of %" PRIu64 " MiB arrives, and '%s' has room for %" PRIu64 " MiB",
+                        "the incoming store needs %" PRIu64 " MiB, but '%s' has only %" PRIu64
+                        " MiB available: free space on that disk",
                         need / MIB, self_of(home)->path, room / MIB);
 }
 
@@ -363,7 +365,7 @@ static enum err_code door_incoming_begin(struct home *home, const struct home_ma
         return ERR_OK;
     }
     if (arrival->state == ARRIVAL_FINISHED)
-        return err_set(err, ERR_BUSY, "another store has arrived and is not installed yet");
+        return err_set(err, ERR_BUSY, "a store that was received earlier is not installed yet");
     bool goes_on = arrival->state == ARRIVAL_OPEN &&
                    home_manifest_equal(&arrival->manifest, manifest);
     if (!goes_on)
@@ -468,7 +470,7 @@ static enum err_code door_incoming_write(struct home *home, size_t file, uint64_
     struct leveldb_home *self = self_of(home);
     struct arrival *arrival = &self->arrival;
     if (arrival->state != ARRIVAL_OPEN)
-        return err_set(err, ERR_INVALID, "no store is arriving");
+        return err_set(err, ERR_INVALID, "no store is being received");
     enum err_code code =
         home_position_rest(&arrival->manifest, &arrival->position, file, offset, &from, err);
     if (!code && from.size)
@@ -489,10 +491,10 @@ static enum err_code file_compare(const struct leveldb_home *self, size_t i, str
     enum err_code code = files_sum(path, &size, &crc, err);
     if (!code && size != file->size)
         code = err_set(err, ERR_CORRUPT,
-                       "'%s' has arrived with %" PRIu64 " bytes, its sender has %" PRIu64,
+                       "'%s' was received with %" PRIu64 " bytes instead of %" PRIu64,
                        file->name, size, file->size);
     if (!code && crc != file->crc)
-        code = err_set(err, ERR_CORRUPT, "'%s' has arrived with other bytes than its sender has",
+        code = err_set(err, ERR_CORRUPT, "'%s' was received with a wrong checksum",
                        file->name);
     if (!code && strstr(file->name, ".ldb"))
         code = leveldb_check_table(path, size, err);
@@ -516,7 +518,8 @@ static enum err_code arrival_verify(struct leveldb_home *self, const char *folde
         code = values_verify(backend, err);
     backend_close(backend);
     if (code == ERR_NOT_FOUND)
-        code = err_set_path(err, ERR_CORRUPT, "what has arrived in '%s' is no store", folder);
+        code = err_set_path(err, ERR_CORRUPT, "the files received in '%s' are not a valid store",
+                            folder);
     return code;
 }
 
@@ -527,7 +530,7 @@ static enum err_code door_incoming_finish(struct home *home, struct err *err)
     if (arrival->state == ARRIVAL_FINISHED)
         return ERR_OK;
     if (arrival->state != ARRIVAL_OPEN || arrival->position.file < arrival->manifest.count)
-        return err_set(err, ERR_INVALID, "the store has not arrived whole");
+        return err_set(err, ERR_INVALID, "the received store is incomplete");
     char *folder = store_path(self, arrival->number);
     enum err_code code = ERR_OK;
     while (!code && arrival->unsynced_count)
@@ -548,12 +551,12 @@ static enum err_code door_incoming_open(struct home *home, struct backend **ret,
 {
     struct leveldb_home *self = self_of(home);
     if (self->arrival.state != ARRIVAL_FINISHED)
-        return err_set(err, ERR_NOT_FOUND, "no store has arrived");
+        return err_set(err, ERR_NOT_FOUND, "no store was received");
     char *folder = store_path(self, self->arrival.number);
     struct backend_leveldb_options options = {.folder = folder};
     enum err_code code = backend_leveldb_open(ret, &options, err);
     if (code == ERR_NOT_FOUND)
-        code = err_set_path(err, ERR_CORRUPT, "the store that has arrived in '%s' is gone", folder);
+        code = err_set_path(err, ERR_CORRUPT, "the received store in '%s' is missing", folder);
     free(folder);
     return code;
 }
@@ -573,7 +576,7 @@ static enum err_code door_flip(struct home *home, struct err *err)
     struct leveldb_home *self = self_of(home);
     uint64_t old = self->current, number = self->arrival.number;
     if (self->arrival.state != ARRIVAL_FINISHED)
-        return err_set(err, ERR_INVALID, "no store has arrived");
+        return err_set(err, ERR_INVALID, "no store was received");
     char *folder = store_path(self, number);
     enum err_code code = files_sync_folder(folder, err);
     free(folder);
@@ -709,7 +712,7 @@ static enum err_code is_folder(const struct leveldb_home *self, uint64_t number,
     enum err_code code = ERR_OK;
     *ret = access(path, F_OK) == 0;
     if (!*ret && errno != ENOENT)
-        code = files_failed(err, "look at", path);
+        code = files_failed(err, "stat", path);
     free(path);
     return code;
 }
@@ -750,7 +753,9 @@ static enum err_code verdict_load(struct leveldb_home *self, struct err *err)
         return code || !has_store ? code : remove_in(self, VERDICT, err);
     }
     if (verdict != HOME_CONDEMNED && verdict != HOME_TO_FETCH)
-        return err_set_path(err, ERR_CORRUPT, "'%s/" VERDICT "' has a verdict that is not known here",
+        return err_set_path(err, ERR_CORRUPT,
+                            "'%s/" VERDICT
+                            "' records a state that this version of concordfs does not support",
                             self->path);
     self->verdict = (enum home_verdict)verdict;
     return ERR_OK;

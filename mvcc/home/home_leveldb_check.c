@@ -45,7 +45,7 @@ enum err_code leveldb_check_table(const char *path, uint64_t size, struct err *e
     struct err why;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return err_set_errno(err, errno, "open '%s'", path);
+        return err_set_errno(err, errno, "cannot open '%s'", path);
     uint8_t *memory = mem_xalloc(ALIGNMENT + size + READ_SIZE);
     uint8_t *file = memory + ALIGNMENT - (uintptr_t)memory % ALIGNMENT;
     enum err_code code = read_table(fd, file, size, &why);

@@ -73,7 +73,7 @@ enum err_code leveldb_copy_check(const struct home_manifest *manifest, struct er
                     : i == 1 ? manifest_is_name(name)
                              : is_table_name(name) || value_file_number(manifest->files[i].name);
         if (!fits)
-            return err_set(err, ERR_INVALID, "'%s' is no file of a store, or not in its place",
+            return err_set(err, ERR_INVALID, "'%s' is not a store file, or is out of order",
                            manifest->files[i].name);
     }
     if (manifest->count < FILES_BESIDE_TABLES)
@@ -153,10 +153,10 @@ static enum err_code link_sized(const char *from, const char *to, uint64_t size,
     if (link(from, to) != 0)
         return errno == ENOENT ? ERR_NOT_FOUND : files_failed(err, "link", from);
     if (stat(to, &found) != 0)
-        return files_failed(err, "look at", to);
+        return files_failed(err, "stat", to);
     if ((uint64_t)found.st_size != size)
-        return err_set_path(err, ERR_CORRUPT, "'%s' has %lld bytes, its MANIFEST says %llu", from,
-                            (long long)found.st_size, (unsigned long long)size);
+        return err_set_path(err, ERR_CORRUPT, "'%s' has %lld bytes, but its MANIFEST lists %llu",
+                            from, (long long)found.st_size, (unsigned long long)size);
     return ERR_OK;
 }
 
@@ -295,7 +295,7 @@ enum err_code leveldb_copy_fits(const char *folder, const struct home_manifest *
     enum err_code code = version_read(folder, &version, err);
     if (!code && !is_whole(&version, manifest))
         code = err_set_path(err, ERR_CORRUPT,
-                            "what has arrived in '%s' is not what its MANIFEST names", folder);
+                            "the files received in '%s' do not match their MANIFEST", folder);
     version_release(&version);
     return code;
 }

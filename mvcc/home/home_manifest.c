@@ -103,11 +103,12 @@ enum err_code home_manifest_bounds(const struct home_manifest *manifest, size_t 
                                    uint64_t offset, uint64_t size, struct err *err)
 {
     if (file >= manifest->count)
-        return err_set(err, ERR_INVALID, "the copy has %zu files, not a number %zu",
-                       manifest->count, file);
+        return err_set(err, ERR_INVALID,
+                       "the copy has %zu files, so file number %zu does not exist", manifest->count,
+                       file);
     uint64_t whole = manifest->files[file].size;
     if (offset > whole || size > whole - offset)
-        return err_set(err, ERR_INVALID, "'%s' of the copy does not reach that far",
+        return err_set(err, ERR_INVALID, "the range is beyond the end of '%s' in the copy",
                        manifest->files[file].name);
     return ERR_OK;
 }
@@ -120,7 +121,7 @@ enum err_code home_position_rest(const struct home_manifest *manifest,
     if (code)
         return code;
     if (file > position->file || (file == position->file && offset > position->offset))
-        return err_set(err, ERR_INVALID, "bytes of '%s' arrive before those in front of them",
+        return err_set(err, ERR_INVALID, "parts of '%s' were received out of order",
                        manifest->files[file].name);
     uint64_t there = file < position->file ? UINT64_MAX : position->offset - offset;
     *from = there >= from->size ? BYTES_EMPTY : bytes_skip(*from, (size_t)there);
@@ -204,7 +205,7 @@ enum err_code home_manifest_decode(struct bytes from, struct home_manifest *ret,
     uint8_t format = cursor_u8(&cursor);
     manifest.id = cursor_le64(&cursor);
     if (cursor.failed || from.size > HOME_MANIFEST_SIZE_MAX || format != MANIFEST_FORMAT)
-        return err_set(err, ERR_CORRUPT, "the list of a store's files has no format known here");
+        return err_set(err, ERR_CORRUPT, "the list of a store's files has an unknown format");
     if (manifest.id != id_of(cursor.rest) || !files_decode(&cursor, &manifest)) {
         home_manifest_release(&manifest);
         return err_set(err, ERR_CORRUPT, "the list of a store's files is damaged");

@@ -62,7 +62,7 @@ enum err_code room_measure(const char *folder, uint64_t *ret_total, uint64_t *re
     if (statvfs(folder, &disk) == 0 && free_bytes(&disk) < 2 * (uint64_t)SPACE_LOW)
         reveal_room(folder);
     if (statvfs(folder, &disk) != 0)
-        return files_failed(err, "ask for the room of", folder);
+        return files_failed(err, "get the free space of", folder);
     *ret_total = (uint64_t)disk.f_blocks * disk.f_frsize;
     *ret_free = free_bytes(&disk);
     return ERR_OK;
@@ -112,8 +112,8 @@ enum err_code room_reserve(const char *folder, struct err *err)
     if (!reserve_is_whole(path)) {
         code = room_measure(folder, &total, &room, err);
         if (!code && room < HOME_RESERVE_SIZE + SPACE_LOW)
-            code = err_set_path(err, ERR_NO_SPACE, "'%s' has too little room to set some aside",
-                                folder);
+            code = err_set_path(err, ERR_NO_SPACE,
+                                "'%s' has too little free space for the reserve file", folder);
         if (!code)
             code = reserve_make(folder, path, err);
     }

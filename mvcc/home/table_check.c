@@ -100,7 +100,7 @@ static enum err_code check_entries(struct bytes file, const struct block *index,
     struct bytes content = index->content;
     uint64_t restarts = content.size >= 4 ? get_le32(content.data + content.size - 4) : 0;
     if (4 * (restarts + 1) > content.size)
-        return fail_block(index->offset, "is no index", err);
+        return fail_block(index->offset, "is not a valid index", err);
     struct cursor entries = cursor_of(bytes_of(content.data, content.size - 4 * (restarts + 1)));
     enum err_code code = ERR_OK;
     while (!code && entries.rest.size) {
@@ -109,7 +109,7 @@ static enum err_code check_entries(struct bytes file, const struct block *index,
         uint64_t key_size = cursor_varint(&entries), value_size = cursor_varint(&entries);
         (void)cursor_take(&entries, key_size);
         struct cursor handle = cursor_of(cursor_take(&entries, value_size));
-        code = entries.failed ? fail_block(index->offset, "is no index", err)
+        code = entries.failed ? fail_block(index->offset, "is not a valid index", err)
                               : check_block(file, &handle, &block, err);
     }
     return code;
@@ -135,7 +135,7 @@ static enum err_code check_index(struct bytes file, struct cursor *handle, struc
 enum err_code table_check(struct bytes file, struct err *err)
 {
     if (file.size < FOOTER_SIZE || get_le64(file.data + file.size - 8) != MAGIC)
-        return err_set(err, ERR_CORRUPT, "it does not end like a table");
+        return err_set(err, ERR_CORRUPT, "it has no valid table footer");
     struct cursor footer = cursor_of(bytes_skip(file, file.size - FOOTER_SIZE));
     enum err_code code = check_index(file, &footer, err);
     return code ? code : check_index(file, &footer, err);

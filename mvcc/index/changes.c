@@ -121,7 +121,7 @@ static enum err_code seek_row(struct change_cursor *cursor, struct err *err)
 
 static enum err_code corrupt(struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "a row of column 'r' of the store does not decode");
+    return err_set(err, ERR_CORRUPT, "a row of column 'r' of the store is damaged");
 }
 
 /* Opens the row under the iterator. NOT_FOUND: it has left the column. */

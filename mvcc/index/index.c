@@ -187,7 +187,7 @@ void index_key_append(struct buf *ret, struct bytes key, struct revision revisio
 
 static enum err_code row_corrupt(enum column column, struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "a row of column '%c' of the store does not decode", column);
+    return err_set(err, ERR_CORRUPT, "a row of column '%c' of the store is damaged", column);
 }
 
 static enum err_code body_of_row(struct bytes row_key, struct bytes row_value, struct head *ret,

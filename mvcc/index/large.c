@@ -37,7 +37,9 @@ enum err_code large_list_read(const struct view *view, const struct head *head, 
     code = large_piece(view, head->mod.main, &(struct piece_extent){.id = ret->base_id}, arena,
                        &ret->base, err);
     if (!code && !piece_patch_apply(ret->base, patch, &list))
-        code = err_set(err, ERR_CORRUPT, "the list of revision %" PRId64 " does not fit its base",
+        code = err_set(err, ERR_CORRUPT,
+                       "the chunk list of revision %" PRId64
+                       " does not match the version that it is based on",
                        head->mod.main);
     ret->list = arena_copy(arena, buf_bytes(&list));
     buf_release(&list);

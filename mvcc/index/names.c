@@ -192,7 +192,7 @@ static struct bytes record_decode(struct cursor *from, struct head *ret, bool ap
 
 static enum err_code corrupt(struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "a row of column 'd' of the store does not decode");
+    return err_set(err, ERR_CORRUPT, "a row of column 'd' of the store is damaged");
 }
 
 enum err_code name_row_decode(struct bytes from, struct name_row *ret, struct err *err)
@@ -311,7 +311,8 @@ static enum err_code parent_count(struct climb *climb, struct name_row *parent,
     bool was_directory = before.is_directory, is_directory = after.is_directory;
     if ((left && parent->names == 0) ||
         (was_directory && !is_directory && parent->directories == 0))
-        return err_set(climb->err, ERR_CORRUPT, "the names of a directory are miscounted");
+        return err_set(climb->err, ERR_CORRUPT,
+                       "the store has a wrong count of a directory's entries");
     parent->names += (uint64_t)after.is_visible - (uint64_t)before.is_visible;
     parent->directories += (uint64_t)is_directory - (uint64_t)was_directory;
     parent->change = climb->revision;
@@ -386,7 +387,7 @@ static enum err_code changed(struct climb *climb, struct bytes key, struct name_
 
 static enum err_code disagrees(struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "the name of a key does not agree with the key");
+    return err_set(err, ERR_CORRUPT, "a directory entry in the store does not match its key");
 }
 
 /* Another version of a key that stays: the head in front of its row is another one, and nothing else. */

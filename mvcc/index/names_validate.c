@@ -175,7 +175,7 @@ static bool rows_equal(const struct name_row *row, const struct name_row *want, 
 
 static enum err_code differs(struct bytes key, const char *how, struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "the names are not those of the keys: \"%.*s\" %s",
+    return err_set(err, ERR_CORRUPT, "the directory index does not match the keys: \"%.*s\" %s",
                    (int)(key.size < 128 ? key.size : 128), (const char *)key.data, how);
 }
 
@@ -184,7 +184,7 @@ static enum err_code row_names(struct bytes row_key, struct buf *ret, struct err
 {
     size_t size = escape_decode(bytes_skip(row_key, 1), ret);
     if (size == 0)
-        return err_set(err, ERR_CORRUPT, "a row of column 'd' of the store does not decode");
+        return err_set(err, ERR_CORRUPT, "a row of column 'd' of the store is damaged");
     buf_append(ret, bytes_skip(row_key, 1 + size));
     return ERR_OK;
 }

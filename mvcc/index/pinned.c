@@ -25,7 +25,7 @@ static struct bytes row_of(uint8_t row[ROW_SIZE], struct revision place)
 
 static enum err_code corrupt(struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "a row of column '%c' of the store is wrong", COLUMN_PINNED);
+    return err_set(err, ERR_CORRUPT, "a row of column '%c' of the store is damaged", COLUMN_PINNED);
 }
 
 static enum err_code copies_get(struct batch *batch, struct revision place, uint64_t *ret,

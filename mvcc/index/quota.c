@@ -43,7 +43,7 @@ static enum err_code overdraft_load(struct quota *quota, struct backend *backend
     struct buf row = {0};
     enum err_code code = backend->ops->get(backend, NULL, OVERDRAFT_ROW, &row, err);
     if (code == ERR_OK && row.size != 8)
-        code = err_set(err, ERR_CORRUPT, "the overdraft of the store does not decode");
+        code = err_set(err, ERR_CORRUPT, "the store's record of usage above the quota is damaged");
     quota->overdraft = quota->overdraft_flushed = code ? 0 : get_le64(row.data);
     buf_release(&row);
     return code == ERR_NOT_FOUND ? ERR_OK : code;
@@ -54,7 +54,7 @@ enum err_code quota_load(struct quota *quota, struct backend *backend, struct er
     struct buf row = {0};
     enum err_code code = backend->ops->get(backend, NULL, QUOTA_ROW, &row, err);
     if (code == ERR_OK && row.size != QUOTA_ROW_SIZE)
-        code = err_set(err, ERR_CORRUPT, "the quota of the store does not decode");
+        code = err_set(err, ERR_CORRUPT, "the store's record of the quota is damaged");
     if (code == ERR_OK || code == ERR_NOT_FOUND) {
         quota->used = code ? 0 : get_le64(row.data);
         quota->keys = code ? 0 : get_le64(row.data + 8);

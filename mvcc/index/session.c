@@ -154,13 +154,13 @@ static enum err_code row_load(struct sessions *sessions, struct bytes key, struc
 {
     struct cursor cursor = cursor_of(value);
     if (key.size != ROW_KEY_SIZE)
-        return err_set(err, ERR_CORRUPT, "a row of column 's' of the store does not decode");
+        return err_set(err, ERR_CORRUPT, "a row of column 's' of the store is damaged");
     struct session *session = session_add(sessions, get_be64(key.data + 1));
     session->last = (kv_time)cursor_le64(&cursor);
     session->lowest = cursor_varint(&cursor);
     uint64_t count = cursor_varint(&cursor);
     if (!answers_decode(&cursor, session, count))
-        return err_set(err, ERR_CORRUPT, "session %llu of the store does not decode",
+        return err_set(err, ERR_CORRUPT, "session %llu of the store is damaged",
                        (unsigned long long)session->id);
     return ERR_OK;
 }

@@ -49,7 +49,7 @@ struct copy {
 
 static enum err_code invalid(struct err *err, const char *what)
 {
-    return err_set(err, ERR_INVALID, "the feed has %s", what);
+    return err_set(err, ERR_INVALID, "the source sent %s", what);
 }
 
 /* ---- the label ---- */
@@ -94,7 +94,7 @@ static enum err_code label_load(struct copy *copy, struct err *err)
         return err_set(err, ERR_OUTDATED, "a newer version of concordfs has written the copy");
     struct cursor source = cursor_of(wire_find_bytes(row, FIELD_SOURCE));
     if (!feed_item_next(&source, &item))
-        return err_set(err, ERR_CORRUPT, "the copy has no label");
+        return err_set(err, ERR_CORRUPT, "the metadata of the local copy is missing or damaged");
     label_set(copy,
               &(struct copy_label){.generation = wire_find_u64(row, FIELD_GENERATION),
                                    .is_complete = wire_find_u64(row, FIELD_COMPLETE),
@@ -280,7 +280,7 @@ static enum err_code describe_value(struct txn *txn, const struct feed_item *put
     }
     enum err_code code = index_get(&txn->view, put->value, txn->main - 1, NULL, &same, NULL, err);
     if (code == ERR_NOT_FOUND || (!code && same.is_inline))
-        return err_set(err, ERR_CORRUPT, "the copy lacks a value that the feed refers to");
+        return err_set(err, ERR_CORRUPT, "the copy lacks a value that the source refers to");
     head->place = same.place;
     head->size = same.size;
     head->list_size = same.list_size;
@@ -296,7 +296,7 @@ static enum err_code write_put(struct txn *txn, const struct feed_item *put, str
     const struct head *old;
     enum err_code code = read_head(txn, put->key, &room, &old, err);
     if (old && txn->main <= txn->floor)
-        return err_set(err, ERR_CORRUPT, "the seed has a key twice");
+        return err_set(err, ERR_CORRUPT, "the source sent a key twice in a full copy");
     if (old && (head.version == 1 || old->create_revision != head.create_revision)) {
         code = txn_delete_key(txn, put->key, old, false, err);
         old = NULL;
@@ -456,7 +456,7 @@ static bool is_expected(const struct copy *copy, const struct feed_item *item)
 static enum err_code take(struct copy *copy, const struct feed_item *item, struct err *err)
 {
     if (!is_expected(copy, item))
-        return invalid(err, "an item that is out of place");
+        return invalid(err, "an unexpected item");
     if (is_change_of_jump(copy, item))
         copy->reached = item->point.revision;
     switch (item->kind) {

@@ -18,7 +18,7 @@ static enum err_code client_alarms_load(struct store *store, struct err *err)
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     if (found.size % ALARM_SIZE || found.size / ALARM_SIZE > KV_ALARMS_MAX)
-        return err_set(err, ERR_CORRUPT, "the alarms of the store do not decode");
+        return err_set(err, ERR_CORRUPT, "the alarms of the store are damaged");
     for (; found.size; found = bytes_skip(found, ALARM_SIZE))
         alarms->items[alarms->count++] = (struct kv_alarm){get_le64(found.data), found.data[8], true};
     return ERR_OK;
@@ -57,7 +57,10 @@ enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *ala
     else if (alarms->count < KV_ALARMS_MAX)
         alarms->items[alarms->count++] = *alarm;
     else
-        return err_set(err, ERR_TOO_BIG, "%d alarms are raised already", KV_ALARMS_MAX);
+        return err_set(
+            err, ERR_TOO_BIG,
+            "the limit of %d active alarms is reached: clear them with \"concordfs alarm disarm\"",
+            KV_ALARMS_MAX);
     client_alarms_put(store);
     return ERR_OK;
 }

@@ -95,7 +95,8 @@ static enum err_code flush_until_gone(struct store *store, uint64_t log, struct 
         if (i > 0)
             nanosleep(&pause, NULL);
     }
-    return err_set(err, ERR_IO, "the store does not become durable: its log %llu stays",
+    return err_set(err, ERR_IO,
+                   "cannot flush the store: LevelDB has not released its log file %llu",
                    (unsigned long long)log);
 }
 

@@ -21,7 +21,7 @@ enum err_code clients_load(struct store *store, struct err *err)
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     if (found.size != 8)
-        return err_set(err, ERR_CORRUPT, "the row 'clients' of the store does not decode");
+        return err_set(err, ERR_CORRUPT, "the row 'clients' of the store is damaged");
     store->client_floor = (kv_rev)get_le64(found.data);
     return ERR_OK;
 }

@@ -58,7 +58,7 @@ static enum err_code mark_figure(struct store *store, const struct mark *mark, b
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     if (found.size != 8)
-        return err_set(err, ERR_CORRUPT, "a compaction mark of the store does not decode");
+        return err_set(err, ERR_CORRUPT, "a compaction mark of the store is damaged");
     *ret = get_le64(found.data);
     return ERR_OK;
 }
@@ -118,7 +118,7 @@ static enum err_code find_owed(struct store *store, struct err *err)
         return ERR_OK;
     enum err_code code = mark_first(store, META_FREED, &store->owed.revision, &value, err);
     if (code == ERR_NOT_FOUND || (!code && value.size != 8))
-        return err_set(err, ERR_CORRUPT, "a compaction mark of the store does not decode");
+        return err_set(err, ERR_CORRUPT, "a compaction mark of the store is damaged");
     if (!code)
         store->owed.bytes = get_le64(value.data);
     return code;
@@ -174,7 +174,7 @@ static enum err_code walk_load(struct store *store, struct walk *ret, struct err
     if (code)
         return code;
     if (value.size != WALK_SIZE)
-        return err_set(err, ERR_CORRUPT, "a compaction mark of the store does not decode");
+        return err_set(err, ERR_CORRUPT, "a compaction mark of the store is damaged");
     ret->floor = (kv_rev)get_be64(value.data);
     ret->cursor = revision_decode(value.data + 8);
     ret->bytes = get_le64(value.data + 8 + REVISION_SIZE);

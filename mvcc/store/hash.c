@@ -103,7 +103,8 @@ static enum err_code revision_check(struct walker *walker, struct err *err)
                 row.kind == (head->is_tombstone ? CHANGE_DELETE : CHANGE_PUT);
     if (fits)
         return ERR_OK;
-    return err_set(err, ERR_CORRUPT, "revision %lld.%lld has a version and no change that fits",
+    return err_set(err, ERR_CORRUPT,
+                   "revision %lld.%lld has a version but no matching change record",
                    (long long)head->mod.main, (long long)head->mod.sub);
 }
 
@@ -199,7 +200,8 @@ static enum err_code head_check(struct walker *walker, struct err *err)
                         : code == ERR_NOT_FOUND;
     if (fits)
         return ERR_OK;
-    return err_set(err, ERR_CORRUPT, "key '%.*s': its head is not its version of revision %lld",
+    return err_set(err, ERR_CORRUPT,
+                   "key '%.*s': its current value does not match its version of revision %lld",
                    (int)walker->key.size, (const char *)walker->key.data,
                    (long long)walker->head.mod.main);
 }
@@ -256,7 +258,7 @@ static enum err_code owners_count(struct walker *walker, struct totals *totals, 
         struct cursor cursor = cursor_of(view_iterator_value(walker->iterator));
         uint64_t owners = cursor_varint(&cursor);
         if (cursor.failed || owners < 2)
-            return err_set(err, ERR_CORRUPT, "a value row's owners do not decode");
+            return err_set(err, ERR_CORRUPT, "the reference count of a value is damaged");
         totals->owners += owners - 1;
     }
     return view_iterator_status(walker->iterator, err);
@@ -289,8 +291,8 @@ static enum err_code equal(const char *what, uint64_t left, uint64_t right, stru
 {
     if (left == right)
         return ERR_OK;
-    return err_set(err, ERR_CORRUPT, "%s: %llu and %llu", what, (unsigned long long)left,
-                   (unsigned long long)right);
+    return err_set(err, ERR_CORRUPT, "the store is inconsistent: %s differ (%llu and %llu)", what,
+                   (unsigned long long)left, (unsigned long long)right);
 }
 
 static enum err_code totals_check(struct store *store, const struct totals *totals, struct err *err)

@@ -8,7 +8,7 @@ enum err_code last_backup_load(struct store *store, struct err *err)
     struct bytes found;
     enum err_code code = batch_get(store->batch, BYTES_LITERAL(META_LAST_BACKUP), &found, err);
     if (!code && found.size != sizeof(kv_time))
-        return err_set(err, ERR_CORRUPT, "the time of the last backup does not decode");
+        return err_set(err, ERR_CORRUPT, "the time of the last backup is damaged");
     store->last_backup = code ? 0 : (kv_time)get_le64(found.data);
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }

@@ -58,7 +58,7 @@ static enum err_code row_decode(int64_t id, struct bytes value, struct lease_row
     row.renewal = cursor_varint(&cursor);
     row.owner = cursor.rest.size ? cursor_varint(&cursor) : 0;
     if (cursor.failed || cursor.rest.size || row.ttl_s < 1 || row.ttl_s > LEASE_TTL_MAX_S)
-        return err_set(err, ERR_CORRUPT, "lease %lld of the store does not decode", (long long)id);
+        return err_set(err, ERR_CORRUPT, "lease %lld of the store is damaged", (long long)id);
     *ret = row;
     return ERR_OK;
 }
@@ -227,7 +227,7 @@ static enum err_code key_end(struct txn *txn, struct bytes key, int64_t id, stru
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     if (head.lease != id)
-        return err_set(err, ERR_CORRUPT, "key '%.*s' does not hang on lease %lld", (int)key.size,
+        return err_set(err, ERR_CORRUPT, "key '%.*s' is not attached to lease %lld", (int)key.size,
                        (const char *)key.data, (long long)id);
     return txn_delete_key(txn, key, &head, true, err);
 }
@@ -392,8 +392,9 @@ static enum err_code key_check(struct batch *batch, int64_t id, bool has_lease, 
         return code;
     if (!code && head.lease == id && has_lease)
         return ERR_OK;
-    return err_set(err, ERR_CORRUPT, "key '%.*s' has a row of lease %lld and does not hang on it",
-                   (int)key.size, (const char *)key.data, (long long)id);
+    return err_set(err, ERR_CORRUPT,
+                   "key '%.*s' is listed under lease %lld but is not attached to it", (int)key.size,
+                   (const char *)key.data, (long long)id);
 }
 
 enum err_code lease_rows_validate(const struct view *view, struct batch *batch, uint64_t *ret_keys,
@@ -412,7 +413,7 @@ enum err_code lease_rows_validate(const struct view *view, struct batch *batch, 
         if (row.data[0] != COLUMN_LEASE)
             break;
         if (row.size < LEASE_ROW_KEY_SIZE) {
-            code = err_set(err, ERR_CORRUPT, "a row of column 'l' of the store does not decode");
+            code = err_set(err, ERR_CORRUPT, "a row of column 'l' of the store is damaged");
         } else if (row.size == LEASE_ROW_KEY_SIZE) {
             current = id_of(row);
             has_lease = true;

@@ -300,7 +300,8 @@ enum err_code links_validate(struct txn *txn, const struct kv_rename *link, uint
     if (to.has_value || to.has_record)
         return err_set(err, ERR_EXISTS, "the new name exists");
     if (meta.links >= LINKS_MAX)
-        return err_set(err, ERR_TOO_WIDE, "the file has %d names", LINKS_MAX);
+        return err_set(err, ERR_TOO_WIDE, "the file has reached the limit of %d hard links",
+                       LINKS_MAX);
     *ret_bytes = (meta.links + 2) * (sizeof KV_META_PREFIX + link->to.size + from.record.size) +
                  VALUE_INLINE_MAX;
     return ERR_OK;

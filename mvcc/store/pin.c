@@ -23,10 +23,13 @@ static enum err_code check_new(const struct history_source *source,
     struct history_result all = {0};
     enum err_code code = pins_find(source, &change->scope, change->name, &pin);
     if (code != ERR_NOT_FOUND)
-        return code ? code : err_set(source->err, ERR_EXISTS, "the folder has a pin of this name");
+        return code ? code
+                    : err_set(source->err, ERR_EXISTS, "the folder already has a pin of this name");
     code = pins_list(source, &(struct history_scope){.kind = HISTORY_EVERYTHING}, &all);
     if (!code && all.count >= HISTORY_PINS_MAX)
-        return err_set(source->err, ERR_TOO_WIDE, "the cluster has %d pins, which is the limit",
+        return err_set(source->err, ERR_TOO_WIDE,
+                       "the cluster has %d pins, which is the limit: release one with \"concordfs "
+                       "pin --delete\"",
                        HISTORY_PINS_MAX);
     return code;
 }

@@ -273,7 +273,8 @@ static enum err_code check_key_sizes(const struct side *side, struct bytes to, s
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         for (const struct thing *thing = lists[i]; thing; thing = thing->next)
             if (thing->key.size - side->base.size + to.size > KEY_SIZE_MAX)
-                return err_set(err, ERR_TOO_BIG, "a key would be longer than %d", KEY_SIZE_MAX);
+                return err_set(err, ERR_TOO_BIG, "a key would be longer than %d bytes",
+                               KEY_SIZE_MAX);
     return ERR_OK;
 }
 

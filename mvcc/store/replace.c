@@ -106,8 +106,8 @@ static enum err_code replay_into(struct store *store, const struct store_options
     raft_index first = replay->count ? replay->entries[0].index : want.index + 1;
     if (tables > want.index || tables + 1 < first)
         return err_set(err, ERR_CORRUPT,
-                       "the tables of the store hold entries up to %llu, those up to %llu were applied, "
-                       "and the log has them from %llu on",
+                       "cannot replay the log: the store ends at entry %llu and must reach entry "
+                       "%llu, but the log begins at entry %llu",
                        (unsigned long long)tables, (unsigned long long)want.index,
                        (unsigned long long)first);
     store_publish(store);
@@ -117,7 +117,8 @@ static enum err_code replay_into(struct store *store, const struct store_options
     struct store_position have = store_position(store);
     if (!code && !is_position(&have, &want) && !MUTANT(REOPEN_LOSES_ROWS))
         code = err_set(err, ERR_CORRUPT,
-                       "applied again, entry %llu leaves %016llx; at first it left %016llx at entry %llu",
+                       "replaying the log gave a different state: entry %llu has hash %016llx, but "
+                       "%016llx was expected at entry %llu",
                        (unsigned long long)have.index, (unsigned long long)have.hash,
                        (unsigned long long)want.hash, (unsigned long long)want.index);
     *ret_durable = tables;

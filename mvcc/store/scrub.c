@@ -16,7 +16,7 @@ static enum err_code load_row(struct store *store, const char *key, uint8_t *ret
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     if (row.size != size)
-        return err_set(err, ERR_CORRUPT, "row '%s' of the store does not decode", key);
+        return err_set(err, ERR_CORRUPT, "row '%s' of the store is damaged", key);
     memcpy(ret, row.data, size);
     return ERR_OK;
 }

@@ -108,7 +108,8 @@ enum err_code store_identity_matches(const char *what, uint64_t have, uint64_t w
 {
     if (have == want)
         return ERR_OK;
-    return err_set(err, ERR_CORRUPT, "the store belongs to %s %016llx, this member is %016llx", what,
+    return err_set(err, ERR_CORRUPT,
+                   "the store belongs to %s %016llx, but the data folder belongs to %016llx", what,
                    (unsigned long long)have, (unsigned long long)want);
 }
 
@@ -135,7 +136,9 @@ static enum err_code identity_decode(struct bytes row, struct store_identity *re
     if (cursor.failed || cursor.rest.size)
         return row_missing(META_IDENTITY, err);
     if (format != STORE_FORMAT && format != STORE_FORMAT_LEVELS)
-        return err_set(err, ERR_CORRUPT, "the store has format %u, this program knows %d and %d",
+        return err_set(err, ERR_CORRUPT,
+                       "the store has format %u, but this program supports formats %d and %d: use "
+                       "the version of concordfs that wrote it",
                        format, STORE_FORMAT, STORE_FORMAT_LEVELS);
     *ret = identity;
     return ERR_OK;

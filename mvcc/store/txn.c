@@ -748,7 +748,7 @@ static enum err_code readable(struct txn *txn, kv_rev at, struct err *err)
     if (at >= txn->floor)
         return ERR_OK;
     return err_set(err, ERR_SESSION_LOST,
-                   "the request was done, and its answer has been compacted since");
+                   "the request was applied, but its response has been compacted");
 }
 
 static enum err_code again_put(struct txn *txn, const struct kv_put *put,
@@ -857,7 +857,8 @@ enum err_code txn_repeat(struct txn *txn, const struct kv_txn *request, bool suc
         if (code)
             return code;
         if (path.succeeded != succeeded)
-            return err_set(err, ERR_CORRUPT, "a session's answer contradicts the store");
+            return err_set(err, ERR_CORRUPT,
+                           "the recorded result of a request does not match the store");
     }
     return again_path(txn, &path, &history, arena, ret, err);
 }

@@ -203,7 +203,8 @@ static enum err_code refuse(const struct watch_hub *hub, struct kv_watch *watch)
     if (hub->is_closing)
         return ERR_CLOSING;
     if (count_all(hub) >= WATCHES_MAX)
-        return err_set(&watch->err, ERR_BUSY, "this member has %d watches", WATCHES_MAX);
+        return err_set(&watch->err, ERR_BUSY, "this member has reached its limit of %d watches",
+                       WATCHES_MAX);
     return kv_validate_watch(watch, &watch->err);
 }
 

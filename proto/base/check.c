@@ -14,8 +14,8 @@ bool verify_is_on = false;
 _Noreturn void check_failed(const char *file, int line, const char *function, const char *fact)
 {
     char text[1024];
-    snprintf(text, sizeof text, "%s:%d: %s: this must hold and does not: %s", file, line, function,
-             fact);
+    snprintf(text, sizeof text, "%s:%d: %s: internal error, please report it: assertion failed: %s",
+             file, line, function, fact);
     log_write(LOG_LEVEL_ERROR, false, text);
     abort();
 }

@@ -24,10 +24,10 @@ serves_around_bad_sectors() {
     mount -o loop "$work/image" "$work/disk"
     start_mount
     fails_with "input/output error" cat "$mnt/small-0600"
-    grep -q "\"$table\"; the rest is served" "$log" || wrong "the log does not name the table"
+    grep -q "\"$table\"; the rest is still readable" "$log" || wrong "the log does not name the table"
     silent "a file in the rest of the table" cmp "$work/small-1100" "$mnt/small-1100"
     fails_with "input/output error" cat "$mnt/3"
-    grep -q "\"$values\"; the rest is served" "$log" || wrong "the log does not name the value file"
+    grep -q "\"$values\"; the rest is still readable" "$log" || wrong "the log does not name the value file"
     silent "a file in the rest of the value file" cmp "$work/6" "$mnt/6"
     silent "a save" cp "$work/1" "$mnt/new"
 }
@@ -49,7 +49,7 @@ fill_store
 start_mount
 truncate -s 900K "$table"
 fails_with "input/output error" cat "$mnt/small-1100"
-grep -q "\"$table\"; the rest is served" "$log" || wrong "the log does not name the shortened table"
+grep -q "\"$table\"; the rest is still readable" "$log" || wrong "the log does not name the shortened table"
 silent "a file in the rest of the shortened table" cmp "$work/small-0100" "$mnt/small-0100"
 kill_mount
 

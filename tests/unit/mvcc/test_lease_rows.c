@@ -584,11 +584,11 @@ static void damage_is_seen(void **state)
     put(tree, "/a", "1", 1);
     tree_put(tree, "/b", "1");
     damage(tree, ROW("\x01", "/a"), NULL, "keys with a lease and their rows");
-    damage(tree, ROW("\x01", "/b"), &B(""), "does not hang on it");
-    damage(tree, ROW("\x01", "/c"), &B(""), "does not hang on it");
-    damage(tree, ROW("\x03", "/a"), &B(""), "does not hang on it");
-    damage(tree, ROW("\x01", ""), NULL, "does not hang on it");
-    damage(tree, ROW("\x02", ""), &B("?"), "lease 2 of the store does not decode");
+    damage(tree, ROW("\x01", "/b"), &B(""), "is not attached to it");
+    damage(tree, ROW("\x01", "/c"), &B(""), "is not attached to it");
+    damage(tree, ROW("\x03", "/a"), &B(""), "is not attached to it");
+    damage(tree, ROW("\x01", ""), NULL, "is not attached to it");
+    damage(tree, ROW("\x02", ""), &B("?"), "lease 2 of the store is damaged");
     damage(tree, B("l\0"), &B(""), "column 'l'");
     struct batch *batch = batch_new(tree->backend);
     batch_put(batch, ROW("\x02", ""), B("\x01"));

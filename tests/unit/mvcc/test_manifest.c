@@ -156,7 +156,7 @@ static void test_edits_that_make_no_sense(void **state)
     struct err err = {0};
     edit_goes(&edit, 0, 5);
     assert_err(decode_edit(&edit, 10, &err), CORRUPT);
-    assert_non_null(strstr(err.text, "not there"));
+    assert_non_null(strstr(err.text, "unknown table"));
     edit_comes(&edit, 0, 5, 1);
     edit_comes(&edit, 0, 5, 1);
     assert_err(decode_edit(&edit, 10, &err), CORRUPT);
