@@ -265,7 +265,8 @@ static enum err_code receive_frame(struct client *client, int64_t until_ms, stru
         return code;
     size_t size = get_le32(size_bytes);
     if (size > SOCKET_RESPONSE_SIZE_MAX)
-        return err_set(err, ERR_CORRUPT, "the member's answer claims %zu bytes", size);
+        return err_set(err, ERR_CORRUPT, "the member's response has an invalid size of %zu bytes",
+                       size);
     buf_clear(&client->in);
     return receive_all(client, buf_extend(&client->in, size), size, until_ms, err);
 }
@@ -323,7 +324,7 @@ static enum err_code call(struct client *client, const struct socket_request *re
         return ret->code;
     }
     if (ret->kind != request->kind)
-        return err_set(err, ERR_CORRUPT, "the member answered another question");
+        return err_set(err, ERR_CORRUPT, "the member's response does not match the request");
     return ERR_OK;
 }
 

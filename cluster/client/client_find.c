@@ -77,7 +77,8 @@ static enum err_code find_configured(const char *mountpoint, char **ret_folder, 
     if (code == ERR_OK)
         *ret_folder = mem_xstrdup(first);
     if (code == ERR_INVALID)
-        err_set(err, code, "several members; name one with --data: %.*s", (int)folders.size, (const char *)folders.data);
+        err_set(err, code, "this host has several members; name one with --data: %.*s",
+                (int)folders.size, (const char *)folders.data);
     buf_release(&folders);
     configured_release(&configured);
     return code;
@@ -94,9 +95,12 @@ static enum err_code find_sync(const char *directory, char **ret_folder, struct 
         const struct running_sync *client = &running.clients[i];
         if (!path_is_same(client->directory, directory))
             continue;
-        code = first ? err_set(err, ERR_INVALID, "several sync clients; name one with --data: \"%s\", \"%s\"", first,
-                               client->data_path)
-                     : ERR_OK;
+        code = first
+                   ? err_set(
+                         err, ERR_INVALID,
+                         "this host has several sync clients; name one with --data: \"%s\", \"%s\"",
+                         first, client->data_path)
+                   : ERR_OK;
         first = client->data_path;
     }
     if (code == ERR_OK)
@@ -265,7 +269,9 @@ static enum err_code accept_unnamed(char *folder, char **ret_folder, struct err 
             other = data;
     }
     if (other && !is_configured && has_member(folder)) {
-        code = err_set(err, ERR_INVALID, "several members; name one with --data: \"%s\", \"%s\"", other, folder);
+        code = err_set(err, ERR_INVALID,
+                       "this host has several members; name one with --data: \"%s\", \"%s\"", other,
+                       folder);
         free(folder);
     } else {
         *ret_folder = folder;
@@ -293,7 +299,7 @@ static enum err_code find_unnamed(const struct mount_table *mounts, char **ret_f
         return code == ERR_OK ? accept_unnamed(folder, ret_folder, err) : code;
     }
     if (first)
-        return err_set(err, ERR_INVALID, "several mounts; name one with --data");
+        return err_set(err, ERR_INVALID, "this host has several mounts; name one with --data");
     return find_running(ret_folder, err);
 }
 

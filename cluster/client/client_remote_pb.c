@@ -166,10 +166,13 @@ static enum err_code change(struct client *client, const struct socket_member *m
                             const struct view *view, struct buf *ret, struct err *err)
 {
     if (member->action > SOCKET_MEMBER_TRANSFER)
-        return err_set(err, ERR_NOT_CAPABLE,
-                       "this works on the host of a member alone: leave out --endpoints");
+        return err_set(
+            err, ERR_NOT_CAPABLE,
+            "this works only on the host of a member: run it there, without --endpoints");
     if (member->force)
-        return err_set(err, ERR_NOT_CAPABLE, "--force works on the host of a member alone");
+        return err_set(
+            err, ERR_NOT_CAPABLE,
+            "--force works only on the host of a member: run it there, without --endpoints");
     bool is_new = member->action == SOCKET_MEMBER_ADD;
     uint64_t id = is_new ? 0 : find_member(view->list, member->target);
     if (!is_new && !id)
@@ -256,5 +259,6 @@ enum err_code client_ask_remote(struct client *client, const struct socket_reque
     case SOCKET_STOP:
         break;
     }
-    return err_set(err, ERR_NOT_CAPABLE, "a member is stopped on its own host alone");
+    return err_set(err, ERR_NOT_CAPABLE,
+                   "a member can be stopped only on its own host, without --endpoints");
 }

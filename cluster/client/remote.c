@@ -242,8 +242,8 @@ void remote_turn(struct remote *remote, int timeout_ms)
         if (!remote->has_heard && !remote->options.endpoints && !is_http2(buf_bytes(&remote->came)))
             code = received =
                 err_set(&remote->why, ERR_NOT_CAPABLE,
-                        "the member is of an earlier version, whose socket does not know this "
-                        "command: upgrade it, or use --endpoints");
+                        "the member runs an earlier version, which does not support this command "
+                        "on its local socket: upgrade it, or use --endpoints");
         remote->has_heard = true;
         remote->is_probing = remote->has_met_frozen = false;
         remote->silence_until_ms = deadline_after_ms(PING_AFTER_MS);

@@ -228,7 +228,8 @@ static void enrol(struct enrolment *enrolment, const struct kv_item *item,
     commit(enrolment, on_committed);
 }
 
-static const char used_up[] = "the invitation is used up: \"concordfs host invite\" prints another";
+static const char used_up[] =
+    "the invitation is used up: create a new one with \"concordfs host invite\"";
 
 static bool is_predecessor(const struct enrolment *enrolment, const struct fleet_host *host)
 {
@@ -276,9 +277,10 @@ static const char *find_refusal(const struct enrolment *enrolment, const struct 
 {
     if (!item || !fleet_invitation_decode(item, ret) ||
         memcmp(ret->hash, enrolment->hash, sizeof ret->hash) != 0)
-        return "the invitation is unknown or was revoked: \"concordfs host invite\" prints another";
+        return "the invitation is unknown or was revoked: create a new one with \"concordfs host "
+               "invite\"";
     if (ret->expires <= enrolment->now)
-        return "the invitation has expired: \"concordfs host invite\" prints another";
+        return "the invitation has expired: create a new one with \"concordfs host invite\"";
     if (ret->used - refunds_of(&enrolment->request) >= ret->uses && !enrolment->is_successor)
         return used_up;
     return NULL;

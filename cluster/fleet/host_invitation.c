@@ -161,10 +161,11 @@ static enum err_code parse(struct bytes text, bool is_for_publisher, struct host
         return err_set(err, ERR_INVALID,
                        "this is %s: \"concordfs host invite --publish\" prints a credential",
                        line.size ? "an invitation for a host, which cannot publish"
-                                 : "no publishing credential");
+                                 : "not a publishing credential");
     if (line.size == 0)
-        return err_set(err, ERR_INVALID,
-                       "this is no invitation for a host: \"concordfs host invite\" prints one");
+        return err_set(
+            err, ERR_INVALID,
+            "this is not an invitation for a host: \"concordfs host invite\" prints one");
     for (struct bytes other; (other = next_candidate(&text)).size;)
         if (!bytes_equal(other, line))
             return err_set(err, ERR_INVALID, "there are several invitations: keep only one");
@@ -173,9 +174,11 @@ static enum err_code parse(struct bytes text, bool is_for_publisher, struct host
                        "this is a publishing credential, which cannot mount: \"concordfs host "
                        "invite\" without --publish prints an invitation");
     if (line.size >= start.size && !bytes_starts_with(line, start))
-        return err_set(err, ERR_INVALID, "this invitation is for another version of concordfs");
+        return err_set(err, ERR_INVALID,
+                       "this invitation is for another version of concordfs: install the version "
+                       "that the members have");
     if (!parse_line(line, is_for_publisher, ret))
-        return err_set(err, ERR_INVALID, "this invitation is damaged: copy all of its line");
+        return err_set(err, ERR_INVALID, "this invitation is damaged: copy the whole line");
     return ERR_OK;
 }
 

@@ -677,7 +677,8 @@ static void keep_alive(struct host_service *service, int64_t now)
         session->silent_ms += HOST_KEEPALIVE_MS;
         bool is_due = session->unsent_ticks > session->subscriber.skips;
         if (session->state == SESSION_NEW && now - session->begun_ms > HELLO_MAX_MS)
-            session_end(session, GRPC_DEADLINE_EXCEEDED, "no hello has arrived");
+            session_end(session, GRPC_DEADLINE_EXCEEDED,
+                        "the host did not identify itself in time");
         else if (session->sends_keepalives && session->silent_ms > HOST_SILENCE_MAX_MS)
             session_refuse(session, GRPC_DEADLINE_EXCEEDED, "the host has been silent for 20 s");
         else if (serves && is_due && !session->held.size && !rpc_unsent(session->call))

@@ -231,7 +231,8 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
             if (of_reached.code)
                 *err = of_reached;
             cluster_choice_explain(&link->choice, err);
-            return err_wrap(err, ERR_NO_LEADER, "no member of the credential is available");
+            return err_wrap(err, ERR_NO_LEADER,
+                            "none of the members that the credential lists is available");
         }
         if (failures % count == 0)
             (void)poll(NULL, 0, ROUND_PAUSE_MS);

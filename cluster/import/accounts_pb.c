@@ -158,5 +158,5 @@ enum err_code accounts_copy(struct source *source, struct load *load, struct acc
     if (!code && ret->is_enabled)
         code = load_auth(load, &(struct auth_change){.action = AUTH_ENABLE}, err);
     arena_release(&copy.arena);
-    return code ? err_wrap(err, code, "copy users and roles") : ERR_OK;
+    return code ? err_wrap(err, code, "cannot copy users and roles") : ERR_OK;
 }

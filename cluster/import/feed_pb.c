@@ -68,7 +68,7 @@ static enum err_code resume(struct feed *feed, enum err_code code, struct err *e
 {
     while (code && source_retries(feed->source, code, ++feed->failures))
         code = create_watch(feed, err);
-    return code ? err_wrap(err, code, "watch the source") : ERR_OK;
+    return code ? err_wrap(err, code, "cannot watch the source") : ERR_OK;
 }
 
 static enum err_code take_response(struct feed *feed, struct bytes message, struct err *err)
@@ -171,7 +171,7 @@ enum err_code feed_advance(struct feed *feed, kv_rev revision, struct err *err)
     int64_t since_ms = deadline_now_ms();
     if (revision < feed->revision)
         return err_set(err, ERR_CONFLICT,
-                       "the revision of the source has fallen; was it restored?");
+                       "the revision of the source has decreased; was it restored?");
     enum err_code code = hand_out(feed, revision, err);
     while (!code && feed->revision < revision)
         code = await(feed, since_ms, revision, err);

@@ -254,7 +254,7 @@ static enum err_code copy_leases(struct import *import, struct err *err)
     }
     while (!code && !(code = load_next_missing_lease(import->load, &id, err)) && id)
         code = copy_lease(import, id, true, err);
-    return code ? err_wrap(err, code, "copy leases") : ERR_OK;
+    return code ? err_wrap(err, code, "cannot copy leases") : ERR_OK;
 }
 
 /* ---- the whole ---- */

@@ -248,7 +248,9 @@ static void asked(struct asks *asks, raft_id from, const struct ask_frame *ask)
     bool is_done = is_led_already || (code == ERR_OK && !verdict.change.count &&
                                       ask->kind != NODE_ASK_TRANSFER);
     if (code == ERR_OK && !is_done && asks->work_count == ASKS_MAX)
-        code = err_set(&err, ERR_BUSY, "the leader has %d changes to make already", ASKS_MAX);
+        code = err_set(&err, ERR_BUSY,
+                       "the leader already has %d pending membership changes: try again later",
+                       ASKS_MAX);
     if (code != ERR_OK || is_done)
         answer(asks, from, ask->number, code, err.text,
                code == ERR_OK && !is_led_already ? verdict.id : ask->member.id);
@@ -266,7 +268,7 @@ static void watch_transfers(struct asks *asks, int64_t now)
         if (raft_leader(asks->common->raft) == work->id) {
             work_end(work, ERR_OK, NULL);
         } else if (now >= work->until_ns) {
-            err_set(&err, ERR_TIMEOUT, "it has not taken over within %d ms",
+            err_set(&err, ERR_TIMEOUT, "the chosen member did not become the leader within %d ms",
                     (int)(transfer_time_ns(asks->common) / NS_PER_MS));
             work_end(work, ERR_TIMEOUT, &err);
         }

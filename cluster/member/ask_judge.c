@@ -17,8 +17,8 @@ static enum err_code judge_level(const struct common *common, const struct ask_f
     if (ask->member.generation <= MEMBER_RESERVED || ask->level >= used)
         return ERR_OK;
     return err_set(err, ERR_DENIED,
-                   "the cluster uses level %u, and the program of \"%s\" knows levels up to %u: "
-                   "install the version of concordfs there that the members have, then join again",
+                   "the cluster uses feature level %u, but \"%s\" supports only levels up to %u: "
+                   "upgrade concordfs there to the version of the members, then join again",
                    used, ask->member.name, ask->level);
 }
 
@@ -93,7 +93,9 @@ static enum err_code judge_add(const struct asks *asks, const struct ask_frame *
         return ERR_OK;
     }
     if (membership->count == RAFT_MEMBERS_MAX)
-        return err_set(err, ERR_READ_ONLY, "the cluster has %d members, and no room for another",
+        return err_set(err, ERR_READ_ONLY,
+                       "the cluster has reached its limit of %d members: remove one, or use a "
+                       "client mount on this host",
                        RAFT_MEMBERS_MAX);
     if (ask->stays_learner && membership->level >= LEVEL_MOUNTS)
         ret->members.demoted = ask->member.id;
@@ -231,8 +233,8 @@ static enum err_code check_level(const struct asks *asks, struct err *err)
     return trust_may_name_keys(asks->trust)
                ? ERR_OK
                : err_set(err, ERR_NOT_CAPABLE,
-                         "some member has a version of concordfs that cannot encrypt: \"concordfs "
-                         "member list\" shows which members there are");
+                         "a member may have a version of concordfs that cannot encrypt: upgrade "
+                         "and start all members that \"concordfs member list\" shows");
 }
 
 static enum err_code judge_invite(const struct asks *asks, const struct ask_frame *ask,
@@ -255,7 +257,7 @@ static enum err_code judge_encrypt(const struct asks *asks, const struct ask_fra
     if (ask->encryption == ENCRYPTION_REQUIRE)
         trust_missing(asks->trust, &missing);
     if (missing.size)
-        code = err_set(err, ERR_READ_ONLY, "not all members are connected encrypted yet: %.*s",
+        code = err_set(err, ERR_READ_ONLY, "these members have no encrypted connection yet: %.*s",
                        (int)missing.size, (const char *)missing.data);
     buf_release(&missing);
     ret->members.encryption = ask->encryption;
@@ -329,7 +331,8 @@ enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from,
     case NODE_ASK_TRANSFER:
         return change_check_transfer(&view, ask->member.id, err);
     default:
-        return err_set(err, ERR_INVALID, "the leader does not know what was asked");
+        return err_set(err, ERR_INVALID,
+                       "the leader does not support this request: upgrade all members");
     }
     if (code != ERR_OK || !ret->change.count)
         return code;

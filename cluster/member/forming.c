@@ -47,7 +47,7 @@ static void say_missing(struct forming *forming)
         bool is_known = common->peers && peers_find(common->peers, member->id, &peer);
         common_say(common, LOG_LEVEL_NOTICE, "waiting for %s (%s): %s", member->name,
                    member->address,
-                   is_known && peer.last_error[0] ? peer.last_error : "not heard yet");
+                   is_known && peer.last_error[0] ? peer.last_error : "no response yet");
     }
 }
 
@@ -61,7 +61,7 @@ static void form(struct forming *forming)
         return;
     }
     TRACE(common->trace, "formed members=%zu", common->membership.count);
-    common_say(common, LOG_LEVEL_NOTICE, "all %zu members have met: the cluster begins",
+    common_say(common, LOG_LEVEL_NOTICE, "all %zu members are connected: starting the cluster",
                common->membership.count);
     ticks_start(forming->ticks);
     if (common->is_alone)
@@ -128,8 +128,8 @@ enum err_code forming_check_list(const struct forming *forming, const struct fir
         return ERR_OK;
     return err_set(err, ERR_INVALID,
                    "\"%s\" is a member of cluster %016" PRIx64
-                   ", and --cluster names another one, with none "
-                   "of its other members: start it without --cluster; --peer tells new addresses",
+                   ", and --cluster names another one, with none of its other members: start it "
+                   "without --cluster; use --peer to give new addresses",
                    common_data_path(common), common->identity.cluster_id);
 }
 
@@ -147,17 +147,19 @@ static enum err_code refuse_another(const struct forming *forming, raft_id id, s
     const char *name = name_of(forming, id);
     snprintf(word, sizeof word, "%016" PRIx64, id);
     return err_set(err, ERR_EXISTS,
-                   "this cluster exists and knows another data directory of member %s: remove "
-                   "%s, then use --join%s", name ? name : word, name ? name : word,
-                   forming_is_on(forming) ? " (if it has never served anybody: empty the data "
-                                            "directories of all its members instead)" : "");
+                   "this cluster exists and knows another data folder of member %s: remove "
+                   "%s, then use --join%s",
+                   name ? name : word, name ? name : word,
+                   forming_is_on(forming) ? " (if the cluster has never been used, empty the data "
+                                            "folders of all its members instead)"
+                                          : "");
 }
 
 /* Another member serves a cluster already, and tells those that it does not know nothing else. */
 static enum err_code refuse_unknown(const struct forming *forming, struct err *err)
 {
     const char *name = name_of(forming, forming->common->identity.member_id);
-    return err_set(err, ERR_EXISTS, "this cluster exists and does not know this data directory: use --join instead of --cluster. "
+    return err_set(err, ERR_EXISTS, "this cluster exists and does not know this data folder: use --join instead of --cluster. "
                    "If %s was a member before and has lost its data, first run \"concordfs member remove %s\"", name ? name : "?", name ? name : "?");
 }
 

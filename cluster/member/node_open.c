@@ -130,7 +130,7 @@ static void on_installed(struct transfer *transfer, bool fetched)
         node->applier.observer->reset(node->applier.observer);
     if (fetched)
         common_say(common, LOG_LEVEL_NOTICE,
-                   "the state was fetched from the others, up to entry %" PRIu64,
+                   "the store was fetched from another member, up to entry %" PRIu64,
                    store_applied(common->store));
     else
         logwriter_installed(&node->writer);
@@ -406,12 +406,14 @@ static enum err_code check_fit(const struct store *store_const, const struct wal
     if (applied > last)
         return err_set(err, ERR_CORRUPT,
                        "the store holds entries up to %" PRIu64 " but the log ends at %" PRIu64
-                       ": the log has lost something; nothing was changed",
+                       ": log entries are missing; nothing was changed. Run \"concordfs rejoin\", "
+                       "or restore a backup if this is the only member",
                        applied, last);
     if (applied < recovery->mark.index)
         return err_set(err, ERR_CORRUPT,
                        "the store holds entries up to %" PRIu64 " but the log begins after %" PRIu64
-                       ": the store is older than the log; nothing was changed",
+                       ": the store is older than the log; nothing was changed. Run \"concordfs "
+                       "rebuild\", or restore a backup if this is the only member",
                        applied, recovery->mark.index);
     return ERR_OK;
 }

@@ -23,7 +23,7 @@ enum err_code prober_check_hints(const struct prober *prober, const struct membe
 {
     for (size_t i = 0; i < count; i++)
         if (!membership_find_word(&prober->common->membership, hints[i].name))
-            return err_set(err, ERR_INVALID, "--peer: this member knows none with the name \"%s\"",
+            return err_set(err, ERR_INVALID, "--peer: there is no member named \"%s\"",
                            hints[i].name);
     return ERR_OK;
 }
@@ -154,7 +154,7 @@ static const char *find_trouble(const struct prober *prober, const struct member
         return NULL;
     if (peer.last_error[0])
         return peer.last_error;
-    return peer.level >= LEVEL_FILES ? "it is silent" : NULL;
+    return peer.level >= LEVEL_FILES ? "nothing is received from it" : NULL;
 }
 
 /* Logs the members that are gone or back. Appends ", NAME" for each that is missing. */

@@ -14,8 +14,8 @@ void removal_told(struct removal *removal, raft_id told_by)
     TRACE(common->trace, "removed told-by=%" PRIu64, told_by);
     err_set(&removal->err, ERR_REMOVED,
             "member %016" PRIx64
-            " was removed from its cluster and never comes back; to join as a new member: "
-            "ssh MEMBER concordfs member invite | concordfs rejoin --data %s",
+            " was removed from its cluster permanently; to join as a new member: ssh MEMBER "
+            "concordfs member invite | concordfs rejoin --data %s",
             common->identity.member_id, common_data_path(common));
 }
 

@@ -250,7 +250,7 @@ static void hand_over(struct slowness *slowness, int64_t now)
         return;
     slowness->next_hand_over_ns = now + HAND_OVER_PAUSE_NS;
     common_say(common, LOG_LEVEL_WARNING,
-               "a flush of this member's disk does not end: handing the leadership to %s",
+               "a flush of this member's disk is stalled: handing the leadership to %s",
                common_name_of(common, best.id));
     common_failed(common, raft_transfer_leader(common->raft, best.id));
 }

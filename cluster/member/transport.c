@@ -219,9 +219,9 @@ static void on_join(void *context, const struct join_request *request)
     else if (request->is_of_other_user)
         refuse_other_user(transport, request);
     else if (forming_is_on(transport->forming))
-        peers_join_answer(transport->common->peers, request->member.id, NULL,
-                          PEER_REFUSED_JOIN_LATER,
-                          "the cluster forms: its first members have not all met yet");
+        peers_join_answer(
+            transport->common->peers, request->member.id, NULL, PEER_REFUSED_JOIN_LATER,
+            "the cluster is still being created: not all of its first members are connected yet");
     else
         asks_join(transport->asks, request);
 }

@@ -75,8 +75,8 @@ static void check_own_key(const struct trust *trust, const struct membership_mem
         return;
     member_key_format(&own, key);
     common_say(common, LOG_LEVEL_WARNING,
-               "the others know another key of this member and refuse it: run \"concordfs member "
-               "key %s %s\" on one of them",
+               "the other members have recorded a different key for this member, and refuse it: "
+               "run \"concordfs member key %s %s\" on one of them",
                self->name, key);
 }
 
@@ -105,8 +105,8 @@ static void say_encryption(struct trust *trust)
                    "the members accept encrypted connections only, and know each other's keys");
     else if (is_open)
         common_say(trust->common, LOG_LEVEL_NOTICE,
-                   "what members say to each other is not encrypted: \"concordfs member "
-                   "encryption --help\" tells how to change that");
+                   "traffic between members is not encrypted: see \"concordfs member encryption "
+                   "--help\" to enable encryption");
 }
 
 static bool is_settled(const struct trust *trust)
@@ -421,7 +421,7 @@ enum err_code trust_admits(const struct trust *trust, const struct ask_frame *as
     if (!has_joined(&ask->member))
         return ERR_OK; /* an operator reserves a place */
     if (trust_is_beginning(trust))
-        return err_set(err, ERR_BUSY, "the cluster begins");
+        return err_set(err, ERR_BUSY, "the cluster is still being created");
     if (!known && same && same->generation == ask->member.generation)
         known = same; /* it took a reserved place before */
     if (known && member_key_is_set(&known->key) && member_key_equal(&known->key, &ask->member.key))

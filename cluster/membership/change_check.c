@@ -52,7 +52,8 @@ static enum err_code check_without(const struct change_view *view, raft_id id, c
     raft_id_set_remove(&voters, id);
     if (voters.count == 0)
         return err_set(err, ERR_READ_ONLY,
-                       "%s is the only voter: nobody could be elected without it", member->name);
+                       "%s is the only voter: the cluster cannot elect a leader without it",
+                       member->name);
     return check_majority(majority_of(view, &voters), what, member, "leaves", err);
 }
 
@@ -89,14 +90,17 @@ static enum err_code check_lag(const struct change_view *view,
         if (view->matched.ids[i] == member->id)
             match = view->match[i];
     if (!raft_id_set_contains(&view->reachable, member->id))
-        return err_set(err, ERR_BUSY, "%s is not reachable: as a voter it would only be counted",
+        return err_set(err, ERR_BUSY,
+                       "%s is not reachable: it can become a voter only while it is connected",
                        member->name);
     /* All the data of a young cluster may be in a few hundred entries. */
     raft_index of_log = PROMOTE_LAG_MIN + view->last / 10;
     raft_index lag_max = of_log < MEMBER_PROMOTE_LAG_MAX ? of_log : MEMBER_PROMOTE_LAG_MAX;
     if (view->last > match && view->last - match > lag_max)
         return err_set(err, ERR_BUSY,
-                       "%s is %" PRIu64 " entries behind; %" PRIu64 " at most before it may vote",
+                       "%s is %" PRIu64
+                       " entries behind, and can become a voter once it is at most %" PRIu64
+                       " behind",
                        member->name, view->last - match, lag_max);
     return ERR_OK;
 }
@@ -110,7 +114,7 @@ enum err_code change_check_promote(const struct change_view *view, raft_id id, s
         return code;
     code = check_lag(view, member, err);
     if (code == ERR_OK && !raft_id_set_add(&voters, id))
-        code = err_set(err, ERR_READ_ONLY, "there are %zu voters, and no room for another",
+        code = err_set(err, ERR_READ_ONLY, "the cluster has reached its limit of %zu voters",
                        voters.count);
     return code == ERR_OK ? check_majority(majority_of(view, &voters), "promoting", member, "makes",
                                            err)
@@ -124,7 +128,8 @@ enum err_code change_check_transfer(const struct change_view *view, raft_id id, 
     if (code != ERR_OK)
         return code;
     if (!membership_is_voter(view->membership, id))
-        return err_set(err, ERR_READ_ONLY, "%s has no vote and cannot lead", member->name);
+        return err_set(err, ERR_READ_ONLY, "%s is a learner and cannot lead: promote it first",
+                       member->name);
     if (!raft_id_set_contains(&view->reachable, id))
         return err_set(err, ERR_BUSY, "%s is not reachable", member->name);
     return ERR_OK;

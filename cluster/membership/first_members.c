@@ -22,8 +22,9 @@ enum err_code member_name_check(const char *name, struct err *err)
     if (size == 0 || strchr(".-_", name[0]) || size >= MEMBER_NAME_SIZE ||
         strspn(name, NAME_CHARACTERS) != size)
         return err_set(err, ERR_INVALID,
-                       "not a name of a member: \"%.80s\" (letters, digits, '.', '-' and '_', a "
-                       "letter or digit first, %d at most)", name, MEMBER_NAME_SIZE - 1);
+                       "invalid member name \"%.80s\": use up to %d letters, digits, '.', '-' and "
+                       "'_', beginning with a letter or digit",
+                       name, MEMBER_NAME_SIZE - 1);
     return ERR_OK;
 }
 
@@ -63,13 +64,15 @@ enum err_code member_address_check(const char *address, struct err *err)
     if (code != ERR_OK)
         return code;
     if (strlen(address) >= MEMBER_ADDRESS_SIZE)
-        return err_set(err, ERR_INVALID, "an address of more than %d bytes: \"%.80s...\"",
+        return err_set(err, ERR_INVALID, "the address is longer than %d bytes: \"%.80s...\"",
                        MEMBER_ADDRESS_SIZE - 1, address);
     if (parsed.port == 0)
-        return err_set(err, ERR_INVALID, "port 0 is nowhere to connect to: \"%s\"", address);
+        return err_set(err, ERR_INVALID, "other members cannot connect to port 0: \"%s\"", address);
     if (member_address_is_wildcard(address))
-        return err_set(err, ERR_INVALID,
-                       "\"%s\" is every address of a host and nowhere to connect to", address);
+        return err_set(
+            err, ERR_INVALID,
+            "\"%s\" is a wildcard address: give an address that other members can connect to",
+            address);
     return ERR_OK;
 }
 
@@ -79,7 +82,7 @@ static enum err_code take_word(const char *word, struct membership_member *ret, 
 {
     const char *equals = strchr(word, '=');
     if (!equals || equals == word || !equals[1])
-        return err_set(err, ERR_INVALID, "not NAME=HOST:PORT: \"%.80s\"", word);
+        return err_set(err, ERR_INVALID, "expected NAME=HOST:PORT, not \"%.80s\"", word);
     char *name = bytes_to_text(units_trim(bytes_of(word, (size_t)(equals - word)))), room[MEMBER_ADDRESS_SIZE];
     const char *address = member_address_tidy(equals + 1, room);
     enum err_code code = member_name_check(name, err);
@@ -157,7 +160,8 @@ enum err_code first_members_parse(const char *text, struct first_members *ret, s
         if (!units_trim(bytes_of_text(word)).size && (next || first->count))
             continue;
         code = first->count == RAFT_MEMBERS_MAX
-                   ? err_set(err, ERR_INVALID, "more than %d members", RAFT_MEMBERS_MAX)
+                   ? err_set(err, ERR_INVALID, "a cluster cannot have more than %d members",
+                             RAFT_MEMBERS_MAX)
                    : take_word(word, &member, err);
         if (code == ERR_OK)
             code = check_twice(first, &member, err);

@@ -76,7 +76,8 @@ enum err_code generations_parse(struct bytes text, struct generations *ret, stru
         *ret = *parsed;
     free(whole);
     free(parsed);
-    return good ? ERR_OK : err_set(err, ERR_CORRUPT, "not a table of generations");
+    return good ? ERR_OK
+                : err_set(err, ERR_CORRUPT, "the list of the members' data folders is malformed");
 }
 
 /* ---- the file ---- */
@@ -106,9 +107,9 @@ enum err_code generations_open(struct generations *generations, struct disk *dis
         generations_clear(generations);
     if (code == ERR_CORRUPT)
         return err_set(err, code,
-                       "\"" FILE_NAME "\" of the data folder is damaged, and says which data folder each "
-                       "member has: restore the file from a copy, or remove this member and join with "
-                       "an empty data folder");
+                       "\"" FILE_NAME "\" of the data folder is damaged (it identifies the data "
+                       "folder of each member): restore the file from a copy, or "
+                       "remove this member and join with an empty data folder");
     if (code == ERR_OK)
         generations->disk = disk;
     return code;
@@ -164,11 +165,12 @@ enum err_code generations_meet(struct generations *generations, raft_id id, uint
 {
     size_t place = place_of(generations, id);
     if (id == 0 || generation == 0)
-        return err_set(err, ERR_INVALID, "a hello without a generation");
+        return err_set(err, ERR_INVALID, "the peer did not identify its data folder");
     if (is_at(generations, place, id))
         return generations->members[place].generation == generation
                    ? ERR_OK
-                   : err_set(err, ERR_EXISTS, "another generation is known");
+                   : err_set(err, ERR_EXISTS,
+                             "a different data folder is recorded for this member");
     if (generations->count == GENERATIONS_MAX)
         return err_set(err, ERR_BUSY, "more than %zu data folders are known", GENERATIONS_MAX);
     memmove(&generations->members[place + 1], &generations->members[place],

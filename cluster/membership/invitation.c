@@ -27,8 +27,7 @@ static enum err_code check_make(const struct invitations *invitations,
     return open < INVITATIONS_MAX
                ? ERR_OK
                : err_set(err, ERR_READ_ONLY,
-                         "%d invitations were made within the last hour: wait until "
-                         "some are over",
+                         "%d invitations were made within the last hour: wait until one expires",
                          INVITATIONS_MAX);
 }
 
@@ -38,7 +37,7 @@ static enum err_code check_use(const struct invitations *invitations,
     static const char again[] = "make another one with \"concordfs member invite\"";
     const struct invitation *invitation = find(invitations, change->hash);
     if (!invitation)
-        return err_set(err, ERR_DENIED, "this invitation is not known, or no longer: %s", again);
+        return err_set(err, ERR_DENIED, "this invitation is unknown or has expired: %s", again);
     if (invitation->is_used)
         return err_set(err, ERR_DENIED, "this invitation was used already: %s", again);
     if (is_over(invitation, change->time_ns))
@@ -46,7 +45,8 @@ static enum err_code check_use(const struct invitations *invitations,
                        again);
     if (invitation->name[0] && strcmp(invitation->name, change->name) != 0)
         return err_set(err, ERR_DENIED,
-                       "this invitation is for a member with another name than \"%s\"",
+                       "this invitation is not for a member named \"%s\": use the name that was "
+                       "given to \"concordfs member invite\"",
                        change->name);
     return ERR_OK;
 }

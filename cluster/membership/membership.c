@@ -122,13 +122,15 @@ static enum err_code check_taken(const struct membership *membership, const stru
             continue;
         if (record->name[0] && strcmp(other->name, record->name) == 0)
             return err_set(err, ERR_EXISTS,
-                           "the name \"%s\" is that of member %016" PRIx64 ": remove that one "
-                           "first, as \"member invite --replace\" does, or choose another name", record->name, other->id);
+                           "the name \"%s\" is in use by member %016" PRIx64
+                           ": remove that one first, as \"member invite --replace\" does, or "
+                           "choose another name",
+                           record->name, other->id);
         if (record->address[0] && other != swapped && strcmp(other->address, record->address) == 0)
             return err_set(err, ERR_EXISTS,
-                           "the address \"%s\" is that of member \"%s\" (%016" PRIx64 "): remove "
-                           "that one first, or choose another address", record->address,
-                           other->name, other->id);
+                           "the address \"%s\" is in use by member \"%s\" (%016" PRIx64
+                           "): remove that one first, or choose another address",
+                           record->address, other->name, other->id);
     }
     return ERR_OK;
 }
@@ -141,10 +143,10 @@ static enum err_code check_update(const struct membership *membership,
 {
     if (record->generation != member->generation && member->generation != MEMBER_RESERVED)
         return err_set(err, ERR_EXISTS,
-                       "member \"%s\" has another data directory already: remove it first",
+                       "member \"%s\" already has another data folder: remove it first",
                        member->name);
     if (member_key_is_set(&member->key) && !member_key_equal(&member->key, &record->key) && !replaces_key)
-        return err_set(err, ERR_EXISTS, "member \"%s\" has another key already", member->name);
+        return err_set(err, ERR_EXISTS, "member \"%s\" already has another key", member->name);
     return check_taken(membership, record, swapped, err);
 }
 
@@ -159,7 +161,9 @@ static enum err_code check_one(const struct membership *membership,
     if (change->id == 0)
         return ERR_OK;
     if (adds && membership_was_removed(membership, change->id))
-        return err_set(err, ERR_INVALID, "member %016" PRIx64 " was removed and never comes back",
+        return err_set(err, ERR_INVALID,
+                       "member %016" PRIx64
+                       " was removed permanently: its host can join only as a new member",
                        change->id);
     if (adds && !is_member && !record)
         return err_set(err, ERR_INVALID, "member %016" PRIx64 " has no name and address",
@@ -181,8 +185,9 @@ static enum err_code check_decided_on(const struct membership *membership,
     if (!is_asked_for || context->decided_on == membership->index || MUTANT(CHANGE_COMES_LATE))
         return ERR_OK;
     return err_set(err, ERR_CONFLICT,
-                   "the members have changed at entry %" PRIu64 ", and this was decided by what entry "
-                   "%" PRIu64 " made of them", membership->index, context->decided_on);
+                   "the membership changed at entry %" PRIu64
+                   ", but this request was based on entry %" PRIu64 ": try again",
+                   membership->index, context->decided_on);
 }
 
 enum err_code membership_check(const struct membership *membership,

@@ -101,13 +101,15 @@ static enum err_code parse_candidate(struct bytes candidate, struct ticket *ret,
     struct ticket ticket = {0};
     struct bytes rest = bytes_skip(candidate, strlen(TICKET_WORD "/"));
     if (!next_word(&rest, word) || strcmp(word, "1") != 0)
-        return err_set(err, ERR_INVALID, "this invitation is for another version of concordfs");
+        return err_set(err, ERR_INVALID,
+                       "this invitation is for another version of concordfs: install the version "
+                       "that the members have");
     bool is_whole = next_word(&rest, word) && take_name(word, ticket.name) &&
                     next_word(&rest, word) && hex_parse(word, ticket.secret, sizeof ticket.secret);
     while (is_whole && rest.size)
         is_whole = next_word(&rest, word) && take_door(word, &ticket);
     if (!is_whole || !ticket.count)
-        return err_set(err, ERR_INVALID, "this invitation is damaged: copy all of its line");
+        return err_set(err, ERR_INVALID, "this invitation is damaged: copy the whole line");
     *ret = ticket;
     return ERR_OK;
 }
@@ -117,7 +119,7 @@ enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *er
     struct bytes candidate, other;
     if (!next_candidate(&text, &candidate))
         return err_set(err, ERR_INVALID,
-                       "this is no invitation: \"concordfs member invite\" prints one");
+                       "this is not an invitation: \"concordfs member invite\" prints one");
     while (next_candidate(&text, &other))
         if (!bytes_equal(other, candidate))
             return err_set(err, ERR_INVALID, "there are several invitations: keep only one");

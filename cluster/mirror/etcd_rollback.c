@@ -34,7 +34,7 @@ enum err_code etcd_rollback_write(const char *data_path, struct etcd_rollback ro
     if (fd < 0 ||
         dprintf(fd, "%" PRIx64 " %" PRId64 "\n", rollback.cluster_id, rollback.adopted) < 0 ||
         fsync(fd) != 0 || fsync(folder) != 0)
-        code = err_set_errno(err, errno, "write \"%s/" FILE_NAME "\"", data_path);
+        code = err_set_errno(err, errno, "cannot write \"%s/" FILE_NAME "\"", data_path);
     if (fd >= 0)
         close(fd);
     if (folder >= 0)

@@ -87,7 +87,7 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
                    bytes_equal(source->prefix, buf_bytes(&intake->prefix));
     if (!source->cluster_id || !feed_prefix_is_valid(source->prefix) ||
         (intake->has_source && !is_same))
-        return err_set(err, ERR_INVALID, "the feed has an invalid source");
+        return err_set(err, ERR_INVALID, "the source sent an invalid identification");
     buf_assign(&intake->prefix, source->prefix);
     intake->source = *source;
     intake->source.prefix = buf_bytes(&intake->prefix);
@@ -135,7 +135,7 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
 {
     const struct intake *intake = &mirror->intake;
     if (intake->needs_seed)
-        return err_set(err, ERR_INVALID, "the feed does not begin with a seed");
+        return err_set(err, ERR_INVALID, "the source sent changes before a full copy");
     struct feed_source stored = copy_label(mirror->current)->source;
     struct copy_label label = updated_label(intake, mirror->current);
     if (!bytes_equal(stored.prefix, intake->source.prefix))
@@ -244,7 +244,7 @@ static enum err_code take_seed(struct mirror *mirror, const struct feed_item *it
     if (item->source.returned_to)
         label.source.returned_to = item->source.returned_to;
     if (point.revision < 1)
-        return err_set(err, ERR_INVALID, "the feed has a seed without a revision");
+        return err_set(err, ERR_INVALID, "the source sent a full copy without a revision");
     const struct copy_label *old = mirror->current ? copy_label(mirror->current) : NULL;
     if (old && !bytes_equal(old->source.prefix, intake->source.prefix))
         return refuse_prefix(old->source.prefix, intake->source.prefix, err);
@@ -310,7 +310,7 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
     struct copy_label label = *copy_label(mirror->current);
     if (copy_is_in_revision(mirror->current) || item->point.revision < label.point.revision ||
         item->barrier > intake->barrier_sent)
-        return err_set(err, ERR_INVALID, "the feed has progress that is out of place");
+        return err_set(err, ERR_INVALID, "the source sent an unexpected progress message");
     mirror->has_unsaved_label |= item->trial.reserved != label.reserved;
     if (item->point.revision > label.point.revision || item->trial.reserved != label.reserved) {
         if (item->point.revision > label.point.revision)
@@ -342,7 +342,8 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     kv_rev since = label->point.revision;
     bool is_jump = copy_is_in_jump(mirror->current);
     if (label->source.is_pinned)
-        return err_set(err, ERR_INVALID, "the feed continues a copy that was read from a pin");
+        return err_set(err, ERR_INVALID,
+                       "the source sent changes for a copy that was read from a pin");
     enum err_code code = check_space(mirror, item, err);
     if (!code)
         code = copy_apply(mirror->current, item, err);
@@ -364,7 +365,7 @@ static enum err_code take(struct mirror *mirror, const struct feed_item *item, s
     if (item->kind == FEED_SOURCE)
         return take_source(&mirror->intake, &item->source, err);
     if (!mirror->intake.has_source)
-        return err_set(err, ERR_INVALID, "the feed does not begin with its source");
+        return err_set(err, ERR_INVALID, "the source sent data before it identified itself");
     if (item->kind == FEED_SEED)
         return take_seed(mirror, item, err);
     if (mirror->seed)
@@ -413,7 +414,7 @@ static bool take_message(struct mirror *mirror, kv_rev limit)
     if (number != intake->number)
         return false;
     if (!code && items.failed)
-        code = err_set(&err, ERR_INVALID, "the feed has a malformed message");
+        code = err_set(&err, ERR_INVALID, "the source sent a malformed message");
     if (code) {
         intake_fail(mirror, &err);
         return false;

@@ -81,9 +81,10 @@ static enum err_code prepare(struct member_feeder *own, const struct member_feed
     struct host_invitation invitation;
     uint8_t machine[FLEET_MACHINE_SIZE];
     if (options->name && !fleet_name_is_valid(bytes_of_text(options->name)))
-        return err_set(err, ERR_INVALID,
-                       "the name of a host has up to 64 letters, digits and \".-_\", not \"%s\"",
-                       options->name);
+        return err_set(
+            err, ERR_INVALID,
+            "the name of a host must consist of up to 64 letters, digits and \".-_\", not \"%s\"",
+            options->name);
     if (tls_require_own_keys(err) != ERR_OK)
         return ERR_NOT_CAPABLE;
     enum err_code loaded = load(own, err);

@@ -267,8 +267,9 @@ static void set_position(struct member_link *link, struct feed_position position
 static void on_connected(void *context, const struct member_key *key)
 {
     static const struct err wrong_key = {
-        ERR_DENIED, "it does not have the fleet key: this is another port or cluster, or the key "
-                    "was replaced and this host needs a new invitation"};
+        ERR_DENIED,
+        "it does not have the fleet key: this is a member that has not joined yet, another port or "
+        "cluster, or the key was replaced and this host needs a new invitation"};
     static const struct err retired_key = {
         ERR_DENIED,
         "it has a fleet key that was replaced: if the cluster was restored from a backup "
@@ -371,7 +372,7 @@ struct member_link *member_link_new(const struct member_link_options *options)
     struct grpc_link_owner owner = {.context = link,
                                     .stream_path = HOST_CALL_PATH,
                                     .silent_text = "the member does not respond, or has no quorum",
-                                    .unread_text = "the member does not read",
+                                    .unread_text = "the member does not read this host's requests",
                                     .choose = choose,
                                     .connected = on_connected,
                                     .stream_message = on_message,

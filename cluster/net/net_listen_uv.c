@@ -261,7 +261,8 @@ enum err_code net_listener_open(struct net *net, const char *address,
     union net_sockaddr places[NET_PLACES_MAX];
     size_t count = 1;
     if (own->is_closing)
-        return err_set(err, ERR_CLOSING, "cannot listen on \"%s\": the net is closing", address);
+        return err_set(err, ERR_CLOSING, "cannot listen on \"%s\": the process is stopping",
+                       address);
     enum err_code code = net_address_parse(address, &parsed, err);
     if (code != ERR_OK)
         return code;

@@ -196,7 +196,7 @@ static const char *what_happened(const struct net_uv *net, int error, char ret[6
     case UV_ECONNRESET:
     case UV_EPIPE: return "reset";
     case UV_ETIMEDOUT:
-        snprintf(ret, 64, "silent for %d ms", net->options.silence_ms);
+        snprintf(ret, 64, "nothing received for %d ms", net->options.silence_ms);
         return ret;
     }
     return uv_strerror_r(error, ret, 64);
@@ -516,7 +516,9 @@ bool net_stream_evict(struct net_uv *net)
     if (uv_now(net->loop) - stream->accepted_ms < (uint64_t)net->options.replace_after_ms)
         return false;
     if (stream->state == STREAM_OPEN)
-        err_set(&stream->why, ERR_IO, "\"%s\" has not authenticated, and others wait", stream->address);
+        err_set(&stream->why, ERR_IO,
+                "\"%s\" has not authenticated, and is disconnected to admit waiting connections",
+                stream->address);
     stream_end(stream);
     return true;
 }
@@ -665,7 +667,8 @@ enum err_code net_stream_connect(struct net *net, const char *address,
     struct net_uv *own = net_uv_of(net);
     struct net_address parsed;
     if (own->is_closing)
-        return err_set(err, ERR_CLOSING, "cannot connect to \"%s\": the net is closing", address);
+        return err_set(err, ERR_CLOSING, "cannot connect to \"%s\": the process is stopping",
+                       address);
     enum err_code code = net_address_parse(address, &parsed, err);
     if (code != ERR_OK)
         return code;
@@ -697,7 +700,7 @@ static void on_timer(uv_timer_t *timer)
         why_unresolved(stream, text);
         stream_end(stream);
     } else if (stream->state == STREAM_CONNECTING) {
-        snprintf(text, sizeof(text), "silent for %d ms", turn_ms(stream));
+        snprintf(text, sizeof(text), "nothing received for %d ms", turn_ms(stream));
         attempt_failed(stream, text);
     } else {
         CHECK(stream->state == STREAM_BROKEN);

@@ -180,7 +180,7 @@ static void put(struct tls_stream *stream, struct bytes from)
             SSL_key_update(stream->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
         }
         if (SSL_write_ex(stream->ssl, from.data, some, &written) != 1) {
-            give_up(stream, "it cannot be encrypted");
+            give_up(stream, "TLS encryption failed");
             return;
         }
         from = bytes_skip(from, written);
@@ -224,7 +224,7 @@ static bool welcome(struct tls_stream *stream)
     if (is_wanted)
         stream->owner = handler;
     else
-        give_up(stream, "it is not wanted");
+        give_up(stream, "the connection was not accepted");
     leave_greeting(stream);
     return is_wanted;
 }
@@ -239,7 +239,7 @@ static bool take_key(struct tls_stream *stream)
     if (member_key_is_set(&stream->expected) &&
         !net_keys_have(&stream->proved, &stream->expected)) {
         give_up_for(stream, ERR_DENIED,
-                    "it has another key than the member that was expected there");
+                    "it does not have the key of the member that is expected at this address");
         return false;
     }
     return true;
@@ -344,11 +344,11 @@ static void deliver(struct tls_stream *stream)
     flush(stream); /* new keys, and what else TLS answers by itself */
     if (why == SSL_ERROR_ZERO_RETURN) {
         stream->is_closing = true;
-        (void)err_set(&stream->why, ERR_CLOSING, "%s has ended it",
+        (void)err_set(&stream->why, ERR_CLOSING, "%s closed the connection",
                       net_address(stream->tls->below, stream->below));
         net_close(stream->tls->below, stream->below);
     } else if (why != SSL_ERROR_WANT_READ) {
-        give_up(stream, "what came is not what was sent");
+        give_up(stream, "a TLS alert or an invalid TLS record was received");
     }
 }
 
@@ -481,7 +481,7 @@ static struct tls_stream *oldest(const struct list *list)
 static void abort_older(struct list *list, int64_t since_ms)
 {
     for (struct tls_stream *stream; (stream = oldest(list)) && stream->since_ms <= since_ms;)
-        give_up(stream, "the handshake takes too long");
+        give_up(stream, "the TLS handshake timed out");
 }
 
 /* In a long queue, the oldest client is about to give up, and would do so during its handshake. */

@@ -70,5 +70,6 @@ enum err_code tls_check_authority(SSL_CTX *context, const char *path, struct err
     sk_X509_pop_free(all, X509_free);
     if (has_valid)
         return ERR_OK;
-    return err_set(err, ERR_INVALID, "\"%s\" has no certificate that has not expired", path);
+    return err_set(err, ERR_INVALID,
+                   "\"%s\" has no unexpired certificate: renew the CA certificate", path);
 }

@@ -132,7 +132,7 @@ static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, s
         return code;
     if (paths[FILE_AUTHORITY] &&
         SSL_CTX_load_verify_locations(openssl, paths[FILE_AUTHORITY], NULL) != 1)
-        return refuse(context, FILE_AUTHORITY, "certificate of an authority", err);
+        return refuse(context, FILE_AUTHORITY, "CA certificate", err);
     if (context->is_member && !paths[FILE_CERTIFICATE])
         return use_own_key(context, openssl, err);
     if (!paths[FILE_AUTHORITY] && !context->is_server && !context->is_member)
@@ -254,9 +254,10 @@ static enum err_code open_context(struct tls_context **ret, const struct tls_con
     for (int i = 0; i < FILE_COUNT; i++)
         context->paths[i] = paths[i] ? mem_xstrdup(paths[i]) : NULL;
     take_stamps(context, context->stamps);
-    enum err_code code = !files->certificate == !files->key
-                             ? make(context, &context->openssl, err)
-                             : err_set(err, ERR_INVALID, "a certificate and its key go together");
+    enum err_code code =
+        !files->certificate == !files->key
+            ? make(context, &context->openssl, err)
+            : err_set(err, ERR_INVALID, "a certificate and its key must be given together");
     if (code == ERR_OK)
         *ret = context;
     else
@@ -323,8 +324,10 @@ SSL_CTX *tls_context_get(struct tls_context *context)
         SSL_CTX_free(context->openssl);
         context->openssl = fresh;
     } else if (has_changed && context->say) {
-        char line[sizeof(err.text) + 64];
-        snprintf(line, sizeof(line), "the certificate before is still used: %s", err.text);
+        char line[sizeof(err.text) + 80];
+        snprintf(line, sizeof(line),
+                 "cannot reload the TLS files, so the previous certificate is still used: %s",
+                 err.text);
         context->say(context->say_context, line);
     }
     return context->openssl;

@@ -66,9 +66,13 @@ struct tls_context *tls_identity_context(struct tls_identity *identity)
     bool holds_back = identity->resolved && can_prove(identity->resolved, &identity->recorded) &&
                       !can_prove(identity->current, &identity->recorded);
     if (holds_back && !identity->is_held_back && identity->say)
-        identity->say(identity->say_context,
-                      "the renewed --peer-cert is not used yet, because the members know only the "
-                      "key of the previous one: upgrade all members before that one expires");
+        identity->say(
+            identity->say_context,
+            "the renewed --peer-cert is not used yet, because the key of the previous one is still "
+            "recorded for this member. If \"concordfs status\" shows a feature level below 7, "
+            "upgrade all members before the previous certificate expires");
+    if (!holds_back && identity->is_held_back && identity->say)
+        identity->say(identity->say_context, "the renewed --peer-cert is now in use");
     identity->is_held_back = holds_back;
     return holds_back ? identity->resolved : identity->current;
 }

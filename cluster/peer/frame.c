@@ -64,22 +64,25 @@ enum err_code frame_header_decode(const uint8_t *from, struct frame_header *ret,
         .to = get_le64(from + 28),
     };
     if (get_le32(from + 36) != crc32c(0, bytes_of(from, 36)))
-        return err_set(err, ERR_INVALID, "a frame whose header's checksum is wrong");
+        return err_set(err, ERR_INVALID, "a frame header has a wrong checksum");
     if (header.size > FRAME_SIZE_MAX)
-        return err_set(err, ERR_INVALID, "a frame of %" PRIu32 " bytes, more than %d", header.size,
-                       FRAME_SIZE_MAX);
+        return err_set(err, ERR_INVALID, "a frame of %" PRIu32 " bytes exceeds the limit of %d",
+                       header.size, FRAME_SIZE_MAX);
     bool first = header.kind == FRAME_HELLO || header.kind == FRAME_REFUSED ||
                  header.kind == FRAME_JOIN;
     if (header.kind == FRAME_JOINED && header.size > FRAME_SIZE_JOINED_MAX)
-        return err_set(err, ERR_INVALID, "an answer to a join of %" PRIu32 " bytes, more than %d",
-                       header.size, FRAME_SIZE_JOINED_MAX);
+        return err_set(err, ERR_INVALID,
+                       "a join response of %" PRIu32 " bytes exceeds the limit of %d", header.size,
+                       FRAME_SIZE_JOINED_MAX);
     if (first && header.size > FRAME_SIZE_FIRST_MAX)
-        return err_set(err, ERR_INVALID, "a first frame of %" PRIu32 " bytes, more than %d",
-                       header.size, FRAME_SIZE_FIRST_MAX);
+        return err_set(err, ERR_INVALID,
+                       "a first frame of %" PRIu32 " bytes exceeds the limit of %d", header.size,
+                       FRAME_SIZE_FIRST_MAX);
     if ((header.kind == FRAME_MARK || header.kind == FRAME_ACK) && header.size != FRAME_MARK_SIZE - FRAME_HEADER_SIZE)
-        return err_set(err, ERR_INVALID, "a position of %" PRIu32 " bytes", header.size);
+        return err_set(err, ERR_INVALID, "a log position has an invalid size of %" PRIu32 " bytes",
+                       header.size);
     if (header.kind < FRAME_HELLO || (header.kind > FRAME_PART && header.kind < FRAME_OWN) || header.kind > FRAME_KIND_MAX)
-        return err_set(err, ERR_INVALID, "a frame of the unknown kind %" PRIu32, header.kind);
+        return err_set(err, ERR_INVALID, "a frame has the unknown kind %" PRIu32, header.kind);
     *ret = header;
     return ERR_OK;
 }
@@ -142,7 +145,7 @@ static enum err_code check_body(const struct frame_reader *reader, struct bytes 
                                 struct err *err)
 {
     if (crc32c(0, body) != reader->header.sum)
-        return err_set(err, ERR_INVALID, "a frame of kind %" PRIu32 " whose checksum is wrong",
+        return err_set(err, ERR_INVALID, "a frame of kind %" PRIu32 " has a wrong checksum",
                        reader->header.kind);
     return ERR_OK;
 }

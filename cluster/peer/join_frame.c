@@ -73,7 +73,7 @@ enum err_code join_request_decode(struct bytes body, struct join_request *ret, s
     }
     bool needs_member = !request.own_cluster_id;
     if (cursor.failed || has_member != needs_member)
-        return err_set(err, ERR_INVALID, "a malformed request to join");
+        return err_set(err, ERR_INVALID, "the join request is malformed");
     enum err_code code = check_request(&request, err);
     if (code == ERR_OK)
         *ret = request;
@@ -117,7 +117,7 @@ enum err_code join_answer_decode(struct bytes body, struct join_answer *ret, str
         }
     }
     if (cursor.failed || ret->cluster_id == 0 || !can_be_member(ret->id))
-        return err_set(err, ERR_INVALID, "a malformed answer to a request to join");
+        return err_set(err, ERR_INVALID, "the response to the join request is malformed");
     return ERR_OK;
 }
 

@@ -254,12 +254,13 @@ static enum err_code message_check(const struct connection *connection,
     const struct peers *peers = connection->peers;
     bool own = message->from == peers->options.member_id;
     if (raft_message_is_local(message->type))
-        return err_set(err, ERR_INVALID, "a message of the local type %d", (int)message->type);
+        return err_set(err, ERR_INVALID, "received a message of the local type %d",
+                       (int)message->type);
     if (message->to != peers->options.member_id)
-        return err_set(err, ERR_INVALID, "a message for " ID, message->to);
+        return err_set(err, ERR_INVALID, "received a message for " ID, message->to);
     if (is_forwarded(message->type) ? peers_is_local_id(peers, message->from) && !own
                                     : message->from != connection->id)
-        return err_set(err, ERR_INVALID, "a message from " ID " on the connection of " ID,
+        return err_set(err, ERR_INVALID, "received a message from " ID " on the connection of " ID,
                        message->from, connection->id);
     return ERR_OK;
 }
@@ -294,7 +295,8 @@ static void on_messages(struct connection *connection, struct bytes body)
     while (connection->state == CONNECTION_OPEN && frame_message_next(&cursor, &message))
         deliver(connection, message);
     if (cursor.failed)
-        connection_refuse(connection, PEER_REFUSED_FRAME, true, "a malformed frame of messages");
+        connection_refuse(connection, PEER_REFUSED_FRAME, true,
+                          "received a malformed frame of messages");
 }
 
 /* --- the net's callbacks ---------------------------------------------------------------------- */
@@ -425,11 +427,18 @@ static void report_silent_stranger(const struct connection *connection)
     for (size_t i = 0; i < peers->count; i++)
         if (!member_key_is_set(&peers->table[i]->key) || net_keys_have(&keys, &peers->table[i]->key))
             return;
-    handler->stranger(
-        handler->context, net_address(peers->options.net, connection->stream), PEER_REFUSED_KEY,
-        "a member of another cluster expects another key at this address. If this one was restored "
-        "or recovered, stop that member. Only if that cluster is in use, stop this member and run "
-        "\"concordfs rejoin\" with an invitation from \"concordfs member invite --replace\"");
+    /* Releases up to 0.5 cannot verify the lasting key that an invitation names. */
+    const struct net_keys own = net_own_keys(peers->options.net);
+    bool is_older = member_key_is_set(&own.lasting) && !member_key_is_set(&keys.lasting);
+    char text[ERR_TEXT_SIZE];
+    snprintf(text, sizeof text,
+             "%sa member of another cluster expects another key at this address. If this one was "
+             "restored or recovered, stop that member. Only if that cluster is in use, stop this "
+             "member and run \"concordfs rejoin\" with an invitation from \"concordfs member "
+             "invite --replace\"",
+             is_older ? "a joining host needs a newer concordfs, or " : "");
+    handler->stranger(handler->context, net_address(peers->options.net, connection->stream),
+                      PEER_REFUSED_KEY, text);
 }
 
 static void on_closed(void *context, const struct err *why)

@@ -37,23 +37,23 @@ enum err_code hello_check_header(void *context, const struct frame_header *heade
     const struct peers_options *options = &connection->peers->options;
     connection->refusal = PEER_REFUSED_FRAME;
     if (!kind_is_due(connection, header->kind))
-        return err_set(err, ERR_INVALID, "a frame of kind %" PRIu32 " is not due here",
+        return err_set(err, ERR_INVALID, "received an unexpected frame of kind %" PRIu32,
                        header->kind);
     if (header->kind == FRAME_HELLO || header->kind == FRAME_REFUSED || header->kind == FRAME_JOIN)
         return ERR_OK;
     if (header->cluster_id != options->cluster_id) {
         connection->refusal = PEER_REFUSED_CLUSTER;
-        return err_set(err, ERR_INVALID, "a frame of cluster " ID ", this is " ID,
+        return err_set(err, ERR_INVALID, "received a frame of cluster " ID ", but this is " ID,
                        header->cluster_id, options->cluster_id);
     }
     if (header->from != connection->id) {
         connection->refusal = PEER_REFUSED_FROM;
-        return err_set(err, ERR_INVALID, "a frame from " ID " on the connection of " ID,
+        return err_set(err, ERR_INVALID, "received a frame from " ID " on the connection of " ID,
                        header->from, connection->id);
     }
     if (header->to != options->member_id) {
         connection->refusal = PEER_REFUSED_TO;
-        return err_set(err, ERR_INVALID, "a frame for " ID ", this is " ID, header->to,
+        return err_set(err, ERR_INVALID, "received a frame for " ID ", but this is " ID, header->to,
                        options->member_id);
     }
     return ERR_OK;
@@ -62,7 +62,8 @@ enum err_code hello_check_header(void *context, const struct frame_header *heade
 enum err_code hello_check_joined_header(void *context, const struct frame_header *header, struct err *err)
 {
     if (header->kind != FRAME_MESSAGES && header->kind < FRAME_OWN)
-        return err_set(err, ERR_INVALID, "a frame of kind %" PRIu32 " in parts", header->kind);
+        return err_set(err, ERR_INVALID, "a frame of kind %" PRIu32 " must not be fragmented",
+                       header->kind);
     return hello_check_header(context, header, err);
 }
 
@@ -121,7 +122,9 @@ static enum peer_refusal check_former(struct connection *connection, const struc
         return 0;
     enum peer_refusal why = own->handler.former(own->handler.context, hello->cluster_id, &connection->refusal_report);
     if (why == PEER_REFUSED_DOUBT)
-        return refuse(why, err, "a member that \"concordfs recover\" has made runs here, and decides which cluster stops");
+        return refuse(why, err,
+                      "this member was created by \"concordfs recover\", and is still deciding "
+                      "which cluster stops");
     if (!why)
         return 0;
     return refuse(hello->report.size ? PEER_REFUSED_RECOVERED : PEER_REFUSED_REMOVED, err,
@@ -166,7 +169,7 @@ static enum peer_refusal hello_check(struct connection *connection,
                       own->member_id, hello->from);
     if (header->cluster_id != hello->cluster_id || header->from != hello->from ||
         header->to != hello->to || hello->channel >= PEER_CHANNEL_COUNT)
-        return refuse(PEER_REFUSED_FRAME, err, "a hello that contradicts itself");
+        return refuse(PEER_REFUSED_FRAME, err, "the handshake is inconsistent");
     if (peers_is_removed(peers, hello->from))
         return refuse(PEER_REFUSED_REMOVED, err, "member " ID " was removed from cluster " ID,
                       hello->from, own->cluster_id);
@@ -244,7 +247,8 @@ static void incoming_hello(struct connection *connection, const struct frame_hea
         return;
     }
     if (!peer && !(peer = peers_add(peers, hello->from))) {
-        connection_refuse(connection, PEER_REFUSED_FULL, false, "member " ID " has %d peers",
+        connection_refuse(connection, PEER_REFUSED_FULL, false,
+                          "member " ID " has reached its limit of %d peers",
                           peers->options.member_id, RAFT_MEMBERS_MAX);
         return;
     }
@@ -288,7 +292,7 @@ static void outgoing_hello(struct connection *connection, const struct frame_hea
         why = refuse(PEER_REFUSED_FROM, &err, "'%s' is member " ID ", not " ID,
                      peer_place(connection->peer), hello->from, connection->id);
     if (!why && hello->channel != connection->channel)
-        why = refuse(PEER_REFUSED_FRAME, &err, "a hello of another channel");
+        why = refuse(PEER_REFUSED_FRAME, &err, "the handshake is for another channel");
     if (!why)
         why = ask_witness(connection, hello, &err);
     if (why) {
@@ -319,7 +323,7 @@ void hello_read(struct connection *connection, const struct frame_header *header
 {
     struct frame_hello hello;
     if (frame_hello_decode(body, &hello) != ERR_OK)
-        connection_unfit(connection, PEER_REFUSED_FRAME, "a malformed hello");
+        connection_unfit(connection, PEER_REFUSED_FRAME, "the handshake is malformed");
     else if (connection->outgoing)
         outgoing_hello(connection, header, &hello);
     else
@@ -342,7 +346,7 @@ void hello_refused(struct connection *connection, struct bytes body)
     uint32_t why;
     raft_id id = connection->id;
     if (frame_refused_decode(body, &why, text) != ERR_OK) {
-        connection_unfit(connection, PEER_REFUSED_FRAME, "a malformed refusal");
+        connection_unfit(connection, PEER_REFUSED_FRAME, "received a malformed refusal");
         return;
     }
     struct peers_witness *witness = connection->peers->options.witness;
@@ -371,8 +375,9 @@ void join_read(struct connection *connection, struct bytes body)
     connection->id = request.member.id;
     if (request.version != FRAME_VERSION) {
         connection_refuse(connection, PEER_REFUSED_VERSION, false,
-                          "the joiner speaks version %" PRIu32 " of the protocol, and this member "
-                          "version %d", request.version, FRAME_VERSION);
+                          "the joining host uses version %" PRIu32
+                          " of the protocol, and the member version %d: upgrade the older",
+                          request.version, FRAME_VERSION);
         return;
     }
     struct net_keys proved = {0};

@@ -67,7 +67,7 @@ enum peer_refusal trust_check(const struct connection *connection, raft_id from,
         peer && (member_key_is_set(&peer->key) || member_key_is_set(&peer->proved.handshake));
     if (is_known ? is_same_peer(peer, &proved) : !is_required)
         return 0;
-    (void)err_set(err, ERR_DENIED, "this is not the key of a member that is known here");
+    (void)err_set(err, ERR_DENIED, "the key does not belong to a known member");
     return PEER_REFUSED_KEY;
 }
 

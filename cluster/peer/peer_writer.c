@@ -283,7 +283,7 @@ void lane_acknowledged(struct connection *connection, struct bytes body)
     int64_t now = peers_now(connection->peers);
     CHECK(connection->outgoing && connection->state == CONNECTION_OPEN);
     if (!pacer_acknowledge(pacer, get_le64(body.data), now)) {
-        connection_unfit(connection, PEER_REFUSED_FRAME, "an acknowledgement of nothing");
+        connection_unfit(connection, PEER_REFUSED_FRAME, "received an invalid acknowledgement");
         return;
     }
     if (pacer->rate_ns > peer->link.rate_ns) {

@@ -229,14 +229,14 @@ enum err_code raft_message_decode(struct bytes from, struct raft_received *ret, 
     raft_received_clear(ret);
     size_t count = wire_count(from, MESSAGE_ENTRIES);
     if (!entries_reserve(ret, count))
-        return err_set(err, ERR_INVALID, "a message of %zu entries", count);
+        return err_set(err, ERR_INVALID, "a message has too many entries (%zu)", count);
     while (wire_next(&cursor, &field))
         field_decode(&cursor, &field, ret);
     if (!cursor.failed)
         return ERR_OK;
     size_t place = from.size - cursor.rest.size;
     raft_received_clear(ret);
-    return err_set(err, ERR_INVALID, "a malformed message, at byte %zu of %zu", place, from.size);
+    return err_set(err, ERR_INVALID, "a message is malformed at byte %zu of %zu", place, from.size);
 }
 
 void raft_received_clear(struct raft_received *received)

@@ -128,7 +128,7 @@ bool client_folder_is_of_sync(const char *path)
 static enum err_code write_mark(const struct datadir *dir, const char *mark, struct err *err)
 {
     if (chmod(dir->anchor->route, S_IRWXU) != 0)
-        return err_set_errno(err, errno, "make \"%s\" private", dir->path);
+        return err_set_errno(err, errno, "cannot make \"%s\" private", dir->path);
     return textfile_write(dir->disk, DATADIR_CLIENT_MARK, bytes_of_text(mark), err);
 }
 
@@ -138,7 +138,10 @@ static enum err_code refuse_mark(const char *path, struct bytes mark, enum clien
     char *owner = parse_synced(mark);
     enum err_code code = ERR_INVALID;
     if (!owner && !bytes_starts_with(mark, BYTES_LITERAL(MOUNT_HEAD)))
-        code = err_set(err, ERR_OUTDATED, "\"%s\" was written by a newer version", path);
+        code = err_set(err, ERR_OUTDATED,
+                       "\"%s\" was written by a newer version of concordfs: use that version, or "
+                       "name a new data folder with --data",
+                       path);
     else if (owner && (!synced || strcmp(owner, synced) != 0))
         err_set(err, code,
                 "\"%s\" belongs to the sync client of \"%s\": name another data folder with --data",
@@ -199,7 +202,7 @@ enum err_code client_folder_request_adoption(const char *path, struct err *err)
     char *file = mem_xformat("%s/" ADOPTION_FILE, path);
     int fd = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     bool exists = fd >= 0 ? fsync(fd) == 0 : errno == EEXIST;
-    enum err_code code = exists ? ERR_OK : err_set_errno(err, errno, "create \"%s\"", file);
+    enum err_code code = exists ? ERR_OK : err_set_errno(err, errno, "cannot create \"%s\"", file);
     if (fd >= 0)
         close(fd);
     free(file);

@@ -52,7 +52,7 @@ static enum err_code make_folders(const char *path, struct err *err)
             continue;
         *at = '\0';
         if (mkdir(partial, 0700) != 0 && errno != EEXIST)
-            code = err_set_errno(err, errno, "create folder \"%s\"", partial);
+            code = err_set_errno(err, errno, "cannot create folder \"%s\"", partial);
         if (last)
             break;
         *at = '/';
@@ -65,7 +65,7 @@ static enum err_code take_lock(struct datadir *dir, struct err *err)
 {
     char *path = datadir_route(dir, "lock");
     dir->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    enum err_code code = dir->lock_fd < 0 ? err_set_errno(err, errno, "open \"%s\"", path)
+    enum err_code code = dir->lock_fd < 0 ? err_set_errno(err, errno, "cannot open \"%s\"", path)
                                           : folder_lock_take(dir->lock_fd, path, dir->path, err);
     free(path);
     return code;
@@ -97,7 +97,8 @@ static enum err_code identity_parse(const char *text, const char *path, struct i
                "concordfs data folder\nformat %*d\ncluster %16" SCNx64 "\nmember %16" SCNx64
                "\ngeneration %16" SCNx64 "\nname %63[^\n]",
                &ret->cluster_id, &ret->member_id, &ret->generation, ret->name) < 3)
-        return err_set(err, ERR_CORRUPT, "\"%s\" lacks a line", path);
+        return err_set(err, ERR_CORRUPT, "\"%s\" is incomplete: restore the file from a copy",
+                       path);
     return ERR_OK;
 }
 
@@ -122,8 +123,9 @@ enum err_code datadir_read_identity(struct datadir *dir, struct err *err)
         code = ERR_OK;
     } else if (code == ERR_CORRUPT) {
         code = err_set(err, code,
-                       "\"%s\" is damaged (its checksum does not fit): restore the file from a "
-                       "copy, or move the whole folder away to begin a new cluster", path);
+                       "\"%s\" is damaged (its checksum does not match): restore the file from a "
+                       "copy, or move the whole folder away to begin a new cluster",
+                       path);
     }
     free(text);
     buf_release(&content);
@@ -138,8 +140,9 @@ static enum err_code open_folder(struct datadir *dir, const char *path, struct e
         return code;
     dir->anchor = anchor_open(path);
     if (!dir->anchor)
-        return errno == ENOTDIR || errno == ENOENT ? err_set(err, ERR_INVALID, "\"%s\" is not a folder", path)
-                                                   : err_set_errno(err, errno, "open \"%s\"", path);
+        return errno == ENOTDIR || errno == ENOENT
+                   ? err_set(err, ERR_INVALID, "\"%s\" is not a folder", path)
+                   : err_set_errno(err, errno, "cannot open \"%s\"", path);
     dir->path = realpath(dir->anchor->name, NULL);
     if (!dir->path)
         dir->path = mem_xstrdup(dir->anchor->name);
@@ -213,7 +216,7 @@ enum err_code datadir_inspect(struct datadir *dir, int fd, const char *name, str
     *dir = (struct datadir){
         .path = mem_xstrdup(name), .anchor = anchor_reopen(fd, name), .lock_fd = -1};
     if (!dir->anchor)
-        return err_set_errno(err, errno, "open \"%s\"", name);
+        return err_set_errno(err, errno, "cannot open \"%s\"", name);
     enum err_code code = disk_posix_new(dir->anchor->route, &dir->disk, err);
     return code ? code : datadir_read_identity(dir, err);
 }
@@ -279,7 +282,7 @@ enum err_code datadir_remove_tree(const char *path, struct err *err)
         return ERR_OK;
     DIR *folder = errno == EISDIR || errno == EPERM ? opendir(path) : NULL;
     if (!folder)
-        return err_set_errno(err, errno, "remove \"%s\"", path);
+        return err_set_errno(err, errno, "cannot remove \"%s\"", path);
     enum err_code code = ERR_OK;
     struct dirent *entry;
     while (code == ERR_OK && (entry = readdir(folder))) {
@@ -291,7 +294,7 @@ enum err_code datadir_remove_tree(const char *path, struct err *err)
     }
     closedir(folder);
     if (code == ERR_OK && rmdir(path) != 0)
-        code = err_set_errno(err, errno, "remove folder \"%s\"", path);
+        code = err_set_errno(err, errno, "cannot remove folder \"%s\"", path);
     return code;
 }
 

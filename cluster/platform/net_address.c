@@ -52,9 +52,9 @@ static const char *split(const char *text, const char **ret_host, size_t *ret_si
         return NULL;
     }
     if (!colon)
-        return "no port";
+        return "the port is missing (expected HOST:PORT)";
     if (strchr(text, ':') != colon)
-        return "an address of IPv6 stands in brackets, as \"[::1]:80\"";
+        return "an IPv6 address needs brackets, as in \"[::1]:80\"";
     *ret_host = text;
     *ret_size = (size_t)(colon - text);
     *ret_port = colon + 1;
@@ -72,9 +72,9 @@ enum err_code net_address_parse(const char *text, struct net_address *ret, struc
     if (!wrong && !parse_port(port, &address.port))
         wrong = "the port is not a number up to 65535";
     if (!wrong && size == 0)
-        wrong = "no host";
+        wrong = "the host is missing (expected HOST:PORT)";
     if (!wrong && (size > NET_HOST_SIZE_MAX || (!bracketed && !host_is_plausible(host, size))))
-        wrong = "the host cannot be one";
+        wrong = "the host name is too long or has invalid characters";
     if (!wrong) {
         memcpy(address.host, host, size);
         if (bracketed &&

@@ -92,7 +92,7 @@ enum err_code textfile_read(struct disk *disk, const char *name, struct buf *ret
     enum err_code code = read_all(disk, name, &whole, err);
     struct bytes text = buf_bytes(&whole);
     if (code == ERR_OK && (text.size > TEXTFILE_SIZE_MAX || !textfile_unseal(&text)))
-        code = err_set(err, ERR_CORRUPT, "\"%s\" is damaged (its checksum does not fit)", name);
+        code = err_set(err, ERR_CORRUPT, "\"%s\" is damaged (its checksum does not match)", name);
     if (code == ERR_OK)
         buf_append(ret, text);
     buf_release(&whole);

@@ -204,7 +204,7 @@ enum err_code rpc_client_receive(struct rpc_client *client, struct bytes from, s
 {
     ssize_t taken = nghttp2_session_mem_recv(client->session, from.data, from.size);
     if (taken < 0)
-        return err_set(err, ERR_IO, "the server's answer is no HTTP/2: %s",
+        return err_set(err, ERR_IO, "the server's response is not valid HTTP/2: %s",
                        nghttp2_strerror((int)taken));
     if (!nghttp2_session_want_read(client->session) && !nghttp2_session_want_write(client->session))
         return err_set(err, ERR_CLOSING, "the server has ended the connection");

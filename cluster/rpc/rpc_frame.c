@@ -228,7 +228,7 @@ static struct bytes take(struct rpc_call *call, struct bytes chunk)
         if (call->is_held || call->is_paused)
             return chunk;
         if (call->has_message)
-            rpc_finish(call, GRPC_INTERNAL, "a unary call has one message");
+            rpc_finish(call, GRPC_INTERNAL, "a unary call must have exactly one message");
         else if (take_prefix(call, &chunk) && take_body(call, &chunk, &message))
             on_message(call, message);
     }

@@ -294,7 +294,8 @@ static enum err_code open_listeners(struct rpc_server *server, const char *list,
     enum err_code code = ERR_OK;
     while (list && *list && code == ERR_OK) {
         if (server->listener_count == RPC_LISTENERS_MAX)
-            return err_set(err, ERR_INVALID, "more than %d addresses", RPC_LISTENERS_MAX);
+            return err_set(err, ERR_INVALID, "cannot listen on more than %d addresses",
+                           RPC_LISTENERS_MAX);
         size_t size = strcspn(list, ",");
         char *address = bytes_to_text(bytes_of(list, size));
         code = net_listen(server->options.net, address, &acceptor,

@@ -247,7 +247,9 @@ static void answer_core(struct applier *applier, raft_index index)
 {
     enum err_code code = index ? respond(applier, index) : ERR_OK;
     if (code != ERR_OK)
-        fault(applier, code, &(struct err){.text = "the core refused an answer of apply"});
+        fault(
+            applier, code,
+            &(struct err){.text = "internal error: Raft rejected the result of applying entries"});
 }
 
 bool applier_has_told(const struct applier *applier, kv_rev revision)
@@ -312,7 +314,7 @@ static enum err_code configure(struct applier *applier, const struct entry *entr
     if (code == ERR_OK)
         code = membership_context_decode(ret->change.context, &ret->context);
     if (code != ERR_OK)     /* whoever proposed it: each member reads it alike */
-        return err_set(&ret->err, ERR_INVALID, "a configuration entry cannot be read");
+        return err_set(&ret->err, ERR_INVALID, "a membership change in the log cannot be read");
     code = membership_check(applier->membership, &ret->change, &ret->context, &ret->err);
     if (code == ERR_OK)
         code = level_check(ret->context.level, applier->level, &ret->err);

@@ -236,7 +236,8 @@ static void deliver(struct logwriter *writer, const struct raft_message *message
         else
             send_response(writer, message, response);
         if (code != ERR_OK && err_kind(code) == ERR_KIND_FAULT)
-            fault(writer, code, &(struct err){.text = "the core refused an answer of the log"});
+            fault(writer, code,
+                  &(struct err){.text = "internal error: Raft rejected the result of a log write"});
     }
 }
 
@@ -455,7 +456,9 @@ bool logwriter_turn(struct logwriter *writer, size_t waiting)
         settle(writer);
     if (!writer->flush) {               /* what was asked for is on disk already */
         if (wal_is_dead(writer->wal))
-            fault(writer, ERR_IO, &(struct err){.text = "the log is dead"});
+            fault(writer, ERR_IO,
+                  &(struct err){
+                      .text = "the log cannot be written: check the disk, and restart the member"});
         else
             writer->commit_durable = writer->commit_flushing;
         settle(writer);

@@ -74,7 +74,7 @@ void host_note_outage(struct host *host, const struct err *why)
     if (why->code != ERR_DENIED && why->code != ERR_CONFLICT && why->code != ERR_OUTDATED)
         return;
     if (why->code != host->refusal.code) {
-        char *line = mem_xformat("the copy is not updated until an operator acts: %s", why->text);
+        char *line = mem_xformat("the copy cannot be updated from this source: %s", why->text);
         host_say(host, LOG_LEVEL_ERROR, line);
         free(line);
     }

@@ -110,7 +110,7 @@ class Cluster:
     def check_refused(self, ordinal: int) -> None:
         pod = self.members[ordinal]
         assert pod.wait() == 1 and "this cluster exists" in pod.log()
-        assert "the cluster begins" not in pod.log()
+        assert "starting the cluster" not in pod.log()
 
 
 def install(cluster: Cluster) -> None:
@@ -185,7 +185,7 @@ def lose_volume_of_replacement(cluster: Cluster) -> None:
     pod = cluster.members[0]  # it keeps waiting, because most first members have been replaced
     until("it is told what to do", lambda: "replace only this member" in pod.log())
     pod.exec("sh", "-c", "! concordfs put /refused value")
-    assert not pod.passes("readiness") and "the cluster begins" not in pod.log()
+    assert not pod.passes("readiness") and "starting the cluster" not in pod.log()
     cluster.replace(0, through=2)
     cluster.check_complete()
 

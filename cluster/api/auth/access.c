@@ -26,18 +26,18 @@ static enum err_code kind_read(struct access *access, const char *kind, struct e
     if (bytes_starts_with(text, jwt))
         return jwt_new(&access->jwt, bytes_skip(text, jwt.size), err);
     return err_set(err, ERR_INVALID,
-                   "\"%s\" is no kind of token: there are simple, and jwt,sign-method=METHOD,...",
-                   kind);
+                   "\"%s\" is not a token type: use simple or jwt,sign-method=METHOD,...", kind);
 }
 
 static enum err_code check(const struct access_options *options, struct err *err)
 {
     unsigned cost = options->password_cost;
     if (cost && (cost < PASSWORD_COST_MIN || cost > PASSWORD_COST_MAX))
-        return err_set(err, ERR_INVALID, "the cost of passwords is %d to %d, and not %u",
+        return err_set(err, ERR_INVALID, "the bcrypt cost must be from %d to %d, not %u",
                        PASSWORD_COST_MIN, PASSWORD_COST_MAX, cost);
     if (options->token_ttl_s < 0 || options->token_ttl_s > ACCESS_TTL_MAX_S)
-        return err_set(err, ERR_INVALID, "a token lives 1 to %lld seconds", ACCESS_TTL_MAX_S);
+        return err_set(err, ERR_INVALID, "the lifetime of a token must be from 1 to %lld seconds",
+                       ACCESS_TTL_MAX_S);
     return ERR_OK;
 }
 

@@ -82,7 +82,7 @@ static enum err_code options_read(struct bytes from, struct options *ret, struct
         char **place = sign ? option_of(ret, bytes_of(one.data, (size_t)(sign - one.data))) : NULL;
         if (!place || *place)
             return err_set(err, ERR_INVALID,
-                           "\"%.*s\" is no option of jwt, or stands there twice: there are "
+                           "the jwt option \"%.*s\" is unknown or repeated: the options are "
                            "pub-key=FILE, priv-key=FILE, sign-method=METHOD and ttl=TIME",
                            (int)one.size, one.data);
         struct bytes value = bytes_skip(one, (size_t)(sign - one.data) + 1);
@@ -143,9 +143,10 @@ static enum err_code key_try(const struct jwt *jwt, const char *path, struct err
     struct buf signature = {0};
     bool works = sign(jwt, text, &signature) && verify(jwt, text, buf_bytes(&signature));
     buf_release(&signature);
-    return works ? ERR_OK
-                 : err_set(err, ERR_INVALID, "the key \"%s\" makes no valid signature with %s",
-                           path, jwt->method->name);
+    return works
+               ? ERR_OK
+               : err_set(err, ERR_INVALID, "the key \"%s\" cannot create a valid signature with %s",
+                         path, jwt->method->name);
 }
 
 static enum err_code key_pair_read(struct jwt *jwt, const struct options *options, struct err *err)
@@ -159,7 +160,7 @@ static enum err_code key_pair_read(struct jwt *jwt, const struct options *option
     if (!code && jwt->can_sign && options->public_key)
         code = key_file_public(options->public_key, &public_key, err);
     if (public_key && EVP_PKEY_eq(jwt->key, public_key) != 1)
-        code = err_set(err, ERR_INVALID, "\"%s\" and \"%s\" do not belong together",
+        code = err_set(err, ERR_INVALID, "\"%s\" and \"%s\" are not a key pair",
                        options->public_key, options->private_key);
     EVP_PKEY_free(public_key);
     ERR_clear_error();
@@ -189,8 +190,8 @@ static enum err_code configure(struct jwt *jwt, const struct options *options, s
             "jwt needs sign-method=METHOD: HS256, RS256, PS256, ES256 (or 384, 512), EdDSA");
     jwt->ttl_s = options->ttl ? ttl_of(options->ttl) : JWT_TTL_DEFAULT_S;
     if (jwt->ttl_s <= 0)
-        return err_set(err, ERR_INVALID, "ttl=%s is no time: 300s, 5m and 1h are%s", options->ttl,
-                       units_time_hint(bytes_of_text(options->ttl)));
+        return err_set(err, ERR_INVALID, "ttl=%s is not a duration such as 300s, 5m or 1h%s",
+                       options->ttl, units_time_hint(bytes_of_text(options->ttl)));
     const struct method *method = jwt->method;
     enum err_code code = method->digest ? algorithm_require_digest(method->digest, err) : ERR_OK;
     if (!code && method->family != FAMILY_HMAC)

@@ -14,9 +14,10 @@ enum err_code key_file_read(const char *path, struct buf *ret, struct err *err)
     size_t size_max = FILE_SIZE_MAX_KIB * KIB;
     FILE *file = fopen(path, "re");
     if (!file)
-        return err_set_errno(err, errno, "the key \"%s\"", path);
+        return err_set_errno(err, errno, "cannot read the key \"%s\"", path);
     ret->size = fread(buf_extend(ret, size_max + 1), 1, size_max + 1, file);
-    enum err_code code = ferror(file) ? err_set_errno(err, errno, "the key \"%s\"", path) : ERR_OK;
+    enum err_code code =
+        ferror(file) ? err_set_errno(err, errno, "cannot read the key \"%s\"", path) : ERR_OK;
     (void)fclose(file);
     if (!code && !ret->size)
         return err_set(err, ERR_INVALID, "the key \"%s\" is empty", path);

@@ -55,7 +55,7 @@ enum err_code password_hash(struct bytes password, unsigned cost, struct buf *re
     if (password.size && memchr(password.data, 0, password.size))
         return err_set(err, ERR_INVALID, "the password has a NUL byte");
     if (!setting_draw(cost, setting))
-        return err_set_errno(err, errno, "getrandom");
+        return err_set_errno(err, errno, "cannot generate a random salt");
     struct crypt_data *data = mem_xzalloc(sizeof(*data));
     const char *text = hash(password, setting, data);
     if (text)

@@ -183,7 +183,7 @@ enum err_code json_read(const struct ProtobufCMessageDescriptor *schema, struct 
         return err_set(err, ERR_INVALID, "%.200s", error.text);
     *text = bytes_skip(*text, (size_t)error.position);
     code = json_is_object(value) ? object_read(schema, value, ret, err)
-                                 : err_set(err, ERR_INVALID, "JSON is no object");
+                                 : err_set(err, ERR_INVALID, "the JSON value is not an object");
     json_decref(value);
     return code;
 }

@@ -126,7 +126,8 @@ static enum err_code write_repaired(struct archive_writer *writer, struct buf *r
     }
     buf_release(&value);
     if (code == ERR_NOT_FOUND)
-        return err_set(err, ERR_BUSY, "a damaged value was compacted meanwhile; save it again");
+        return err_set(err, ERR_BUSY,
+                       "a damaged value was compacted during the backup; save the backup again");
     return code;
 }
 

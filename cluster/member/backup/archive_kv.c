@@ -55,7 +55,7 @@ static enum err_code serve(const struct archive_kv *archive, struct kv_request *
         if (kv_validate_range(&request->range, &request->err))
             return request->err.code;
         if (is_version_lost(archive->store, &request->range))
-            return err_set(&request->err, ERR_CORRUPT, "the backup has lost this version");
+            return err_set(&request->err, ERR_CORRUPT, "this version is missing from the backup");
         return store_read(archive->store, request, 0);
     case KV_LOOKUP:
     case KV_LIST:

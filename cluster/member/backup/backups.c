@@ -46,7 +46,8 @@ struct backup {
 static enum err_code check_store(const struct common *common, struct err *err)
 {
     if (common_is_ending(common))
-        return err_set(err, ERR_CLOSING, "the member stops; save the backup from another member");
+        return err_set(err, ERR_CLOSING,
+                       "the member is stopping; save the backup from another member");
     if (common_store_is_held(common))
         return err_set(err, ERR_BUSY,
                        BACKUP_STORE_REPLACED "; save the backup later, or from another member");
@@ -72,7 +73,8 @@ enum err_code backup_open(struct backups *backups, struct backup_receiver *recei
         backups->space->backup_count++;
         return ERR_OK;
     }
-    return err_set(err, ERR_BUSY, "this member sends %d backups already; wait for one of them",
+    return err_set(err, ERR_BUSY,
+                   "this member is already sending %d backups; wait until one has finished",
                    BACKUPS_MAX);
 }
 

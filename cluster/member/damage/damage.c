@@ -41,9 +41,10 @@ static const char *remedy(const struct damage *damage)
     if (damage->applier->is_damaged)
         return "nothing can be saved any more: copy what can be read (mount with reads=local if "
                "necessary), and restore a backup";
-    return damage_needs_store(damage)
-               ? "the rest is served, but a restart may fail: copy it now, or restore a backup"
-               : "the rest is served: overwrite or delete what is damaged, or restore a backup";
+    return damage_needs_store(damage) ? "the rest is still readable, but a restart may fail: copy "
+                                        "it now, or restore a backup"
+                                      : "the rest is still readable: overwrite or delete what is "
+                                        "damaged, or restore a backup";
 }
 
 bool damage_describe(const struct damage *damage, struct err *ret)

@@ -125,8 +125,8 @@ static void answer_without_quorum(struct compaction *compaction)
     LIST_FOR_EACH_SAFE(link, &compaction->waiting) {
         struct kv_request *request = request_of(link);
         err_set(&request->err, ERR_TIMEOUT,
-                "revision %lld is compacted, but the quota does not have the space yet: the quorum "
-                "is lost",
+                "revision %lld is compacted, but its space still counts against the quota, because "
+                "the quorum is lost",
                 (long long)request->compact.revision);
         answer(compaction, request, ERR_TIMEOUT);
     }

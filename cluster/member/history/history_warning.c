@@ -70,6 +70,6 @@ void history_warning_check(struct history_warning *warning, const struct common 
              "quota SIZE\", or lower the setting history");
     else if (was_shortened && history->reason == KV_HISTORY_DISK)
         warn(common, history, &warning->disk_quiet_ns,
-             "a disk is nearly full: free space beside the data folders; \"concordfs status\" "
-             "shows it on each member");
+             "a disk is nearly full: free space on the disks of the data folders; \"concordfs "
+             "status\" shows it on each member");
 }

@@ -108,7 +108,7 @@ static void on_step_failed(struct scrubber *scrubber)
              !applier_stall_if_damaged(scrubber->applier, code))
         common_fail(common, code, &scrubber->err);
     else if (!scrubber->retry_ns)
-        common_say(common, LOG_LEVEL_WARNING, "the scrub waits: %s", scrubber->err.text);
+        common_say(common, LOG_LEVEL_WARNING, "the scrub is delayed: %s", scrubber->err.text);
     scrubber->retry_ns = common_now(common) + RETRY_NS;
 }
 

@@ -67,10 +67,11 @@ static enum err_code check_level(const struct requests *requests, unsigned level
         buf_append_format(&names, "%s%s", names.size ? ", " : ": ", member->name);
     }
     buf_append_u8(&names, 0);
-    enum err_code code =
-        err_set(err, ERR_NOT_CAPABLE, "this needs a newer version of concordfs on every member%s",
-                names.size > 1 ? (const char *)names.data
-                               : "; they agree on it shortly, unless the level is pinned");
+    enum err_code code = err_set(
+        err, ERR_NOT_CAPABLE, "this needs a newer version of concordfs on every member%s",
+        names.size > 1
+            ? (const char *)names.data
+            : "; if all are upgraded, try again shortly, unless the feature level is pinned");
     buf_release(&names);
     return code;
 }
@@ -170,7 +171,7 @@ static enum err_code check_history_change(const struct requests *requests,
     enum err_code code = history_change_validate(change, &request->err);
     if (!code && change->action == HISTORY_PIN && !when_is_pin_name(change->name))
         code = err_set(&request->err, ERR_INVALID,
-                       "the name of a pin must not read as a revision or a time, or begin with "
+                       "the name of a pin must not look like a revision or a time, or begin with "
                        "'-', '@' or '.'");
     return code ? code : check_level(requests, history_change_level(change), &request->err);
 }

@@ -56,7 +56,8 @@ void common_fail(struct common *common, enum err_code code, const struct err *er
 enum err_code common_failed(struct common *common, enum err_code code)
 {
     if (code != ERR_OK && err_kind(code) == ERR_KIND_FAULT)
-        common_fail(common, code, &(struct err){.text = "the raft core failed"});
+        common_fail(common, code,
+                    &(struct err){.text = "internal error in Raft: restart the member"});
     return code;
 }
 

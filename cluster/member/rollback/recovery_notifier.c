@@ -181,9 +181,8 @@ enum err_code recovery_notifier_check(const struct recovery_notifier *notifier, 
             by = former->members[i].name;
     return err_set(
         err, ERR_RETIRED,
-        "this recovered member has stopped: its old cluster still works and %s newer "
-        "saves, and nothing was saved here. To come back as a new member: " REJOIN_COMMAND
-        " --data %s",
+        "this recovered member has stopped: its old cluster still works and %s newer saves, and "
+        "nothing was saved here. To join again as a new member: " REJOIN_COMMAND " --data %s",
         former->verdict == FORMER_COPY_STOPS ? "has" : "may have", by,
         notifier->common->identity.name, common_data_path(notifier->common));
 }

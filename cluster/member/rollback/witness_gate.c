@@ -98,11 +98,12 @@ static void say_waiting(struct common *common, raft_id awaited)
     struct peer_status peer;
     if (awaited == RAFT_NOBODY)
         common_notice(common, KV_NOTICE_WAITING,
-                      "this member does not vote before a majority has confirmed its disk");
+                      "this member does not vote until a majority has confirmed that its disk was "
+                      "not rolled back");
     else if (peers_find(common->peers, awaited, &peer) && peer.refusal == PEER_REFUSED_DOUBT)
         common_notice(common, KV_NOTICE_WAITING,
-                      "this member does not vote while another process of it is connected, or a "
-                      "recovered member decides");
+                      "this member does not vote while a copy of it is connected, or while a "
+                      "recovered member decides which cluster stops");
 }
 
 bool gate_is_passed(struct witness *witness, int64_t now)

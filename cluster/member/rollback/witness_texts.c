@@ -22,7 +22,7 @@ enum err_code witness_explain(const struct witness *witness, struct err *err)
     const char *when = format_time(lineage->retired_time, &room), *data = common_data_path(common);
     if (lineage->retirement == RETIRED_OLDER)
         (void)err_set(err, ERR_RETIRED,
-                      OLDER ". To come back as a new member: " REJOIN_COMMAND " --data %s", name,
+                      OLDER ". To join again as a new member: " REJOIN_COMMAND " --data %s", name,
                       when, by, name, data);
     else if (lineage->retirement == RETIRED_CLONE)
         (void)err_set(err, ERR_RETIRED,
@@ -32,8 +32,9 @@ enum err_code witness_explain(const struct witness *witness, struct err *err)
                       name, when, by, data);
     else
         (void)err_set(err, ERR_RETIRED,
-                      "the cluster of \"%s\" was replaced by \"concordfs recover\", as \"%s\" told "
-                      "at %s%s. To come back as a new member: " REJOIN_COMMAND " --data %s",
+                      "the cluster of \"%s\" was replaced by \"concordfs recover\", as \"%s\" "
+                      "reported at %s%s. To join again as a new member: " REJOIN_COMMAND
+                      " --data %s",
                       name, by, when,
                       lineage->has_newer_saves ? ". This folder has newer saves, which the "
                                                  "recovered member lacks; rejoin sets them aside"

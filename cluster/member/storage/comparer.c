@@ -27,10 +27,10 @@ static void fence(struct comparer *comparer, const struct divergence_finding *fi
     snprintf(who, sizeof who, "%zu of %zu voters have", finding->votes, finding->voters);
     enum err_code code =
         err_set(&err, ERR_DIVERGED,
-                "the state of this member is not the others': at entry %" PRIu64
-                " it has %016" PRIx64 ", %s %016" PRIx64
-                "; it serves nobody any more; its log is whole: fetch the state from the "
-                "others with \"concordfs rebuild%s%s\", then start it again",
+                "the state of this member differs from the other members: at entry %" PRIu64
+                " it has hash %016" PRIx64 ", %s %016" PRIx64
+                "; it has stopped, and its log is intact: fetch their state with \"concordfs "
+                "rebuild%s%s\", then start it again",
                 finding->own.index, finding->own.hash, finding->votes ? who : "the leader has",
                 finding->other, path ? " --data " : "", path ? path : "");
     /* This is the member's last act, so the loop may wait for the disk. Without the verdict the

@@ -52,8 +52,9 @@ static void done(struct worker_job *job)
     if (reopen->code == ERR_NO_SPACE) {
         applier_refused(reopen->applier);
     } else if (reopen->code == ERR_OK && !was_requested) {
-        common_say(common, LOG_LEVEL_NOTICE, "%s: the store goes on behind entry %" PRIu64,
-                   reopen->applier->no_space ? "there is room on the disk again" : "after damage",
+        common_say(common, LOG_LEVEL_NOTICE, "%s: the store resumes after entry %" PRIu64,
+                   reopen->applier->no_space ? "the disk has free space again"
+                                             : "reopened after damage",
                    store_applied(common->store));
         applier_resume(reopen->applier);
     } else if (applier_stall_if_damaged(reopen->applier, reopen->code)) {
@@ -84,11 +85,12 @@ static void was_refused(struct reopen *reopen)
 {
     struct common *common = reopen->common;
     if (!common->home) {
-        common_fail(common, ERR_IO, &(struct err){.text = "the store was refused room"});
+        common_fail(common, ERR_IO,
+                    &(struct err){.text = "cannot write to the store: the disk is full"});
         return;
     }
     common_say(common, LOG_LEVEL_ERROR,
-               "the disk is full: nothing is applied until there is room again");
+               "the disk is full: this member applies no changes until you free space on it");
     snapshotter_was_refused(reopen->snapshotter);
     wait_for_room(reopen, common_now(common) + REOPEN_PERIOD_NS);
 }

@@ -26,7 +26,9 @@ static void measure(struct space *space)
     bool is_low = space->lacks_bytes || lacks_inodes;
     if (is_low != space->is_low)
         common_say(common, is_low ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
-                   is_low ? "the disk is nearly full" : "there is room on the disk again");
+                   is_low
+                       ? "the disk is nearly full: free space on the filesystem of the data folder"
+                       : "the disk has free space again");
     space->is_low = is_low;
 }
 
@@ -108,8 +110,9 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
     if (bytes.size != 1 || bytes.data[0] > 1)
         return;
     if (bytes.data[0] != space_is_low(space, from))
-        common_say(common, bytes.data[0] ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, "the disk of member %s %s",
-                   common_name_of(common, from), bytes.data[0] ? "is nearly full" : "has room again");
+        common_say(common, bytes.data[0] ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+                   "the disk of member %s %s", common_name_of(common, from),
+                   bytes.data[0] ? "is nearly full" : "has free space again");
     for (size_t i = space->low_count; i-- > 0;)
         if (space->low[i].id == from)
             forget(space, i);
@@ -260,7 +263,7 @@ static void hand_over(struct space *space, int64_t now)
     if (to == RAFT_NOBODY)
         return;
     space->hand_over_ns = now + 4 * common->election_ns;    /* a leader takes no entries while it tries */
-    common_say(common, LOG_LEVEL_NOTICE, "handing the leadership to %s, which has room on its disk",
+    common_say(common, LOG_LEVEL_NOTICE, "handing the leadership to %s, which has free disk space",
                membership_find(&common->membership, to)->name);
     common_failed(common, raft_transfer_leader(common->raft, to));
     common_wake(common);

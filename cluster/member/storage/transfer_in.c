@@ -48,6 +48,13 @@ void transfer_in_forget(struct transfer *transfer)
     *in = (struct transfer_in){.work = in->work};
 }
 
+const char *transfer_sender_name(const struct transfer *transfer)
+{
+    const struct membership_member *sender =
+        membership_find(&transfer->common->membership, transfer->in.message->from);
+    return sender && sender->name[0] ? sender->name : "another member";
+}
+
 void transfer_in_say_done(struct transfer *transfer, const char *failure)
 {
     struct transfer_in *in = &transfer->in;
@@ -56,8 +63,8 @@ void transfer_in_say_done(struct transfer *transfer, const char *failure)
     buf_append_u8(&frame, !failure);
     if (failure) {
         buf_append(&frame, bytes_of_text(failure));
-        common_notice(transfer->common, KV_NOTICE_TRANSFER, "the store of %s did not arrive: %s",
-                      common_name_of(transfer->common, in->message->from), failure);
+        common_notice(transfer->common, KV_NOTICE_TRANSFER, "cannot receive the store from %s: %s",
+                      transfer_sender_name(transfer), failure);
     } else {
         common_end_notice(transfer->common, KV_NOTICE_TRANSFER);
     }
@@ -324,7 +331,7 @@ static void fetching_turn(struct transfer *transfer)
         working_turn(transfer);
     }
     if (now >= in->heard_ns + TRANSFER_PATIENCE_NS) {
-        transfer_in_give_up(transfer, "nothing came any more");
+        transfer_in_give_up(transfer, "the transfer timed out");
         return;
     }
     if (now >= in->asked_ns + TRANSFER_RETRY_NS && now >= in->heard_ns + TRANSFER_RETRY_NS) {

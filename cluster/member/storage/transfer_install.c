@@ -39,8 +39,7 @@ static void finish_done(struct worker_job *job)
     if (in->work.code != ERR_OK) {
         transfer_in_give_up(transfer, in->work.err.text);
     } else if (!fits(in)) {
-        transfer_in_give_up(transfer,
-                            "the state that arrived is of another index than its snapshot");
+        transfer_in_give_up(transfer, "the received store does not end at the announced log entry");
     } else {
         transfer_in_say_done(transfer, NULL);
         in->state = IN_FINISHED;
@@ -123,7 +122,7 @@ static void install_done(struct worker_job *job)
     reapply_release(&in->replay);
     if (in->is_behind) {
         common_notice(common, KV_NOTICE_TRANSFER, "the store of %s cannot be used: %s",
-                      common_name_of(common, in->message->from), in->work.err.text);
+                      transfer_sender_name(transfer), in->work.err.text);
         transfer_in_discard(transfer);
         common_wake(common);
         return;

@@ -24,6 +24,8 @@ enum transfer_kind {
 
 /* Sends a frame. Returns false if there is no such peer, or its queue is full. */
 bool transfer_say(struct transfer *transfer, raft_id to, enum transfer_kind kind, struct bytes bytes);
+/* Names the sender of the incoming store in a message. A joining member knows no names yet. */
+const char *transfer_sender_name(const struct transfer *transfer);
 /* Starts the next piece of work on a lane; the one before must have ended. */
 void transfer_job_start(struct transfer *transfer, struct transfer_job *work, enum worker_lane lane,
                         void (*run)(struct worker_job *job), void (*done)(struct worker_job *job));

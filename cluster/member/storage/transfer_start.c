@@ -86,7 +86,8 @@ static enum err_code ask_old(struct home *home, const struct wal_recovery *recov
         return ERR_OK;
     return err_set(err, ERR_CORRUPT,
                    "the store held entries up to %" PRIu64 " and the log ends at %" PRIu64
-                   ": the log has lost something, which another store does not bring back",
+                   ": log entries are missing, and a rebuild cannot restore them. Run \"concordfs "
+                   "rejoin\", or restore a backup if this is the only member",
                    applied, last_of(recovery));
 }
 
@@ -147,14 +148,14 @@ static enum err_code open_lacking(struct home *home, const struct store_options 
 {
     struct raft_conf_state configuration = {0};
     if (!membership_mark_configuration(recovery, &configuration))
-        return err_set(err, ERR_CORRUPT, "the members in the log's mark cannot be read");
+        return err_set(err, ERR_CORRUPT, "the member list in the log's checkpoint cannot be read");
     if (!membership_mark_has_peers(recovery, options->member_id)) {
         enum err_code code = home_judge(home, HOME_SOUND, err);
         return code != ERR_OK
                    ? code
                    : err_set(err, ERR_INVALID,
-                             "this member was alone, and nobody else has its state: there is nobody to "
-                             "fetch it from, and the store is kept");
+                             "this is the only member, so there is no other store to fetch; its "
+                             "store is kept. If it is damaged, restore a backup");
     }
     struct membership *known = mem_xzalloc(sizeof *known);
     struct buf members = {0};
@@ -187,8 +188,8 @@ enum err_code transfer_open_store(struct home *home, const struct store_options 
     *ret_lacks = false;
     if (home_verdict(home) == HOME_CONDEMNED)
         return err_set(err, ERR_DIVERGED,
-                       "its state was found not to be the others'; fetch it from them with "
-                       "\"concordfs rebuild\", then start it again");
+                       "the state of this member differs from the other members; fetch their state "
+                       "with \"concordfs rebuild\", then start it again");
     if (recovery && home_verdict(home) == HOME_TO_FETCH) {
         enum err_code code = finish_flip(home, mark, err);
         if (code == ERR_OK && home_verdict(home) == HOME_TO_FETCH)
@@ -232,7 +233,7 @@ enum err_code transfer_open_or_replace_store(struct home *home, const struct sto
     enum err_code code = transfer_open_store(home, options, recovery, &store, ret_lacks, err);
     bool may_replace = home_verdict(home) == HOME_SOUND && membership_mark_has_peers(recovery, options->member_id);
     if (code == ERR_OK && *ret_lacks)
-        err_set(err, ERR_CORRUPT, "\"concordfs rebuild\" has given it up");
+        err_set(err, ERR_CORRUPT, "\"concordfs rebuild\" has marked it for replacement");
     else if (code == ERR_OK && may_replace && (code = try_leases(store, err)) != ERR_OK)
         store_close(store);
     if (code == ERR_OK)

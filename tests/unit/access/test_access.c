@@ -254,7 +254,7 @@ static void test_options(void **state)
         {"sign-method=RS256,priv-key=missing", "missing"},
         {"sign-method=RS256,priv-key=P-256", "P-256"},
         {"sign-method=RS256,priv-key=rsa.pub", "rsa.pub"},
-        {"sign-method=ES256,priv-key=P-256,pub-key=P-384.pub", "do not belong together"},
+        {"sign-method=ES256,priv-key=P-256,pub-key=P-384.pub", "are not a key pair"},
         {"sign-method=ES256,priv-key=P-384", "384 bits, too many"},
         {"sign-method=ES384,pub-key=P-521.pub", "521 bits, too many"},
         {"sign-method=PS512,priv-key=short", "1024 bits, too few"},
@@ -264,7 +264,7 @@ static void test_options(void **state)
         {"sign-method=HS256,priv-key=empty", "is empty"},
         {"sign-method=RS256,priv-key=rsa,ttl=5", "ttl"},
         {"sign-method=RS256,priv-key=rsa,ttl=0s", "ttl"},
-        {"sign-method=RS256,sign-method=RS256,priv-key=rsa", "twice"},
+        {"sign-method=RS256,sign-method=RS256,priv-key=rsa", "repeated"},
         {"sign-method=RS256,priv-key=rsa,color=red", "color=red"},
     };
     struct access *access;

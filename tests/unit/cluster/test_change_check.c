@@ -65,7 +65,7 @@ static void removing(void **state)
     begin(1, 1);
     reachable(2, (raft_id[]){1, 2});
     assert_string_equal(text_of(change_check_remove, 1, ERR_READ_ONLY),
-                        "a is the only voter: nobody could be elected without it");
+                        "a is the only voter: the cluster cannot elect a leader without it");
 }
 
 /* Of every size and every number of those reachable: a majority of those left decides. */
@@ -94,7 +94,7 @@ static void promoting(void **state)
     reachable(2, (raft_id[]){1, 2});
     matched(4, 5000);
     assert_string_equal(text_of(change_check_promote, 4, ERR_BUSY),
-                        "d is not reachable: as a voter it would only be counted");
+                        "d is not reachable: it can become a voter only while it is connected");
     reachable(3, (raft_id[]){1, 2, 4});
     assert_ok(change_check_promote(&view, 4, NULL));
     view.last = 200;
@@ -105,7 +105,7 @@ static void promoting(void **state)
     assert_ok(change_check_promote(&view, 4, NULL));
     matched(4, 50000 - MEMBER_PROMOTE_LAG_MAX - 1);
     assert_string_equal(text_of(change_check_promote, 4, ERR_BUSY),
-                        "d is 1001 entries behind; 1000 at most before it may vote");
+                        "d is 1001 entries behind, and can become a voter once it is at most 1000 behind");
     view.last = 5000;
     matched(3, 5000);                                       /* nothing is known of it */
     assert_int_equal(change_check_promote(&view, 4, NULL), ERR_BUSY);
@@ -125,7 +125,7 @@ static void transferring(void **state)
     begin(2, 1);
     reachable(1, (raft_id[]){1});
     assert_string_equal(text_of(change_check_transfer, 3, ERR_READ_ONLY),
-                        "c has no vote and cannot lead");
+                        "c is a learner and cannot lead: promote it first");
     assert_string_equal(text_of(change_check_transfer, 2, ERR_BUSY), "b is not reachable");
     assert_int_equal(change_check_transfer(&view, 9, NULL), ERR_NOT_FOUND);
     reachable(2, (raft_id[]){1, 2});

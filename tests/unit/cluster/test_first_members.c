@@ -62,19 +62,19 @@ static void ids_are_the_same_for_ever(void **state)
 static void what_is_no_list(void **state)
 {
     (void)state;
-    assert_string_equal(refusal(""), "not NAME=HOST:PORT: \"\"");
-    assert_string_equal(refusal(","), "not NAME=HOST:PORT: \"\"");
-    assert_non_null(strstr(refusal("=h:1"), "not NAME=HOST:PORT"));
-    assert_non_null(strstr(refusal("a="), "not NAME=HOST:PORT"));
+    assert_string_equal(refusal(""), "expected NAME=HOST:PORT, not \"\"");
+    assert_string_equal(refusal(","), "expected NAME=HOST:PORT, not \"\"");
+    assert_non_null(strstr(refusal("=h:1"), "expected NAME=HOST:PORT"));
+    assert_non_null(strstr(refusal("a="), "expected NAME=HOST:PORT"));
     assert_non_null(strstr(refusal("h:1"), "\"h:1\""));
-    assert_non_null(strstr(refusal("a b=h:1"), "not a name of a member: \"a b\""));
-    assert_non_null(strstr(refusal("-a=h:1"), "letter or digit first"));
+    assert_non_null(strstr(refusal("a b=h:1"), "invalid member name \"a b\""));
+    assert_non_null(strstr(refusal("-a=h:1"), "beginning with a letter or digit"));
     assert_string_equal(refusal("a=h:1,b=h:2,a=h:3"), "two members are called \"a\"");
     assert_string_equal(refusal("a=h:1,b=h:1"), "\"a\" and \"b\" have the same address \"h:1\"");
     assert_non_null(strstr(refusal("a=h"), "h"));
     assert_non_null(strstr(refusal("a=h:0"), "port 0"));
-    assert_non_null(strstr(refusal("a=0.0.0.0:7"), "every address"));
-    assert_non_null(strstr(refusal("a=[::]:7"), "every address"));
+    assert_non_null(strstr(refusal("a=0.0.0.0:7"), "wildcard address"));
+    assert_non_null(strstr(refusal("a=[::]:7"), "wildcard address"));
 }
 
 static void as_many_as_there_can_be(void **state)
@@ -89,7 +89,7 @@ static void as_many_as_there_can_be(void **state)
     assert_int_equal(first.count, RAFT_MEMBERS_MAX);
     text.size--;
     buf_append(&text, bytes_of(",z=z:1", 7));
-    assert_string_equal(refusal((char *)text.data), "more than 64 members");
+    assert_string_equal(refusal((char *)text.data), "a cluster cannot have more than 64 members");
     buf_release(&text);
 }
 

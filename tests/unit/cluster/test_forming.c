@@ -309,7 +309,7 @@ static void refused_as_emptied(uint64_t number)
     char wanted[160];
     struct place *place = &places[number];
     snprintf(wanted, sizeof wanted,
-             "this cluster exists and knows another data directory of member m%" PRIu64
+             "this cluster exists and knows another data folder of member m%" PRIu64
              ": remove m%" PRIu64 ", then use --join", number, number);
     assert_null(place->host.node);
     assert_non_null(strstr(place->host.last_refusal, wanted));
@@ -513,12 +513,12 @@ static void joiners_that_are_refused(void **state)
     new_folder(4);
     snprintf(taken.name, sizeof taken.name, "m2");
     assert_err(join_as(4, "h:1", taken), DENIED);
-    assert_non_null(strstr(places[4].join_err.text, "the name \"m2\" is that of member"));
+    assert_non_null(strstr(places[4].join_err.text, "the name \"m2\" is in use by member"));
     taken = record_of(4);
     snprintf(taken.address, sizeof taken.address, "h:3");
     assert_err(join_as(4, "h:1", taken), DENIED);
     assert_non_null(
-        strstr(places[4].join_err.text, "the address \"h:3\" is that of member \"m3\""));
+        strstr(places[4].join_err.text, "the address \"h:3\" is in use by member \"m3\""));
     assert_err(join_as(4, "h:9", record_of(4)), TIMEOUT);       /* nobody there */
     assert_non_null(strstr(places[4].join_err.text, "then repeat the command"));
     down(2);
@@ -684,7 +684,7 @@ static void who_does_not_know_the_level_is_refused(void **state)
         char at[8];
         snprintf(at, sizeof at, "h:%" PRIu64, asked);
         assert_err(join_as(4, at, record_of(4)), DENIED);
-        assert_non_null(strstr(places[4].join_err.text, "the program of \"m4\" knows levels up to 0"));
+        assert_non_null(strstr(places[4].join_err.text, "\"m4\" supports only levels up to 0"));
     }
     places[4].host.level = LEVEL_KNOWN;
     assert_ok(join_as(4, "h:1", record_of(4)));

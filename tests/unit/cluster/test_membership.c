@@ -96,8 +96,8 @@ static void test_what_is_refused(void **state)
     raft_id_set_remove(&without.voters, 1);
     membership_apply(&membership, 2, &(struct membership_context){0}, &without);
 
-    check_refused(&membership, one(RAFT_CHANGE_ADD_VOTER, 1), ERR_INVALID, "never comes back");
-    check_refused(&membership, one(RAFT_CHANGE_ADD_LEARNER, 1), ERR_INVALID, "never comes back");
+    check_refused(&membership, one(RAFT_CHANGE_ADD_VOTER, 1), ERR_INVALID, "removed permanently");
+    check_refused(&membership, one(RAFT_CHANGE_ADD_LEARNER, 1), ERR_INVALID, "removed permanently");
     check_refused(&membership, one(RAFT_CHANGE_ADD_VOTER, 7), ERR_INVALID, "no name and address");
     check_refused(&membership, one(RAFT_CHANGE_REMOVE, 7), ERR_NOT_FOUND, "no member");
     check_refused(&membership, one(RAFT_CHANGE_UPDATE, 1), ERR_NOT_FOUND, "no member");
@@ -139,11 +139,11 @@ static void test_names_addresses_and_folders_are_of_one_member(void **state)
     snprintf(other.name, sizeof other.name, "name2");
     struct membership_context context = {.count = 1, .members = {other}};
     assert_int_equal(membership_check(&membership, &add, &context, &err), ERR_EXISTS);
-    assert_non_null(strstr(err.text, "the name \"name2\" is that of member 0000000000000002"));
+    assert_non_null(strstr(err.text, "the name \"name2\" is in use by member 0000000000000002"));
     context.members[0] = record(7);
     snprintf(context.members[0].address, sizeof other.address, "host3:2380");
     assert_int_equal(membership_check(&membership, &add, &context, &err), ERR_EXISTS);
-    assert_non_null(strstr(err.text, "that of member \"name3\""));
+    assert_non_null(strstr(err.text, "in use by member \"name3\""));
 
     struct membership_member moved = record(2);
     snprintf(moved.address, sizeof moved.address, "elsewhere:1");
@@ -156,7 +156,7 @@ static void test_names_addresses_and_folders_are_of_one_member(void **state)
     moved = record(2);
     moved.generation = 55;
     assert_int_equal(update(&membership, moved, &err), ERR_EXISTS);
-    assert_non_null(strstr(err.text, "another data directory"));
+    assert_non_null(strstr(err.text, "another data folder"));
     struct raft_conf_state next = membership.configuration;
     context = (struct membership_context){.count = 1, .members = {record(4)}};
     context.members[0].generation = MEMBER_RESERVED;

@@ -96,7 +96,7 @@ static void one_of_the_first(void **state)
     decide((struct start_options){.join = "h1:1", .listen = "h2:2"});
     assert_int_equal(start.kind, START_AGAIN);
     refuse((struct start_options){.cluster = "a=h1:1"}, "names another one");
-    refuse((struct start_options){.cluster = "a"}, "--cluster: not NAME=HOST:PORT");
+    refuse((struct start_options){.cluster = "a"}, "--cluster: expected NAME=HOST:PORT");
     refuse((struct start_options){.cluster = LIST, .name = "a"}, "folder of member \"b\", not of \"a\"");
     decide((struct start_options){.name = "a"});                /* kept from the first start */
     assert_string_equal(start.name, "b");
@@ -210,7 +210,7 @@ static void options_that_cannot_be(void **state)
     refuse((struct start_options){.join = "h:1", .cluster = LIST}, "one of them, not both");
     refuse((struct start_options){.join = "h:1", .name = "d"}, "--join needs --listen");
     refuse((struct start_options){.join = "h", .name = "d", .listen = "h:1"}, "--join: ");
-    refuse((struct start_options){.join = "h:1", .name = "a b", .listen = "h:1"}, "not a name");
+    refuse((struct start_options){.join = "h:1", .name = "a b", .listen = "h:1"}, "invalid member name");
     refuse((struct start_options){.join = "h:1", .name = "d", .listen = "[::]:1"}, "every address");
     refuse((struct start_options){.learner = true}, "--learner needs --join");
     refuse((struct start_options){.cluster = LIST, .name = "c"}, "none of that name");

@@ -102,7 +102,7 @@ static void test_what_is_no_json_or_too_much_is_refused(void **state)
     (void)state;
     assert_refused(&kv__put_request__descriptor, "", "'[' or '{' expected");
     assert_refused(&kv__put_request__descriptor, "{\"key\":", "");
-    assert_refused(&kv__put_request__descriptor, "[]", "JSON is no object");
+    assert_refused(&kv__put_request__descriptor, "[]", "is not an object");
     assert_refused(&kv__put_request__descriptor, "{\"key\":\"\",\"key\":\"\"}", "duplicate");
     for (int i = 0; i < 100000; i++) {
         buf_append(&deep, BYTES_LITERAL("{\"a\":"));

@@ -54,7 +54,7 @@ static void test_sizes_and_kinds(void **state)
     struct err err;
     assert_ok(decode_made(FRAME_SIZE_MAX, FRAME_MESSAGES, &err));
     assert_err(decode_made(FRAME_SIZE_MAX + 1, FRAME_MESSAGES, &err), INVALID);
-    assert_string_equal(err.text, "a frame of 4194305 bytes, more than 4194304");
+    assert_string_equal(err.text, "a frame of 4194305 bytes exceeds the limit of 4194304");
     assert_err(decode_made(UINT32_MAX, FRAME_OWN, &err), INVALID);
     assert_ok(decode_made(FRAME_SIZE_FIRST_MAX, FRAME_HELLO, &err));
     assert_err(decode_made(FRAME_SIZE_FIRST_MAX + 1, FRAME_HELLO, &err), INVALID);
@@ -65,7 +65,7 @@ static void test_sizes_and_kinds(void **state)
     assert_err(decode_made(9, FRAME_ACK, &err), INVALID);
     assert_ok(decode_made(0, FRAME_PART, &err));
     assert_err(decode_made(0, FRAME_PART + 1, &err), INVALID);
-    assert_string_equal(err.text, "a frame of the unknown kind 9");
+    assert_string_equal(err.text, "a frame has the unknown kind 9");
     assert_err(decode_made(0, FRAME_OWN - 1, &err), INVALID);
     assert_ok(decode_made(0, FRAME_OWN, &err));
     assert_ok(decode_made(0, FRAME_KIND_MAX, &err));

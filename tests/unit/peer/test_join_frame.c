@@ -95,10 +95,10 @@ static void requests_that_cannot_be(void **state)
 {
     struct join_request request = request_of("d", "h:4");
     (void)state;
-    refuse(request_of("", "h:4"), "not a name");
-    refuse(request_of("a b", "h:4"), "not a name");
+    refuse(request_of("", "h:4"), "invalid member name");
+    refuse(request_of("a b", "h:4"), "invalid member name");
     refuse(request_of("d", "h:0"), "port 0");
-    refuse(request_of("d", "0.0.0.0:1"), "every address");
+    refuse(request_of("d", "0.0.0.0:1"), "wildcard address");
     refuse(request_of("d", ""), "");
     request.member.generation = MEMBER_RESERVED;
     refuse(request, "generation");

@@ -354,7 +354,7 @@ static void test_the_other_side_takes_nothing(void **state)
     fill(&end);
     RUN_UNTIL(fixture, end.closed);
     assert_int_equal(end.why, ERR_IO);
-    assert_non_null(strstr(end.text, "silent for 200 ms"));
+    assert_non_null(strstr(end.text, "nothing received for 200 ms"));
     close(fd);
 }
 

@@ -21,7 +21,7 @@ static void test_nobody_answers(void **state)
 {
     char address[64];
     int fd = raw_listen(address, 0), waiting = raw_connect(raw_port(fd));
-    assert_fails(*state, address, "silent");
+    assert_fails(*state, address, "nothing received");
     close(waiting);
     close(fd);
 }

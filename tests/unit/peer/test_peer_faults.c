@@ -50,7 +50,7 @@ static void test_wrong_hello(void **state)
                  "member 000000000000004d was removed from cluster 00000000000000c1");
     hello = good_hello;
     hello.channel = PEER_CHANNEL_COUNT;
-    refuse_hello(hello, PEER_REFUSED_FRAME, "a hello that contradicts itself");
+    refuse_hello(hello, PEER_REFUSED_FRAME, "the handshake is inconsistent");
     members[1].hello_error = "this cluster exists";
     refuse_hello(good_hello, PEER_REFUSED_MEMBER, "this cluster exists");
     members[1].hello_code = ERR_NO_SPACE;
@@ -89,7 +89,7 @@ static void test_hello_against_its_header(void **state)
         buf_append(&buf, bytes_skip(buf_bytes(&body), FRAME_HEADER_SIZE));
         frame_end(&buf, 0, &header);
         stranger_write(&buf);
-        expect_refusal(PEER_REFUSED_FRAME, "a hello that contradicts itself");
+        expect_refusal(PEER_REFUSED_FRAME, "the handshake is inconsistent");
         buf_release(&body);
     }
 }
@@ -111,7 +111,7 @@ static void test_no_hello(void **state)
     assert_ok(net_connect(net, "one", &handler, &stranger.stream, NULL));
     buf_append(&buf, BYTES_LITERAL("GET / HTTP/1.1\r\nHost: one.example.org\r\n\r\n"));
     stranger_write(&buf);
-    expect_refusal(PEER_REFUSED_FRAME, "a frame whose header's checksum is wrong");
+    expect_refusal(PEER_REFUSED_FRAME, "a frame header has a wrong checksum");
 }
 
 /* --- frames that are wrong -------------------------------------------------------------------- */
@@ -148,29 +148,29 @@ static void test_wrong_frame(void **state)
     struct frame_header header = good_header;
     header.cluster_id = 0xdd;
     refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_CLUSTER,
-                 "a frame of cluster 00000000000000dd, this is 00000000000000c1");
+                 "received a frame of cluster 00000000000000dd, but this is 00000000000000c1");
     header = good_header;
     header.from = 3;
     refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FROM,
-                 "a frame from 0000000000000003 on the connection of 0000000000000002");
+                 "received a frame from 0000000000000003 on the connection of 0000000000000002");
     header.from = RAFT_APPEND_THREAD;
     refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FROM,
-                 "a frame from ffffffffffffffff on the connection of 0000000000000002");
+                 "received a frame from ffffffffffffffff on the connection of 0000000000000002");
     header = good_header;
     header.to = 3;
     refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_TO,
-                 "a frame for 0000000000000003, this is 0000000000000001");
+                 "received a frame for 0000000000000003, but this is 0000000000000001");
     header = good_header;
     header.kind = FRAME_HELLO;
-    refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FRAME, "a frame of kind 1 is not due here");
+    refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FRAME, "received an unexpected frame of kind 1");
     header.kind = FRAME_REFUSED;
-    refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FRAME, "a frame of kind 2 is not due here");
+    refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FRAME, "received an unexpected frame of kind 2");
     header.kind = 17;
-    refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FRAME, "a frame of the unknown kind 17");
+    refuse_frame(header, BYTES_EMPTY, PEER_REFUSED_FRAME, "a frame has the unknown kind 17");
     refuse_frame(good_header, BYTES_LITERAL("\x0a\x05x"), PEER_REFUSED_FRAME,
-                 "a malformed frame of messages");
+                 "received a malformed frame of messages");
     refuse_frame(good_header, BYTES_LITERAL("\x0a\x02\x08\x63"), PEER_REFUSED_FRAME,
-                 "a malformed message, at byte 2 of 2");
+                 "a message is malformed at byte 2 of 2");
 }
 
 /* Messages have no business on bulk, nor own frames where nobody takes them. */
@@ -182,7 +182,7 @@ static void test_wrong_channel(void **state)
     hello.channel = PEER_BULK;
     stranger_hello(&hello);
     stranger_frame(&header, BYTES_EMPTY);
-    expect_refusal(PEER_REFUSED_FRAME, "a frame of kind 3 is not due here");
+    expect_refusal(PEER_REFUSED_FRAME, "received an unexpected frame of kind 3");
     assert_int_equal(members[1].lost[2][PEER_BULK], 1);
     stranger_hello(&hello);
     header.kind = PEER_KIND_OWN;
@@ -206,7 +206,7 @@ static void test_wrong_sums(void **state)
     stranger_hello(&good_hello);
     buf_append(&buf, bytes_of(at, sizeof(at)));
     stranger_write(&buf);
-    expect_refusal(PEER_REFUSED_FRAME, "a frame of 4194305 bytes, more than 4194304");
+    expect_refusal(PEER_REFUSED_FRAME, "a frame of 4194305 bytes exceeds the limit of 4194304");
 
     struct frame_header header = good_header;
     stranger_hello(&good_hello);
@@ -216,7 +216,7 @@ static void test_wrong_sums(void **state)
     frame_end(&buf, 0, &header);
     buf.data[buf.size - 1] ^= 1;
     stranger_write(&buf);
-    expect_refusal(PEER_REFUSED_FRAME, "a frame of kind 3 whose checksum is wrong");
+    expect_refusal(PEER_REFUSED_FRAME, "a frame of kind 3 has a wrong checksum");
     assert_int_equal(members[1].heard_count, 0);
 }
 
@@ -244,22 +244,22 @@ static void test_wrong_message(void **state)
     const struct raft_message good = {.type = RAFT_MSG_APP, .from = 2, .to = 1, .term = 1};
     struct raft_message message = good;
     message.to = 3;
-    refuse_message(message, "a message for 0000000000000003");
+    refuse_message(message, "received a message for 0000000000000003");
     message = good;
     message.from = 3;
-    refuse_message(message, "a message from 0000000000000003 on the connection of "
+    refuse_message(message, "received a message from 0000000000000003 on the connection of "
                             "0000000000000002");
     message.from = 1;
-    refuse_message(message, "a message from 0000000000000001 on the connection of "
+    refuse_message(message, "received a message from 0000000000000001 on the connection of "
                             "0000000000000002");
     message.from = RAFT_APPEND_THREAD;
-    refuse_message(message, "a message from ffffffffffffffff on the connection of "
+    refuse_message(message, "received a message from ffffffffffffffff on the connection of "
                             "0000000000000002");
     message.type = RAFT_MSG_PROP;
-    refuse_message(message, "a message from ffffffffffffffff on the connection of "
+    refuse_message(message, "received a message from ffffffffffffffff on the connection of "
                             "0000000000000002");
     message.from = 0;
-    refuse_message(message, "a message from 0000000000000000 on the connection of "
+    refuse_message(message, "received a message from 0000000000000000 on the connection of "
                             "0000000000000002");
     for (unsigned type = 0; type < RAFT_MSG_TYPE_COUNT; type++) {
         char text[64];
@@ -267,7 +267,7 @@ static void test_wrong_message(void **state)
         message.type = (enum raft_message_type)type;
         if (!message_types[type].is_local)
             continue;
-        snprintf(text, sizeof(text), "a message of the local type %u", type);
+        snprintf(text, sizeof(text), "received a message of the local type %u", type);
         refuse_message(message, text);
     }
 }
@@ -444,13 +444,13 @@ static void test_wrong_answer(void **state)
                           "0000000000000001 to cluster 00000000000000c1");
     answer = good;
     answer.channel = PEER_BULK;
-    expect_answer_refused("a hello of another channel");
+    expect_answer_refused("the handshake is for another channel");
     answer = good;
     members[1].hello_error = "of another generation";
     expect_answer_refused("of another generation");
     members[1].hello_error = NULL;
     answer_refusal = true;
-    expect_answer_refused("a frame whose header's checksum is wrong");
+    expect_answer_refused("a frame header has a wrong checksum");
     answer_nothing = true;
     run_ms(2 * PEER_HELLO_MAX_MS);
     expect_answer_refused("no answer from 'two' within 1000 ms");
@@ -463,7 +463,7 @@ static void test_wrong_answer(void **state)
     stranger_frame(&(struct frame_header){.kind = FRAME_MESSAGES, .cluster_id = CLUSTER, .from = 2,
                                           .to = 1},
                    BYTES_EMPTY);
-    assert_string_equal(status_of(1, 2).last_error, "a frame of kind 3 is not due here");
+    assert_string_equal(status_of(1, 2).last_error, "received an unexpected frame of kind 3");
     run_ms(500);
     assert_true(stranger.accepted > accepted);
     sim_net_crash(sim, STRANGER);

@@ -53,7 +53,7 @@ static void test_another_key_at_a_known_address(void **state)
     peers_set_key(members[2].peers, 1, &keys[1]);
     run_ms(1000);
     assert_false(status_of(1, 2).connected);
-    assert_non_null(strstr(status_of(1, 2).last_error, "another key"));
+    assert_non_null(strstr(status_of(1, 2).last_error, "not have the key"));
     assert_int_equal(members[2].hello_from, 0);
     assert_true(members[1].strangers > 0); /* 2 has tried, too */
     assert_int_equal(members[2].why, PEER_REFUSED_KEY);
