@@ -10,8 +10,8 @@ tests_unit_cluster_test_report_LDADD = $(CLUSTER_LDADD)
 
 dist_check_SCRIPTS += tests/script/options tests/script/completion tests/script/spellings
 TESTS += tests/script/options tests/script/completion tests/script/spellings
-dist_check_SCRIPTS += tests/script/config
-TESTS += tests/script/config
+dist_check_SCRIPTS += tests/script/config tests/script/json-reports
+TESTS += tests/script/config tests/script/json-reports
 
 UNIT += tests/unit/cluster/test_options
 tests_unit_cluster_test_options_CFLAGS = $(UNIT_CFLAGS)

@@ -10,6 +10,7 @@
 #include "cluster/client/client.h"
 #include "cluster/client/patience.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/report.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/expiry_list.h"
@@ -18,12 +19,14 @@
 #define TIMEOUT_DEFAULT_MS 3000
 #define AGE_MAX_DEFAULT_MS 60000
 #define LINE_SIZE 1024
+#define PACKET_SIZE 65536
 #define HEALTHY "healthy: "
 #define UNHEALTHY "unhealthy: "
 #define WAITING "waiting: " /* begins a first line of the child, which explains a timeout */
+#define FIELDS "fields: "   /* begins a packet of the child with the result of format_fields */
 
 static const char help[] =
-    "usage: concordfs health [--timeout TIME] [--max-age TIME] [DIR]\n"
+    "usage: concordfs health [--timeout TIME] [--max-age TIME] [--json] [DIR]\n"
     "\n"
     "Prints one line that begins with \"healthy\" or \"unhealthy\". A member is healthy if it "
     "answers a read\n"
@@ -39,6 +42,7 @@ static const char help[] =
 struct health {
     struct flags flags;
     int timeout_ms, age_max_ms;
+    bool is_json;
 };
 
 static int take_timeout(const struct option_use *use)
@@ -55,6 +59,7 @@ static const struct option_row options[] = {
      OPTION_TIME(struct health, age_max_ms)},
     {"timeout", 0, "TIME", "unhealthy after this time without an answer; default: 3s",
      OPTION_CALL(struct health, timeout_ms, take_timeout)},
+    {OPTION_JSON(struct health, is_json)},
     FLAGS(struct health, flags),
     {0},
 };
@@ -155,6 +160,38 @@ static void announce_read(struct bytes status)
     buf_release(&facts);
 }
 
+/* NULL if there is no report, or no such value in it. */
+static struct json_t *pack_field(const struct status_report *report, const char *name)
+{
+    const struct status_field *field = report ? status_report_find(report, name) : NULL;
+    if (!field || field->type == STATUS_NONE)
+        return NULL;
+    if (field->type == STATUS_TEXT)
+        return pack_bytes(field->text);
+    return field->type == STATUS_FLAG ? pack("b", field->number != 0)
+                                      : pack_unsigned(field->number);
+}
+
+/* Appends the members of the JSON object that come from the status. report may be NULL. */
+static void format_fields(const struct status_report *report, struct buf *ret)
+{
+    pack_format(pack("{so? so? so? so? so?}", "quorum", pack_field(report, "quorum"), "missing",
+                     pack_field(report, "missing"), "alarm", pack_field(report, "alarm"),
+                     "last_error", pack_field(report, "last error"), "age_s",
+                     pack_field(report, "age_s")),
+                PACK_MEMBERS, ret);
+}
+
+static void announce_fields(const struct status_report *report)
+{
+    struct buf packet = {0};
+    buf_append(&packet, BYTES_LITERAL(FIELDS));
+    format_fields(report, &packet);
+    if (packet.size < PACKET_SIZE) /* a truncated packet would not be JSON */
+        (void)send(STDOUT_FILENO, packet.data, packet.size, 0);
+    buf_release(&packet);
+}
+
 /* Asks the member, and writes each line to standard output in one piece. */
 static void probe(const struct remote_options *where, int age_max_ms)
 {
@@ -172,6 +209,7 @@ static void probe(const struct remote_options *where, int age_max_ms)
         code ? NULL : report_with_codes(response.report, response.status, &client.arena);
     bool is_healthy = report && judge(response.status, report, age_max_ms, &facts);
     if (report) {
+        announce_fields(report);
         warn_of_lost_keeper(&facts, report);
         /* A failing probe would only bring the outage forward. */
         add_fact(&facts, response.status, EXPIRY_LIST_FIELD);
@@ -189,23 +227,56 @@ static void probe(const struct remote_options *where, int age_max_ms)
     client_close(&client);
 }
 
-/* Receives the verdict from the child, or makes one after the timeout. */
-static void await_verdict(int fd, int timeout_ms, char line[LINE_SIZE])
+/* Returns the rest of text after prefix; NULL if it does not begin with that. */
+static const char *after(const char *text, const char *prefix)
 {
-    char reason[LINE_SIZE / 2] = "";
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+/* Receives the verdict from the child, or makes one after the timeout. It replaces fields if the
+ * child has got a status. */
+static void await_verdict(int fd, int timeout_ms, char line[LINE_SIZE], struct buf *fields)
+{
+    char packet[PACKET_SIZE], reason[LINE_SIZE / 2] = "";
     int64_t until_ms = deadline_after_ms(timeout_ms);
     ssize_t size;
     while (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, deadline_left_ms(until_ms)) == 1 &&
-           (size = read(fd, line, LINE_SIZE - 1)) > 0) {
-        line[size] = '\0';
-        if (strncmp(line, WAITING, strlen(WAITING)) != 0)
+           (size = read(fd, packet, sizeof(packet) - 1)) > 0) {
+        packet[size] = '\0';
+        const char *json = after(packet, FIELDS), *delay = after(packet, WAITING);
+        if (json) {
+            buf_assign(fields, bytes_of_text(json));
+        } else if (delay) {
+            snprintf(reason, sizeof(reason), ": %.*s", (int)sizeof(reason) - 3, delay);
+        } else {
+            snprintf(line, LINE_SIZE, "%.*s", LINE_SIZE - 1, packet);
             return;
-        snprintf(reason, sizeof(reason), ": %.*s", (int)sizeof(reason) - 3, line + strlen(WAITING));
+        }
     }
     snprintf(line, LINE_SIZE, UNHEALTHY "no answer within %d ms%s", timeout_ms, reason);
 }
 
-static int check(const struct remote_options *where, int timeout_ms, int age_max_ms)
+static void print_text(char *line)
+{
+    for (char *at = line; *at; at++)
+        if ((unsigned char)*at < ' ')
+            *at = '?';
+    terminal_print_line(stdout, "%s", line);
+}
+
+static void print_json(const char *line, bool is_healthy, struct bytes fields)
+{
+    const char *message = after(line, is_healthy ? HEALTHY : UNHEALTHY);
+    putchar('{');
+    pack_print(pack("{sb so}", "healthy", is_healthy, "message",
+                    pack_bytes(bytes_of_text(message ? message : line))),
+               PACK_MEMBERS);
+    putchar(',');
+    terminal_write(stdout, fields, TERMINAL_JSON);
+    puts("}");
+}
+
+static int check(const struct health *health)
 {
     char line[LINE_SIZE];
     int ends[2];
@@ -217,26 +288,29 @@ static int check(const struct remote_options *where, int timeout_ms, int age_max
     if (child == 0) { /* if it hangs, it must not keep the caller's pipes open */
         dup2(ends[1], STDOUT_FILENO);
         dup2(ends[1], STDERR_FILENO);
-        probe(where, age_max_ms);
+        probe(&health->flags.remote, health->age_max_ms);
         _exit(0);
     }
     close(ends[1]);
-    await_verdict(ends[0], timeout_ms, line);
+    struct buf fields = {0};
+    format_fields(NULL, &fields);
+    await_verdict(ends[0], health->timeout_ms, line, &fields);
     close(ends[0]);
     kill(child, SIGKILL);
-    for (char *at = line; *at; at++)
-        if ((unsigned char)*at < ' ')
-            *at = '?';
-    terminal_print_line(stdout, "%s", line);
-    return cmd_finish("health", strncmp(line, HEALTHY, strlen(HEALTHY)) == 0 ? CMD_OK : CMD_FAILED);
+    bool is_healthy = after(line, HEALTHY) != NULL;
+    if (health->is_json)
+        print_json(line, is_healthy, buf_bytes(&fields));
+    else
+        print_text(line);
+    buf_release(&fields);
+    return cmd_finish("health", is_healthy ? CMD_OK : CMD_FAILED);
 }
 
 static int health_main(void *state, struct command_line *line)
 {
     struct health *health = state;
     int status = flags_complete(&health->flags, line);
-    return status == CMD_OK ? check(&health->flags.remote, health->timeout_ms, health->age_max_ms)
-                            : status;
+    return status == CMD_OK ? check(health) : status;
 }
 
 COMMAND(health, CMD_GROUP_MONITORING, "[DIR]", "check that a member serves requests", help, options,

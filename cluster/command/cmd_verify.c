@@ -6,6 +6,7 @@
 #include "cluster/client/client.h"
 #include "cluster/client/remote.h"
 #include "cluster/command/options.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
 #include "proto/base/limits.h"
@@ -16,7 +17,7 @@
 #define PROGRESS_NS NS_PER_S
 
 static const char help[] =
-    "usage: concordfs verify [--quiet] [DIR]\n"
+    "usage: concordfs verify [--quiet] [--json] [DIR]\n"
     "\n"
     "Has every member read its whole store and compare all checksums, and waits until the damage "
     "that\n"
@@ -33,12 +34,13 @@ static const char help[] =
 
 struct choices {
     struct remote_options local; /* only data is set */
-    bool is_quiet;
+    bool is_quiet, is_json;
 };
 
 static const struct option_row options[] = {
     {"quiet", 'q', NULL, "do not print the progress", OPTION_FLAG(struct choices, is_quiet),
      .since = 4},
+    {OPTION_JSON(struct choices, is_json)},
     {.group = option_data_rows, .offset = offsetof(struct choices, local.data)},
     {0},
 };
@@ -112,6 +114,26 @@ static int print_results(struct bytes lines)
     return cmd_finish("verify", status);
 }
 
+static int print_json(struct bytes lines)
+{
+    static const char *const states[VERIFY_STATE_COUNT] = {[VERIFY_INTACT] = "intact",
+                                                           [VERIFY_DAMAGED] = "damaged",
+                                                           [VERIFY_FAILED] = "failed",
+                                                           [VERIFY_ABSENT] = "unreachable",
+                                                           [VERIFY_OUTDATED] = "outdated"};
+    struct cursor cursor = cursor_of(lines);
+    struct verify_line line;
+    struct json_t *members = pack("[]");
+    bool is_intact = true;
+    while (verify_line_next(&cursor, &line)) {
+        pack_element(members, pack("{so ss so?}", "name", pack_bytes(line.name), "state",
+                                   states[line.state], "message", pack_nonempty(line.text)));
+        is_intact &= line.state == VERIFY_INTACT;
+    }
+    pack_print(pack("{sb so}", "intact", is_intact, "members", members), PACK_LINE);
+    return cmd_finish("verify", is_intact ? CMD_OK : CMD_FAILED);
+}
+
 static int run(void *state, struct command_line *line)
 {
     struct choices *choices = state;
@@ -126,7 +148,8 @@ static int run(void *state, struct command_line *line)
         err_set(&err, code, "the running member is too old to verify its store: upgrade it");
     if (code)
         (void)cmd_fail_reading("verify", code, &err);
-    int status = code ? CMD_FAILED : print_results(response.status);
+    int status =
+        code ? CMD_FAILED : (choices->is_json ? print_json : print_results)(response.status);
     client_close(&client);
     return status;
 }

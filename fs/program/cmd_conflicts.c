@@ -13,6 +13,7 @@
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
 #include "cluster/command/cmd_print.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/terminal.h"
 #include "fs/open/conflict_store.h"
 #include "fs/program/mount_note.h"
@@ -47,7 +48,7 @@ static const char help[] =
 
 struct choices {
     const char *data;
-    bool force;
+    bool force, is_json;
 };
 
 enum { LIST, RESTORE, DROP };
@@ -56,6 +57,7 @@ static const char *const actions[] = {[LIST] = "list", [RESTORE] = "restore", [D
 static const struct option_row options[] = {
     {"force", 0, NULL, "restore even if the file was changed since, or if PATH exists",
      OPTION_FLAG(struct choices, force), .actions = "restore", .has_own_refusal = true},
+    {OPTION_JSON(struct choices, is_json), .actions = "list"},
     OPTION_DATA(struct choices, data, NULL),
     {0},
 };
@@ -127,6 +129,33 @@ static enum err_code list(const struct place *place, struct err *err)
     enum err_code code = conflict_store_list(place->folder, &files, err);
     for (size_t i = 0; code == ERR_OK && i < files.count; i++)
         print_file(&files.files[i]);
+    conflict_files_release(&files);
+    return code;
+}
+
+static struct json_t *pack_file(const struct conflict_file *file)
+{
+    const struct conflict_record *record = &file->record;
+    bool is_readable = file->code == ERR_OK, has_content = is_readable && !record->is_lost;
+    struct json_t *json = pack("{so so?}", "name", pack_bytes(bytes_of_text(file->name)), "time",
+                               pack_time_if(is_readable, record->time));
+    pack_add(json, "{so? so?}", "size", has_content ? pack_unsigned(record->size) : NULL, "key",
+             pack_nonempty(record->key));
+    pack_add(json, "{so? ss?}", "reason", pack_nonempty(record->reason), "error",
+             is_readable ? NULL : err_text(file->code));
+    return json;
+}
+
+static enum err_code list_json(const struct place *place, struct err *err)
+{
+    struct conflict_files files;
+    enum err_code code = conflict_store_list(place->folder, &files, err);
+    if (code == ERR_OK) {
+        struct json_t *array = pack("[]");
+        for (size_t i = 0; i < files.count; i++)
+            pack_element(array, pack_file(&files.files[i]));
+        pack_print(pack("{so}", "conflicts", array), PACK_LINE);
+    }
     conflict_files_release(&files);
     return code;
 }
@@ -325,7 +354,7 @@ static int run(void *state, struct command_line *line)
     struct err err = {0};
     enum err_code code = find_place(choices->data, &place, &err);
     if (code == ERR_OK && lists)
-        code = list(&place, &err);
+        code = choices->is_json ? list_json(&place, &err) : list(&place, &err);
     else if (code == ERR_OK && restores)
         code = restore(&place, choices->force, words[0], words[1], &err);
     else if (code == ERR_OK && drops)

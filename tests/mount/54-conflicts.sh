@@ -1,6 +1,7 @@
 #!/bin/sh
 # Content that could not be saved outlives a killed daemon, and "concordfs conflicts" lists, restores and drops it.
 . "$(dirname "$0")/lib.sh"
+need_command jq
 start_mount
 
 conflicts() { "$program" conflicts --data "$data" "$@"; }
@@ -23,6 +24,8 @@ name_of() { conflicts list | cut -f 1 | grep -e "-$1\$"; }
 
 ends 0 conflicts
 is "a list without conflicts" "$(wc -c <"$work/out" | tr -d ' ')" 0
+is "the same as JSON" "$(conflicts --json)" '{"conflicts":[]}'
+ends 2 conflicts --json drop none
 ends 3 conflicts drop none
 ends 2 conflicts drop
 ends 2 conflicts forget
@@ -42,6 +45,11 @@ tab=$(printf '\t')
 grep -q "^20.*Z-[0-9]*-kept${tab}11${tab}/kept${tab}the file was changed meanwhile\$" "$work/out" ||
     wrong "the line of a conflict: $(cat "$work/out")"
 grep -qF '/o\x1b[31m\x09dd' "$work/out" || wrong "a name with control characters: $(cat "$work/out")"
+echo junk >"$data/conflicts/damaged"
+is "JSON" "$(conflicts list --json | jq -c '.conflicts[0, 4] | [.key, .size, .reason, .error != null, .time[:19] == .name[:19]]')" \
+    '[null,null,null,true,false]
+["/o\u001b[31m\tdd",11,"the file was changed meanwhile",false,true]'
+ends 0 conflicts drop damaged
 kept=$(name_of kept)
 ends 1 conflicts restore "$kept"
 ends 0 conflicts restore "$kept" "$work/restored"

@@ -7,7 +7,7 @@
 static const char help[] =
     "usage: concordfs host invite GROUP --prefix PREFIX [--uses N] [--ttl TIME] [--ephemeral]\n"
     "       concordfs host invite NAME --prefix PREFIX --publish [--ttl TIME]\n"
-    "       concordfs host invitations\n"
+    "       concordfs host invitations [--json]\n"
     "       concordfs host list [--group GROUP] [--invitation ID] [--long] [--json]\n"
     "       concordfs host revoke HOST | --group GROUP | --invitation ID [--with-hosts]\n"
     "       concordfs host forget HOST | --absent TIME [--group GROUP]\n"
@@ -66,7 +66,7 @@ static const struct option_row options[] = {
      OPTION_FLAG(struct host_admin, finishes), .actions = "rekey", .is_once = true},
     {.help = "print the list as one JSON object",
      OPTION_JSON(struct host_admin, is_json),
-     .actions = "list",
+     .actions = "list invitations",
      .is_once = true},
     OPTION_DATA(struct host_admin, flags.remote.data, NULL),
     {FLAGS_REMOTE(struct host_admin, flags), .is_hidden = true},

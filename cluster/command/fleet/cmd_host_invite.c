@@ -7,6 +7,7 @@
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_publishers.h"
 #include "cluster/command/fleet/rollout_admin.h"
+#include "cluster/command/pack.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
@@ -235,8 +236,64 @@ static enum err_code print_publisher(void *context, const struct kv_item *item)
     return ERR_OK;
 }
 
+/* ---- JSON ---- */
+
+static struct json_t *pack_id(uint64_t id)
+{
+    struct buf text = {0};
+    buf_append_format(&text, "%016" PRIx64, id);
+    return pack_take(&text);
+}
+
+/* expires 0: never. */
+static void add_validity(struct json_t *json, struct bytes prefix, kv_time expires)
+{
+    pack_add(json, "{so so? sb}", "prefix", pack_bytes(prefix), "expires",
+             pack_number_if(expires != 0, expires / NS_PER_S), "expired",
+             expires && expires <= host_admin_now());
+}
+
+static void pack_record(void *array, const struct fleet_invitation *record)
+{
+    struct json_t *json = pack("{so ss so}", "id", pack_id(fleet_invitation_id(record->hash)),
+                               "kind", "host", "group", pack_bytes(bytes_of_text(record->group)));
+    add_validity(json, record->prefix, record->expires);
+    pack_add(json, "{sI sI sI sb}", "uses", (long long)record->uses, "used",
+             (long long)record->used, "returned", (long long)record->refunded, "ephemeral",
+             record->is_ephemeral);
+    pack_element(array, json);
+}
+
+static enum err_code pack_publisher(void *array, const struct kv_item *item)
+{
+    struct publisher record;
+    if (!publisher_decode(item->value, &record))
+        return ERR_OK;
+    struct json_t *json = pack("{so ss so}", "id", pack_id(publisher_id(record.hash)), "kind",
+                               "publish", "name", pack_bytes(bytes_of_text(record.name)));
+    add_validity(json, record.prefix, record.expires);
+    pack_element(array, json);
+    return ERR_OK;
+}
+
+static int list_json(struct host_admin *admin)
+{
+    struct json_t *array = pack("[]");
+    enum err_code code = host_admin_walk_invitations(admin, pack_record, array);
+    if (!code)
+        code = host_admin_walk(admin, PUBLISHER_PREFIX, pack_publisher, array);
+    struct buf text = {0};
+    pack_format(pack("{so}", "invitations", array), PACK_LINE, &text);
+    if (!code)
+        terminal_write(stdout, buf_bytes(&text), TERMINAL_JSON);
+    buf_release(&text);
+    return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
+}
+
 int cmd_host_invitations(struct host_admin *admin)
 {
+    if (admin->is_json)
+        return list_json(admin);
     enum err_code code = host_admin_walk_invitations(admin, print_record, NULL);
     if (!code)
         code = host_admin_walk(admin, PUBLISHER_PREFIX, print_publisher, NULL);
