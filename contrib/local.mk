@@ -78,6 +78,10 @@ dist_doc_DATA = contrib/doc/hosts.png contrib/doc/architecture.md contrib/doc/de
 
 completiondir = $(datarootdir)/bash-completion/completions
 dist_completion_DATA = contrib/completion/concordfs
+zshcompletiondir = $(datarootdir)/zsh/site-functions
+dist_zshcompletion_DATA = contrib/completion/_concordfs
+fishcompletiondir = $(datarootdir)/fish/vendor_completions.d
+dist_fishcompletion_DATA = contrib/completion/concordfs.fish
 
 EXTRA_DIST += contrib/debian
 .PHONY: deb

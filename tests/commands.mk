@@ -12,6 +12,9 @@ dist_check_SCRIPTS += tests/script/options tests/script/completion tests/script/
 TESTS += tests/script/options tests/script/completion tests/script/spellings
 dist_check_SCRIPTS += tests/script/config tests/script/json-reports
 TESTS += tests/script/config tests/script/json-reports
+dist_check_SCRIPTS += tests/script/completion-shells
+TESTS += tests/script/completion-shells
+EXTRA_DIST += tests/script/type_lines.py
 
 UNIT += tests/unit/cluster/test_options
 tests_unit_cluster_test_options_CFLAGS = $(UNIT_CFLAGS)

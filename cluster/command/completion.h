@@ -1,9 +1,10 @@
 /* "concordfs __complete WORD..": what the shell can offer for the last WORD of a command line, from
- * the tables of options.h. contrib/completion/concordfs calls it. It runs no command, and contacts
- * no member. The output is:
+ * the tables of options.h. The scripts in contrib/completion call it. It runs no command, and
+ * contacts no member. The output is:
  *
  *     line 1   the kinds of names that the shell adds itself, separated by commas. It knows DIR,
- *              FILE, KEY, PATH (a file, or with --data a key), WHEN, PIN and CONFLICT
+ *              FILE, KEY, PATH (a file, or with --data a key), WHEN, PIN and CONFLICT, and
+ *              ignores other kinds
  *     line 2   the value of --data, or nothing
  *     line 3   the start of the last WORD that is no part of such a name, as in "--data="
  *     others   commands, actions, options or values that begin with the last WORD
