@@ -238,8 +238,19 @@ static int change(struct config_command *command, const struct kv_op *op, struct
     return CMD_OK;
 }
 
+static int unset(struct config_command *command)
+{
+    struct kv_op op = {.kind = KV_OP_DELETE, .del.key = key_of(command, command->setting)};
+    return change(command, &op, default_value(command, command->setting));
+}
+
 static int set(struct config_command *command)
 {
+    /* "automatic" and "none" are printed like values, but cannot be stored. */
+    struct value by_default = default_value(command, command->setting);
+    bool is_placeholder = by_default.kind == VALUE_AUTOMATIC || !*by_default.text;
+    if (is_placeholder && strcmp(command->typed, shown(by_default)) == 0)
+        return unset(command);
     struct kv_op op = {
         .kind = KV_OP_PUT,
         .put = {.key = key_of(command, command->setting), .value = bytes_of_text(command->typed)}};
@@ -250,12 +261,6 @@ static int set(struct config_command *command)
     if (code)
         return cmd_fail("config", code, &command->err);
     return change(command, &op, parse_value(command, command->setting, op.put.value));
-}
-
-static int unset(struct config_command *command)
-{
-    struct kv_op op = {.kind = KV_OP_DELETE, .del.key = key_of(command, command->setting)};
-    return change(command, &op, default_value(command, command->setting));
 }
 
 /* ---- the command line ---- */
