@@ -95,7 +95,7 @@ static void print_steps(const struct import_summary *summary, const char *folder
                "concordfs user --data%s passwd USER\n",
                data);
     printf("  keep programs on mounts from adding or removing the clients' keys: "
-           "concordfs put --data%s " KV_CONFIG_PREFIX "client_folders /PREFIX/\n",
+           "concordfs config set --data%s client_folders /PREFIX/\n",
            data);
     printf("  add members: concordfs member invite --data%s\n"
            "  point the clients to the new cluster, and stop etcd\n",

@@ -102,7 +102,7 @@ bool staged_files_explain_missing_pin(struct client *client, const struct rollou
         buf_append_format(
             ret,
             "the confirmed files cannot be pinned, so no change can be undone after a "
-            "compaction: %s; raise it with \"concordfs put " KV_CONFIG_PREFIX "%s NUMBER\"",
+            "compaction: %s; raise it with \"concordfs config set %s NUMBER\"",
             why.text, strstr(why.text, "rename_bytes") ? "rename_bytes" : "rename_keys");
     else if (code == ERR_COMPACTED)
         buf_append_format(ret, "the confirmed files had no pin and are compacted, so the changes "

@@ -220,7 +220,7 @@ static void explain_limit(const struct err *cause, struct err *ret)
         if (strstr(cause->text, settings[i]))
             err_set(ret, ERR_TOO_WIDE,
                     "%s; nothing was changed. Choose a smaller folder, or raise the limit with "
-                    "\"concordfs put " KV_CONFIG_PREFIX "%s NUMBER\"",
+                    "\"concordfs config set %s NUMBER\"",
                     cause->text, settings[i]);
 }
 
@@ -236,7 +236,7 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
     if (code == ERR_NO_SPACE)
         err_set(&explained, code,
                 "%s; if \"concordfs status\" shows that the quota is full, raise it with "
-                "\"concordfs put " KV_CONFIG_PREFIX "quota SIZE\"",
+                "\"concordfs config set quota SIZE\"",
                 err->text[0] ? err->text : err_text(code));
     bool is_compacted = code == ERR_COMPACTED && !strstr(err->text, "pin");
     if ((!is_compacted && code != ERR_FUTURE) ||

@@ -66,7 +66,7 @@ void history_warning_check(struct history_warning *warning, const struct common 
     warning->floor = history->floor;
     if (was_shortened && history->reason == KV_HISTORY_QUOTA)
         warn(common, history, &warning->quota_quiet_ns,
-             "the quota is nearly full: raise it with \"concordfs put " KV_CONFIG_PREFIX
+             "the quota is nearly full: raise it with \"concordfs config set "
              "quota SIZE\", or lower the setting history");
     else if (was_shortened && history->reason == KV_HISTORY_DISK)
         warn(common, history, &warning->disk_quiet_ns,

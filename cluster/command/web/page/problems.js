@@ -6,7 +6,7 @@ import {address, decode} from "./route.js";
 
 const NEARLY_FULL = 0.8, LOW_DISK = 2 ** 30, HOUR_S = 3600;
 const RECENT_FAILURE_MS = 3600000;
-const QUOTA_COMMAND = "put .concordfs/config/quota SIZE";
+const QUOTA_COMMAND = "config set quota SIZE";
 
 /**
  * @param {Status} status
