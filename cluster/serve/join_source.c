@@ -62,8 +62,8 @@ static enum err_code load(const char *name, bool is_optional, struct buf *ret, s
         is_input ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC | (is_optional ? O_NONBLOCK : 0));
     if (fd < 0)
         return err_set(err, ERR_INVALID,
-                       "--join: \"%s\" is neither HOST:PORT nor a file with an invitation: %s", name,
-                       strerror(errno));
+                       "--join: \"%s\" is neither HOST:PORT nor a file with an invitation: %s",
+                       name, strerror(errno));
     enum err_code code = ERR_OK;
     if (!is_optional || !isatty(fd))
         code = read_all(fd, is_optional ? OPTIONAL_INPUT_MS : -1, ret,

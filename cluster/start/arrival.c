@@ -66,13 +66,20 @@ bool arrival_is_behind(const struct arrival *arrival)
 
 /* ---- what is said ---- */
 
-const char *arrival_warning(struct arrival *arrival)
+#define TWO_VOTERS "with two voters, the cluster stops if either is down: add a third, or \"concordfs member demote\" this one"
+
+static size_t count_voters_with_self(const struct arrival *arrival)
 {
     const struct membership *membership = node_membership(arrival->options.node);
-    size_t voters = membership->configuration.voters.count + !membership_is_voter(membership, arrival->options.self);
+    return membership->configuration.voters.count + !membership_is_voter(membership, arrival->options.self);
+}
+
+const char *arrival_warning(struct arrival *arrival)
+{
+    size_t voters = count_voters_with_self(arrival);
     bool is_new_voter = !arrival->began_as_voter && wants_vote(arrival);
     if (is_new_voter && voters == 2)
-        return "with two voters, the cluster stops if either is down: add a third, or \"concordfs member demote\" this one";
+        return TWO_VOTERS;
     return is_new_voter && status_advise_on_voters(voters, arrival->warning) ? arrival->warning : NULL;
 }
 
@@ -164,6 +171,8 @@ static void on_asked(struct node_ask *ask, enum err_code code)
                  ask->err.text);
     if (!arrival->is_stopping && ask->kind != NODE_ASK_PUBLISH)
         say(arrival, code == ERR_OK ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING, line);
+    if (code == ERR_OK && is_vote && count_voters_with_self(arrival) == 2)
+        say(arrival, LOG_LEVEL_WARNING, TWO_VOTERS);     /* nobody waits for the start of a unit */
 }
 
 static void ask(struct arrival *arrival, enum node_ask_kind kind)

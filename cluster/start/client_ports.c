@@ -134,8 +134,8 @@ static enum err_code take_progress(struct start *start, const char *typed, struc
     if (!units_whole_time(bytes_of_text(typed), 1, &ms) || ms < PROGRESS_MIN_MS ||
         ms > PROGRESS_MAX_MS)
         return err_set(err, ERR_INVALID,
-                       "--watch-progress: \"%s\" is not a time from 100ms to 24h, such as 5s%s", typed,
-                       units_time_hint(bytes_of_text(typed)));
+                       "--watch-progress: \"%s\" is not a time from 100ms to 24h, such as 5s%s",
+                       typed, units_time_hint(bytes_of_text(typed)));
     start->progress_ms = (int64_t)ms;
     return ERR_OK;
 }
