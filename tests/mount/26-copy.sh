@@ -20,7 +20,7 @@ back_up() { # HOST [WRAPPER..]
     HOME=$work/home "$@" sh -c "${line:?}"
 }
 copied() { cat "$work"/home/*/"$1" | xargs; }
-clear_copies() { rm -r "$work"/home/*; }
+clear_copies() { rm -r "${work:?}"/home/*; }
 save() { echo "$2" >"$(at "$1")/latest"; }
 mkdir "$work/home"
 form

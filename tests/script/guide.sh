@@ -102,11 +102,11 @@ END
 }
 make_cluster() {
     make_hosts a b c
-    local join='mkdir /mnt/cfg && ssh a concordfs member invite | concordfs mount --join - /mnt/cfg'
-    on a 'mkdir /mnt/cfg && concordfs mount --listen 10.0.0.1:2380 /mnt/cfg' && on b "$join" && on c "$join" ||
-        die "the cluster does not start"
+    local host join='mkdir /mnt/cfg && ssh a concordfs member invite | concordfs mount --join - /mnt/cfg'
+    on a 'mkdir /mnt/cfg && concordfs mount --listen 10.0.0.1:2380 /mnt/cfg' || die "a does not start"
+    for host in b c; do on $host "$join" || die "$host does not join"; done
     until_true "three voters" on c 'concordfs member list | grep -c " voter" | grep -x 3' || exit 1
-    on a 'echo 8080 >/mnt/cfg/port' && on c 'cat /mnt/cfg/port' || die "the cluster does not serve"
+    on a 'echo 8080 >/mnt/cfg/port && ssh c cat /mnt/cfg/port' || die "the cluster does not serve"
 }
 
 # --- pages ---
