@@ -28,6 +28,7 @@ libbase_a_SOURCES = \
 	proto/base/trace.c proto/base/trace.h \
 	proto/base/suggestion.c proto/base/suggestion.h \
 	proto/base/text.c proto/base/text.h \
+	proto/base/readable.c proto/base/readable.h \
 	proto/base/units.c proto/base/units.h \
 	proto/base/varint.h \
 	proto/base/wire.h

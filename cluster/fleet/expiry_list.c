@@ -2,9 +2,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "cluster/rpc/metrics_text.h"
+#include "proto/base/readable.h"
 
 #define METRIC "concordfs_expiry_timestamp_seconds"
 
@@ -48,11 +48,8 @@ static bool is_due(const struct expiry_list *list, const struct expiry_item *ite
 
 static void format_end(int64_t end_s, int64_t now_s, struct buf *ret)
 {
-    char date[32] = "?";
-    struct tm parts;
-    if (gmtime_r(&(time_t){(time_t)end_s}, &parts))
-        (void)strftime(date, sizeof date, "%FT%TZ", &parts);
-    buf_append_format(ret, " %s at %s", end_s > now_s ? "expires" : "has expired", date);
+    buf_append_format(ret, " %s at %s", end_s > now_s ? "expires" : "has expired",
+                      readable_utc(end_s).text);
 }
 
 static void format_item(const struct expiry_item *item, int64_t now_s, struct buf *ret)
