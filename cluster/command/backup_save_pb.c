@@ -1,7 +1,6 @@
 #include "cluster/command/backup_save.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include "cluster/command/backup_place.h"
 #include "cluster/command/backup_series.h"
 #include "cluster/command/download.h"
+#include "cluster/command/progress.h"
 #include "cluster/command/terminal.h"
 #include "cluster/member/backup/archive_backend.h"
 #include "cluster/member/backup/backups.h"
@@ -31,12 +31,12 @@ struct saving {
 
 static void show_progress(uint64_t size)
 {
-    if (isatty(STDERR_FILENO))
-        fprintf(stderr, "%" PRIu64 " MiB\r", size / MIB);
+    progress_show_bytes("saving the backup", size, 0);
 }
 
 static void warn(const struct saving *saving, const char *text, const char *reason)
 {
+    progress_clear();
     if (!backup_file_shares(&saving->file, STDERR_FILENO))
         terminal_print_line(stderr, "concordfs snapshot: warning: %s%s", text, reason);
 }
@@ -107,6 +107,7 @@ static enum err_code verify(struct saving *saving)
 {
     struct archive_summary summary;
     FILE *stream = NULL;
+    progress_show(BYTES_LITERAL("checking the backup"));
     enum err_code code = backup_file_read(&saving->file, &stream, &saving->err);
     if (!code)
         code = archive_open_store(stream, &saving->store, &summary, &saving->err);
@@ -243,6 +244,7 @@ static int save(struct saving *saving, struct flags *flags, struct command_line 
         code = connect_once(saving);
     if (!code)
         code = store_backup(saving);
+    progress_clear();
     if (!code)
         code = finish(saving);
     return code ? cmd_fail_reading("snapshot", code, &saving->err) : CMD_OK;

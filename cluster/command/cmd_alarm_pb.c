@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "cluster/command/rpc_command_pb.h"
+#include "cluster/command/table.h"
+#include "cluster/command/terminal.h"
 
 #define ALARM "/etcdserverpb.Maintenance/Alarm"
 
@@ -21,17 +23,48 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
 
-static void print_one(const Api__AlarmMember *alarm)
+static const char *kind_of(const Api__AlarmMember *alarm)
 {
     static const char *const names[] = {"NONE", "NOSPACE", "CORRUPT"};
     size_t kind = (size_t)alarm->alarm;
-    printf("memberID:%" PRIu64 " alarm:%s \n", alarm->memberid,
-           kind < ARRAY_COUNT(names) ? names[kind] : "?");
+    return kind < ARRAY_COUNT(names) ? names[kind] : "?";
+}
+
+static void print_one(const Api__AlarmMember *alarm)
+{
+    printf("memberID:%" PRIu64 " alarm:%s \n", alarm->memberid, kind_of(alarm));
+}
+
+/* members is NULL if the server has refused to list them. */
+static const char *name_of(const Api__MemberListResponse *members, uint64_t id)
+{
+    for (size_t i = 0; members && i < members->n_members; i++)
+        if (members->members[i]->id == id)
+            return members->members[i]->name;
+    return "";
+}
+
+static int print_table(struct rpc_command *command, const Api__AlarmResponse *list)
+{
+    struct table table = TABLE("MEMBER", "ID", "ALARM");
+    const Api__MemberListResponse *members =
+        rpc_command_call(command, "/etcdserverpb.Cluster/MemberList", NULL, REMOTE_REPEATED,
+                         &api__member_list_response__descriptor, &(struct err){0});
+    for (size_t i = 0; i < list->n_alarms; i++) {
+        const Api__AlarmMember *alarm = list->alarms[i];
+        table_add(&table, COLOR_NONE, bytes_of_text(name_of(members, alarm->memberid)));
+        table_add_format(&table, COLOR_NONE, "%016" PRIx64, alarm->memberid);
+        table_add(&table, COLOR_RED, bytes_of_text(kind_of(alarm)));
+    }
+    table_print(&table);
+    return CMD_OK;
 }
 
 static int print_list(struct rpc_command *command)
 {
     const Api__AlarmResponse *list = command->response;
+    if (terminal_is_shown(stdout))
+        return print_table(command, list);
     for (size_t i = 0; i < list->n_alarms; i++)
         print_one(list->alarms[i]);
     return CMD_OK;

@@ -1,29 +1,11 @@
-/* concordfs health: one line and an exit status, in time. A child does the asking: a frozen mount
- * blocks whoever looks at it. */
-#include <errno.h>
-#include <poll.h>
-#include <signal.h>
+/* concordfs health: one line and an exit status, in time. */
 #include <stdio.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include "cluster/client/client.h"
-#include "cluster/client/patience.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/health_check.h"
 #include "cluster/command/pack.h"
-#include "cluster/command/report.h"
+#include "cluster/command/style.h"
 #include "cluster/command/terminal.h"
-#include "cluster/fleet/expiry_list.h"
-#include "proto/status.h"
-
-#define TIMEOUT_DEFAULT_MS 3000
-#define AGE_MAX_DEFAULT_MS 60000
-#define LINE_SIZE 1024
-#define PACKET_SIZE 65536
-#define HEALTHY "healthy: "
-#define UNHEALTHY "unhealthy: "
-#define WAITING "waiting: " /* begins a first line of the child, which explains a timeout */
-#define FIELDS "fields: "   /* begins a packet of the child with the result of format_fields */
 
 static const char help[] =
     "usage: concordfs health [--timeout TIME] [--max-age TIME] [--json] [DIR]\n"
@@ -64,246 +46,44 @@ static const struct option_row options[] = {
     {0},
 };
 
-/* Appends the line of status with that name, if it says anything. */
-static void add_fact(struct buf *facts, struct bytes status, const char *name)
+static void print_text(struct health_verdict *verdict)
 {
-    struct bytes value = status_find(status, name);
-    if (!value.size || bytes_equal(value, BYTES_LITERAL("none")))
-        return;
-    buf_append_format(facts, "%s%s: %.*s", facts->size ? "; " : "", name, (int)value.size,
-                      (const char *)value.data);
-}
-
-static bool has_value(const struct status_report *report, const char *name)
-{
-    const struct status_field *field = status_report_find(report, name);
-    return field && (field->type == STATUS_TEXT || field->number);
-}
-
-static bool has_problem(const struct status_report *report, enum status_problem problem)
-{
-    const struct status_field *field = report->fields;
-    while (field && field->problem != problem)
-        field = field->next;
-    return field != NULL;
-}
-
-/* etcd's API gives only the kind of an alarm. */
-static void explain_alarm(struct buf *facts, const struct status_report *report)
-{
-    if (has_problem(report, STATUS_PROBLEM_NO_SPACE))
-        buf_append_format(facts,
-                          "(the quota or a disk is full: delete data, or raise the quota; if a "
-                          "client has raised the alarm, run \"concordfs alarm disarm\")");
-}
-
-/* A lost connection alone is tolerated until the copy is too old. */
-static bool judge_client(struct bytes status, const struct status_report *report, int age_max_ms,
-                         struct buf *ret_facts)
-{
-    const struct status_field *age = status_report_find(report, "age_s");
-    if (!age) {
-        buf_append_format(ret_facts, "there is no copy yet");
-        return false;
-    }
-    bool is_recent = age->number <= (uint64_t)age_max_ms / 1000;
-    add_fact(ret_facts, status, "revision");
-    add_fact(ret_facts, status, "age");
-    if (!is_recent)
-        buf_append_format(ret_facts, ", more than %d s", age_max_ms / 1000);
-    add_fact(ret_facts, status, "alarm");
-    if (has_value(report, "alarm"))
-        return false;
-    add_fact(ret_facts, status, "last error");
-    return is_recent;
-}
-
-static bool judge(struct bytes status, const struct status_report *report, int age_max_ms,
-                  struct buf *ret_facts)
-{
-    if (status_is_of_backup(status)) {
-        add_fact(ret_facts, status, "role");
-        return true;
-    }
-    if (status_is_of_client(status))
-        return judge_client(status, report, age_max_ms, ret_facts);
-    add_fact(ret_facts, status, "quorum");
-    add_fact(ret_facts, status, "missing");
-    add_fact(ret_facts, status, "alarm");
-    add_fact(ret_facts, status, "last error");
-    explain_alarm(ret_facts, report);
-    add_fact(ret_facts, status, "refused"); /* a stranger must not decide the verdict */
-    return has_value(report, "quorum") && !has_value(report, "alarm") &&
-           !has_value(report, "last error");
-}
-
-/* The mount still serves, so this does not change the verdict. */
-static void warn_of_lost_keeper(struct buf *facts, const struct status_report *report)
-{
-    if (has_problem(report, STATUS_PROBLEM_KEEPER_LOST))
-        buf_append_format(facts, "; warning: the keeper has ended, so a crash needs a remount (run "
-                                 "\"concordfs upgrade\" to start another one)");
-}
-
-/* Tells what delays a read of a member that runs. */
-static void announce_read(struct bytes status)
-{
-    struct buf facts = {0};
-    buf_append_format(&facts, "the member runs, but cannot serve a read yet");
-    add_fact(&facts, status, "quorum");
-    add_fact(&facts, status, "starting");
-    add_fact(&facts, status, "slow disk");
-    add_fact(&facts, status, "slow link");
-    if (!bytes_equal(status_find(status, "lag"), BYTES_LITERAL("0")))
-        add_fact(&facts, status, "lag");
-    dprintf(STDOUT_FILENO, WAITING "%.*s", (int)facts.size, (const char *)facts.data);
-    buf_release(&facts);
-}
-
-/* NULL if there is no report, or no such value in it. */
-static struct json_t *pack_field(const struct status_report *report, const char *name)
-{
-    const struct status_field *field = report ? status_report_find(report, name) : NULL;
-    if (!field || field->type == STATUS_NONE)
-        return NULL;
-    if (field->type == STATUS_TEXT)
-        return pack_bytes(field->text);
-    return field->type == STATUS_FLAG ? pack("b", field->number != 0)
-                                      : pack_unsigned(field->number);
-}
-
-/* Appends the members of the JSON object that come from the status. report may be NULL. */
-static void format_fields(const struct status_report *report, struct buf *ret)
-{
-    pack_format(pack("{so? so? so? so? so?}", "quorum", pack_field(report, "quorum"), "missing",
-                     pack_field(report, "missing"), "alarm", pack_field(report, "alarm"),
-                     "last_error", pack_field(report, "last error"), "age_s",
-                     pack_field(report, "age_s")),
-                PACK_MEMBERS, ret);
-}
-
-static void announce_fields(const struct status_report *report)
-{
-    struct buf packet = {0};
-    buf_append(&packet, BYTES_LITERAL(FIELDS));
-    format_fields(report, &packet);
-    if (packet.size < PACKET_SIZE) /* a truncated packet would not be JSON */
-        (void)send(STDOUT_FILENO, packet.data, packet.size, 0);
-    buf_release(&packet);
-}
-
-/* Asks the member, and writes each line to standard output in one piece. */
-static void probe(const struct remote_options *where, int age_max_ms)
-{
-    struct client client = {0};
-    struct socket_response response;
-    struct socket_request read = {.kind = SOCKET_RANGE,
-                                  .range = {.key = BYTES_LITERAL("health"), .count_only = true}};
-    struct err err = {0};
-    struct buf facts = {0};
-    enum err_code code = client_open_at(&client, where, &err);
-    if (code == ERR_OK)
-        code =
-            client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
-    const struct status_report *report =
-        code ? NULL : report_with_codes(response.report, response.status, &client.arena);
-    bool is_healthy = report && judge(response.status, report, age_max_ms, &facts);
-    if (report) {
-        announce_fields(report);
-        warn_of_lost_keeper(&facts, report);
-        /* A failing probe would only bring the outage forward. */
-        add_fact(&facts, response.status, EXPIRY_LIST_FIELD);
-    }
-    if (is_healthy && !status_is_of_client(response.status))
-        announce_read(response.status);
-    if (is_healthy)
-        code = client_call(&client, &read, &response, &err);
-    if (code == ERR_OK)
-        dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size,
-                (const char *)facts.data);
-    else
-        dprintf(STDOUT_FILENO, UNHEALTHY "%s%s", err.text, cmd_failure_hint());
-    buf_release(&facts);
-    client_close(&client);
-}
-
-/* Returns the rest of text after prefix; NULL if it does not begin with that. */
-static const char *after(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
-
-/* Receives the verdict from the child, or makes one after the timeout. It replaces fields if the
- * child has got a status. */
-static void await_verdict(int fd, int timeout_ms, char line[LINE_SIZE], struct buf *fields)
-{
-    char packet[PACKET_SIZE], reason[LINE_SIZE / 2] = "";
-    int64_t until_ms = deadline_after_ms(timeout_ms);
-    ssize_t size;
-    while (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, deadline_left_ms(until_ms)) == 1 &&
-           (size = read(fd, packet, sizeof(packet) - 1)) > 0) {
-        packet[size] = '\0';
-        const char *json = after(packet, FIELDS), *delay = after(packet, WAITING);
-        if (json) {
-            buf_assign(fields, bytes_of_text(json));
-        } else if (delay) {
-            snprintf(reason, sizeof(reason), ": %.*s", (int)sizeof(reason) - 3, delay);
-        } else {
-            snprintf(line, LINE_SIZE, "%.*s", LINE_SIZE - 1, packet);
-            return;
-        }
-    }
-    snprintf(line, LINE_SIZE, UNHEALTHY "no answer within %d ms%s", timeout_ms, reason);
-}
-
-static void print_text(char *line)
-{
-    for (char *at = line; *at; at++)
+    struct buf word = {0};
+    for (char *at = verdict->reason; *at; at++)
         if ((unsigned char)*at < ' ')
             *at = '?';
-    terminal_print_line(stdout, "%s", line);
+    style_append(verdict->is_healthy ? COLOR_GREEN : COLOR_RED,
+                 bytes_of_text(verdict->is_healthy ? "healthy" : "unhealthy"), &word);
+    (void)fwrite(word.data, 1, word.size, stdout);
+    terminal_print_line(stdout, ": %s", verdict->reason);
+    buf_release(&word);
 }
 
-static void print_json(const char *line, bool is_healthy, struct bytes fields)
+static void print_json(const struct health_verdict *verdict)
 {
-    const char *message = after(line, is_healthy ? HEALTHY : UNHEALTHY);
     putchar('{');
-    pack_print(pack("{sb so}", "healthy", is_healthy, "message",
-                    pack_bytes(bytes_of_text(message ? message : line))),
+    pack_print(pack("{sb so}", "healthy", verdict->is_healthy, "message",
+                    pack_bytes(bytes_of_text(verdict->reason))),
                PACK_MEMBERS);
     putchar(',');
-    terminal_write(stdout, fields, TERMINAL_JSON);
+    terminal_write(stdout, buf_bytes(&verdict->fields), TERMINAL_JSON);
     puts("}");
 }
 
 static int check(const struct health *health)
 {
-    char line[LINE_SIZE];
-    int ends[2];
-    struct err err;
-    pid_t child = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 ? fork() : -1;
-    if (child < 0)
-        return cmd_fail_reading("health", err_set_errno(&err, errno, "cannot start the check"),
-                                &err);
-    if (child == 0) { /* if it hangs, it must not keep the caller's pipes open */
-        dup2(ends[1], STDOUT_FILENO);
-        dup2(ends[1], STDERR_FILENO);
-        probe(&health->flags.remote, health->age_max_ms);
-        _exit(0);
-    }
-    close(ends[1]);
-    struct buf fields = {0};
-    format_fields(NULL, &fields);
-    await_verdict(ends[0], health->timeout_ms, line, &fields);
-    close(ends[0]);
-    kill(child, SIGKILL);
-    bool is_healthy = after(line, HEALTHY) != NULL;
+    struct health_verdict verdict;
+    struct err err = {0};
+    enum err_code code =
+        health_check(&health->flags.remote, health->timeout_ms, health->age_max_ms, &verdict, &err);
+    if (code)
+        return cmd_fail_reading("health", code, &err);
     if (health->is_json)
-        print_json(line, is_healthy, buf_bytes(&fields));
+        print_json(&verdict);
     else
-        print_text(line);
-    buf_release(&fields);
-    return cmd_finish("health", is_healthy ? CMD_OK : CMD_FAILED);
+        print_text(&verdict);
+    buf_release(&verdict.fields);
+    return cmd_finish("health", verdict.is_healthy ? CMD_OK : CMD_FAILED);
 }
 
 static int health_main(void *state, struct command_line *line)
@@ -315,6 +95,6 @@ static int health_main(void *state, struct command_line *line)
 
 COMMAND(health, CMD_GROUP_MONITORING, "[DIR]", "check that a member serves requests", help, options,
         health_main,
-        CMD_DEFAULTS(struct health, .timeout_ms = TIMEOUT_DEFAULT_MS,
-                     .age_max_ms = AGE_MAX_DEFAULT_MS),
+        CMD_DEFAULTS(struct health, .timeout_ms = HEALTH_TIMEOUT_MS,
+                     .age_max_ms = HEALTH_AGE_MAX_MS),
         CMD_PLACE);

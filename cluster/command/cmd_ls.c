@@ -13,7 +13,10 @@
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/revision_argument.h"
+#include "cluster/command/table.h"
+#include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
+#include "proto/base/readable.h"
 #include "proto/status.h"
 
 static const char help[] =
@@ -278,8 +281,32 @@ static bool has_control(struct bytes name)
     return false;
 }
 
+static void ls_print_table(const struct ls *ls)
+{
+    struct table table = TABLE("REVISION", "SIZE", "CHANGED", "NAME");
+    for (size_t i = 0; i < ls->count; i++) {
+        const struct name *name = &ls->names[i];
+        char time[LOCAL_TIME_SIZE];
+        struct buf text = {0};
+        if (name->has_value)
+            buf_append_format(&text, "%" PRId64, name->mod_revision);
+        table_add(&table, COLOR_NONE, buf_bytes(&text));
+        table_add_format(&table, COLOR_NONE, "%s", name->has_value ? readable_size(name->size).text : "");
+        table_add_format(&table, COLOR_NONE, "%s", name->has_value && name->mod_time ? local_time_format(name->mod_time, time) : "");
+        buf_assign(&text, name->name);
+        buf_append(&text, bytes_of_text(name->is_directory ? "/" : ""));
+        table_add(&table, COLOR_NONE, buf_bytes(&text));
+        buf_release(&text);
+    }
+    table_print(&table);
+}
+
 static void ls_print(const struct ls *ls)
 {
+    if (ls->is_long && terminal_is_shown(stdout)) {
+        ls_print_table(ls);
+        return;
+    }
     for (size_t i = 0; i < ls->count; i++) {
         if (ls->is_for_completion && has_control(ls->names[i].name))
             continue;

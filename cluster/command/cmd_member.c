@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "cluster/command/member_table.h"
 #include "cluster/command/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
@@ -136,6 +137,8 @@ static int ask(const struct remote_options *where, const struct action *action, 
         terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)
         report_print_members(members_of(&response, &client));
+    else if (code == ERR_OK && action->action == SOCKET_MEMBER_LIST && terminal_is_shown(stdout))
+        code = member_table_print(&client, &err);
     else if (code == ERR_OK)
         print_bytes(response.status);
     client_close(&client);

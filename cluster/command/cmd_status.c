@@ -11,6 +11,8 @@
 #include "cluster/command/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/summary/summary.h"
+#include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
@@ -18,11 +20,12 @@
 #define STOP_POLL_MS 10
 
 static const char status_help[] =
-    "usage: concordfs status [--json] [DIR]\n"
+    "usage: concordfs status [--long] [--json] [DIR]\n"
     "\n"
     "Prints the state of a member, one value per line: data folder, leader, quorum, revision, keys,\n"
     "quota, lag, flushes, members, last error. In a mount, DIR/.fs/status has the same text.\n"
     "For a client mount or sync client it prints the source, and the revision and age of the copy.\n"
+    "A terminal first gets a summary: healthy or not, each problem, and what to do about it.\n"
     "\n"
     OPTIONS_HELP
     "\n"
@@ -48,7 +51,7 @@ static const char stop_help[] =
 
 struct choices {
     struct flags flags;
-    bool is_json;
+    bool is_json, is_long;
 };
 
 static const struct option_row status_options[] = {
@@ -58,6 +61,8 @@ static const struct option_row status_options[] = {
         "of the working directory, the default data folder or the only mount"),
     {.help = "a member or etcd to ask instead: HOST:PORT; prints only what etcd's API reports",
      FLAGS_REMOTE(struct choices, flags)},
+    {"long", 0, NULL, "on a terminal, print all values even if they do not fit on the screen",
+     OPTION_FLAG(struct choices, is_long), .since = 6},
     {.help = "print one JSON object", OPTION_JSON(struct choices, is_json)},
     {0},
 };
@@ -94,7 +99,7 @@ static struct status_report *keep_report(const struct socket_response *response,
     return report;
 }
 
-static int ask_status(const struct remote_options *where, bool is_json)
+static int ask_status(const struct remote_options *where, bool is_json, bool is_long)
 {
     struct buf text = {0};
     struct arena arena = {0};
@@ -108,7 +113,7 @@ static int ask_status(const struct remote_options *where, bool is_json)
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_OK) {
         buf_append(&text, response.status);
-        status.report = is_json ? keep_report(&response, &arena) : NULL;
+        status.report = is_json ? keep_report(&response, &arena) : report_with_codes(response.report, response.status, &arena);
         if (!where->endpoints)
             add_conflicts(&status);
     }
@@ -120,6 +125,8 @@ static int ask_status(const struct remote_options *where, bool is_json)
         report_print_status(status.report, NULL);
     else if (code == ERR_OK && is_json)
         report_print_status(status.report, response.report ? response.report : report_parse_members(response.status, &arena));
+    else if (code == ERR_OK && terminal_is_shown(stdout))
+        summary_print(&client, where, &status, is_long);
     else if (code == ERR_OK)
         print_bytes(buf_bytes(&text));
     buf_release(&text);
@@ -179,7 +186,7 @@ static int status_main(void *state, struct command_line *line)
 {
     struct choices *choices = state;
     int status = flags_complete(&choices->flags, line);
-    return status == CMD_OK ? ask_status(&choices->flags.remote, choices->is_json) : status;
+    return status == CMD_OK ? ask_status(&choices->flags.remote, choices->is_json, choices->is_long) : status;
 }
 
 COMMAND(status, CMD_GROUP_MONITORING, "[DIR]",

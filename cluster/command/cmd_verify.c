@@ -7,6 +7,8 @@
 #include "cluster/client/remote.h"
 #include "cluster/command/options.h"
 #include "cluster/command/pack.h"
+#include "cluster/command/progress.h"
+#include "cluster/command/style.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
 #include "proto/base/limits.h"
@@ -86,16 +88,32 @@ static enum err_code wait_for_members(struct client *client, bool is_quiet,
     while (!(code = client_call(client, &request, ret, err)) &&
            !(code = list_running(ret->status, &running, err)) && running.size) {
         int64_t now = clock_monotonic_ns(clock_system());
-        if (!is_quiet && now >= show_ns && !bytes_equal(buf_bytes(&shown), buf_bytes(&running))) {
+        if (!is_quiet && progress_is_shown()) {
+            progress_show(buf_bytes(&running));
+        } else if (!is_quiet && now >= show_ns &&
+                   !bytes_equal(buf_bytes(&shown), buf_bytes(&running))) {
             terminal_print_line(stderr, "%.*s", (int)running.size, (const char *)running.data);
             buf_assign(&shown, buf_bytes(&running));
             show_ns = now + PROGRESS_NS;
         }
         nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
     }
+    progress_clear();
     buf_release(&running);
     buf_release(&shown);
     return code;
+}
+
+static void print_result(const struct verify_line *line)
+{
+    struct buf state = {0};
+    style_append(line->state == VERIFY_INTACT ? COLOR_GREEN : COLOR_RED,
+                 bytes_of_text(words[line->state]), &state);
+    terminal_write(stdout, line->name, TERMINAL_NAME);
+    printf(": %.*s%s", (int)state.size, (const char *)state.data, line->text.size ? ": " : "");
+    terminal_write(stdout, line->text, TERMINAL_NAME);
+    putchar('\n');
+    buf_release(&state);
 }
 
 static int print_results(struct bytes lines)
@@ -104,10 +122,7 @@ static int print_results(struct bytes lines)
     struct verify_line line;
     int status = CMD_OK;
     while (verify_line_next(&cursor, &line)) {
-        terminal_print_line(stdout, "%.*s: %s%s%.*s", (int)line.name.size,
-                            (const char *)line.name.data, words[line.state],
-                            line.text.size ? ": " : "", (int)line.text.size,
-                            (const char *)line.text.data);
+        print_result(&line);
         if (line.state != VERIFY_INTACT)
             status = CMD_FAILED;
     }

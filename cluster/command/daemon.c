@@ -12,6 +12,7 @@
 
 #include "cluster/command/etcd_variables.h"
 #include "cluster/command/log_file.h"
+#include "cluster/command/progress.h"
 #include "cluster/command/supervisor.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/foreign.h"
@@ -34,16 +35,8 @@ void daemon_say(const struct daemon *daemon, enum log_level level, const char *l
 {
     if (daemon->has_log_file && daemon->data)
         (void)log_file_attach(daemon->data->fd);
+    progress_clear();
     log_write(level, !daemon->foreground, line);
-}
-
-static void show(const char *line)
-{
-    if (isatty(STDERR_FILENO)) {
-        fputs("\r\033[K", stderr);
-        terminal_write(stderr, bytes_of_text(line), TERMINAL_NAME);
-    }
-    fflush(stderr);
 }
 
 /* A parent that is gone does not matter. */
@@ -75,14 +68,13 @@ void daemon_progress(const struct daemon *daemon, const char *line)
     if (daemon->ready_fd >= 0)
         send_line(daemon, PROGRESS_MARK, line);
     else if (daemon->foreground)
-        show(line);
+        progress_show(bytes_of_text(line));
 }
 
 void daemon_tell(struct daemon *daemon, int status, const char *sentence)
 {
     char byte = (char)status;
-    if (daemon->foreground && isatty(STDERR_FILENO))
-        fprintf(stderr, "\r\033[K");
+    progress_clear();
     if (daemon->ready_fd < 0)
         return;
     if (daemon->keeps_group)
@@ -137,20 +129,19 @@ static int listen_to_child(const struct daemon *daemon, FILE *pipe)
 {
     char line[ERR_TEXT_SIZE + 1];
     int kind, status = -1;
-    bool shown = false;
     while (status < 0 && (kind = getc(pipe)) != EOF) {
         bool is_progress = kind == PROGRESS_MARK;
         if (!is_progress && kind != NOTICE_MARK)
             status = kind;
         read_line(pipe, line, sizeof(line));
         if (is_progress)
-            show(line);
-        else if (kind == NOTICE_MARK)
+            progress_show(bytes_of_text(line));
+        else
+            progress_clear();
+        if (kind == NOTICE_MARK)
             log_write(LOG_LEVEL_NOTICE, false, line);
-        shown |= is_progress;
     }
-    if (shown && isatty(STDERR_FILENO))
-        fprintf(stderr, "\r\033[K");
+    progress_clear();
     if (status < 0)
         fprintf(stderr,
                 "concordfs %s: the daemon exited during startup; see the file \"log\" in its data "

@@ -66,5 +66,16 @@ libcluster_a_SOURCES += \
 	cluster/command/survey_format.c cluster/command/survey_format.h \
 	cluster/command/style.c cluster/command/style.h \
 	cluster/command/table.c cluster/command/table.h \
+	cluster/command/progress.c cluster/command/progress.h \
+	cluster/command/member_table.c cluster/command/member_table.h \
+	cluster/command/health_check.c cluster/command/health_check.h \
 	cluster/command/terminal.c cluster/command/terminal.h \
 	cluster/command/txn_text.c cluster/command/txn_text.h
+
+libcluster_a_SOURCES += \
+	cluster/command/summary/facts.c \
+	cluster/command/summary/hosts.c \
+	cluster/command/summary/problems.c \
+	cluster/command/summary/summary.c cluster/command/summary/summary.h \
+	cluster/command/summary/summary_internal.h
+EXTRA_DIST += cluster/command/summary/README.md

@@ -2,11 +2,11 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/lockout.h"
 #include "proto/base/limits.h"
+#include "proto/base/readable.h"
 
 struct survey_lag survey_lag_of(const struct survey *survey, const struct survey_host *host)
 {
@@ -29,24 +29,20 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
 
 void survey_format_age(int64_t seconds, struct buf *ret)
 {
-    static const struct {
-        int64_t seconds;
-        char letter;
-    } units[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
-    size_t i = 0;
-    while (i + 1 < ARRAY_COUNT(units) && seconds < 2 * units[i].seconds)
-        i++;
-    buf_append_format(ret, "%" PRId64 "%c", seconds > 0 ? seconds / units[i].seconds : 0,
-                      units[i].letter);
+    struct readable age = readable_duration(seconds);
+    int digits = (int)strcspn(age.text, " ");
+    buf_append_format(ret, "%.*s%c", digits, age.text, age.text[digits + 1]);
 }
 
-const char *survey_format_time(kv_time time, char space[SURVEY_TIME_SIZE])
+/* The success of a disconnected host may be outdated. */
+const char *survey_state_of(const struct survey *survey, const struct survey_host *host)
 {
-    time_t seconds = (time_t)(time / NS_PER_S);
-    struct tm parts;
-    if (!gmtime_r(&seconds, &parts) || !strftime(space, SURVEY_TIME_SIZE, "%FT%TZ", &parts))
-        return "?";
-    return space;
+    if (host->is_locked_out)
+        return "locked-out";
+    bool is_disconnected =
+        !host->member_id && roster_view_is_disconnected(&survey->view, &host->presence);
+    return host->standing == STANDING_APPLIED && is_disconnected ? "disconnected"
+                                                                 : standing_name(host->standing);
 }
 
 const char *survey_address_of(const struct survey_host *host)

@@ -4,7 +4,7 @@
 
 #include "cluster/command/survey.h"
 
-#define SURVEY_TIME_SIZE 32
+#define SURVEY_LAG_CHANGES_MAX 100 /* the change_limit of a survey that shows lags */
 
 /* How far a host's copy is behind, within survey_options.change_limit. */
 struct survey_lag {
@@ -17,8 +17,8 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
 
 /* Appends a rounded duration such as "45s", "3m", "5h" or "12d". */
 void survey_format_age(int64_t seconds, struct buf *ret);
-/* Returns time in UTC, as "2026-01-31T12:00:00Z". The result borrows from space. */
-const char *survey_format_time(kv_time time, char space[SURVEY_TIME_SIZE]);
+/* Returns the name of the host's standing, or "disconnected" or "locked-out". */
+const char *survey_state_of(const struct survey *survey, const struct survey_host *host);
 /* Returns the address of the host's last connection, or "". */
 const char *survey_address_of(const struct survey_host *host);
 void survey_format_name(const char *name, struct buf *ret);

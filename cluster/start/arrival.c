@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base/limits.h"
+#include "proto/base/readable.h"
 #include "proto/level.h"
 #include "proto/status.h"
 
@@ -104,8 +105,8 @@ static void tell_progress(struct arrival *arrival, int64_t now)
     arrival->progress_ns = now + PROGRESS_NS;
     raft_index committed = raft_committed(raft), applied = raft_applied(raft);
     if (node_arrival(node, &done, &whole))
-        snprintf(line, sizeof line, "the state arrives: %" PRIu64 " of %" PRIu64 " KiB", done / KIB,
-                 whole / KIB);
+        snprintf(line, sizeof line, "receiving the cluster's data: %s of %s", readable_size(done).text,
+                 readable_size(whole).text);
     else if (raft_leader(raft) == RAFT_NOBODY || applied == 0)
         snprintf(line, sizeof line, "waiting for the leader to connect");
     else

@@ -126,6 +126,8 @@ void opening_ask(struct opening *opening, struct net *net)
     memcpy(options.member.address, start->advertise, sizeof options.member.address);
     say(opening, LOG_LEVEL_INFO, "asking %s to let \"%s\" (%s) join its cluster", start->joining.at,
         start->name, start->advertise);
+    if (opening->options.progress)
+        opening->options.progress(opening->options.context, "asking to join the cluster");
     opening->join = join_new(&options);
 }
 

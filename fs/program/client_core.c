@@ -17,6 +17,7 @@
 #include "fs/program/remembered.h"
 #include "proto/base/mem.h"
 #include "proto/base/proc_self.h"
+#include "proto/base/readable.h"
 
 #define FETCH_POLL_MS 500
 #define TRIM_DELAY_MS 2000 /* after a change */
@@ -141,7 +142,8 @@ static void on_fetch_alarm(struct event_alarm *alarm)
     if (fs_now_ms() - self->fetched_ms > HOST_STALL_MS)
         fail_without_copy(self, ERR_NO_LEADER,
                           state.problem ? state.problem : "the source is not sending any data");
-    snprintf(line, sizeof line, "fetching the first copy: %" PRIu64 " KiB", state.seed_bytes / KIB);
+    snprintf(line, sizeof line, "fetching the first copy: %s",
+             readable_size(state.seed_bytes).text);
     daemon_progress(&self->daemon, is_checking        ? "checking the first copy"
                                    : state.is_seeding ? line
                                                       : "waiting for the source");

@@ -1,5 +1,6 @@
 /* concordfs conflicts: lists, restores and drops content that could not be saved. It reads the data
  * folder, so that a stopped member's conflicts can be listed, too. */
+#include "cluster/command/table.h"
 #include "fs/program/cmd_mount.h"
 
 #include <dirent.h>
@@ -20,6 +21,7 @@
 #include "proto/base/log.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/readable.h"
 #include "proto/meta.h"
 
 static const char help[] =
@@ -123,12 +125,34 @@ static void print_file(const struct conflict_file *file)
     buf_release(&line);
 }
 
+static void print_table(const struct conflict_files *files)
+{
+    struct table table = TABLE("NAME", "SIZE", "KEY", "REASON");
+    table.has_notes = true;
+    for (size_t i = 0; i < files->count; i++) {
+        const struct conflict_file *file = &files->files[i];
+        bool is_readable = file->code == ERR_OK, has_content = is_readable && !file->record.is_lost;
+        table_add(&table, COLOR_NONE, bytes_of_text(file->name));
+        table_add_format(&table, COLOR_NONE, "%s",
+                         has_content ? readable_size(file->record.size).text : "");
+        table_add(&table, COLOR_NONE, is_readable ? file->record.key : BYTES_EMPTY);
+        if (is_readable)
+            table_add(&table, COLOR_NONE, file->record.reason);
+        else
+            table_add_format(&table, COLOR_RED, "cannot be read: %s", err_text(file->code));
+    }
+    table_print(&table);
+}
+
 static enum err_code list(const struct place *place, struct err *err)
 {
     struct conflict_files files;
     enum err_code code = conflict_store_list(place->folder, &files, err);
-    for (size_t i = 0; code == ERR_OK && i < files.count; i++)
-        print_file(&files.files[i]);
+    if (code == ERR_OK && terminal_is_shown(stdout))
+        print_table(&files);
+    else if (code == ERR_OK)
+        for (size_t i = 0; i < files.count; i++)
+            print_file(&files.files[i]);
     conflict_files_release(&files);
     return code;
 }

@@ -1,16 +1,17 @@
 /* concordfs snapshot: saves, checks, mounts and restores backups. */
 #include <errno.h>
 #include <inttypes.h>
-#include <time.h>
 
 #include "cluster/command/backup_save.h"
 #include "cluster/command/pack.h"
+#include "cluster/command/progress.h"
 #include "cluster/command/terminal.h"
 #include "cluster/membership/member_key.h"
 #include "cluster/serve/restoring.h"
 #include "fs/program/backup_mount.h"
 #include "fs/program/cmd_mount.h"
 #include "proto/base/limits.h"
+#include "proto/base/readable.h"
 
 #define KEEP_MAX 1000000
 
@@ -71,15 +72,12 @@ static const struct option_row options[] = {
 
 static void print_summary(const struct archive_summary *summary, bool is_json)
 {
-    char when[64] = "", digest[2 * ARCHIVE_DIGEST_SIZE + 1];
-    time_t seconds = (time_t)(summary->state.time / NS_PER_S);
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts))
-        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    char digest[2 * ARCHIVE_DIGEST_SIZE + 1];
+    struct readable when = readable_utc(summary->state.time / NS_PER_S);
     hex_format(bytes_of(summary->digest, ARCHIVE_DIGEST_SIZE), digest);
     if (is_json)
         pack_print(pack("{sI sI ss so ss so so}", "revision", (long long)summary->state.revision,
-                        "compacted", (long long)summary->state.floor, "changed", when, "bytes",
+                        "compacted", (long long)summary->state.floor, "changed", when.text, "bytes",
                         pack_unsigned(summary->size), "checksum", digest, "files",
                         pack_unsigned(summary->counts.files), "keys",
                         pack_unsigned(summary->counts.keys)),
@@ -87,7 +85,7 @@ static void print_summary(const struct archive_summary *summary, bool is_json)
     else
         printf("revision: %" PRId64 "\ncompacted: %" PRId64 "\nchanged: %s\nbytes: %" PRIu64
                "\nchecksum: %s\n",
-               summary->state.revision, summary->state.floor, when, summary->size, digest);
+               summary->state.revision, summary->state.floor, when.text, summary->size, digest);
 }
 
 /* Checks the backup at path, and restores it unless data is NULL. */
@@ -102,6 +100,7 @@ static int read_backup(const char *path, const char *data, const struct choices 
             restoring_note_failure(data);
         return cmd_fail_reading("snapshot", ERR_IO, &err);
     }
+    file = progress_wrap_input(file, data ? "restoring the backup" : "checking the backup");
     enum err_code code = data ? restoring_run(file, data, choices->name, &summary, &err)
                               : archive_read(file, NULL, &summary, &err);
     fclose(file);

@@ -1,4 +1,4 @@
-/* concordfs host invite, and host invitations. */
+/* concordfs host invite. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,11 +7,10 @@
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_publishers.h"
 #include "cluster/command/fleet/rollout_admin.h"
-#include "cluster/command/pack.h"
-#include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
 #include "cluster/net/tls_context.h"
+#include "proto/base/readable.h"
 #include "proto/base/units.h"
 #include "proto/publisher.h"
 #include "proto/status_report.h"
@@ -138,7 +137,6 @@ static void print_invitation(const struct host_invitation *invitation,
                              const struct fleet_invitation *record, bool has_open_clients)
 {
     struct buf line = {0};
-    char time[SURVEY_TIME_SIZE];
     host_invitation_format(invitation, &line);
     (void)printf("%.*s\n", (int)line.size, (const char *)line.data);
     buf_release(&line);
@@ -146,12 +144,13 @@ static void print_invitation(const struct host_invitation *invitation,
         terminal_print_line(
             stderr, "credential %016" PRIx64 ": can publish below %.*s until %s",
             publisher_id(record->hash), (int)record->prefix.size, (const char *)record->prefix.data,
-            record->expires ? survey_format_time(record->expires, time) : "it is revoked");
+            record->expires ? readable_utc(record->expires / NS_PER_S).text : "it is revoked");
     else
-        terminal_print_line(
-            stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s%s can enrol until %s",
-            fleet_invitation_id(record->hash), record->uses, record->uses == 1 ? "" : "s",
-            record->is_ephemeral ? " at a time" : "", survey_format_time(record->expires, time));
+        terminal_print_line(stderr,
+                            "invitation %016" PRIx64 ": %" PRId64 " host%s%s can enrol until %s",
+                            fleet_invitation_id(record->hash), record->uses,
+                            record->uses == 1 ? "" : "s", record->is_ephemeral ? " at a time" : "",
+                            readable_utc(record->expires / NS_PER_S).text);
     if (has_open_clients)
         terminal_print_line(stderr,
                             "concordfs host: warning: the prefix does not limit a host that "
@@ -201,101 +200,4 @@ int cmd_host_invite(struct host_admin *admin)
         warn_if_empty(admin, record.prefix);
     }
     return host_admin_finish(admin, code);
-}
-
-/* A host that has returned its use may have read the prefix, so a leak must stay visible. */
-static void print_record(void *context, const struct fleet_invitation *record)
-{
-    char time[SURVEY_TIME_SIZE], refunds[64] = "";
-    (void)context;
-    if (record->is_ephemeral)
-        (void)snprintf(refunds, sizeof refunds, "  ephemeral, %" PRId64 " returned",
-                       record->refunded);
-    else if (record->refunded)
-        (void)snprintf(refunds, sizeof refunds, "  also used by %" PRId64 " failed mount%s",
-                       record->refunded, host_admin_plural((size_t)record->refunded));
-    terminal_print_line(stdout,
-                        "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s%s",
-                        fleet_invitation_id(record->hash), record->group, (int)record->prefix.size,
-                        (const char *)record->prefix.data, record->used, record->uses,
-                        record->expires > host_admin_now() ? "until" : "expired",
-                        survey_format_time(record->expires, time), refunds);
-}
-
-static enum err_code print_publisher(void *context, const struct kv_item *item)
-{
-    struct publisher record;
-    char time[SURVEY_TIME_SIZE];
-    (void)context;
-    if (publisher_decode(item->value, &record))
-        terminal_print_line(
-            stdout, "%016" PRIx64 "  %s  %.*s  publishes  %s %s", publisher_id(record.hash),
-            record.name, (int)record.prefix.size, (const char *)record.prefix.data,
-            !record.expires || record.expires > host_admin_now() ? "until" : "expired",
-            record.expires ? survey_format_time(record.expires, time) : "revoked");
-    return ERR_OK;
-}
-
-/* ---- JSON ---- */
-
-static struct json_t *pack_id(uint64_t id)
-{
-    struct buf text = {0};
-    buf_append_format(&text, "%016" PRIx64, id);
-    return pack_take(&text);
-}
-
-/* expires 0: never. */
-static void add_validity(struct json_t *json, struct bytes prefix, kv_time expires)
-{
-    pack_add(json, "{so so? sb}", "prefix", pack_bytes(prefix), "expires",
-             pack_number_if(expires != 0, expires / NS_PER_S), "expired",
-             expires && expires <= host_admin_now());
-}
-
-static void pack_record(void *array, const struct fleet_invitation *record)
-{
-    struct json_t *json = pack("{so ss so}", "id", pack_id(fleet_invitation_id(record->hash)),
-                               "kind", "host", "group", pack_bytes(bytes_of_text(record->group)));
-    add_validity(json, record->prefix, record->expires);
-    pack_add(json, "{sI sI sI sb}", "uses", (long long)record->uses, "used",
-             (long long)record->used, "returned", (long long)record->refunded, "ephemeral",
-             record->is_ephemeral);
-    pack_element(array, json);
-}
-
-static enum err_code pack_publisher(void *array, const struct kv_item *item)
-{
-    struct publisher record;
-    if (!publisher_decode(item->value, &record))
-        return ERR_OK;
-    struct json_t *json = pack("{so ss so}", "id", pack_id(publisher_id(record.hash)), "kind",
-                               "publish", "name", pack_bytes(bytes_of_text(record.name)));
-    add_validity(json, record.prefix, record.expires);
-    pack_element(array, json);
-    return ERR_OK;
-}
-
-static int list_json(struct host_admin *admin)
-{
-    struct json_t *array = pack("[]");
-    enum err_code code = host_admin_walk_invitations(admin, pack_record, array);
-    if (!code)
-        code = host_admin_walk(admin, PUBLISHER_PREFIX, pack_publisher, array);
-    struct buf text = {0};
-    pack_format(pack("{so}", "invitations", array), PACK_LINE, &text);
-    if (!code)
-        terminal_write(stdout, buf_bytes(&text), TERMINAL_JSON);
-    buf_release(&text);
-    return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
-}
-
-int cmd_host_invitations(struct host_admin *admin)
-{
-    if (admin->is_json)
-        return list_json(admin);
-    enum err_code code = host_admin_walk_invitations(admin, print_record, NULL);
-    if (!code)
-        code = host_admin_walk(admin, PUBLISHER_PREFIX, print_publisher, NULL);
-    return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
 }

@@ -144,15 +144,41 @@ static void print_policy(struct invocation *invocation, const struct rollout_vie
     print_text(&text);
 }
 
+static void print_phase(const struct invocation *invocation, enum rollout_phase phase)
+{
+    static const char *const colors[] = {
+        [ROLLOUT_PHASE_CONFIRMED] = COLOR_GREEN, [ROLLOUT_PHASE_PENDING] = COLOR_CYAN,
+        [ROLLOUT_PHASE_RUNNING] = COLOR_CYAN,    [ROLLOUT_PHASE_BAKING] = COLOR_CYAN,
+        [ROLLOUT_PHASE_NO_HOSTS] = COLOR_YELLOW, [ROLLOUT_PHASE_UNDOING] = COLOR_RED,
+        [ROLLOUT_PHASE_FAILED] = COLOR_RED,      [ROLLOUT_PHASE_BLOCKED] = COLOR_YELLOW,
+        [ROLLOUT_PHASE_UNTESTED] = COLOR_YELLOW, [ROLLOUT_PHASE_ENDED] = COLOR_NONE};
+    (void)fputs("state: ", stdout);
+    output_text(invocation, colors[phase], bytes_of_text(rollout_phase_name(phase)));
+    putchar('\n');
+}
+
+static void print_result(const struct invocation *invocation, const struct rollout_result *result)
+{
+    char time[LOCAL_TIME_SIZE];
+    struct buf text = {0};
+    rollout_format_result(result, &text);
+    printf("%s  ", local_time_format(result->time, time));
+    output_text(invocation, result->outcome >= ROLLOUT_UNDONE ? COLOR_RED : COLOR_GREEN,
+                buf_bytes(&text));
+    putchar('\n');
+    buf_release(&text);
+}
+
 static void print_status(struct rollout_command *command, const struct rollout_view *view)
 {
     const struct rollout_record *record = &view->record;
     struct invocation *invocation = &command->invocation;
     const struct roster_view *hosts = hosts_for_percentage(command, &view->record);
     struct rollout_advice advice;
-    char time[LOCAL_TIME_SIZE];
     struct buf text = {0};
     print_policy(invocation, view);
+    if (terminal_is_shown(stdout))
+        print_phase(invocation, rollout_view_phase(view));
     if (record->state != ROLLOUT_ENDED)
         rollout_format_state(view, clock_wall_ns(clock_system()), &text);
     if (hosts) {
@@ -164,12 +190,9 @@ static void print_status(struct rollout_command *command, const struct rollout_v
     rollout_advice_format(&advice, ADVICE_ROUTINE, &text);
     rollout_advice_release(&advice);
     format_files(invocation, view, view->revision, "unconfirmed", &text);
-    for (size_t i = 0; i < record->result_count && i < RESULTS_SHOWN; i++) {
-        buf_append_format(&text, "%s  ", local_time_format(record->results[i].time, time));
-        rollout_format_result(&record->results[i], &text);
-        buf_append_u8(&text, '\n');
-    }
     print_text(&text);
+    for (size_t i = 0; i < record->result_count && i < RESULTS_SHOWN; i++)
+        print_result(invocation, &record->results[i]);
 }
 
 /* Prints the results that the order has added, and what is left. */

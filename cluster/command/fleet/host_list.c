@@ -7,8 +7,9 @@
 #include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/survey_format.h"
+#include "cluster/command/table.h"
+#include "proto/base/readable.h"
 
-#define LAG_CHANGES_MAX 100
 #define ID_DIGITS 12
 
 enum column {
@@ -65,12 +66,11 @@ static void format_report(const struct host_report *report, struct buf *row)
 
 static void format_origin(const struct survey_host *host, struct buf *row)
 {
-    char time[SURVEY_TIME_SIZE];
     if (host->member_id)
         return;
     survey_format_name(survey_address_of(host), &row[ADDRESS]);
     buf_append_format(&row[INVITATION], "%016" PRIx64, host->record.invitation);
-    buf_append_format(&row[ENROLLED], "%s", survey_format_time(host->record.enrolled, time));
+    buf_append_format(&row[ENROLLED], "%s", readable_utc(host->record.enrolled / NS_PER_S).text);
     survey_format_name(host->record.mountpoint, &row[MOUNTPOINT]);
 }
 
@@ -94,25 +94,29 @@ static void format_row(const struct survey *survey, const struct survey_host *ho
         buf_append_format(&row[NOTE], "disconnected");
 }
 
-/* Releases the cells. An empty one is "-", so that every row has the same fields. */
-static void format_cells(struct buf *cells, size_t count, bool is_long, struct buf *ret)
+static bool is_shown(size_t column, bool is_long)
 {
-    size_t widths[COLUMNS] = {0};
-    for (size_t i = 0; i < count; i++) {
-        if (!cells[i].size)
-            buf_append_u8(&cells[i], '-');
-        if (cells[i].size > widths[i % COLUMNS])
-            widths[i % COLUMNS] = cells[i].size;
-    }
-    for (size_t i = 0; i < count; i++) {
-        bool is_shown = is_long || i % COLUMNS < ADDRESS || i % COLUMNS == NOTE;
-        if (is_shown)
-            buf_append(ret, buf_bytes(&cells[i]));
-        if (i % COLUMNS == NOTE)
-            buf_append_u8(ret, '\n');
-        else if (is_shown)
-            buf_append_format(ret, "%*s", (int)(widths[i % COLUMNS] - cells[i].size + 2), "");
-        buf_release(&cells[i]);
+    return is_long || column < ADDRESS || column == NOTE;
+}
+
+static const char *color_of(const struct survey *survey, const struct survey_host *host)
+{
+    if (host->standing == STANDING_FAILED || host->is_locked_out)
+        return COLOR_RED;
+    if (host->standing == STANDING_HELD)
+        return COLOR_CYAN;
+    return strcmp(survey_state_of(survey, host), "applied") == 0 ? COLOR_GREEN : COLOR_YELLOW;
+}
+
+static void add_row(struct table *table, const struct survey *survey,
+                    const struct survey_host *host, bool is_long)
+{
+    struct buf row[COLUMNS] = {0};
+    format_row(survey, host, row);
+    for (size_t i = 0; i < COLUMNS; i++) {
+        if (is_shown(i, is_long))
+            table_add(table, i == STATE ? color_of(survey, host) : COLOR_NONE, buf_bytes(&row[i]));
+        buf_release(&row[i]);
     }
 }
 
@@ -121,14 +125,15 @@ static void format_table(const struct survey *survey, bool is_long, struct buf *
     static const char *const titles[COLUMNS] = {
         "NAME", "ID",     "GROUP",   "STATE",      "REVISION", "LAG",        "VERSION", "RESULT",
         "SEEN", "MEMBER", "ADDRESS", "INVITATION", "ENROLLED", "MOUNTPOINT", "PROBLEM"};
-    size_t count = (survey->host_count + 1) * COLUMNS;
-    struct buf *cells = mem_xzalloc(count * sizeof *cells);
-    for (size_t i = 0; i < COLUMNS; i++)
-        buf_assign(&cells[i], bytes_of_text(titles[i]));
+    struct table table = {.has_notes = true,
+                          .optional_columns =
+                              is_long ? 0 : 1U << ID | 1U << RELEASE | 1U << MEMBER};
+    for (size_t i = 0, count = 0; i < COLUMNS; i++)
+        if (is_shown(i, is_long))
+            table.titles[count++] = titles[i];
     for (size_t i = 0; i < survey->host_count; i++)
-        format_row(survey, &survey->hosts[i], &cells[(i + 1) * COLUMNS]);
-    format_cells(cells, count, is_long, ret);
-    free(cells);
+        add_row(&table, survey, &survey->hosts[i], is_long);
+    table_format(&table, ret);
 }
 
 static void print_hosts(const struct survey *survey, const struct host_list_options *options)
@@ -159,7 +164,8 @@ static void keep_invited(struct survey *survey, uint64_t invitation)
 
 int host_list(struct client *client, const struct host_list_options *options)
 {
-    struct survey_options wanted = {.group = options->group, .change_limit = LAG_CHANGES_MAX};
+    struct survey_options wanted = {.group = options->group,
+                                    .change_limit = SURVEY_LAG_CHANGES_MAX};
     struct survey *survey;
     struct err err = {0};
     enum err_code code = survey_open(&survey, client, &wanted, &err);

@@ -9,13 +9,13 @@
 #include "cluster/command/fleet/publish_successors.h"
 #include "cluster/command/fleet/staged_search.h"
 #include "cluster/command/fleet/wait_format.h"
+#include "cluster/command/progress.h"
 #include "cluster/command/rollout_view.h"
 #include "cluster/command/signals.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/backoff.h"
 
 #define FIRST_POLL_MS 2 /* the pause doubles up to SURVEY_POLL_MS */
-#define ERASE_LINE "\r\033[K"
 
 /* What one poll has found. */
 struct round {
@@ -50,31 +50,26 @@ static enum err_code pause_for(struct host_wait *wait, int pause_ms)
 }
 
 /* A terminal gets one line that changes, which is kept in shown. */
-static void show_progress(const struct round *round, struct buf *shown)
+static void show_progress(const struct round *round)
 {
     struct bytes line = buf_bytes(&round->line);
-    if (!isatty(STDERR_FILENO)) {
-        if (round->is_logged)
-            (void)fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
-        terminal_write(stderr, round->notes, TERMINAL_TEXT);
-    } else if (round->notes.size || !bytes_equal(line, buf_bytes(shown))) {
-        (void)fputs(ERASE_LINE, stderr);
-        terminal_write(stderr, round->notes, TERMINAL_TEXT);
-        (void)fprintf(stderr, "%.*s", (int)line.size, (const char *)line.data);
-        buf_assign(shown, line);
-    }
+    if (round->is_logged && !progress_is_shown())
+        (void)fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
+    if (round->notes.size)
+        progress_clear();
+    terminal_write(stderr, round->notes, TERMINAL_TEXT);
+    progress_show(line);
 }
 
 static void await(struct host_wait *wait, poll_function *poll_subject, void *subject)
 {
-    struct buf shown = {0};
     for (int pause_ms = FIRST_POLL_MS; !wait->code;) {
         struct round round = {0};
         wait->code = poll_subject(wait, subject, &round);
         if (round.has_progress)
             extend_default_timeout(wait);
         if (round.state == ROUND_WAITING)
-            show_progress(&round, &shown);
+            show_progress(&round);
         buf_release(&round.line);
         bool has_timed_out = round.state == ROUND_WAITING && !deadline_left_ms(wait->until_ms);
         if (wait->code || round.state == ROUND_DECIDED || has_timed_out)
@@ -82,9 +77,7 @@ static void await(struct host_wait *wait, poll_function *poll_subject, void *sub
         wait->code = pause_for(wait, pause_ms);
         pause_ms = (int)backoff_next(FIRST_POLL_MS, SURVEY_POLL_MS, pause_ms);
     }
-    if (shown.size)
-        (void)fputs(ERASE_LINE, stderr);
-    buf_release(&shown);
+    progress_clear();
 }
 
 /* ---- hosts ---- */

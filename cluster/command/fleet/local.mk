@@ -3,6 +3,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/advice_reader.c cluster/command/fleet/advice_reader.h \
 	cluster/command/fleet/cmd_host.c cluster/command/fleet/cmd_host.h \
 	cluster/command/fleet/cmd_host_forget.c \
+	cluster/command/fleet/cmd_host_invitations.c \
 	cluster/command/fleet/cmd_host_invite.c \
 	cluster/command/fleet/cmd_host_retry.c \
 	cluster/command/fleet/cmd_host_revoke.c \

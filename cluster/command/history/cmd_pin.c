@@ -4,6 +4,7 @@
 
 #include "cluster/command/ambiguity.h"
 #include "cluster/command/history/history_json.h"
+#include "cluster/command/table.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
@@ -49,6 +50,8 @@ static const struct option_row options[] = {
 
 /* ---- output ---- */
 
+#define POLICY_NOTE "kept by the folder's rollout policy"
+
 /* Escapes also in a pipe, where a tab or a newline would break the table. */
 static void print_column(struct bytes text)
 {
@@ -68,8 +71,29 @@ static void print_row(const struct invocation *invocation, const struct history_
     print_column(buf_bytes(&path));
     printf("\t%" PRId64 "\t%s%s\n", pin->source,
            pin->time ? local_time_format(pin->time, time) : "-",
-           rollout_pin_revision(pin->name) ? "\tkept by the folder's rollout policy" : "");
+           rollout_pin_revision(pin->name) ? "\t" POLICY_NOTE : "");
     buf_release(&path);
+}
+
+static void print_table(const struct invocation *invocation, const struct history_result *result)
+{
+    struct table table = TABLE("NAME", "FOLDER", "REVISION", "TIME", "NOTE");
+    table.has_notes = true;
+    for (size_t i = 0; i < result->count; i++) {
+        const struct history_pin *pin = &result->pins[i];
+        char time[LOCAL_TIME_SIZE];
+        struct buf path = {0};
+        location_append_path(&invocation->location, pin->scope.key, &path);
+        table_add(&table, COLOR_NONE, pin->name);
+        table_add(&table, COLOR_NONE, buf_bytes(&path));
+        table_add_format(&table, COLOR_NONE, "%" PRId64, pin->source);
+        table_add_format(&table, COLOR_NONE, "%s",
+                         pin->time ? local_time_format(pin->time, time) : "");
+        table_add_format(&table, COLOR_NONE, "%s",
+                         rollout_pin_revision(pin->name) ? POLICY_NOTE : "");
+        buf_release(&path);
+    }
+    table_print(&table);
 }
 
 static void print_outcome(struct invocation *invocation, const char *verb,
@@ -101,6 +125,10 @@ static int list_pins(struct invocation *invocation)
         return invocation_fail(invocation, code, &err);
     if (result.count == 0)
         invocation_warn_if_unknown(invocation);
+    if (!invocation->is_json && terminal_is_shown(stdout)) {
+        print_table(invocation, &result);
+        return CMD_OK;
+    }
     if (!invocation->is_json) {
         for (size_t i = 0; i < result.count; i++)
             print_row(invocation, &result.pins[i]);

@@ -1,5 +1,4 @@
 /* The requests status, activity and hosts. */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -8,17 +7,16 @@
 #include "cluster/command/fleet/advice_reader.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/fleet/policy_text.h"
+#include "cluster/command/member_table.h"
 #include "cluster/command/report.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/web/call_jansson.h"
 #include "proto/base/limits.h"
-#include "proto/base/mem.h"
 #include "proto/status_report.h"
 
 #define STEP_COUNT 60
 #define STEP_MAX_S 86400
-#define LAG_CHANGES_MAX 100
 
 /* ---- status ---- */
 
@@ -50,21 +48,12 @@ static json_t *number_if(bool is_known, int64_t number)
     return is_known ? json_integer(number) : json_null();
 }
 
-static bool is_missing(const struct status_report *status, uint64_t id, const char *name)
-{
-    for (const struct status_member *member = status->members; member; member = member->next)
-        if (member->id == id || bytes_equal(member->name, bytes_of_text(name)))
-            return member->is_missing;
-    return false;
-}
-
-static json_t *members_of(const struct status_report *list, const struct status_report *status)
+static json_t *members_of(const struct status_member *list)
 {
     json_t *members = json_array();
-    for (const struct status_member *member = list->members; member; member = member->next) {
+    for (const struct status_member *member = list; member; member = member->next) {
         struct buf word = {0};
-        char *name = member->name.size ? bytes_to_text(member->name)
-                                       : mem_xformat("%016" PRIx64, member->id);
+        char *name = bytes_to_text(member->name);
         /* A new leader has 0 until the member responds. */
         bool is_known = member->has_match && member->match_index > 0;
         terminal_shell_word(name, &word);
@@ -74,7 +63,7 @@ static json_t *members_of(const struct status_report *list, const struct status_
                       "word", web_take_line(&word), "address", web_line(member->address), "isVoter",
                       member->is_voter, "isLeader", member->is_leader, "isSelf", member->is_self,
                       "hasJoined", member->has_joined, "isLowOnDisk", member->is_low_on_disk,
-                      "isMissing", is_missing(status, member->id, name), "match",
+                      "isMissing", member->is_missing, "match",
                       number_if(is_known, (int64_t)member->match_index), "heardMs",
                       number_if(member->was_heard, (int64_t)member->heard_ms)));
         free(name);
@@ -114,9 +103,9 @@ enum err_code web_status(struct web_call *call)
     const struct status_report *status =
         report_with_codes(response.report, response.status, &arena);
     json_object_set_new(call->response, "fields", fields_of(status));
-    request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
-    if (!(code = client_call(&call->client, &request, &response, &call->err)))
-        json_object_set_new(call->response, "members", members_of(response.report, status));
+    const struct status_member *members = NULL;
+    if (!(code = member_table_read(&call->client, status, &arena, &members, &call->err)))
+        json_object_set_new(call->response, "members", members_of(members));
     arena_release(&arena);
     if (code)
         return code;
@@ -155,17 +144,6 @@ enum err_code web_activity(struct web_call *call)
 
 /* ---- hosts ---- */
 
-/* The success of a disconnected host may be outdated. */
-static const char *state_of(const struct survey *survey, const struct survey_host *host)
-{
-    if (host->is_locked_out)
-        return "locked-out";
-    bool is_disconnected =
-        !host->member_id && roster_view_is_disconnected(&survey->view, &host->presence);
-    return host->standing == STANDING_APPLIED && is_disconnected ? "disconnected"
-                                                                 : standing_name(host->standing);
-}
-
 /* Returns why a host is late, or NULL. Hosts report their problem only as text. */
 static const char *cause_of(const struct survey_host *host)
 {
@@ -192,9 +170,9 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
         "{ss so so so ss ss? so so so so so sb so}", "id", id, "name",
         web_line(bytes_of_text(host->record.name)), "group",
         web_line(bytes_of_text(host->record.group)), "prefix", web_key(host->prefix->key, false),
-        "state", state_of(survey, host), "cause", cause_of(host), "reason", web_take_line(&reason),
-        "revision", number_if(report && report->cluster_id, report ? report->revision : 0),
-        "wanted",
+        "state", survey_state_of(survey, host), "cause", cause_of(host), "reason",
+        web_take_line(&reason), "revision",
+        number_if(report && report->cluster_id, report ? report->revision : 0), "wanted",
         number_if(!host->prefix->judged.wanted.is_bound, host->prefix->judged.wanted.revision),
         "lagSeconds", number_if(lag.changes, lag.seconds), "version",
         web_line(bytes_of_text(report ? report->version : "")), "isConnected",
@@ -264,7 +242,7 @@ static json_t *rollout_of(const struct survey *survey, const struct rollout_view
 enum err_code web_hosts(struct web_call *call)
 {
     struct survey *survey;
-    struct survey_options options = {.change_limit = LAG_CHANGES_MAX};
+    struct survey_options options = {.change_limit = SURVEY_LAG_CHANGES_MAX};
     enum err_code code = survey_open(&survey, &call->client, &options, &call->err);
     if (!code)
         code = survey_complete(survey, &call->err);

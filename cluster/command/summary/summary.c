@@ -1,0 +1,167 @@
+#include "cluster/command/summary/summary_internal.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cluster/client/remote.h"
+#include "cluster/command/health_check.h"
+#include "cluster/command/member_table.h"
+#include "cluster/command/style.h"
+#include "cluster/command/terminal.h"
+#include "proto/status.h"
+
+#define LABEL_WIDTH 10
+
+/* ---- the status ---- */
+
+const char *summary_string(const struct summary *summary, struct bytes text)
+{
+    char *copy = ARENA_NEW_ARRAY(summary->status->arena, char, text.size + 1);
+    if (text.size)
+        memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    return copy;
+}
+
+const char *summary_line(const struct summary *summary, const char *name)
+{
+    struct bytes value = status_find(summary->text, name);
+    return value.size ? summary_string(summary, value) : NULL;
+}
+
+uint64_t summary_number(const struct summary *summary, const char *name)
+{
+    const struct status_field *field = status_report_find(summary->status, name);
+    return field ? field->number : 0;
+}
+
+/* ---- paragraphs ---- */
+
+__attribute__((format(printf, 3, 0))) static void append_paragraph(
+    const char *color, const char *label, const char *format, va_list arguments, struct buf *ret)
+{
+    char *text = NULL;
+    int size = vasprintf(&text, format, arguments);
+    CHECK(size >= 0);
+    style_append(color, bytes_of_text(label), ret);
+    buf_append_format(ret, "%*s", LABEL_WIDTH - (int)strlen(label), "");
+    style_append_wrapped(LABEL_WIDTH, bytes_of_text(text), ret);
+    free(text);
+}
+
+void summary_add_fact(struct summary *summary, const char *label, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    append_paragraph(COLOR_BOLD, label, format, arguments, &summary->facts);
+    va_end(arguments);
+}
+
+void summary_add_problem(struct summary *summary, enum summary_level level, const char *format, ...)
+{
+    bool is_error = level == SUMMARY_ERROR;
+    va_list arguments;
+    va_start(arguments, format);
+    append_paragraph(is_error ? COLOR_RED : COLOR_YELLOW, is_error ? "Error" : "Warning", format,
+                     arguments, &summary->problems[level]);
+    va_end(arguments);
+    summary->last_level = level;
+    summary->problem_count++;
+}
+
+void summary_add_remedy(struct summary *summary, const char *advice, const char *words,
+                        const char *operand)
+{
+    struct buf *text = &summary->problems[summary->last_level], command = {0};
+    buf_append_format(&command, "concordfs %s", words);
+    if (operand)
+        terminal_shell_word(operand, &command);
+    buf_append(&command, buf_bytes(&summary->server_option));
+    buf_append_format(text, "%*s", LABEL_WIDTH, "");
+    style_append_wrapped(LABEL_WIDTH, bytes_of_text(advice), text);
+    buf_append_format(text, "%*s  ", LABEL_WIDTH, "");
+    style_append(COLOR_CYAN, buf_bytes(&command), text);
+    buf_append_u8(text, '\n');
+    buf_release(&command);
+}
+
+/* ---- the whole ---- */
+
+/* The data folder also works once the mount has ended, as it has for "recover". */
+static void set_server_option(struct summary *summary, const struct remote_options *where)
+{
+    const char *data = where->data ? summary_line(summary, "data") : NULL;
+    if (!where->endpoints && !data)
+        return;
+    terminal_shell_word(where->endpoints ? "--endpoints" : "--data", &summary->server_option);
+    terminal_shell_word(where->endpoints ? where->endpoints : data, &summary->server_option);
+}
+
+/* Returns true if the server is healthy. */
+static bool gather(struct summary *summary, struct client *client,
+                   const struct remote_options *where)
+{
+    struct health_verdict verdict;
+    struct err err = {0};
+    bool is_member = !status_is_of_client(summary->text) && !status_is_of_backup(summary->text);
+    set_server_option(summary, where);
+    if (is_member && member_table_read(client, summary->status, summary->status->arena,
+                                       &summary->members, &err) != ERR_OK)
+        summary_add_problem(summary, SUMMARY_WARNING, "Cannot list the members: %s", err.text);
+    summary_find_facts(summary);
+    summary_find_problems(summary);
+    if (health_check(where, HEALTH_TIMEOUT_MS, HEALTH_AGE_MAX_MS, &verdict, &err) != ERR_OK) {
+        summary_add_problem(summary, SUMMARY_ERROR, "%s", err.text);
+        return false;
+    }
+    if (!verdict.is_healthy && !summary->problems[SUMMARY_ERROR].size)
+        summary_add_problem(summary, SUMMARY_ERROR, "The health check fails: %s", verdict.reason);
+    if (verdict.is_healthy && summary->members)
+        summary_read_hosts(summary, client);
+    buf_release(&verdict.fields);
+    return verdict.is_healthy;
+}
+
+static void format_summary(const struct summary *summary, bool is_healthy, struct buf *ret)
+{
+    style_append(is_healthy ? COLOR_GREEN : COLOR_RED,
+                 bytes_of_text(is_healthy ? "healthy" : "unhealthy"), ret);
+    if (is_healthy && summary->problem_count)
+        buf_append_format(ret, ", with %zu warning%s", summary->problem_count,
+                          summary->problem_count == 1 ? "" : "s");
+    buf_append_format(ret, summary->problem_count ? "\n\n" : "\n");
+    for (size_t i = 0; i < SUMMARY_LEVEL_COUNT; i++)
+        buf_append(ret, buf_bytes(&summary->problems[i]));
+    buf_append_u8(ret, '\n');
+    buf_append(ret, buf_bytes(&summary->facts));
+    buf_append_u8(ret, '\n');
+}
+
+static size_t count_lines(struct bytes text)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < text.size; i++)
+        count += text.data[i] == '\n';
+    return count;
+}
+
+void summary_print(struct client *client, const struct remote_options *where,
+                   const struct status_writer *status, bool is_long)
+{
+    struct summary summary = {.text = buf_bytes(status->text), .status = status->report};
+    struct buf output = {0};
+    bool is_healthy = gather(&summary, client, where);
+    format_summary(&summary, is_healthy, &output);
+    size_t rows = count_lines(buf_bytes(&output)) + count_lines(summary.text);
+    if (is_long || rows < style_screen_of(STDOUT_FILENO).rows)
+        terminal_escape(summary.text, TERMINAL_TEXT, &output);
+    else
+        buf_append_format(&output, "Add --long to see all values.\n");
+    (void)fwrite(output.data, 1, output.size, stdout);
+    buf_release(&output);
+    for (size_t i = 0; i < SUMMARY_LEVEL_COUNT; i++)
+        buf_release(&summary.problems[i]);
+    buf_release(&summary.facts);
+    buf_release(&summary.server_option);
+}

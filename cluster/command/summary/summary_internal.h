@@ -1,0 +1,40 @@
+/* A summary while it is put together. Its functions escape and wrap the text that they get. */
+#ifndef CLUSTER_COMMAND_SUMMARY_SUMMARY_INTERNAL_H
+#define CLUSTER_COMMAND_SUMMARY_SUMMARY_INTERNAL_H
+
+#include "cluster/command/summary/summary.h"
+
+enum summary_level { SUMMARY_ERROR, SUMMARY_WARNING, SUMMARY_LEVEL_COUNT };
+
+struct summary {
+    struct bytes text; /* of the status */
+    const struct status_report *status;
+    const struct status_member *members; /* see member_table_read; NULL: unknown */
+    struct buf server_option;            /* directs a suggested command to the same server */
+    struct buf problems[SUMMARY_LEVEL_COUNT], facts;
+    enum summary_level last_level;
+    size_t problem_count;
+};
+
+/* Returns a copy of text that lives as long as the status. */
+const char *summary_string(const struct summary *summary, struct bytes text);
+/* Returns the value of a line of the status, or NULL. */
+const char *summary_line(const struct summary *summary, const char *name);
+/* Returns the number or flag of a field, or 0. */
+uint64_t summary_number(const struct summary *summary, const char *name);
+
+void summary_add_fact(struct summary *summary, const char *label, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void summary_add_problem(struct summary *summary, enum summary_level level, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Continues the last problem with advice, and a line "concordfs WORDS OPERAND". operand is quoted
+ * for a shell, and may be NULL. */
+void summary_add_remedy(struct summary *summary, const char *advice, const char *words,
+                        const char *operand);
+
+void summary_find_facts(struct summary *summary);    /* facts.c */
+void summary_find_problems(struct summary *summary); /* problems.c */
+/* Adds the facts and problems of hosts and rollouts. It needs a quorum. hosts.c */
+void summary_read_hosts(struct summary *summary, struct client *client);
+
+#endif
