@@ -29,7 +29,6 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_rejoin.c \
 	cluster/command/cmd_role_pb.c \
 	cluster/command/cmd_serve.c \
-	cluster/command/cmd_status.c \
 	cluster/command/cmd_txn.c \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
@@ -73,6 +72,7 @@ libcluster_a_SOURCES += \
 	cluster/command/txn_text.c cluster/command/txn_text.h
 
 libcluster_a_SOURCES += \
+	cluster/command/summary/cmd_status.c \
 	cluster/command/summary/facts.c \
 	cluster/command/summary/hosts.c \
 	cluster/command/summary/problems.c \
