@@ -284,6 +284,16 @@ void survey_judge(struct survey *survey)
         survey->hosts[i].standing = verdict->hosts[i].standing;
 }
 
+void survey_mark_failing(struct survey *survey)
+{
+    for (size_t i = 0; i < survey->host_count; i++) {
+        struct survey_host *host = &survey->hosts[i];
+        const struct report_entry *entry = host->presence.entry;
+        if (host->standing == STANDING_HELD && entry && entry->report.hook.outcome == HOOK_FAILED)
+            host->standing = STANDING_FAILED;
+    }
+}
+
 /* ---- reports ---- */
 
 static enum err_code read_page(struct survey *survey, struct err *err)

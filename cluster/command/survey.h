@@ -97,6 +97,9 @@ enum err_code survey_complete(struct survey *survey, struct err *err) MUST_USE;
 /* Adds the hosts that are locked out (cluster/fleet/lockout.h), as absent ones. Call it after the
  * last poll and the last use of view.hosts. */
 enum err_code survey_add_locked_out(struct survey *survey, struct err *err) MUST_USE;
+/* For lists of the hosts' condition: a host that a rollout holds back counts as failed if its hooks
+ * fail with the files that it has. Call it after the last poll. */
+void survey_mark_failing(struct survey *survey);
 /* Returns true once each member has responded since the survey began, or counts as silent. */
 bool survey_is_complete(const struct survey *survey);
 /* Returns when the host was last seen; 0: never. After members have restarted, that is only known

@@ -176,6 +176,7 @@ int host_list(struct client *client, const struct host_list_options *options)
     if (!code) {
         if (options->invitation)
             keep_invited(survey, options->invitation);
+        survey_mark_failing(survey);
         survey_sort(survey);
         print_hosts(survey, options);
     }

@@ -105,6 +105,7 @@ void summary_read_hosts(struct summary *summary, struct client *client)
     if (!code)
         code = survey_complete(survey, &err);
     if (!code) {
+        survey_mark_failing(survey);
         add_hosts(summary, survey);
         for (size_t i = 0; i < survey->rollouts.count; i++)
             add_rollout(summary, survey, &survey->rollouts.views[i]);
