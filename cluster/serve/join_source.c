@@ -39,10 +39,9 @@ static enum err_code read_all(int fd, int timeout_ms, struct buf *ret, const cha
     }
     if (size < 0)
         return err_set(err, ERR_INVALID, "--join: \"%s\": %s", name, strerror(errno));
-    return ret->size
-               ? ERR_OK
-               : err_set(err, ERR_INVALID,
-                         "--join: \"%s\" is empty: did \"concordfs member invite\" fail?", name);
+    return ret->size ? ERR_OK
+                     : err_set(err, ERR_INVALID,
+                               "--join: \"%s\" is empty: did the invite command fail?", name);
 }
 
 /* Turns the ASCII characters of UTF-16, which PowerShell writes, into single bytes. */

@@ -31,6 +31,7 @@ struct plan {
     bool is_client;
     bool is_restarted; /* by its keeper, so there is nothing to do */
     struct buf joined; /* the text that --join names; empty if it cannot be read */
+    struct err join_error; /* why it cannot */
     char *mountpoint, *data_path;
 };
 
@@ -42,13 +43,12 @@ static enum err_code read_joined(const struct mount_arguments *arguments, struct
                                  struct err *err)
 {
     const char *join = arguments->start.join, *data = arguments->options.data_path;
-    struct err ignored;
     if (!join || join_source_is_address(join) ||
         (data && strcmp(join, "-") == 0 && datadir_may_have_identity(data)))
         return ERR_OK;
     if (host_invitation_is_meant(bytes_of_text(join)))
         return join_source_refuse_secret(err);
-    if (join_source_load(join, &plan->joined, &ignored) != ERR_OK)
+    if (join_source_load(join, &plan->joined, &plan->join_error) != ERR_OK)
         buf_clear(&plan->joined);
     return ERR_OK;
 }
@@ -86,7 +86,7 @@ static enum err_code choose_folder(const struct mount_arguments *arguments, stru
     if (!code && plan->is_client)
         code = check_client_options(arguments, plan, err);
     if (!code && !plan->is_client && (arguments->options.check || arguments->options.probe))
-        code = err_set(err, ERR_INVALID,
+        code = err_set(err, ERR_INVALID, "%s", plan->join_error.code ? plan->join_error.text :
                        "--check and --probe are for client mounts: give the invitation of a host "
                        "with --join, or --endpoints");
     if (!code && plan->is_client && !named && !arguments->is_helper)

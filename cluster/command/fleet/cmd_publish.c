@@ -339,7 +339,9 @@ static enum err_code print_changes(struct publish_command *command, struct err *
     enum err_code code = ERR_OK;
     command->writer = (struct patch_writer){.client = &invocation->client,
                                             .location = &invocation->location,
-                                            .read_after = read_source};
+                                            .read_after = read_source,
+                                            /* Many people can read the log of a pipeline. */
+                                            .hides_private = invocation->join != NULL};
     for (size_t i = 0; i < changes->count && !code; i++) {
         buf_clear(&patch);
         if (command->is_dry_run)

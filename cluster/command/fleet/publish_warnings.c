@@ -26,8 +26,8 @@ static void print_warning(const struct invocation *invocation,
     if (warning->kind == PUBLISH_MORE_READABLE)
         snprintf(text, sizeof text,
                  "keeps the mode %04o, which is more readable than its source (%04o); use chmod "
-                 "in a member's mount, or --preserve",
-                 warning->mode, warning->source_mode);
+                 "in a member's mount%s",
+                 warning->mode, warning->source_mode, invocation->join ? "" : ", or --preserve");
     invocation_warn(invocation, warning->key, text);
 }
 

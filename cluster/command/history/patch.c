@@ -1,6 +1,7 @@
 #include "cluster/command/history/patch.h"
 
 #include <inttypes.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/command/history/describe.h"
@@ -221,6 +222,12 @@ static bool is_large(const struct side *side)
     return side->state && side->state->size > PATCH_FILE_SIZE_MAX;
 }
 
+static bool is_private(const struct side *side)
+{
+    return side->state && side->state->meta.type == META_FILE &&
+           !(describe_mode(side->state) & S_IROTH);
+}
+
 static bool is_binary(const struct side *side)
 {
     return side->content.size && memchr(side->content.data, 0, side->content.size);
@@ -280,8 +287,12 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
     enum err_code code = read_side(writer, before, change->before_revision, &writer->before, err);
     if (code == ERR_OK)
         code = read_side(writer, after, change->after_revision, &writer->after, err);
-    if ((is_binary(before) || is_binary(after)) && !bytes_equal(before->content, after->content))
+    if (bytes_equal(before->content, after->content))
+        return code;
+    if (is_binary(before) || is_binary(after))
         *ret_reason = "binary file";
+    else if (writer->hides_private && (is_private(before) || is_private(after)))
+        *ret_reason = "private file";
     return code;
 }
 
