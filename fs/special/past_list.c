@@ -99,6 +99,7 @@ static const char *copy_text(struct past_list *page, struct bytes text)
 /* ---- examining the candidates ---- */
 
 static void examine_next(struct fs_op *op);
+static void examine_at(struct fs_op *op, kv_rev revision);
 
 /* Returns true if later differs from earlier only in that it is finished (fs/open/mark.h). */
 static bool only_finishes(const struct fs_file *earlier, const struct fs_file *later)
@@ -122,9 +123,23 @@ static void keep_examined(struct past_load *load)
     load->last_kept = load->found;
 }
 
+/* Returns a late revision at which the examined version was current, or 0 if it still is. */
+static kv_rev end_of_version(const struct past_load *load)
+{
+    if (load->examined)
+        return load->page.names[load->examined - 1].revision - 1;
+    return load->page.highest == NEWEST ? 0 : load->page.highest;
+}
+
 static void examine_on_permitted(struct fs_op *op, enum err_code code)
 {
     struct past_load *load = op->snapshot.load;
+    if (code == ERR_DENIED && op->node->kind == NODE_VERSIONS &&
+        op->snapshot.node->revision < end_of_version(load)) {
+        load->page.names[load->examined].text = NULL;
+        examine_at(op, end_of_version(load));
+        return;
+    }
     if (code != ERR_OK && code != ERR_NOT_FOUND && code != ERR_DENIED && code != ERR_COMPACTED) {
         finish(op, code);
         return;
@@ -135,14 +150,15 @@ static void examine_on_permitted(struct fs_op *op, enum err_code code)
     examine_next(op);
 }
 
-static void describe(struct past_list *page, struct past_name *name, const struct stat *attr)
+static void describe(struct past_list *page, struct past_name *name, kv_rev revision,
+                     const struct stat *attr)
 {
     char text[WHEN_NAME_SIZE];
     name->ino = attr->st_ino;
     name->type = attr->st_mode & S_IFMT;
     if (name->text)
         return;
-    when_format_name(name->time ? name->time : layout_time(attr->st_ctim), name->revision, text);
+    when_format_name(name->time ? name->time : layout_time(attr->st_ctim), revision, text);
     name->text = copy_text(page, bytes_of_text(text));
 }
 
@@ -160,7 +176,7 @@ static void examine_on_found(struct fs_op *op, enum err_code code)
     }
     load->found = *file;
     meta_copy(&load->found.meta, &file->meta, &load->page.arena);
-    describe(&load->page, &load->page.names[load->examined], &file->attr);
+    describe(&load->page, &load->page.names[load->examined], node->revision, &file->attr);
     const struct past_question question = {.node = node,
                                            .revision = node->revision,
                                            .is_directory = is_folder,
@@ -169,16 +185,21 @@ static void examine_on_found(struct fs_op *op, enum err_code code)
     past_access_test(op, &question, examine_on_permitted);
 }
 
+static void examine_at(struct fs_op *op, kv_rev revision)
+{
+    const struct past_load *load = op->snapshot.load;
+    const struct past_name *name = &load->page.names[load->examined];
+    struct bytes pin = name->text ? bytes_of_text(name->text) : BYTES_EMPTY;
+    op_look(op, snapshot_take_node(op, NODE_PAST, pin, revision), false, examine_on_found);
+}
+
 static void examine_next(struct fs_op *op)
 {
     struct past_load *load = op->snapshot.load;
     struct past_list *page = &load->page;
     arena_clear(&op->task.arena); /* any number of pages may have no name for this caller */
     if (load->examined < page->count) {
-        const struct past_name *name = &page->names[load->examined];
-        struct bytes pin = name->text ? bytes_of_text(name->text) : BYTES_EMPTY;
-        op_look(op, snapshot_take_node(op, NODE_PAST, pin, name->revision), false,
-                examine_on_found);
+        examine_at(op, page->names[load->examined].revision);
         return;
     }
     page->count = load->kept;

@@ -39,11 +39,51 @@ static void search_look(struct fs_op *op, enum kv_life life, kv_rev revision, op
                     step);
 }
 
+static void search_on_last_state(struct fs_op *op, enum err_code code)
+{
+    struct versions_search *search = op->snapshot.search;
+    if (code == ERR_OK && search->question.is_directory == S_ISDIR(op->task.file.attr.st_mode))
+        past_access_test(op, &search->question, search->step);
+    else
+        search->step(op, ERR_DENIED);
+}
+
+static void search_on_removal(struct fs_op *op, enum err_code code)
+{
+    struct versions_search *search = op->snapshot.search;
+    const struct history_result *found = op->task.kv.history;
+    kv_rev last = code == ERR_OK && found->count ? found->points[0].revision - 1 : 0;
+    if (last <= search->question.revision) {
+        search->step(op, code ? code : ERR_DENIED);
+        return;
+    }
+    search->question.revision = last;
+    search_look(op, KV_LIFE_ANY, last, search_on_last_state);
+}
+
+static void search_on_tested(struct fs_op *op, enum err_code code)
+{
+    struct versions_search *search = op->snapshot.search;
+    const struct past_question *question = &search->question;
+    bool is_removed = question->revision != 0;
+    if (code != ERR_DENIED || !is_removed) {
+        search->step(op, code);
+        return;
+    }
+    const struct history_query query = {
+        .kind = HISTORY_LOG,
+        .scope = {question->is_directory ? HISTORY_TREE : HISTORY_FILE,
+                  task_key(&op->task, question->node)},
+        .serializable = true,
+        .limit = 1};
+    snapshot_query(op, &query, search_on_removal);
+}
+
 static void search_on_confirmed(struct fs_op *op, enum err_code code)
 {
     struct versions_search *search = op->snapshot.search;
     if (code == ERR_OK)
-        past_access_test(op, &search->question, search->step);
+        past_access_test(op, &search->question, search_on_tested);
     else
         search->step(op, code);
 }

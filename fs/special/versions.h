@@ -11,6 +11,10 @@
  * Permissions are those of past_access.h. A version is checked at its revision. A component is
  * checked at the newest revision or, if it was removed, at its last change: to a user who could not
  * have found it in that snapshot, it does not exist. Its attributes say nothing about the file.
+ *
+ * cp -a and tar keep a folder private until they have filled it. So what is refused at the revision
+ * of its change is checked again just before it was replaced or removed. Such a version is listed
+ * under that later revision.
  */
 #ifndef FS_VERSIONS_H
 #define FS_VERSIONS_H

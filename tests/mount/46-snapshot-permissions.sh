@@ -12,6 +12,23 @@ as() {
 }
 denied() { fails_with 'permission denied' as 1000 "$@"; }
 
+# cp -a keeps each folder private until it is complete.
+check_imported() {
+    cd "$mnt"
+    mkdir -p "$work/import/sub" "$work/import/private"
+    echo first | tee "$work/import/edited" "$work/import/sub/removed" >"$work/import/private/key"
+    chmod -R a+rX "$work/import" && chmod 700 "$work/import/private"
+    cp -a "$work/import" .
+    echo second | tee import/edited >import/private/key
+    chmod 755 import/private
+    rm -r import/sub
+    versions() { as 1000 sh -c "cat .snapshot/@history/import/$1/*" | xargs; }
+    is "the versions of an imported file" "$(versions edited)" "first second"
+    is "those of a removed one" "$(versions sub/removed)" first
+    echo third >import/private/key
+    is "those that were readable at some time" "$(versions private/key)" "second third"
+}
+
 check_folders() {
     cd "$mnt"
     mkdir -m 1777 top
@@ -161,6 +178,7 @@ start_mount -o allow_other
 check_former_names
 check_reopened
 check_listed
+check_imported
 check_folders
 mkdir -m 700 "$mnt/outer"
 mkdir "$mnt/outer/inner"
