@@ -294,13 +294,20 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
         return;
     const struct kv_item *item = item_of(request);
     const char *refusal = find_refusal(enrolment, item, &invitation);
-    if (!refusal)
+    bool has_copy = enrolment->hello.position.cluster_id != 0;
+    /* The host would reject those files, and could not return if its first invitation is spent. */
+    bool changes_prefix = !refusal && enrolment->is_known && has_copy &&
+                          !bytes_equal(invitation.prefix, enrolment->host.prefix);
+    if (changes_prefix)
+        refuse(enrolment, "the invitation is for another prefix than this host's copy: to change "
+                          "the prefix, stop the client, and start it with a new data folder");
+    else if (!refusal)
         enrol(enrolment, item, &invitation);
     else if (enrolment->is_known)
         admit_known(enrolment);
     else if (refusal == used_up && invitation.is_ephemeral)
         read_predecessors(enrolment);
-    else if (enrolment->hello.position.cluster_id) /* it has a copy */
+    else if (has_copy)
         lock_out(enrolment, refusal);
     else
         refuse(enrolment, refusal);

@@ -195,7 +195,7 @@ enum err_code mountpoint_prepare(const char *path, char **ret_path, struct err *
         return err_set_errno(err, errno, "cannot use the mount point \"%s\"", path);
     if (mountpoint_is_ours(real)) {
         free(real);
-        return err_set(err, ERR_EXISTS, "\"%s\" is mounted already", path);
+        return err_set(err, ERR_EXISTS, "\"%s\" is mounted already; to change its options, unmount it first", path);
     }
     *ret_path = real;
     return ERR_OK;

@@ -203,11 +203,14 @@ static int save_step(struct installer *installer, const struct install_step *ste
 {
     char *name = name_copy(step), *path = mem_xformat("%s/%s", folder, name);
     int error = write_copy(&installer->target, step, path, flusher);
-    static const char *const reasons[COPY_NONE] = {[COPY_ORIGINAL] = "is taken over by sync",
-                                                   [COPY_EDIT] = "was edited locally",
-                                                   [COPY_STRAY] =
-                                                       "is not published, and will be deleted"};
-    if (!error && reasons[kind]) {
+    static const char *const reasons[COPY_NONE] = {
+        [COPY_ORIGINAL] = "is taken over by sync",
+        [COPY_ADOPTED] = "has the published content and now belongs to sync, so deleting it in the "
+                         "cluster deletes it here",
+        [COPY_EDIT] = "was edited locally",
+        [COPY_STRAY] = "is not published, and will be deleted"};
+    /* At a first sync, all files may be equal. */
+    if (!error && (kind != COPY_ADOPTED || step->is_borrowed)) {
         char *text = mem_xformat("%s; a copy is in \"%s\"", reasons[kind], anchor_show(path).text);
         installer_log(installer, kind == COPY_ORIGINAL ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,
                       step->path, text);
