@@ -29,7 +29,12 @@ void cmd_print_failure(const char *command, const char *text, const char *note)
 
 static int fail(const char *command, enum err_code code, const struct err *err, const char *note)
 {
-    cmd_print_failure(command, err && err->text[0] ? err->text : err_text(code), note);
+    const char *text = err && err->text[0] ? err->text : err_text(code);
+    bool lacks_cause = (code == ERR_TIMEOUT || code == ERR_NO_LEADER) && strcmp(text, err_text(code)) == 0;
+    char notes[ERR_TEXT_SIZE];
+    snprintf(notes, sizeof notes, "%s%s", note,
+             lacks_cause ? "; the cluster may have no quorum, which \"concordfs status\" shows" : "");
+    cmd_print_failure(command, text, notes);
     return code == ERR_NOT_FOUND ? CMD_NOT_FOUND : CMD_FAILED;
 }
 

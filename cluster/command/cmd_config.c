@@ -2,7 +2,8 @@
  * every release understand. */
 #include "cluster/command/cmd_config.h"
 
-#include "cluster/command/ambiguity.h"
+#include <inttypes.h>
+
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/pack.h"
@@ -10,8 +11,11 @@
 #include "cluster/command/table.h"
 #include "cluster/command/terminal.h"
 #include "cluster/write/setting_units.h"
+#include "proto/base/readable.h"
 #include "proto/base/suggestion.h"
 #include "proto/base/units.h"
+
+#define USUAL_HISTORY_MIN_S 3600
 
 static const char help[] =
     "usage: concordfs config [OPTION..] [list]\n"
@@ -36,7 +40,7 @@ static const char help[] =
 
 struct config_command {
     struct flags flags;
-    bool is_json;
+    bool is_json, is_forced;
 
     const struct setting_info *setting; /* NAME */
     const char *typed;                  /* VALUE */
@@ -47,6 +51,8 @@ struct config_command {
 };
 
 static const struct option_row options[] = {
+    {"force", 0, NULL, "set a quota or history so low that it may delete the history",
+     OPTION_FLAG(struct config_command, is_forced)},
     {OPTION_JSON(struct config_command, is_json)},
     OPTION_DATA(struct config_command, flags.remote.data, NULL),
     {FLAGS_REMOTE(struct config_command, flags), .is_hidden = true},
@@ -110,7 +116,8 @@ static struct bytes key_of(struct config_command *command, const struct setting_
     return arena_copy(command->arena, bytes_of_text(key));
 }
 
-static enum err_code read_quota(struct config_command *command, uint64_t *ret)
+static enum err_code read_quota(struct config_command *command, const char *field_name,
+                                uint64_t *ret)
 {
     struct socket_response response;
     enum err_code code =
@@ -119,7 +126,7 @@ static enum err_code read_quota(struct config_command *command, uint64_t *ret)
     if (code)
         return code;
     const struct status_field *field = status_report_find(
-        report_with_codes(response.report, response.status, command->arena), "quota_limit");
+        report_with_codes(response.report, response.status, command->arena), field_name);
     *ret = field ? field->number : 0;
     return field ? ERR_OK
                  : err_set(&command->err, ERR_CORRUPT, "the member does not report its quota");
@@ -145,7 +152,7 @@ static enum err_code read_setting(struct config_command *command,
     ret->value = ret->is_set ? parse_value(command, setting, response.result.range.items[0].value)
                              : ret->by_default;
     uint64_t quota;
-    if (ret->value.kind == VALUE_AUTOMATIC && !(code = read_quota(command, &quota)))
+    if (ret->value.kind == VALUE_AUTOMATIC && !(code = read_quota(command, "quota_limit", &quota)))
         ret->value = number_value(command, setting, quota);
     return code;
 }
@@ -244,6 +251,31 @@ static int unset(struct config_command *command)
     return change(command, &op, default_value(command, command->setting));
 }
 
+/* A wrong unit, such as 4M for 4G or 6m for six months, would erase the history within seconds. */
+static enum err_code check_history_is_kept(struct config_command *command, struct value value)
+{
+    const char *name = command->setting->name;
+    uint64_t used, limit;
+    if (command->is_forced || value.kind != VALUE_NUMBER)
+        return ERR_OK;
+    if (strcmp(name, "history") == 0 && value.number < USUAL_HISTORY_MIN_S)
+        return err_set(&command->err, ERR_INVALID,
+                       "this would delete all history that is older than %" PRIu64
+                       " seconds: write days as in 180d, or add --force",
+                       value.number);
+    if (strcmp(name, "quota") != 0)
+        return ERR_OK;
+    enum err_code code = read_quota(command, "quota_used", &used);
+    if (!code)
+        code = read_quota(command, "quota_limit", &limit);
+    if (code || value.number >= limit || value.number / 2 >= used)
+        return code;
+    return err_set(&command->err, ERR_INVALID,
+                   "%s are in use, so a quota of %s may delete the history and stop saves: check "
+                   "the unit, or add --force",
+                   readable_size(used).text, value.text);
+}
+
 static int set(struct config_command *command)
 {
     /* "automatic" and "none" are printed like values, but cannot be stored. */
@@ -254,13 +286,11 @@ static int set(struct config_command *command)
     struct kv_op op = {
         .kind = KV_OP_PUT,
         .put = {.key = key_of(command, command->setting), .value = bytes_of_text(command->typed)}};
-    uint64_t seconds;
     enum err_code code = setting_units_convert_put(&op.put, command->arena, &command->err);
-    if (!code && setting_units_is_doubtful(&op.put, &seconds))
-        code = ambiguity_confirm("config", &command->err, SETTING_DOUBT, seconds);
-    if (code)
-        return cmd_fail("config", code, &command->err);
-    return change(command, &op, parse_value(command, command->setting, op.put.value));
+    struct value value = parse_value(command, command->setting, op.put.value);
+    if (!code)
+        code = check_history_is_kept(command, value);
+    return code ? cmd_fail_reading("config", code, &command->err) : change(command, &op, value);
 }
 
 /* ---- the command line ---- */

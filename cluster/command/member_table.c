@@ -7,8 +7,6 @@
 #include "cluster/command/table.h"
 #include "proto/base/readable.h"
 
-enum column { NAME, ID, ADDRESS, ROLE, STATE, LINK, HEARD, MATCH };
-
 static bool is_missing(const struct status_report *status, const struct status_member *wanted)
 {
     for (const struct status_member *member = status->members; member; member = member->next)
@@ -78,7 +76,6 @@ static void add_row(struct table *table, const struct status_member *member)
 static void print_members(const struct status_member *members)
 {
     struct table table = TABLE("NAME", "ID", "ADDRESS", "ROLE", "STATE", "LINK", "HEARD", "MATCH");
-    table.optional_columns = 1U << ID | 1U << HEARD | 1U << MATCH;
     for (const struct status_member *member = members; member; member = member->next)
         add_row(&table, member);
     table_print(&table);

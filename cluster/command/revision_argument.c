@@ -32,15 +32,6 @@ const char *local_time_format(kv_time time, char ret[LOCAL_TIME_SIZE])
     return ret;
 }
 
-int cmd_fail_history(const char *command, enum err_code code, const struct err *err)
-{
-    struct err explained = *err;
-    if (code == ERR_TIMEOUT && (!err->text[0] || strcmp(err->text, err_text(code)) == 0))
-        err_set(&explained, code,
-                "timed out; the cluster may have no quorum, which \"concordfs status\" shows");
-    return cmd_fail_reading(command, code, &explained);
-}
-
 struct history_scope revision_argument_scope(struct bytes key)
 {
     if (key.size == 0 || key.data[key.size - 1] == '/')
@@ -341,7 +332,7 @@ int revision_argument_resolve(struct client *client, const char *command, const 
     if (resolution.is_misused)
         return cmd_usage(command, "%s", resolution.message.text);
     if (code != ERR_OK)
-        return cmd_fail_history(command, code, &resolution.message);
+        return cmd_fail_reading(command, code, &resolution.message);
     if (resolution.message.text[0])
         terminal_print_line(stderr, "concordfs %s: %s", command, resolution.message.text);
     *ret = resolution.result;

@@ -65,9 +65,6 @@ enum err_code revision_argument_find(struct client *client, const char *text,
                                      const struct history_scope *scope, enum revision_use use,
                                      struct revision_argument *ret, struct err *err) MUST_USE;
 
-/* As cmd_fail_reading. For a request that has timed out, it names the usual cause. */
-int cmd_fail_history(const char *command, enum err_code code, const struct err *err);
-
 /* Returns the scope of a key that a user has typed, with or without a final '/'. It borrows. */
 struct history_scope revision_argument_scope(struct bytes key);
 

@@ -240,7 +240,7 @@ static int scrub(struct client *client, kv_rev revision, size_t unpacked_count,
     struct err err = {0};
     enum err_code code = note_old_pins(client, revision, pins, &err);
     if (code)
-        return cmd_fail_history("compact", code, &err);
+        return cmd_fail_reading("compact", code, &err);
     code = client_call(client, &request, &response, &err);
     if (code)
         return cmd_fail("compact", code, &err);
@@ -274,7 +274,7 @@ int scrub_run(struct client *client, const char *when, bool is_sure)
     if (!code)
         code = scrub_output_find(client, revision, &keeps_output, &err);
     if (code)
-        return cmd_fail_history("compact", code, &err);
+        return cmd_fail_reading("compact", code, &err);
     status = scrub(client, revision, unpacked_count, &pins);
     if (keeps_output) {
         fputs("concordfs compact: the output of a host's failed command was NOT erased. Scrub "

@@ -83,9 +83,6 @@ static struct layout layout_of(const struct table *table)
     layout.has_notes_below = table->has_notes && is_too_wide(&layout);
     if (layout.has_notes_below)
         layout.widths[layout.count - 1] = 0;
-    for (size_t i = layout.count; i-- > 0;)
-        if ((table->optional_columns & 1U << i) && is_too_wide(&layout))
-            layout.widths[i] = 0;
     return layout;
 }
 

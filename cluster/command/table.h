@@ -19,8 +19,6 @@ struct table {
     const char *titles[TABLE_COLUMNS_MAX];
     /* The last column has sentences. If the table is too wide, each goes below its row. */
     bool has_notes;
-    /* A bit for each column that is left out if the table is still too wide, the last one first. */
-    unsigned optional_columns;
     struct buf cells; /* private */
 };
 

@@ -89,13 +89,6 @@ static void add_points(struct past_list *page, const struct history_point *point
         names[i] = (struct past_name){.revision = points[i].revision, .time = points[i].time};
 }
 
-static const char *copy_text(struct past_list *page, struct bytes text)
-{
-    char *copy = arena_zalloc(&page->arena, text.size + 1);
-    memcpy(copy, text.data, text.size);
-    return copy;
-}
-
 /* ---- examining the candidates ---- */
 
 static void examine_next(struct fs_op *op);
@@ -159,7 +152,7 @@ static void describe(struct past_list *page, struct past_name *name, kv_rev revi
     if (name->text)
         return;
     when_format_name(name->time ? name->time : layout_time(attr->st_ctim), revision, text);
-    name->text = copy_text(page, bytes_of_text(text));
+    name->text = arena_text(&page->arena, bytes_of_text(text));
 }
 
 static void examine_on_found(struct fs_op *op, enum err_code code)
@@ -248,8 +241,8 @@ static void snapshots_on_pins(struct fs_op *op, enum err_code code)
     for (size_t i = 0; i < result->count; i++) {
         const struct history_pin *pin = &result->pins[i];
         if (history_scope_equal(&pin->scope, &op->task.kv.query->scope))
-            *add_names(page, 1) =
-                (struct past_name){.text = copy_text(page, pin->name), .revision = pin->revision};
+            *add_names(page, 1) = (struct past_name){.text = arena_text(&page->arena, pin->name),
+                                                     .revision = pin->revision};
     }
     examine_all(op);
 }

@@ -32,7 +32,8 @@ fails_with 'Read-only' touch "$mnt_a/new"
 fails_with 'timed out' cat "$mnt_a/f1"
 fails_with 'timed out' ls "$mnt_a"
 "$program" get --data "$(data_of a)" /f1 >"$work/got" 2>&1 && wrong "a read through the socket without a quorum"
-is "what a read says" "$(cat "$work/got")" "concordfs get: timed out"
+is "what a read says" "$(cat "$work/got")" \
+    'concordfs get: timed out; the cluster may have no quorum, which "concordfs status" shows'
 
 since=$(now_ms)
 start b

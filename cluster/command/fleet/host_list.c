@@ -125,9 +125,7 @@ static void format_table(const struct survey *survey, bool is_long, struct buf *
     static const char *const titles[COLUMNS] = {
         "NAME", "ID",     "GROUP",   "STATE",      "REVISION", "LAG",        "VERSION", "RESULT",
         "SEEN", "MEMBER", "ADDRESS", "INVITATION", "ENROLLED", "MOUNTPOINT", "PROBLEM"};
-    struct table table = {.has_notes = true,
-                          .optional_columns =
-                              is_long ? 0 : 1U << ID | 1U << RELEASE | 1U << MEMBER};
+    struct table table = {.has_notes = true};
     for (size_t i = 0, count = 0; i < COLUMNS; i++)
         if (is_shown(i, is_long))
             table.titles[count++] = titles[i];
@@ -181,5 +179,5 @@ int host_list(struct client *client, const struct host_list_options *options)
         print_hosts(survey, options);
     }
     survey_free(survey);
-    return code ? cmd_fail_history("host", code, &err) : CMD_OK;
+    return code ? cmd_fail_reading("host", code, &err) : CMD_OK;
 }

@@ -107,7 +107,7 @@ static int run_unstaged(struct host_wait *wait, const struct wait_heading *headi
     host_wait_finish(wait);
     print_heading(wait, heading, wait->code ? "\n" : "; ");
     if (wait->code && !heading)
-        return cmd_fail_history(wait->command, wait->code, &wait->err);
+        return cmd_fail_reading(wait->command, wait->code, &wait->err);
     if (wait->code) {
         terminal_print_line(stderr,
                             "concordfs %s: %s; revision %" PRId64

@@ -241,7 +241,7 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
     bool is_compacted = code == ERR_COMPACTED && !strstr(err->text, "pin");
     if ((!is_compacted && code != ERR_FUTURE) ||
         client_query_history(&invocation->client, &query, &result, &ignored) != ERR_OK)
-        return cmd_fail_history(invocation->command, code, &explained);
+        return cmd_fail_reading(invocation->command, code, &explained);
     if (code == ERR_FUTURE)
         err_set(&explained, code, "the revision is in the future; the newest is %" PRId64,
                 result.newest);

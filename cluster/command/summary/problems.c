@@ -64,7 +64,8 @@ static void advise_on_quota(struct summary *summary)
         summary_add_remedy(summary, "Raise the quota, or delete keys and then their history:",
                            "compact REVISION", NULL);
     else
-        summary_add_remedy(summary, "Delete files, or raise the quota:", QUOTA_COMMAND, NULL);
+        summary_add_remedy(summary, "Delete files, which can cost the history, or raise the quota:",
+                           QUOTA_COMMAND, NULL);
 }
 
 static void add_uncoded(struct summary *summary, const struct status_field *field)

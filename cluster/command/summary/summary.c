@@ -17,11 +17,7 @@
 
 const char *summary_string(const struct summary *summary, struct bytes text)
 {
-    char *copy = ARENA_NEW_ARRAY(summary->status->arena, char, text.size + 1);
-    if (text.size)
-        memcpy(copy, text.data, text.size);
-    copy[text.size] = '\0';
-    return copy;
+    return arena_text(summary->status->arena, text);
 }
 
 const char *summary_line(const struct summary *summary, const char *name)
