@@ -345,7 +345,9 @@ inside=$mnt
 member=$data
 for proc in --mount-proc --mount; do
     : >"$log"
-    unshare --pid --kill-child "$proc" "$program" mount -f --data "$data" "$inside" >>"$log" 2>&1 &
+    # LeakSanitizer needs the /proc of its own namespace to find the threads.
+    [ "$proc" = --mount ] && leaks=0 || leaks=1
+    ASAN_OPTIONS=detect_leaks=$leaks unshare --pid --kill-child "$proc" "$program" mount -f --data "$data" "$inside" >>"$log" 2>&1 &
     daemon=$!
     mnt=/proc/$daemon/root$inside
     until_true "the mount serves" grep -q serving "$log"

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -411,6 +412,9 @@ void run_here(const struct sim_params *params, struct trace *trace, const char *
 
 /* ---- children ---- */
 
+/* A busy machine must not fail a run, so the limit on real time is only for one that blocks. */
+#define WALL_TIME_FACTOR 10
+
 static int64_t real_ns(void) { return clock_monotonic_ns(clock_system()); }
 
 void run_child_start(struct run_child *child, const struct sim_params *params, const char *folder,
@@ -424,12 +428,13 @@ void run_child_start(struct run_child *child, const struct sim_params *params, c
     if (pid == 0) {
         struct run_result result;
         close(ends[0]);
+        CHECK(setrlimit(RLIMIT_CPU, &(struct rlimit){(rlim_t)seconds, (rlim_t)seconds}) == 0);      /* then SIGKILL */
         run_here(params, NULL, folder, &result);
         ssize_t size = write(ends[1], &result, sizeof result);
         _exit(size == (ssize_t)sizeof result ? 0 : 1);
     }
     close(ends[1]);
-    *child = (struct run_child){pid, ends[0], *params, real_ns() + seconds * NS_PER_S};
+    *child = (struct run_child){pid, ends[0], *params, real_ns() + (int64_t)seconds * WALL_TIME_FACTOR * NS_PER_S};
 }
 
 static void child_end(struct run_child *child, struct run_result *ret)

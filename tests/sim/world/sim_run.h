@@ -20,7 +20,7 @@ uint64_t run_endings(const struct world_totals *totals);
 void run_here(const struct sim_params *params, struct trace *trace, const char *folder,
               struct run_result *ret);
 
-/* In a child, which has this many seconds. */
+/* In a child, which has this many seconds of CPU time. */
 struct run_child {
     int pid, from;              /* pid 0: none */
     struct sim_params params;
