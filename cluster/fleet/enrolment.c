@@ -296,12 +296,9 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
     const char *refusal = find_refusal(enrolment, item, &invitation);
     bool has_copy = enrolment->hello.position.cluster_id != 0;
     /* The host would reject those files, and could not return if its first invitation is spent. */
-    bool changes_prefix = !refusal && enrolment->is_known && has_copy &&
-                          !bytes_equal(invitation.prefix, enrolment->host.prefix);
-    if (changes_prefix)
-        refuse(enrolment, "the invitation is for another prefix than this host's copy: to change "
-                          "the prefix, stop the client, and start it with a new data folder");
-    else if (!refusal)
+    enrolment->ignores_invitation = !refusal && enrolment->is_known && has_copy &&
+                                    !bytes_equal(invitation.prefix, enrolment->host.prefix);
+    if (!refusal && !enrolment->ignores_invitation)
         enrol(enrolment, item, &invitation);
     else if (enrolment->is_known)
         admit_known(enrolment);

@@ -38,7 +38,8 @@ struct enrolment {
 
     /* the result */
     struct err err;
-    bool is_declined; /* with DENIED: because of its rank */
+    bool is_declined;        /* with DENIED: because of its rank */
+    bool ignores_invitation; /* a known host has presented one for another prefix */
     struct fleet_host host;
     kv_rev revision; /* at which host was its record */
 

@@ -67,11 +67,12 @@ bool host_request_decode(struct bytes from, struct host_request *ret) MUST_USE;
 /* Empty fields are absent. */
 struct host_response {
     char group[FLEET_NAME_SIZE];
-    bool is_quiet;          /* with group: for the whole stream */
-    struct bytes directory; /* fleet_directory_format */
-    struct bytes waiting;   /* why no feed comes before an adoption */
-    uint64_t retry;         /* the host repeats its failed command, and reports this as retried */
-    struct bytes feed;      /* one message */
+    bool is_quiet;           /* with group: for the whole stream */
+    bool ignores_invitation; /* with group: it is for another prefix than the copy */
+    struct bytes directory;  /* fleet_directory_format */
+    struct bytes waiting;    /* why no feed comes before an adoption */
+    uint64_t retry;          /* the host repeats its failed command, and reports this as retried */
+    struct bytes feed;       /* one message */
 };
 
 /* Appends all but the bytes of the feed, which have to follow. */

@@ -86,6 +86,7 @@ void host_response_encode_head(const struct host_response *response, struct buf 
     message.directory = message_field(response->directory);
     message.waiting = message_field(response->waiting);
     message.is_quiet = response->is_quiet;
+    message.ignores_invitation = response->ignores_invitation;
     message.retry = response->retry;
     flat_encode(&message.base, ret);
     if (response->feed.size)
@@ -101,6 +102,7 @@ bool host_response_decode(struct bytes from, struct host_response *ret)
                                   .waiting = message_bytes(message.waiting),
                                   .retry = message.retry,
                                   .is_quiet = message.is_quiet,
+                                  .ignores_invitation = message.ignores_invitation,
                                   .feed = message_bytes(message.feed)};
     return !message.group.len || fleet_name_copy(message_bytes(message.group), ret->group);
 }

@@ -308,6 +308,7 @@ static void admit(struct session *session, const struct admission *admission)
     struct host_response welcome = {.directory = buf_bytes(&service->directory)};
     memcpy(welcome.group, enrolment->host.group, sizeof welcome.group);
     welcome.is_quiet = enrolment->hello.accepts_quiet && service->by_id.count > HOST_QUIET_ABOVE;
+    welcome.ignores_invitation = enrolment->ignores_invitation;
     rpc_authenticate(session->call);
     respond(session, &welcome, NULL);
     session->state = SESSION_FEEDING;

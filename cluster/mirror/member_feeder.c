@@ -19,10 +19,8 @@ struct member_feeder {
     struct feeder_context context;
     struct disk *disk;
     struct host_identity identity;
-    struct host_identity
-        earlier; /* as it was before this start; it has no group if it was never accepted */
-    bool was_refused;
-    struct buf stored; /* the text of the file */
+    struct host_invitation earlier; /* the one that was stored before this start */
+    struct buf stored;              /* the text of the file */
     char name[FLEET_NAME_SIZE];
     struct member_link *link;
     unsigned busy_rounds;
@@ -93,7 +91,7 @@ static enum err_code prepare(struct member_feeder *own, const struct member_feed
     enum err_code loaded = load(own, err);
     if (loaded && (!options->invitation.size || (loaded != ERR_NOT_FOUND && loaded != ERR_CORRUPT)))
         return loaded;
-    own->earlier = *identity;
+    own->earlier = identity->invitation;
     if (options->invitation.size) {
         if (host_invitation_parse(options->invitation, &invitation, err) != ERR_OK)
             return ERR_INVALID;
@@ -136,7 +134,6 @@ static void on_lost(void *context, const struct err *why, bool is_last)
 {
     struct member_feeder *own = context;
     mirror_disconnect(own->context.mirror, why->text);
-    own->was_refused |= why->code == ERR_DENIED;
     if (why->code == ERR_CONFLICT ||
         (is_last && (why->code != ERR_NO_LEADER || ++own->busy_rounds >= BUSY_ROUNDS_MAX)))
         own->context.unreachable(own->context.context, why);
@@ -147,6 +144,17 @@ static void on_welcomed(void *context, const char *group, const struct fleet_dir
     struct member_feeder *own = context;
     host_identity_learn(&own->identity, group, directory);
     store_or_warn(own);
+}
+
+/* After a long absence, the host enrols again with its stored invitation. */
+static void on_ignored(void *context)
+{
+    struct member_feeder *own = context;
+    if (own->earlier.group[0])
+        own->identity.invitation = own->earlier;
+    say(own, LOG_LEVEL_WARNING, "--join is ignored: ",
+        "the invitation is for another prefix than this host's copy; to change the prefix, start "
+        "the client with a new data folder");
 }
 
 static void on_retry(void *context)
@@ -262,24 +270,12 @@ static void on_withdrawn(void *context, const struct err *why)
     member_link_close(own->link, on_link_closed, own);
 }
 
-/* A start with the wrong invitation must not break the later starts without one. */
-static void drop_refused_invitation(struct member_feeder *own)
-{
-    const struct host_identity *identity = &own->identity;
-    if (!own->was_refused || !identity->has_new_invitation || identity->has_new_key ||
-        !own->earlier.group[0])
-        return;
-    own->identity = own->earlier;
-    store_or_warn(own);
-}
-
 static void close_feeder(struct feeder *feeder, void (*closed)(void *context), void *context)
 {
     struct member_feeder *own = own_of(feeder);
     own->closed = closed;
     own->closed_context = context;
     mirror_disconnect(own->context.mirror, NULL);
-    drop_refused_invitation(own);
     if (own->identity.has_new_key && (member_link_has_greeted(own->link) || own->identity.group[0]))
         member_link_withdraw(own->link, on_withdrawn);
     else
@@ -292,6 +288,7 @@ static void open_link(struct member_feeder *own, const char *mountpoint)
                                                      .feed = on_feed,
                                                      .lost = on_lost,
                                                      .welcomed = on_welcomed,
+                                                     .ignored = on_ignored,
                                                      .retry = on_retry,
                                                      .is_retired = is_retired};
     const struct host_identity *identity = &own->identity;

@@ -152,6 +152,8 @@ static void take_welcome(struct member_link *link, const struct host_response *r
         link->is_quiet = response->is_quiet;
         grpc_link_set_timeout(link->grpc, link->is_quiet ? QUIET_SILENCE_S : SILENCE_S);
     }
+    if (response->ignores_invitation && link->events->ignored)
+        link->events->ignored(link->context);
     if (!fleet_directory_parse(response->directory, &directory))
         return;
     set_directory(link, &directory);

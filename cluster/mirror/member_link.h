@@ -26,6 +26,8 @@ struct member_link_events {
     void (*lost)(void *context, const struct err *why, bool is_last);
     /* A member has accepted the host, or has sent new addresses or keys. May be NULL. */
     void (*welcomed)(void *context, const char *group, const struct fleet_directory *directory);
+    /* Before welcomed: the invitation is for another prefix, and has no effect. May be NULL. */
+    void (*ignored)(void *context);
     /* An operator has run "host retry" on a member. May be NULL. */
     void (*retry)(void *context);
     /* Returns true if key was the fleet key once; for the text of an error. May be NULL. */
