@@ -175,6 +175,8 @@ static void probe(const struct remote_options *where, int age_max_ms)
         announce_read(response.status);
     if (is_healthy)
         code = client_call(&client, &read, &response, &err);
+    if (is_healthy && code == ERR_DENIED) /* as in etcdctl: the member has judged the request */
+        code = ERR_OK;
     if (code == ERR_OK)
         dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size,
                 (const char *)facts.data);

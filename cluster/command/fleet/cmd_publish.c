@@ -330,6 +330,19 @@ static enum err_code read_source(struct patch_writer *writer, struct bytes key, 
     return source_tree_read(&command->source, entry, 0, (size_t)entry->status.st_size, ret, err);
 }
 
+static bool is_private(const struct history_state *state)
+{
+    return state->exists && state->meta.has_mode && !(state->meta.mode & S_IROTH);
+}
+
+/* Many people can read the log of a pipeline. */
+static bool is_secret(const struct publish_command *command, const struct history_difference *file)
+{
+    return command->invocation.join &&
+           (is_private(&file->before) || is_private(&file->after) ||
+            publish_plan_is_in_closed_folder(&command->plan, file->key));
+}
+
 /* Prints the patches of a dry run, and in JSON the changes. */
 static enum err_code print_changes(struct publish_command *command, struct err *err)
 {
@@ -339,11 +352,10 @@ static enum err_code print_changes(struct publish_command *command, struct err *
     enum err_code code = ERR_OK;
     command->writer = (struct patch_writer){.client = &invocation->client,
                                             .location = &invocation->location,
-                                            .read_after = read_source,
-                                            /* Many people can read the log of a pipeline. */
-                                            .hides_private = invocation->join != NULL};
+                                            .read_after = read_source};
     for (size_t i = 0; i < changes->count && !code; i++) {
         buf_clear(&patch);
+        command->writer.hides_content = is_secret(command, &changes->items[i].difference);
         if (command->is_dry_run)
             code = patch_append(&command->writer, changes->items, changes->count, i, &patch, err);
         if (!code && invocation->is_json)

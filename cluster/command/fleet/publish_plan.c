@@ -487,6 +487,30 @@ static void add_change(struct planner *planner, const struct history_difference 
         change_list_add(&plan->changes, difference, plan->revision, 0);
 }
 
+static bool is_closed(const struct history_state *folder)
+{
+    return folder->exists && folder->meta.has_mode && !(folder->meta.mode & S_IXOTH);
+}
+
+static void note_if_closed(struct publish_plan *plan, const struct history_difference *difference)
+{
+    if (difference->is_directory &&
+        (is_closed(&difference->before) || is_closed(&difference->after)))
+        change_list_add(&plan->closed, difference, 0, 0);
+}
+
+bool publish_plan_is_in_closed_folder(const struct publish_plan *plan, struct bytes key)
+{
+    const struct change_list *closed = &plan->closed;
+    struct source_key folder = {.key = key, .is_directory = true};
+    while (closed->count && folder.key.size) {
+        folder.key = history_parent_of(folder.key).key;
+        if (bsearch(&folder, closed->items, closed->count, sizeof *closed->items, by_found_key))
+            return true;
+    }
+    return false;
+}
+
 static enum err_code obstructed(struct planner *planner, const struct source_key *file)
 {
     return err_set(planner->err, ERR_INVALID,
@@ -522,6 +546,7 @@ static enum err_code plan_entry(struct planner *planner, const struct source_key
         return obstructed(planner, source);
     enum err_code code = compare_entry(planner, source->entry, &difference);
     find_warning(planner, source->entry, &difference);
+    note_if_closed(planner->plan, &difference);
     if (!difference.aspects && is_rewritten(planner, &difference))
         difference.aspects = HISTORY_CONTENT;
     /* A folder without a record would vanish with its last key. */
@@ -534,6 +559,7 @@ static enum err_code plan_entry(struct planner *planner, const struct source_key
 /* Plans for a file or folder that only the cluster has. */
 static enum err_code plan_surplus(struct planner *planner, const struct history_difference *found)
 {
+    note_if_closed(planner->plan, found);
     /* No mount shows a value at the key of its root. */
     if (planner->base.size == 0 && bytes_equal(found->key, planner->plan->location->scope.key))
         return ERR_OK;
@@ -575,6 +601,7 @@ static enum err_code make(struct publish_plan *plan, const struct bytes *rewritt
         .rewritten = rewritten, .plan = plan, .err = err, .top = publish_plan_top(plan)};
     change_list_clear(&plan->changes);
     change_list_clear(&plan->leased);
+    change_list_clear(&plan->closed);
     arena_clear(&plan->arena);
     plan->warnings = ARENA_NEW_ARRAY(&plan->arena, struct publish_warning, plan->source->count);
     plan->warning_count = 0;
@@ -609,5 +636,6 @@ void publish_plan_release(struct publish_plan *plan)
 {
     change_list_release(&plan->changes);
     change_list_release(&plan->leased);
+    change_list_release(&plan->closed);
     arena_release(&plan->arena);
 }

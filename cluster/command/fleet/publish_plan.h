@@ -38,7 +38,8 @@ struct publish_plan {
     size_t warning_count;
 
     /* private */
-    struct source_key *keys; /* one for each entry of the source, sorted */
+    struct source_key *keys;   /* one for each entry of the source, sorted */
+    struct change_list closed; /* folders that not all users may enter, sorted */
     struct arena arena;
 };
 
@@ -55,6 +56,8 @@ enum err_code publish_plan_make_anyway(struct publish_plan *plan, struct bytes f
 const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key);
 /* Returns true if a file or folder of the cluster's folder is excluded, or has a lease. */
 bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found);
+/* Returns true if not all users may enter a published folder above key, before or afterwards. */
+bool publish_plan_is_in_closed_folder(const struct publish_plan *plan, struct bytes key);
 struct exclusions_top publish_plan_top(const struct publish_plan *plan);
 /* Returns true if a host with this prefix has a changed path, or if the plan has no changes. */
 bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix);

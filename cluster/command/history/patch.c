@@ -1,7 +1,6 @@
 #include "cluster/command/history/patch.h"
 
 #include <inttypes.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/command/history/describe.h"
@@ -222,12 +221,6 @@ static bool is_large(const struct side *side)
     return side->state && side->state->size > PATCH_FILE_SIZE_MAX;
 }
 
-static bool is_private(const struct side *side)
-{
-    return side->state && side->state->meta.type == META_FILE &&
-           !(describe_mode(side->state) & S_IROTH);
-}
-
 static bool is_binary(const struct side *side)
 {
     return side->content.size && memchr(side->content.data, 0, side->content.size);
@@ -291,7 +284,7 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
         return code;
     if (is_binary(before) || is_binary(after))
         *ret_reason = "binary file";
-    else if (writer->hides_private && (is_private(before) || is_private(after)))
+    else if (writer->hides_content)
         *ret_reason = "private file";
     return code;
 }

@@ -18,14 +18,14 @@
 
 #define PATCH_FILE_SIZE_MAX (16 * MIB) /* larger files are not read */
 
-/* One patch. Fill in the first two to four fields, and zero the others. */
+/* One patch. Fill in the first two or three fields, and zero the others. */
 struct patch_writer {
     struct client *client;
     const struct location *location;
     /* Replaces ret by the new content of a file. NULL: it is read from the change's revision. */
     enum err_code (*read_after)(struct patch_writer *writer, struct bytes key, struct buf *ret,
                                 struct err *err);
-    bool hides_private;         /* files that not all users may read are only named */
+    bool hides_content;         /* of the next change: a private file is only named */
     struct buf before, after;   /* contents */
     struct change_list retyped; /* keys that have changed between file and folder */
 };
