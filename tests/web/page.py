@@ -461,7 +461,7 @@ class Test:
         problems = self.open("cluster").evaluate(
             f"import('./problems.js').then(module => module.problemsOf({json.dumps(status)}))"
         )
-        assert "config/quota" in str(problems), problems
+        assert "config set quota" in str(problems), problems
 
     def warns_of_expiry(self) -> None:
         status = json.loads(self.api("status"))
