@@ -10,7 +10,7 @@ selected_host=''
 
 select_host() {
     [ -z "$selected_host" ] || state_of[$selected_host]=$(declare -p nspawn_pid init_pid control_groups | sed 's/^declare/& -g/')
-    selected_host=$1 root=$work/$1 nspawn_pid='' init_pid='' control_groups=()
+    selected_host=$1 root=$work/host-$1 nspawn_pid='' init_pid='' control_groups=()
     eval "${state_of[$1]-}"
 }
 boot_host() {
@@ -32,7 +32,7 @@ add_host() { # HOST NUMBER
     unpack "$archive" || exit 1
     echo "$1" | write /etc/hostname
     write /etc/hosts <"$work/names"
-    cp -a "$work/ssh/." "$root/root/.ssh"
+    cp -a "$work/hosts-ssh/." "$root/root/.ssh"
     add_network "$1" "ip link add eth0 up type veth peer name to-$1 netns ${network_of[hub]}
         ip address add 10.0.0.$2/24 dev eth0; ip link set lo up"
     configure_network hub "ip link set to-$1 master bridge up"
@@ -42,9 +42,9 @@ begin_hosts() {
     local number
     host_names=("$@")
     must ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
-    cp -a "$root/root/.ssh" "$work/ssh"
-    cp "$work/ssh/id_ed25519.pub" "$work/ssh/authorized_keys"
-    echo "* $(<"$root/etc/ssh/ssh_host_ed25519_key.pub")" >"$work/ssh/known_hosts"
+    cp -a "$root/root/.ssh" "$work/hosts-ssh"
+    cp "$work/hosts-ssh/id_ed25519.pub" "$work/hosts-ssh/authorized_keys"
+    echo "* $(<"$root/etc/ssh/ssh_host_ed25519_key.pub")" >"$work/hosts-ssh/known_hosts"
     power_off
     trap 'end_hosts; clean_up' EXIT
     printf '%s\n' "$@" | awk 'BEGIN { print "127.0.0.1 localhost" } { print "10.0.0." NR, $0 }' >"$work/names"

@@ -167,7 +167,8 @@ static void the_call_keeps_its_bytes(void **state)
                   "757418f4032001");
     check_response((struct host_response){0}, "");
     check_response((struct host_response){.retry = 7}, "2807");
-    check_response((struct host_response){"web", false, BYTES_LITERAL("key/a:1"),
+    check_response((struct host_response){.ignores_invitation = true}, "3801");
+    check_response((struct host_response){"web", false, false, BYTES_LITERAL("key/a:1"),
                                           BYTES_LITERAL("why"), 0, BYTES_LITERAL("\x4a\x00")},
                    "0a0377656212076b65792f613a311a0377687922024a00");
 }
