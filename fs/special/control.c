@@ -30,8 +30,8 @@ static void status_text(struct fs *fs, uid_t uid, struct buf *ret);
 static void revision_text(struct fs *fs, uid_t uid, struct buf *ret);
 static void now_text(struct fs *fs, uid_t uid, struct buf *ret);
 
-/* The first FS_CONTROL_TEXTS have their texts in fs->control_texts. The next daemon gets the indexes. */
-static const struct control_file control_files[] = {
+/* The next daemon gets the indexes, so the order is fixed. */
+static const struct control_file control_files[FS_CONTROL_FILES] = {
     {"status", 0444, status_text},
     {"revision", 0444, revision_text},
     {"watch", 0400, NULL},      /* it names what lies in directories that others may not read */
@@ -70,21 +70,12 @@ static void revision_text(struct fs *fs, uid_t uid, struct buf *ret)
     buf_append_format(ret, "%" PRId64 "\n", status.revision);
 }
 
-/* The path of the snapshot of the revision that was last taken. If a shell cannot read it, "$(cat .fs/now)" is empty and
+/* The path of the current snapshot. If a shell cannot read it, "$(cat .fs/now)" is empty and
  * cp(1) fails; with only a number, it would copy all of .snapshot. */
 static void now_text(struct fs *fs, uid_t uid, struct buf *ret)
 {
-    (void)uid;
     buf_append_format(ret, "%s/%s/", fs->options.mountpoint, fs->options.snapshot_name);
-    buf_append(ret, buf_bytes(&fs->control_texts[CONTROL_REVISION]));
-}
-
-static size_t text_size(const struct fs *fs, int file)
-{
-    if (file == CONTROL_NOW)
-        return strlen(fs->options.mountpoint) + strlen("//") + strlen(fs->options.snapshot_name) +
-               fs->control_texts[CONTROL_REVISION].size;
-    return control_files[file].text ? fs->control_texts[file].size : 0;
+    revision_text(fs, uid, ret);
 }
 
 /* Takes the text anew for a LOOKUP. Its size is told then, and OPEN shows that very text, because sendfile(2) and
@@ -141,7 +132,7 @@ bool control_attr(const struct fs *fs, const struct node *node, struct stat *ret
     else
         layout_virtual(&fs->layout, CONTROL_INO + 1 + (uint64_t)node->control,
                        S_IFREG | control_files[node->control].mode,
-                       text_size(fs, node->control),
+                       fs->control_texts[node->control].size,
                        fs->status.clock, ret);
     return true;
 }
@@ -223,7 +214,7 @@ static void now_on_current(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, true);
         return;
     }
-    text_take(op->task.fs, CONTROL_REVISION, op->request.uid);
+    text_take(op->task.fs, CONTROL_NOW, op->request.uid);
     answer_node(op, NODE_CONTROL_FILE, CONTROL_NOW);
 }
 
@@ -319,9 +310,6 @@ static void text_open(struct fs_op *op)
         conflict_read(op, conflict, text_on_read);
     } else if (is_conflict(op->node)) {
         op_answer_errno(op, ENOENT);
-    } else if (op->node->control == CONTROL_NOW) {
-        now_text(fs, op->request.uid, &text);
-        text_answer(op, text);
     } else {
         if (fs->control_readers[op->node->control] != op->request.uid)
             text_take(fs, op->node->control, op->request.uid);
@@ -337,7 +325,7 @@ void control_close(struct fs *fs)
         if (fs->texts.slots[slot].item)
             text_free(fs, fs->texts.slots[slot].item);
     ids_release(&fs->texts);
-    for (int i = 0; i < FS_CONTROL_TEXTS; i++)
+    for (int i = 0; i < FS_CONTROL_FILES; i++)
         buf_release(&fs->control_texts[i]);
 }
 
@@ -442,6 +430,6 @@ void control_touch_texts(struct fs *fs)
 
 void control_resume(struct fs *fs)
 {
-    for (int i = 0; i < FS_CONTROL_TEXTS; i++)
+    for (int i = 0; i < FS_CONTROL_FILES; i++)
         text_take(fs, i, 0);
 }

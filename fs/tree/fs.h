@@ -22,7 +22,7 @@
 #include "proto/level.h"
 #include "proto/mount_metrics.h"
 
-#define FS_CONTROL_TEXTS 2       /* .fs/status and .fs/revision */
+#define FS_CONTROL_FILES 4       /* status, revision, watch and now in .fs */
 #define FS_ELECTION_WAIT_MS 1000 /* longer than an election */
 #define FS_PROBE_REST_MS 4000    /* after a wait in vain for a quorum that has been lost for long */
 
@@ -156,8 +156,8 @@ struct fs {
     struct ids texts;       /* control.c: other open control files */
     struct ids directories; /* dir.c: open ones */
     struct buf
-        control_texts[FS_CONTROL_TEXTS];     /* as they were when the kernel was told their size */
-    uid_t control_readers[FS_CONTROL_TEXTS]; /* for whom they were made */
+        control_texts[FS_CONTROL_FILES];     /* as they were when the kernel was told their size */
+    uid_t control_readers[FS_CONTROL_FILES]; /* for whom they were made */
     int64_t names_believed_ms; /* cache.c: when the kernel was last told a name that it may believe;
                                   0: never */
     struct kv_observer observer; /* cache.c, and the two that follow */
