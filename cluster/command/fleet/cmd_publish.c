@@ -399,16 +399,21 @@ static int report(struct publish_command *command)
     if (!command->is_dry_run)
         buf_append_format(&line, "revision %" PRId64 ": ", revision);
     format_count(&command->plan.changes, &line);
-    int status = CMD_OK;
     if (command->is_dry_run) {
+        if (invocation->is_json)
+            puts("}");
         fflush(stdout);
         fprintf(stderr, "dry run: %.*s would change\n", (int)line.size, (const char *)line.data);
-    } else if (command->waits) {
-        buf_append(&line, BYTES_LITERAL(" changed"));
+        buf_release(&line);
+        return CMD_OK;
+    }
+    buf_append(&line, BYTES_LITERAL(" changed"));
+    int status = CMD_OK;
+    if (command->waits) {
         status = publish_wait(invocation, &command->wait, revision, command->revision != 0,
                               buf_bytes(&line));
     } else if (!invocation->is_json) {
-        printf("%.*s changed\n", (int)line.size, (const char *)line.data);
+        printf("%.*s\n", (int)line.size, (const char *)line.data);
     }
     if (invocation->is_json) {
         puts(is_staged ? ",\"staged\":true}" : "}");

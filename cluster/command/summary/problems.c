@@ -74,8 +74,10 @@ static void add_uncoded(struct summary *summary, const struct status_field *fiel
     bool is_client = status_is_of_client(summary->text);
     if (field->type != STATUS_TEXT)
         return;
-    if (strcmp(name, "alarm") == 0 || strcmp(name, "last error") == 0) {
-        bool is_tolerated = is_client && strcmp(name, "last error") == 0;
+    bool is_further_error = strcmp(name, "last error") == 0 &&
+                            !bytes_equal(field->text, status_find(summary->text, "alarm"));
+    if (strcmp(name, "alarm") == 0 || is_further_error) {
+        bool is_tolerated = is_client && is_further_error;
         add_sentence(summary, is_tolerated ? SUMMARY_WARNING : SUMMARY_ERROR, "", field,
                      " The daemon's log has the details.");
     }
