@@ -6,7 +6,7 @@
 
 #include "cluster/command/flags.h"
 #include "cluster/command/terminal.h"
-#include "proto/base/check.h"
+#include "proto/base/mem.h"
 
 /* A script must not wait for the answer to a question that it has redirected, and the kernel stops
  * a background job that reads from its terminal. */
@@ -20,11 +20,9 @@ static bool can_ask(void)
 enum err_code ambiguity_confirm(const char *command, struct err *err, const char *format, ...)
 {
     va_list arguments;
-    char *text = NULL;
     va_start(arguments, format);
-    int size = vasprintf(&text, format, arguments);
+    char *text = mem_xvformat(format, arguments);
     va_end(arguments);
-    CHECK(size >= 0);
     terminal_print_line(stderr, "concordfs %s: warning: %s", command, text);
     free(text);
     if (!can_ask())

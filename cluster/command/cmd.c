@@ -51,11 +51,9 @@ int cmd_fail_reading(const char *command, enum err_code code, const struct err *
 int cmd_usage(const char *command, const char *format, ...)
 {
     va_list arguments;
-    char *text = NULL;
     va_start(arguments, format);
-    int size = vasprintf(&text, format, arguments);
+    char *text = mem_xvformat(format, arguments);
     va_end(arguments);
-    CHECK(size >= 0);
     terminal_print_line(stderr, "concordfs %s: %s; see \"concordfs %s --help\"", command, text, command);
     free(text);
     return CMD_USAGE;

@@ -116,8 +116,11 @@ static struct bytes key_of(struct config_command *command, const struct setting_
     return arena_copy(command->arena, bytes_of_text(key));
 }
 
-static enum err_code read_quota(struct config_command *command, const char *field_name,
-                                uint64_t *ret)
+struct quota {
+    uint64_t used, limit;
+};
+
+static enum err_code read_quota(struct config_command *command, struct quota *ret)
 {
     struct socket_response response;
     enum err_code code =
@@ -125,11 +128,14 @@ static enum err_code read_quota(struct config_command *command, const char *fiel
                     &command->err);
     if (code)
         return code;
-    const struct status_field *field = status_report_find(
-        report_with_codes(response.report, response.status, command->arena), field_name);
-    *ret = field ? field->number : 0;
-    return field ? ERR_OK
-                 : err_set(&command->err, ERR_CORRUPT, "the member does not report its quota");
+    const struct status_report *report =
+        report_with_codes(response.report, response.status, command->arena);
+    const struct status_field *used = status_report_find(report, "quota_used");
+    const struct status_field *limit = status_report_find(report, "quota_limit");
+    if (!used || !limit)
+        return err_set(&command->err, ERR_CORRUPT, "the member does not report its quota");
+    *ret = (struct quota){used->number, limit->number};
+    return ERR_OK;
 }
 
 struct reading {
@@ -151,9 +157,9 @@ static enum err_code read_setting(struct config_command *command,
     ret->by_default = default_value(command, setting);
     ret->value = ret->is_set ? parse_value(command, setting, response.result.range.items[0].value)
                              : ret->by_default;
-    uint64_t quota;
-    if (ret->value.kind == VALUE_AUTOMATIC && !(code = read_quota(command, "quota_limit", &quota)))
-        ret->value = number_value(command, setting, quota);
+    struct quota quota = {0};
+    if (ret->value.kind == VALUE_AUTOMATIC && !(code = read_quota(command, &quota)))
+        ret->value = number_value(command, setting, quota.limit);
     return code;
 }
 
@@ -255,7 +261,7 @@ static int unset(struct config_command *command)
 static enum err_code check_history_is_kept(struct config_command *command, struct value value)
 {
     const char *name = command->setting->name;
-    uint64_t used, limit;
+    struct quota quota = {0};
     if (command->is_forced || value.kind != VALUE_NUMBER)
         return ERR_OK;
     if (strcmp(name, "history") == 0 && value.number < USUAL_HISTORY_MIN_S)
@@ -265,15 +271,13 @@ static enum err_code check_history_is_kept(struct config_command *command, struc
                        value.number);
     if (strcmp(name, "quota") != 0)
         return ERR_OK;
-    enum err_code code = read_quota(command, "quota_used", &used);
-    if (!code)
-        code = read_quota(command, "quota_limit", &limit);
-    if (code || value.number >= limit || value.number / 2 >= used)
+    enum err_code code = read_quota(command, &quota);
+    if (code || value.number >= quota.limit || value.number / 2 >= quota.used)
         return code;
     return err_set(&command->err, ERR_INVALID,
                    "%s are in use, so a quota of %s may delete the history and stop saves: check "
                    "the unit, or add --force",
-                   readable_size(used).text, value.text);
+                   readable_size(quota.used).text, value.text);
 }
 
 static int set(struct config_command *command)

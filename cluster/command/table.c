@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "proto/base/check.h"
+#include "proto/base/mem.h"
 
 #define GAP 2
 #define NOTE_INDENT 4
@@ -17,7 +18,7 @@ struct cell {
 
 struct layout {
     size_t count;
-    size_t widths[TABLE_COLUMNS_MAX]; /* 0: the column is left out */
+    size_t widths[TABLE_COLUMNS_MAX];
     bool is_terminal, has_notes_below;
 };
 
@@ -37,12 +38,10 @@ void table_add(struct table *table, const char *color, struct bytes text)
 void table_add_format(struct table *table, const char *color, const char *format, ...)
 {
     va_list arguments;
-    char *text = NULL;
     va_start(arguments, format);
-    int size = vasprintf(&text, format, arguments);
+    char *text = mem_xvformat(format, arguments);
     va_end(arguments);
-    CHECK(size >= 0);
-    table_add(table, color, bytes_of(text, (size_t)size));
+    table_add(table, color, bytes_of_text(text));
     free(text);
 }
 
@@ -62,7 +61,7 @@ static bool is_too_wide(const struct layout *layout)
 {
     size_t total = 0;
     for (size_t i = 0; i < layout->count; i++)
-        total += layout->widths[i] ? layout->widths[i] + GAP : 0;
+        total += layout->widths[i] + GAP;
     return total - GAP > style_screen_of(STDOUT_FILENO).columns;
 }
 
@@ -81,8 +80,6 @@ static struct layout layout_of(const struct table *table)
             layout.widths[i % layout.count] = width;
     }
     layout.has_notes_below = table->has_notes && is_too_wide(&layout);
-    if (layout.has_notes_below)
-        layout.widths[layout.count - 1] = 0;
     return layout;
 }
 
@@ -90,10 +87,8 @@ static struct layout layout_of(const struct table *table)
 static void format_row(const struct table *table, const struct layout *layout,
                        const struct cell *row, struct buf *ret)
 {
-    size_t padding = 0;
-    for (size_t i = 0; i < layout->count; i++) {
-        if (!layout->widths[i])
-            continue;
+    size_t padding = 0, columns = layout->count - layout->has_notes_below;
+    for (size_t i = 0; i < columns; i++) {
         struct bytes text = row ? buf_bytes(&row[i].text) : bytes_of_text(table->titles[i]);
         if (!text.size)
             text = BYTES_LITERAL("-");

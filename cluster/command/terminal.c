@@ -7,6 +7,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/log.h"
+#include "proto/base/mem.h"
 
 static bool is_layout(struct bytes text)
 {
@@ -90,16 +91,14 @@ void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind)
 void terminal_print_line(FILE *to, const char *format, ...)
 {
     va_list arguments;
-    char *line = NULL;
     va_start(arguments, format);
-    int size = vasprintf(&line, format, arguments);
+    char *line = mem_xvformat(format, arguments);
     va_end(arguments);
-    CHECK(size >= 0);
     struct buf shown = {0};
     if (terminal_is_shown(to))
-        terminal_escape(bytes_of(line, (size_t)size), TERMINAL_NAME, &shown);
+        terminal_escape(bytes_of_text(line), TERMINAL_NAME, &shown);
     else
-        buf_append(&shown, bytes_of(line, (size_t)size));
+        buf_append(&shown, bytes_of_text(line));
     buf_append_u8(&shown, '\n');
     fwrite(shown.data, 1, shown.size, to); /* in one piece: standard error has no buffer */
     buf_release(&shown);

@@ -46,15 +46,20 @@ char *mem_xstrdup(const char *text)
     return memcpy(mem_xalloc(size), text, size);
 }
 
-char *mem_xformat(const char *format, ...)
+char *mem_xvformat(const char *format, va_list args)
 {
     char *text = NULL;
+    if (vasprintf(&text, format, args) < 0)
+        out_of_memory(0);
+    return text;
+}
+
+char *mem_xformat(const char *format, ...)
+{
     va_list args;
     va_start(args, format);
-    int size = vasprintf(&text, format, args);
+    char *text = mem_xvformat(format, args);
     va_end(args);
-    if (size < 0)
-        out_of_memory(0);
     return text;
 }
 

@@ -11,6 +11,7 @@
 #ifndef PROTO_BASE_MEM_H
 #define PROTO_BASE_MEM_H
 
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -20,6 +21,8 @@ void *mem_xzalloc(size_t size) __attribute__((malloc, returns_nonnull));    /* z
 void *mem_xrealloc(void *old, size_t size) __attribute__((returns_nonnull));
 char *mem_xstrdup(const char *text) __attribute__((malloc, returns_nonnull));
 char *mem_xformat(const char *format, ...) __attribute__((format(printf, 1, 2), returns_nonnull));
+char *mem_xvformat(const char *format, va_list args)
+    __attribute__((format(printf, 1, 0), returns_nonnull));
 
 struct mem {
     uint64_t calls;         /* allocations asked for, failed ones included */

@@ -49,7 +49,7 @@ static enum err_code pause_for(struct host_wait *wait, int pause_ms)
                : ERR_OK;
 }
 
-/* A terminal gets one line that changes, which is kept in shown. */
+/* A terminal gets one line that changes. */
 static void show_progress(const struct round *round)
 {
     struct bytes line = buf_bytes(&round->line);

@@ -9,6 +9,7 @@
 #include "cluster/command/member_table.h"
 #include "cluster/command/style.h"
 #include "cluster/command/terminal.h"
+#include "proto/base/mem.h"
 #include "proto/status.h"
 
 #define LABEL_WIDTH 10
@@ -37,9 +38,7 @@ uint64_t summary_number(const struct summary *summary, const char *name)
 __attribute__((format(printf, 3, 0))) static void append_paragraph(
     const char *color, const char *label, const char *format, va_list arguments, struct buf *ret)
 {
-    char *text = NULL;
-    int size = vasprintf(&text, format, arguments);
-    CHECK(size >= 0);
+    char *text = mem_xvformat(format, arguments);
     style_append(color, bytes_of_text(label), ret);
     buf_append_format(ret, "%*s", LABEL_WIDTH - (int)strlen(label), "");
     style_append_wrapped(LABEL_WIDTH, bytes_of_text(text), ret);
@@ -107,6 +106,7 @@ static bool gather(struct summary *summary, struct client *client,
         summary_add_problem(summary, SUMMARY_WARNING, "Cannot list the members: %s", err.text);
     summary_find_facts(summary);
     summary_find_problems(summary);
+    /* A status alone does not prove that reads work, and the verdict must be that of "health". */
     if (health_check(where, HEALTH_TIMEOUT_MS, HEALTH_AGE_MAX_MS, &verdict, &err) != ERR_OK) {
         summary_add_problem(summary, SUMMARY_ERROR, "%s", err.text);
         return false;
