@@ -49,6 +49,7 @@ struct engine {
     struct err problem;
     uint64_t followed_count; /* the change_count at the last FOLLOWING */
     bool is_current;         /* those files are installed */
+    kv_rev first_shown;      /* durable.through at the start */
     bool wants_refresh;
     int64_t inspect_ms, collect_ms, scrub_ms; /* when each is due */
     int64_t pause_ms;
@@ -636,6 +637,17 @@ static void end_task(struct engine *engine)
 
 /* ---- the beginning of a task ---- */
 
+/* Returns true if an undo may lie between the installed files and those of the task. At a start,
+ * shown counts as installed, unless the undo is its last change. */
+static bool is_undo_pending(const struct engine *engine, enum task kind)
+{
+    const struct engine_input *input = &engine->input;
+    if (engine->state.installed.revision)
+        return input->last_undo > engine->state.installed.through;
+    return input->last_undo > engine->first_shown ||
+           (kind == FOLLOWING && input->last_undo == input->durable.revision);
+}
+
 static void begin_task(struct engine *engine, enum task kind)
 {
     const struct engine_input *input = &engine->input;
@@ -649,7 +661,8 @@ static void begin_task(struct engine *engine, enum task kind)
         .installation = {.history = {input->durable.cluster_id, input->adopted},
                          .revision = input->durable.revision,
                          .fallback = input->fallback},
-        .oldest_stored = input->oldest_stored};
+        .oldest_stored = input->oldest_stored,
+        .is_undoing = is_undo_pending(engine, kind)};
 }
 
 void engine_check(struct engine *engine, kv_rev revision, bool is_repeat)
@@ -769,6 +782,8 @@ void engine_turn(struct engine *engine, const struct engine_input *input)
     if (engine->closed)
         return;
     engine->input = *input;
+    if (!engine->first_shown)
+        engine->first_shown = input->durable.through;
     update_trial(engine);
     if (!input->awaits_source)
         engine->patience_ms = 0;

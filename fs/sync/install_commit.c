@@ -234,7 +234,7 @@ void install_give_back(struct installer *installer, const struct install_step *s
                        struct manifest_record *record)
 {
     int fd;
-    installer_log(installer, LOG_LEVEL_NOTICE, step->path,
+    installer_log(installer, LOG_LEVEL_WARNING, step->path,
                   "is no longer published, but stays: it was here before that change");
     if (step->origin != ORIGIN_INSTALLED || step->is_substitute ||
         target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)

@@ -122,7 +122,8 @@ void sync_manifest_set(struct sync_manifest *manifest, struct manifest_record *r
         file_access_release(&record->access);
     if (ownership != record->ownership)
         record->tolerated = 0;
-    record->is_borrowed &= ownership == OWNERSHIP_OWNED;
+    if (ownership != OWNERSHIP_OWNED)
+        record->loan = LOAN_NONE;
     record->ownership = ownership;
     record->installed = installed;
     record->stamp = 0;
@@ -272,8 +273,8 @@ static void decode_access(struct cursor *from, uint8_t flags, struct file_access
 
 static void encode_exceptions(const struct manifest_record *record, struct buf *to)
 {
-    buf_append_u8(to, record->is_borrowed);
-    if (record->is_borrowed) {
+    buf_append_u8(to, (uint8_t)record->loan);
+    if (record->loan) {
         buf_append_varint(to, record->lent_mode);
         encode_owner(record->lent_owner, to);
     }
@@ -285,9 +286,10 @@ static void decode_exceptions(struct sync_manifest *manifest, struct cursor *fro
                               struct manifest_record *record)
 {
     bool has_any = flags & FLAG_EXCEPTIONS;
-    record->is_borrowed = has_any && cursor_u8(from);
-    if (record->is_borrowed) {
-        manifest->may_have_borrowed = true;
+    uint8_t loan = has_any ? cursor_u8(from) : LOAN_NONE;
+    record->loan = loan <= LOAN_CONFIRMED ? loan : LOAN_UNCONFIRMED;
+    if (record->loan) {
+        manifest->may_have_unconfirmed |= record->loan == LOAN_UNCONFIRMED;
         record->lent_mode = cursor_varint(from) & 0777;
         record->lent_owner = decode_owner(from);
     }
@@ -299,7 +301,7 @@ static void encode_record(const struct manifest_record *record, struct buf *to)
 {
     bool is_settled = record->progress == PROGRESS_SETTLED;
     bool has_owner = !file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
-    bool has_exceptions = record->is_borrowed || record->former_mode || record->tolerated;
+    bool has_exceptions = record->loan || record->former_mode || record->tolerated;
     append_text(to, record->path);
     buf_append_u8(to, (uint8_t)record->ownership);
     buf_append_u8(to, (is_settled ? 0 : FLAG_UNSETTLED) |

@@ -26,6 +26,14 @@ enum ownership {
     OWNERSHIP_OWNED,
 };
 
+/* An equal local file that was adopted after the first sync is borrowed until the installer changes
+ * its content. The numbers are stored. */
+enum loan {
+    LOAN_NONE,
+    LOAN_UNCONFIRMED, /* its change may still fail, so it is not removed */
+    LOAN_CONFIRMED,   /* a deletion removes it, but an undo does not */
+};
+
 /* All but the first are stored as unknown. */
 enum progress { PROGRESS_SETTLED, PROGRESS_UNKNOWN, PROGRESS_UNTOUCHED, PROGRESS_DONE };
 
@@ -48,8 +56,8 @@ struct manifest_record {
     bool ignores_mode;              /* its filesystem stores none */
     bool needs_repair;              /* not stored */
     /* Exceptions: */
-    bool is_borrowed;   /* adopted by a change that may still fail, so it is not removed */
-    uint32_t lent_mode; /* of that file, like the next */
+    enum loan loan;
+    uint32_t lent_mode; /* of the borrowed file, like the next */
     struct file_owner lent_owner;
     uint32_t former_mode; /* before a renderer took read access away, or 0 */
     uint64_t tolerated;   /* install_review.h; 0: nothing */
@@ -70,7 +78,7 @@ struct sync_manifest {
 
     struct hash_table records;
     struct list unsaved, pending;
-    bool may_have_borrowed, may_have_former_modes;
+    bool may_have_unconfirmed, may_have_former_modes;
     uint64_t owned_files;
     struct frame_log log;
 };

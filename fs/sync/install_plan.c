@@ -170,7 +170,8 @@ static const char *decide_file(struct install_step *step, const struct manifest_
     bool wants_folder = step->wanted.kind == TARGET_FOLDER;
     if (step->origin == ORIGIN_FOREIGN && !step->is_borrowed && !step->may_take_over) {
         if (!wants_folder)
-            return "exists and does not belong to sync; move it away, or name it as a PATH";
+            return "exists and does not belong to sync; move it away, and run \"concordfs host "
+                   "retry DIR\"";
         return step->found.version.kind == TARGET_LINK
                    ? "is a link in the place of a folder, and is not followed; move it away"
                    : "is a file in the place of a folder, and does not belong to sync; move it "
@@ -261,10 +262,11 @@ static int classify(struct installer *installer, struct install_step *step,
     step->is_tolerated = install_is_tolerated(installer, record, &step->found);
     step->origin = step->is_tolerated ? ORIGIN_INSTALLED : origin_of(record, &step->found);
     step->is_stray &= step->origin == ORIGIN_FOREIGN;
-    if (owns_content && record->is_borrowed)
-        step->is_borrowed = !step->entry || has_published_content(step);
+    enum loan loan = owns_content ? record->loan : LOAN_NONE;
+    if (step->entry)
+        step->is_borrowed = (loan || !step->may_take_over) && has_published_content(step);
     else
-        step->is_borrowed = !step->may_take_over && has_published_content(step);
+        step->is_borrowed = loan == LOAN_UNCONFIRMED || (loan && installer->is_undoing);
     return error;
 }
 

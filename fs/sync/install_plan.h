@@ -35,7 +35,7 @@ struct install_step {
     bool may_take_over;           /* a foreign file */
     bool is_stray;                /* install_strays.h */
     bool is_tolerated;            /* install_review.h */
-    bool is_borrowed;             /* as in manifest_record */
+    bool is_borrowed;             /* see enum loan; without an entry, it stays */
     uint64_t identity;            /* of what was found, or 0 */
     bool is_substitute;           /* this and the next two: install_access.h */
     bool is_withheld;             /* from whoever has planted it or its folder */

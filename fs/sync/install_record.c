@@ -23,10 +23,13 @@ static void record_edit(struct installer *installer, const struct install_step *
 static void record_loan(struct sync_manifest *manifest, struct manifest_record *record,
                         const struct install_step *step)
 {
-    record->is_borrowed = step->is_borrowed && step->entry;
-    if (!record->is_borrowed || step->origin != ORIGIN_FOREIGN)
+    bool is_lent = step->is_borrowed && step->entry;
+    if (!is_lent)
+        record->loan = LOAN_NONE;
+    if (!is_lent || step->origin != ORIGIN_FOREIGN)
         return;
-    manifest->may_have_borrowed = true;
+    record->loan = LOAN_UNCONFIRMED;
+    manifest->may_have_unconfirmed = true;
     record->lent_mode = step->found.version.mode & 0777;
     record->lent_owner = (struct file_owner){step->found.uid, step->found.gid};
 }

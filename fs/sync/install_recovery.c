@@ -168,6 +168,14 @@ static void forget_absent_stray(struct installer *installer, const struct manife
         sync_manifest_edit(&installer->manifest, record->path)->tolerated = 0;
 }
 
+static void stop_managing(struct installer *installer, struct manifest_record *record)
+{
+    if (file_version_has_content(&record->installed))
+        installer_log(installer, LOG_LEVEL_WARNING, record->path,
+                      "is outside the given PATHs, so sync no longer updates or deletes it");
+    record_outcome(&installer->manifest, record, FILE_VERSION_ABSENT);
+}
+
 size_t install_inspect(struct installer *installer, struct manifest_record **records,
                        bool is_other_directory)
 {
@@ -176,7 +184,7 @@ size_t install_inspect(struct installer *installer, struct manifest_record **rec
         struct manifest_record *record = *records;
         CHECK(record->progress == PROGRESS_SETTLED);
         if (!is_in_scope(installer->options.scope, record))
-            record_outcome(&installer->manifest, record, FILE_VERSION_ABSENT);
+            stop_managing(installer, record);
         forget_absent_stray(installer, record);
         record->needs_repair = needs_repair(installer, record, is_other_directory);
         count += record->needs_repair;

@@ -346,11 +346,16 @@ void installer_confirm(struct installer *installer)
     struct sync_manifest *manifest = &installer->manifest;
     HASH_TABLE_FOR_EACH(link, &manifest->records) {
         const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
-        if (record->is_borrowed)
-            sync_manifest_edit(manifest, record->path)->is_borrowed = false;
+        if (record->loan == LOAN_UNCONFIRMED)
+            sync_manifest_edit(manifest, record->path)->loan = LOAN_CONFIRMED;
     }
-    manifest->may_have_borrowed = false;
+    manifest->may_have_unconfirmed = false;
     try_save(installer);
+}
+
+void installer_set_undoing(struct installer *installer, bool is_undoing)
+{
+    installer->is_undoing = is_undoing;
 }
 
 void installer_spare(struct installer *installer, const char *path)
@@ -374,7 +379,8 @@ struct installer_status installer_status_get(const struct installer *installer)
                                       .local_edits = installer->manifest.local_edits,
                                       .absent_path = find_absent_path(installer),
                                       .awaits_review = installer->unreviewed.size > 0,
-                                      .awaits_confirmation = installer->manifest.may_have_borrowed};
+                                      .awaits_confirmation =
+                                          installer->manifest.may_have_unconfirmed};
     modes_describe_unreadable(installer, status.unreadable, sizeof status.unreadable);
     return status;
 }

@@ -85,9 +85,12 @@ void installer_clear_pending(struct installer *installer);
 
 /* Call it when --on-change has run for the last installations (install_review.h). */
 void installer_review(struct installer *installer);
-/* Notes that the installed set will not be taken back. Until then, an equal file that was adopted
+/* Notes that the installed set can no longer fail. Until then, an equal file that was adopted
  * after the first installation stays if it leaves the set. */
 void installer_confirm(struct installer *installer);
+/* Tells whether an undo has led to the next sets. Such a file then stays although it was confirmed,
+ * provided that the installer has never changed its content. */
+void installer_set_undoing(struct installer *installer, bool is_undoing);
 /* Makes path no stray file, because it may be published although the set lacks it. */
 void installer_spare(struct installer *installer, const char *path);
 

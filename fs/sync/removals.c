@@ -13,7 +13,7 @@ static bool has_local_cause(const struct tree_origin *before, const struct tree_
     return before->setup != after->setup || file_digest_equal(&before->source, &after->source);
 }
 
-/* The installer keeps mount points, and files that were there before a failed change. */
+/* The installer keeps mount points, and files that were there before a failed or undone change. */
 static bool has_stayed(const char *directory, const char *path)
 {
     struct stat found;

@@ -33,7 +33,8 @@ struct reading {
     struct arena scratch;        /* of one key */
     struct note_rename *renames; /* of the cursor's revision, with both ends in the prefix */
     size_t rename_count;
-    bool is_complete;  /* of that revision, as in feed_item */
+    kv_rev noted;      /* the revision of the last note that was read */
+    unsigned action;   /* of that note */
     struct buf parent; /* of the last change of a jump, with its '/' */
 };
 
@@ -283,15 +284,23 @@ static enum err_code emit_folders(struct reading *reading, struct bytes stored)
 
 /* ---- revisions ---- */
 
+static enum err_code read_note_of(struct reading *reading, kv_rev revision, struct note *ret)
+{
+    struct history_point point = {.revision = revision};
+    enum err_code code = history_read_note(reading->source, &point);
+    if (code || !note_decode(point.note, reading->source->arena, ret))
+        *ret = (struct note){0};
+    reading->noted = revision;
+    reading->action = ret->action;
+    return code;
+}
+
 static enum err_code read_note(struct reading *reading)
 {
     struct note note = {0};
-    struct history_point point = {.revision = reading->cursor.point.revision};
+    const struct feed_cursor *cursor = &reading->cursor;
     enum err_code code =
-        reading->cursor.is_jump ? ERR_OK : history_read_note(reading->source, &point);
-    if (code || !note_decode(point.note, reading->source->arena, &note))
-        note.rename_count = 0;
-    reading->is_complete = note.action != 0;
+        cursor->is_jump ? ERR_OK : read_note_of(reading, cursor->point.revision, &note);
     reading->renames = note.renames;
     reading->rename_count = 0;
     for (size_t i = 0; i < note.rename_count; i++) {
@@ -347,7 +356,7 @@ static enum err_code begin_revision(struct reading *reading, const struct change
     emit_beginning(reading, &(struct feed_item){.kind = FEED_BEGIN,
                                                 .point = point,
                                                 .is_jump = is_jump,
-                                                .is_complete = reading->is_complete});
+                                                .is_complete = !is_jump && reading->action});
     for (size_t i = 0; i < reading->rename_count; i++) {
         const struct note_rename *rename = &reading->renames[i];
         if (!rename->is_link)
@@ -386,7 +395,11 @@ static enum err_code emit_change(struct reading *reading, const struct change_ro
         return code;
     if (row->kind != CHANGE_DELETE)
         return emit_put(reading, row->key, &head);
-    struct feed_item item = {.kind = FEED_DELETE, .key = row->key};
+    if (reading->noted != row->revision.main &&
+        (code = read_note_of(reading, row->revision.main, &(struct note){0})))
+        return code;
+    bool is_undo = reading->action == HISTORY_UNDO || reading->action == HISTORY_RESTORE;
+    struct feed_item item = {.kind = FEED_DELETE, .key = row->key, .is_undo = is_undo};
     if (cursor->is_jump)
         item.point = (struct feed_point){row->revision.main, row->time};
     emit(reading, &item);

@@ -31,6 +31,7 @@ enum label_field {
     FIELD_AHEAD,
     FIELD_RESERVED,
     FIELD_ANSWERED,
+    FIELD_LAST_UNDO,
 };
 
 struct copy {
@@ -78,6 +79,7 @@ static void label_put(struct copy *copy, const struct copy_label *label)
     wire_put_some_u64(&row, FIELD_AHEAD, copy->has_pieces_ahead);
     wire_put_some_u64(&row, FIELD_RESERVED, (uint64_t)label->reserved);
     wire_put_some_u64(&row, FIELD_ANSWERED, (uint64_t)label->answered);
+    wire_put_some_u64(&row, FIELD_LAST_UNDO, (uint64_t)label->last_undo);
     batch_put(copy->store->batch, BYTES_LITERAL(LABEL_ROW), buf_bytes(&row));
     buf_release(&source);
     buf_release(&row);
@@ -103,6 +105,7 @@ static enum err_code label_load(struct copy *copy, struct err *err)
                                    .seeded = (kv_rev)wire_find_u64(row, FIELD_SEEDED),
                                    .reserved = (kv_rev)wire_find_u64(row, FIELD_RESERVED),
                                    .answered = (kv_rev)wire_find_u64(row, FIELD_ANSWERED),
+                                   .last_undo = (kv_rev)wire_find_u64(row, FIELD_LAST_UNDO),
                                    .confirmed = (kv_time)wire_find_u64(row, FIELD_CONFIRMED)});
     copy->next_sub = (int64_t)wire_find_u64(row, FIELD_NEXT_SUB);
     copy->has_pieces_ahead = wire_find_u64(row, FIELD_AHEAD);
@@ -360,7 +363,10 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
             txn_move(&txn, item.point);
         if (!label.is_complete)
             txn.sub = copy->next_sub++;
+        int64_t earlier_changes = txn.sub;
         code = write_item(&txn, &item, err);
+        if (item.is_undo && txn.sub > earlier_changes) /* a jump also deletes absent keys */
+            label.last_undo = copy->point.revision;
     }
     if (is_jump)
         txn_move(&txn, copy->point);

@@ -219,6 +219,20 @@ static void test_late_equal_file_stays_until_confirmed(void **state)
     assert_installs("", "");
 }
 
+static void test_undo_leaves_late_equal_file(void **state)
+{
+    (void)state;
+    assert_ok(install("a=1"));
+    shell("cd dir; printf 1 | tee b c >d");
+    assert_ok(install("a=1 b=1:600 c=1 d=1 e=1"));
+    installer_confirm(fixture.installer);
+    assert_installs("a=1 b=1:600 c=2 e=1", "a=1 b=1:600 c=2 e=1");
+    assert_false(installer_status_get(fixture.installer).awaits_confirmation);
+    restart();
+    installer_set_undoing(fixture.installer, true);
+    assert_installs("a=1", "a=1 b=1");
+}
+
 static void test_strays(void **state)
 {
     (void)state;
@@ -508,6 +522,7 @@ int main(void)
         TEST(test_replaced_directory),
         TEST(test_takeover_of_equal_file),
         TEST(test_late_equal_file_stays_until_confirmed),
+        TEST(test_undo_leaves_late_equal_file),
         TEST(test_strays),
         TEST(test_strays_stay_without_a_copy),
         TEST(test_strays_spare_the_data_folder),
