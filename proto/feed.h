@@ -111,7 +111,7 @@ enum feed_kind {
     FEED_RENAME,     /* key, to, is_exchange: for observers; the changes of the keys follow */
     FEED_PIECE,      /* piece_id, offset, value: the bytes of one extent */
     FEED_PUT,        /* key, value, value_kind, version, created; in a seed or jump also point */
-    FEED_DELETE,     /* key, which may not exist, and is_undo; in a jump also point */
+    FEED_DELETE,     /* key, which may not exist, and is_ordinary; in a jump also point */
     FEED_FOLDER,     /* key without its '/'; point: the last change of its names */
     FEED_END,
     /* Nothing else has changed up to point, which was the cluster's newest revision, or the limit
@@ -133,7 +133,7 @@ struct feed_item {
     uint64_t remaining; /* PIECE: the bytes of this one and the following ones of its value */
     bool is_exchange, is_jump;
     bool is_complete; /* a publish, restore or undo, which is no step of a larger change */
-    bool is_undo;     /* an undo or restore has deleted the key; not sent by 0.5 */
+    bool is_ordinary; /* the deletion is no undo or restore; 0.5 does not tell */
 };
 
 /* Makes a PUT or FOLDER of a return a change at point, with a new modification time. Records stay

@@ -51,6 +51,9 @@ tests_unit_proto_test_kv_pb_LDADD = libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOB
 UNIT += tests/unit/proto/test_gaps
 tests_unit_proto_test_gaps_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_gaps_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
+UNIT += tests/unit/proto/test_undone_keys
+tests_unit_proto_test_undone_keys_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_proto_test_undone_keys_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/proto/test_meta
 tests_unit_proto_test_meta_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)

@@ -14,7 +14,7 @@ tests_fuzz_fuzz_trees_LDADD = libfs.a libbase.a $(OPENSSL_LIBS) -lpthread
 tests_fuzz_fuzz_trees_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 # installation
-INSTALLER_LDADD = libfs.a libbase.a $(OPENSSL_LIBS) -lpthread
+INSTALLER_LDADD = libfs.a libproto.a libbase.a $(OPENSSL_LIBS) -lpthread
 noinst_HEADERS += tests/unit/fs/sync/installer_fixture.h
 UNIT += tests/unit/fs/sync/test_installer tests/unit/fs/sync/test_installer_model
 tests_unit_fs_sync_test_installer_CFLAGS = $(UNIT_CFLAGS)

@@ -676,7 +676,7 @@ void gate_state_get(struct gate *gate, struct gate_state *ret)
     state->rollout = received.rollout;
     state->test = received.test;
     state->scrubbed = received.scrubbed;
-    state->last_undo = received.last_undo;
+    state->undone = received.undone;
     state->is_on_trial = received.is_on_trial;
     if (received.oldest_stored < state->oldest_stored)
         state->oldest_stored = received.oldest_stored;

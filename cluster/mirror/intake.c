@@ -237,6 +237,7 @@ static enum err_code take_seed(struct mirror *mirror, const struct feed_item *it
                                .source = intake->source,
                                .point = point,
                                .seeded = point.revision,
+                               .undone.unknown_through = point.revision,
                                .reserved = item->trial.reserved,
                                .confirmed = clock_wall_ns(mirror->options.clock)};
     bool continues_history = false;

@@ -521,7 +521,7 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
     if (!mirror->current)
         return;
     ret->source = copy_label(mirror->current)->source;
-    ret->last_undo = copy_label(mirror->current)->last_undo;
+    ret->undone = copy_label(mirror->current)->undone;
     ret->revision = copy_label(mirror->current)->point.revision;
     if (!mirror->other_slot_is_used && !mirror->has_remains)
         ret->oldest_stored = copy_label(mirror->current)->seeded;

@@ -32,6 +32,7 @@
 #include "proto/base/log.h"
 #include "proto/feed.h"
 #include "proto/host_report.h"
+#include "proto/undone_keys.h"
 
 #define MIRROR_HISTORY_S 86400
 #define MIRROR_HISTORY_BYTES (64ULL * MIB) /* or as much as the files have, if that is more */
@@ -101,7 +102,7 @@ struct mirror_state {
     bool is_broken;            /* nothing is saved until a seed has replaced the copy */
     kv_rev fallback;           /* the revision of the files that M6 has stored, or 0 */
     kv_rev scrubbed;           /* as in the last feed_source */
-    kv_rev last_undo;          /* as in copy_label */
+    struct undone_keys undone; /* as in copy_label */
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */
     const char *problem; /* why the copy is not updated, or NULL; valid until the next call */

@@ -168,7 +168,7 @@ static void turn_engine(struct sync_output *self)
                                                    shown.durable_through, shown.source.returned_to},
                                        .fallback = shown.fallback,
                                        .scrubbed = shown.scrubbed,
-                                       .last_undo = shown.last_undo,
+                                       .undone = shown.undone,
                                        .oldest_stored = shown.oldest_stored,
                                        .is_on_trial = own.is_on_trial,
                                        .is_wanted = is_wanted,

@@ -75,7 +75,8 @@ struct engine_input {
     uint64_t change_count;
     kv_time adopted; /* of its source */
     struct engine_position durable;
-    kv_rev fallback, scrubbed, oldest_stored, last_undo;
+    kv_rev fallback, scrubbed, oldest_stored;
+    struct undone_keys undone;
     bool is_on_trial;         /* shown has unconfirmed files */
     bool is_wanted;           /* the source has confirmed shown, and has nothing newer */
     bool lacks_space;         /* a mirror */

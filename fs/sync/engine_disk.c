@@ -134,7 +134,7 @@ enum err_code engine_disk_read_output(struct engine_disk *disk, struct err *err)
 enum err_code engine_disk_vet(struct engine_disk *disk, struct err *err)
 {
     struct engine_pass *pass = &disk->pass;
-    installer_set_undoing(disk->installer, pass->is_undoing);
+    installer_set_undos(disk->installer, &pass->undos);
     bool needs_preview = pass->needs_check && !disk->options->check_uses_candidate;
     enum err_code code =
         needs_preview ? installer_inspect(disk->installer, &disk->edited, err) : ERR_OK;
@@ -224,7 +224,7 @@ enum err_code engine_disk_note_installed(struct engine_disk *disk, struct err *e
 
 static enum err_code install_tree(struct engine_disk *disk, struct err *err)
 {
-    installer_set_undoing(disk->installer, disk->pass.is_undoing);
+    installer_set_undos(disk->installer, &disk->pass.undos);
     enum err_code code = installer_install(disk->installer, disk->pass.tree.files, err);
     disk->is_complete = !code;
     if (code)

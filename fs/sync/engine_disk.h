@@ -42,10 +42,10 @@ struct engine_disk {
         struct accepted_tree tree;
         struct tree_installation installation;
         kv_rev oldest_stored; /* of the mirrors */
+        struct installer_undos undos;
         bool needs_check;
-        bool is_undoing; /* as in installer_set_undoing */
-        bool is_bare;    /* the directory has none of the installed files */
-        int overlay_fd;  /* 0: none */
+        bool is_bare;   /* the directory has none of the installed files */
+        int overlay_fd; /* 0: none */
     } pass;
 };
 

@@ -47,9 +47,9 @@ struct engine {
     char *name, *group; /* they change only between tasks */
     struct engine_state state;
     struct err problem;
+    kv_rev first_shown;      /* durable.through at the start, which counts as installed */
     uint64_t followed_count; /* the change_count at the last FOLLOWING */
     bool is_current;         /* those files are installed */
-    kv_rev first_shown;      /* durable.through at the start */
     bool wants_refresh;
     int64_t inspect_ms, collect_ms, scrub_ms; /* when each is due */
     int64_t pause_ms;
@@ -637,20 +637,10 @@ static void end_task(struct engine *engine)
 
 /* ---- the beginning of a task ---- */
 
-/* Returns true if an undo may lie between the installed files and those of the task. At a start,
- * shown counts as installed, unless the undo is its last change. */
-static bool is_undo_pending(const struct engine *engine, enum task kind)
-{
-    const struct engine_input *input = &engine->input;
-    if (engine->state.installed.revision)
-        return input->last_undo > engine->state.installed.through;
-    return input->last_undo > engine->first_shown ||
-           (kind == FOLLOWING && input->last_undo == input->durable.revision);
-}
-
 static void begin_task(struct engine *engine, enum task kind)
 {
     const struct engine_input *input = &engine->input;
+    const struct engine_position *installed = &engine->state.installed;
     CHECK(engine->task.kind == IDLE && !engine->closed);
     memset(&engine->task, 0, sizeof engine->task);
     engine->task.kind = kind;
@@ -662,7 +652,7 @@ static void begin_task(struct engine *engine, enum task kind)
                          .revision = input->durable.revision,
                          .fallback = input->fallback},
         .oldest_stored = input->oldest_stored,
-        .is_undoing = is_undo_pending(engine, kind)};
+        .undos = {input->undone, installed->revision ? installed->through : engine->first_shown}};
 }
 
 void engine_check(struct engine *engine, kv_rev revision, bool is_repeat)

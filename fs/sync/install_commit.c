@@ -235,7 +235,8 @@ void install_give_back(struct installer *installer, const struct install_step *s
 {
     int fd;
     installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                  "is no longer published, but stays: it was here before that change");
+                  "is no longer published, but stays: it was here before that change; if it is no "
+                  "longer needed, delete it by hand");
     if (step->origin != ORIGIN_INSTALLED || step->is_substitute ||
         target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)
         return;

@@ -11,6 +11,7 @@
 #include "fs/sync/install_peers.h"
 #include "fs/sync/install_review.h"
 #include "fs/sync/install_strays.h"
+#include "proto/layout.h"
 
 /* ---- the paths that may change ---- */
 
@@ -170,8 +171,8 @@ static const char *decide_file(struct install_step *step, const struct manifest_
     bool wants_folder = step->wanted.kind == TARGET_FOLDER;
     if (step->origin == ORIGIN_FOREIGN && !step->is_borrowed && !step->may_take_over) {
         if (!wants_folder)
-            return "exists and does not belong to sync; move it away, and run \"concordfs host "
-                   "retry DIR\"";
+            return "exists and does not belong to sync; move it away, and the next attempt "
+                   "installs the published file";
         return step->found.version.kind == TARGET_LINK
                    ? "is a link in the place of a folder, and is not followed; move it away"
                    : "is a file in the place of a folder, and does not belong to sync; move it "
@@ -251,6 +252,19 @@ static bool has_published_content(const struct install_step *step)
            file_digest_equal(&found->digest, &step->entry->digest);
 }
 
+/* A rendered file may come from any key. */
+static bool may_be_undone(const struct installer *installer, const char *path)
+{
+    struct buf key = {0};
+    if (installer->options.is_rendered ||
+        !layout_key_of_path(installer->options.prefix, bytes_of_text(path), &key))
+        buf_clear(&key);
+    bool may_be =
+        undone_keys_may_have(&installer->undos.keys, buf_bytes(&key), installer->undos.since);
+    buf_release(&key);
+    return may_be;
+}
+
 /* Finds out whose file was found. Returns 0 or an errno. */
 static int classify(struct installer *installer, struct install_step *step,
                     const struct manifest_record *record)
@@ -266,7 +280,8 @@ static int classify(struct installer *installer, struct install_step *step,
     if (step->entry)
         step->is_borrowed = (loan || !step->may_take_over) && has_published_content(step);
     else
-        step->is_borrowed = loan == LOAN_UNCONFIRMED || (loan && installer->is_undoing);
+        step->is_borrowed =
+            loan == LOAN_UNCONFIRMED || (loan && may_be_undone(installer, step->path));
     return error;
 }
 

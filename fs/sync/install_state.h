@@ -15,7 +15,7 @@ struct installer {
     /* The set that the manifest is known to describe. NULL: all records have to be compared. */
     struct file_set *installed;
     bool needs_recovery; /* records may be unsettled, or were not inspected */
-    bool is_undoing;
+    struct installer_undos undos;
     struct buf unreviewed;        /* the paths that await installer_review */
     struct scope spared;          /* by installer_spare */
     struct hash_table met_strays; /* since the last change of the set (install_strays.h) */

@@ -353,9 +353,9 @@ void installer_confirm(struct installer *installer)
     try_save(installer);
 }
 
-void installer_set_undoing(struct installer *installer, bool is_undoing)
+void installer_set_undos(struct installer *installer, const struct installer_undos *undos)
 {
-    installer->is_undoing = is_undoing;
+    installer->undos = *undos;
 }
 
 void installer_spare(struct installer *installer, const char *path)

@@ -25,6 +25,7 @@
 #include "fs/sync/scope.h"
 #include "proto/base/log.h"
 #include "proto/layout.h"
+#include "proto/undone_keys.h"
 
 struct installer;
 
@@ -88,9 +89,13 @@ void installer_review(struct installer *installer);
 /* Notes that the installed set can no longer fail. Until then, an equal file that was adopted
  * after the first installation stays if it leaves the set. */
 void installer_confirm(struct installer *installer);
-/* Tells whether an undo has led to the next sets. Such a file then stays although it was confirmed,
- * provided that the installer has never changed its content. */
-void installer_set_undoing(struct installer *installer, bool is_undoing);
+/* Even afterwards such a file stays if an undo may have deleted it, provided that the installer has
+ * never changed its content. This copies what is known of undos for the next sets. */
+struct installer_undos {
+    struct undone_keys keys;
+    kv_rev since; /* the revision of the installed set */
+};
+void installer_set_undos(struct installer *installer, const struct installer_undos *undos);
 /* Makes path no stray file, because it may be published although the set lacks it. */
 void installer_spare(struct installer *installer, const char *path);
 

@@ -399,7 +399,7 @@ static enum err_code emit_change(struct reading *reading, const struct change_ro
         (code = read_note_of(reading, row->revision.main, &(struct note){0})))
         return code;
     bool is_undo = reading->action == HISTORY_UNDO || reading->action == HISTORY_RESTORE;
-    struct feed_item item = {.kind = FEED_DELETE, .key = row->key, .is_undo = is_undo};
+    struct feed_item item = {.kind = FEED_DELETE, .key = row->key, .is_ordinary = !is_undo};
     if (cursor->is_jump)
         item.point = (struct feed_point){row->revision.main, row->time};
     emit(reading, &item);

@@ -31,7 +31,7 @@ enum label_field {
     FIELD_AHEAD,
     FIELD_RESERVED,
     FIELD_ANSWERED,
-    FIELD_LAST_UNDO,
+    FIELD_UNDONE,
 };
 
 struct copy {
@@ -65,7 +65,7 @@ static void label_set(struct copy *copy, const struct copy_label *label)
 
 static void label_put(struct copy *copy, const struct copy_label *label)
 {
-    struct buf row = {0}, source = {0};
+    struct buf row = {0}, source = {0}, undone = {0};
     feed_item_encode(
         &(struct feed_item){.kind = FEED_SOURCE, .source = label->source, .point = label->point},
         &source);
@@ -79,8 +79,10 @@ static void label_put(struct copy *copy, const struct copy_label *label)
     wire_put_some_u64(&row, FIELD_AHEAD, copy->has_pieces_ahead);
     wire_put_some_u64(&row, FIELD_RESERVED, (uint64_t)label->reserved);
     wire_put_some_u64(&row, FIELD_ANSWERED, (uint64_t)label->answered);
-    wire_put_some_u64(&row, FIELD_LAST_UNDO, (uint64_t)label->last_undo);
+    undone_keys_encode(&label->undone, &undone);
+    wire_put_bytes(&row, FIELD_UNDONE, buf_bytes(&undone));
     batch_put(copy->store->batch, BYTES_LITERAL(LABEL_ROW), buf_bytes(&row));
+    buf_release(&undone);
     buf_release(&source);
     buf_release(&row);
 }
@@ -105,7 +107,7 @@ static enum err_code label_load(struct copy *copy, struct err *err)
                                    .seeded = (kv_rev)wire_find_u64(row, FIELD_SEEDED),
                                    .reserved = (kv_rev)wire_find_u64(row, FIELD_RESERVED),
                                    .answered = (kv_rev)wire_find_u64(row, FIELD_ANSWERED),
-                                   .last_undo = (kv_rev)wire_find_u64(row, FIELD_LAST_UNDO),
+                                   .undone = undone_keys_decode(wire_find_bytes(row, FIELD_UNDONE)),
                                    .confirmed = (kv_time)wire_find_u64(row, FIELD_CONFIRMED)});
     copy->next_sub = (int64_t)wire_find_u64(row, FIELD_NEXT_SUB);
     copy->has_pieces_ahead = wire_find_u64(row, FIELD_AHEAD);
@@ -365,8 +367,8 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
             txn.sub = copy->next_sub++;
         int64_t earlier_changes = txn.sub;
         code = write_item(&txn, &item, err);
-        if (item.is_undo && txn.sub > earlier_changes) /* a jump also deletes absent keys */
-            label.last_undo = copy->point.revision;
+        if (item.kind == FEED_DELETE && txn.sub > earlier_changes) /* the key has existed */
+            undone_keys_note(&label.undone, item.key, copy->point.revision, item.is_ordinary);
     }
     if (is_jump)
         txn_move(&txn, copy->point);

@@ -15,6 +15,7 @@
 
 #include "mvcc/store/store.h"
 #include "proto/feed.h"
+#include "proto/undone_keys.h"
 
 struct copy;
 
@@ -28,7 +29,7 @@ struct copy_label {
     kv_time confirmed;       /* as in mirror_state */
     kv_rev reserved;         /* of the feed_trial of its state */
     kv_rev answered;         /* equals reserved once a member has answered after the reload */
-    kv_rev last_undo; /* the last revision since its seed in which an undo deleted a key, or 0 */
+    struct undone_keys undone;
 };
 
 /* Both take the backend, also on failure. Errors: those of store_open. */

@@ -229,7 +229,7 @@ static void test_undo_leaves_late_equal_file(void **state)
     assert_installs("a=1 b=1:600 c=2 e=1", "a=1 b=1:600 c=2 e=1");
     assert_false(installer_status_get(fixture.installer).awaits_confirmation);
     restart();
-    installer_set_undoing(fixture.installer, true);
+    installer_set_undos(fixture.installer, &(struct installer_undos){.keys.unknown_through = 1});
     assert_installs("a=1", "a=1 b=1");
 }
 

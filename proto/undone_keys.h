@@ -1,0 +1,34 @@
+/* The keys of a host's copy that an undo or restore may have deleted. sync needs them to tell a
+ * publication that is taken back from a file that is retired.
+ *
+ * It has a fixed size. For the revisions of the entries that it drops, any key may be undone.
+ * Zeros are an empty set. Pure.
+ */
+#ifndef PROTO_UNDONE_KEYS_H
+#define PROTO_UNDONE_KEYS_H
+
+#include "proto/kv.h"
+
+#define UNDONE_KEYS_MAX 16
+
+struct undone_keys {
+    kv_rev unknown_through;
+    size_t count;
+    struct undone_key {
+        uint64_t hash;
+        kv_rev revision;
+    } entries[UNDONE_KEYS_MAX]; /* the oldest is first */
+};
+
+/* Notes a deletion, in the order of revisions. is_ordinary: it is known not to be an undo. */
+void undone_keys_note(struct undone_keys *self, struct bytes key, kv_rev revision,
+                      bool is_ordinary);
+/* Returns true if an undo may have deleted key, which still existed at the revision since. An empty
+ * key stands for any. */
+bool undone_keys_may_have(const struct undone_keys *self, struct bytes key, kv_rev since);
+
+void undone_keys_encode(const struct undone_keys *self, struct buf *ret);
+/* Accepts any input; an empty one is an empty set. */
+struct undone_keys undone_keys_decode(struct bytes from);
+
+#endif
