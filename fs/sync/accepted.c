@@ -149,13 +149,18 @@ static void retire_installed(struct accepted *self, const struct tree_installati
     self->fallback = how->fallback;
 }
 
+bool accepted_is_new_history(const struct accepted *self, const struct tree_installation *how)
+{
+    return !self->output_changed || how->revision < self->output_changed ||
+           how->history.cluster_id != self->history.cluster_id ||
+           how->history.adopted != self->history.adopted;
+}
+
 void accepted_note_installed(struct accepted *self, const struct accepted_tree *tree,
                              struct file_set *source, const struct tree_installation *how)
 {
     struct file_set *old_source = self->source;
-    bool is_new_history = !self->output_changed || how->revision < self->output_changed ||
-                          how->history.cluster_id != self->history.cluster_id ||
-                          how->history.adopted != self->history.adopted;
+    bool is_new_history = accepted_is_new_history(self, how);
     bool is_new_source = !is_same_source(&self->trees[TREE_INSTALLED].origin, &tree->origin);
     if (is_new_history)
         self->oldest_stored = self->fallback = 0;

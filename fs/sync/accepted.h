@@ -70,6 +70,8 @@ struct tree_installation {
     kv_rev revision, fallback; /* of the mirror */
     bool follows_success;      /* of the hook, on the tree that it replaces */
 };
+/* Returns true if the revision of how does not follow that of the installed tree. */
+bool accepted_is_new_history(const struct accepted *self, const struct tree_installation *how);
 /* Makes tree the installed one. It also replaces older renderings of its source. */
 void accepted_note_installed(struct accepted *self, const struct accepted_tree *tree,
                              struct file_set *source, const struct tree_installation *how);

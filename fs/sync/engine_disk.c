@@ -130,11 +130,22 @@ enum err_code engine_disk_read_output(struct engine_disk *disk, struct err *err)
     return work_folder_read(disk->candidate_route, disk->objects, &disk->pass.tree.files, err);
 }
 
+/* After a start, shown may be ahead of the directory, so only the stored revision is certain. */
+static void set_undos(struct engine_disk *disk)
+{
+    struct installer_undos undos = disk->pass.undos;
+    if (accepted_is_new_history(&disk->accepted, &disk->pass.installation))
+        undos.since = 0;
+    else if (!undos.since)
+        undos.since = disk->accepted.output_changed;
+    installer_set_undos(disk->installer, &undos);
+}
+
 /* The check must see local edits as the installation will leave them: repaired. */
 enum err_code engine_disk_vet(struct engine_disk *disk, struct err *err)
 {
     struct engine_pass *pass = &disk->pass;
-    installer_set_undos(disk->installer, &pass->undos);
+    set_undos(disk);
     bool needs_preview = pass->needs_check && !disk->options->check_uses_candidate;
     enum err_code code =
         needs_preview ? installer_inspect(disk->installer, &disk->edited, err) : ERR_OK;
@@ -224,7 +235,7 @@ enum err_code engine_disk_note_installed(struct engine_disk *disk, struct err *e
 
 static enum err_code install_tree(struct engine_disk *disk, struct err *err)
 {
-    installer_set_undos(disk->installer, &disk->pass.undos);
+    set_undos(disk);
     enum err_code code = installer_install(disk->installer, disk->pass.tree.files, err);
     disk->is_complete = !code;
     if (code)

@@ -41,8 +41,8 @@ struct engine_disk {
         struct file_set *source; /* borrowed from the exporter */
         struct accepted_tree tree;
         struct tree_installation installation;
-        kv_rev oldest_stored; /* of the mirrors */
-        struct installer_undos undos;
+        kv_rev oldest_stored;         /* of the mirrors */
+        struct installer_undos undos; /* since is 0 until the engine has installed something */
         bool needs_check;
         bool is_bare;   /* the directory has none of the installed files */
         int overlay_fd; /* 0: none */

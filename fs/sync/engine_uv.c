@@ -47,7 +47,6 @@ struct engine {
     char *name, *group; /* they change only between tasks */
     struct engine_state state;
     struct err problem;
-    kv_rev first_shown;      /* durable.through at the start, which counts as installed */
     uint64_t followed_count; /* the change_count at the last FOLLOWING */
     bool is_current;         /* those files are installed */
     bool wants_refresh;
@@ -640,7 +639,6 @@ static void end_task(struct engine *engine)
 static void begin_task(struct engine *engine, enum task kind)
 {
     const struct engine_input *input = &engine->input;
-    const struct engine_position *installed = &engine->state.installed;
     CHECK(engine->task.kind == IDLE && !engine->closed);
     memset(&engine->task, 0, sizeof engine->task);
     engine->task.kind = kind;
@@ -652,7 +650,7 @@ static void begin_task(struct engine *engine, enum task kind)
                          .revision = input->durable.revision,
                          .fallback = input->fallback},
         .oldest_stored = input->oldest_stored,
-        .undos = {input->undone, installed->revision ? installed->through : engine->first_shown}};
+        .undos = {input->undone, engine->state.installed.through}};
 }
 
 void engine_check(struct engine *engine, kv_rev revision, bool is_repeat)
@@ -772,8 +770,6 @@ void engine_turn(struct engine *engine, const struct engine_input *input)
     if (engine->closed)
         return;
     engine->input = *input;
-    if (!engine->first_shown)
-        engine->first_shown = input->durable.through;
     update_trial(engine);
     if (!input->awaits_source)
         engine->patience_ms = 0;
