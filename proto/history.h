@@ -94,6 +94,11 @@ enum history_action {
     HISTORY_UNDO,
 };
 
+static inline bool history_action_is_reversal(unsigned action)
+{
+    return action == HISTORY_UNDO || action == HISTORY_RESTORE;
+}
+
 struct history_change {
     enum history_action action;
     struct history_scope scope;

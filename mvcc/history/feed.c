@@ -398,7 +398,7 @@ static enum err_code emit_change(struct reading *reading, const struct change_ro
     if (reading->noted != row->revision.main &&
         (code = read_note_of(reading, row->revision.main, &(struct note){0})))
         return code;
-    bool is_undo = reading->action == HISTORY_UNDO || reading->action == HISTORY_RESTORE;
+    bool is_undo = history_action_is_reversal(reading->action);
     struct feed_item item = {.kind = FEED_DELETE, .key = row->key, .is_ordinary = !is_undo};
     if (cursor->is_jump)
         item.point = (struct feed_point){row->revision.main, row->time};

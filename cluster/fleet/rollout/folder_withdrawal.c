@@ -64,7 +64,7 @@ void folder_on_commands_read(struct rollout_folder *folder)
         const struct history_point *point = &task->request.history->points[i];
         struct note note;
         bool is_reversal = note_decode(point->note, &task->request.arena, &note) &&
-                           (note.action == HISTORY_UNDO || note.action == HISTORY_RESTORE);
+                           history_action_is_reversal(note.action);
         if (is_reversal && note.source <= folder->target && point->revision > folder->last_reversal)
             folder->last_reversal = point->revision;
     }
