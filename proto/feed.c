@@ -35,7 +35,7 @@ enum item_field {
     ITEM_RESERVED,
     ITEM_CONFIRMED,
     ITEM_RECONNECT_ODDS,
-    ITEM_ORDINARY,
+    ITEM_DELETION,
     ITEM_FIELD_END
 };
 
@@ -143,7 +143,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
         [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
         [ITEM_JUMP] = item->is_jump,
         [ITEM_COMPLETE] = item->is_complete,
-        [ITEM_ORDINARY] = item->is_ordinary,
+        [ITEM_DELETION] = item->deletion,
         [ITEM_PINNED] = item->source.is_pinned,
         [ITEM_SCRUBBED] = (uint64_t)item->source.scrubbed,
         [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
@@ -240,8 +240,8 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
     case ITEM_COMPLETE:
         ret->is_complete = wire_bool(cursor, field);
         break;
-    case ITEM_ORDINARY:
-        ret->is_ordinary = wire_bool(cursor, field);
+    case ITEM_DELETION:
+        ret->deletion = wire_below(cursor, field, DELETION_UNDO);
         break;
     case ITEM_JUMP:
         ret->is_jump = wire_bool(cursor, field);

@@ -20,19 +20,28 @@ static void drop(struct undone_keys *self, size_t index)
             (self->count - index) * sizeof *self->entries);
 }
 
-void undone_keys_note(struct undone_keys *self, struct bytes key, kv_rev revision, bool is_ordinary)
+void undone_keys_note(struct undone_keys *self, struct bytes key, kv_rev revision,
+                      enum deletion deletion)
 {
     uint64_t hash = hash_bytes(0, key);
     size_t index = find(self, hash);
     if (index < self->count)
         drop(self, index);
-    if (is_ordinary)
+    if (deletion == DELETION_UNKNOWN)
+        self->unknown_through = revision;
+    if (deletion != DELETION_UNDO)
         return;
     if (self->count == UNDONE_KEYS_MAX) {
-        self->unknown_through = self->entries[0].revision;
+        if (self->unknown_through < self->entries[0].revision)
+            self->unknown_through = self->entries[0].revision;
         drop(self, 0);
     }
     self->entries[self->count++] = (struct undone_key){hash, revision};
+}
+
+bool undone_keys_have(const struct undone_keys *self, struct bytes key)
+{
+    return find(self, hash_bytes(0, key)) < self->count;
 }
 
 bool undone_keys_may_have(const struct undone_keys *self, struct bytes key, kv_rev since)
@@ -40,7 +49,7 @@ bool undone_keys_may_have(const struct undone_keys *self, struct bytes key, kv_r
     if (self->unknown_through > since)
         return true;
     if (key.size)
-        return find(self, hash_bytes(0, key)) < self->count;
+        return undone_keys_have(self, key);
     return self->count && self->entries[self->count - 1].revision > since;
 }
 

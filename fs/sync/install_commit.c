@@ -229,21 +229,3 @@ enum err_code install_commit(struct installer *installer, const struct install_p
     }
     return code;
 }
-
-void install_give_back(struct installer *installer, const struct install_step *step,
-                       struct manifest_record *record)
-{
-    int fd;
-    installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                  "is no longer published, but stays: it was here before that change; if it is no "
-                  "longer needed, delete it by hand");
-    if (step->origin != ORIGIN_INSTALLED || step->is_substitute ||
-        target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)
-        return;
-    if (attributes_verify(fd, step->identity) != 0 ||
-        attributes_set(fd, record->lent_owner, record->lent_mode, &record->ignores_mode) != 0 ||
-        flusher_add(NULL, fd) != 0)
-        installer_log(installer, LOG_LEVEL_WARNING, step->path,
-                      "cannot get its earlier mode and owner");
-    close(fd);
-}

@@ -13,9 +13,4 @@
 enum err_code install_commit(struct installer *installer, const struct install_plan *plan,
                              struct err *err) MUST_USE;
 
-/* Leaves a borrowed file in place with its earlier mode and owner, since the published ones may be
- * why the change has failed. */
-void install_give_back(struct installer *installer, const struct install_step *step,
-                       struct manifest_record *record);
-
 #endif

@@ -139,18 +139,16 @@ static enum copy_kind needed_copy(const struct installer *installer,
         return COPY_STRAY;
     bool is_published = file_version_same_content(found, &step->wanted);
     if (step->origin == ORIGIN_FOREIGN)
-        return is_published ? COPY_ADOPTED : COPY_ORIGINAL;
+        return is_published || step->is_borrowed ? COPY_ADOPTED : COPY_ORIGINAL;
     return is_published ? COPY_NONE : COPY_EDIT;
 }
 
-static char *name_copy(const struct install_step *step)
+static char *name_copy(const char *of, uint64_t digest, enum target_kind kind)
 {
-    const struct file_version *found = &step->found.version;
-    struct bytes path = bytes_of_text(step->path);
+    struct bytes path = bytes_of_text(of);
     size_t cut = path.size > NAMED_PATH_SIZE_MAX ? path.size - NAMED_PATH_SIZE_MAX : 0;
-    char *name = mem_xformat("%s.%016" PRIx64 "%s", step->path + cut,
-                             hash_bytes(get_le64(found->digest.bytes), path),
-                             found->kind == TARGET_LINK ? LINK_SUFFIX : "");
+    char *name = mem_xformat("%s.%016" PRIx64 "%s", of + cut, hash_bytes(digest, path),
+                             kind == TARGET_LINK ? LINK_SUFFIX : "");
     for (char *slash = strchr(name, '/'); slash; slash = strchr(slash, '/'))
         *slash = '%';
     return name;
@@ -201,12 +199,14 @@ static int write_copy(struct target *target, const struct install_step *step, co
 static int save_step(struct installer *installer, const struct install_step *step,
                      enum copy_kind kind, const char *folder, struct flusher *flusher)
 {
-    char *name = name_copy(step), *path = mem_xformat("%s/%s", folder, name);
+    const struct file_version *found = &step->found.version;
+    char *name = name_copy(step->path, get_le64(found->digest.bytes), found->kind);
+    char *path = mem_xformat("%s/%s", folder, name);
     int error = write_copy(&installer->target, step, path, flusher);
     static const char *const reasons[COPY_NONE] = {
         [COPY_ORIGINAL] = "is taken over by sync",
         [COPY_ADOPTED] =
-            ("has the published content and now belongs to sync, so deleting it in the "
+            ("equals a published version and now belongs to sync, so deleting it in the "
              "cluster deletes it here"),
         [COPY_EDIT] = "was edited locally",
         [COPY_STRAY] = "is not published, and will be deleted"};
@@ -269,4 +269,19 @@ enum err_code copies_save(struct installer *installer, const struct install_plan
     for (enum copy_kind kind = 0; kind < COPY_NONE && !code; kind++)
         code = save_kind(installer, plan, kind, err);
     return code;
+}
+
+/* ---- reading ---- */
+
+int copies_open_adopted(const struct installer *installer, const char *path, uint64_t digest,
+                        int *ret)
+{
+    char *name = name_copy(path, digest, TARGET_REGULAR);
+    char *copy =
+        mem_xformat("%s/%s/%s", installer->options.data_path, folder_names[COPY_ADOPTED], name);
+    *ret = open(copy, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int error = *ret < 0 ? errno : 0;
+    free(copy);
+    free(name);
+    return error;
 }

@@ -20,5 +20,8 @@
 enum err_code copies_save(struct installer *installer, const struct install_plan *plan,
                           struct err *err) MUST_USE;
 enum err_code copies_scrub(const char *data_path, struct err *err) MUST_USE;
+/* Opens the copy of a regular file by the first le64 of its digest. Returns 0 or an errno. */
+int copies_open_adopted(const struct installer *installer, const char *path, uint64_t digest,
+                        int *ret) MUST_USE;
 
 #endif

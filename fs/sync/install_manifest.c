@@ -275,6 +275,7 @@ static void encode_exceptions(const struct manifest_record *record, struct buf *
 {
     buf_append_u8(to, (uint8_t)record->loan);
     if (record->loan) {
+        buf_append_le64(to, record->lent_content);
         buf_append_varint(to, record->lent_mode);
         encode_owner(record->lent_owner, to);
     }
@@ -287,9 +288,10 @@ static void decode_exceptions(struct sync_manifest *manifest, struct cursor *fro
 {
     bool has_any = flags & FLAG_EXCEPTIONS;
     uint8_t loan = has_any ? cursor_u8(from) : LOAN_NONE;
-    record->loan = loan <= LOAN_CONFIRMED ? loan : LOAN_UNCONFIRMED;
+    record->loan = loan <= LOAN_RETURNED ? loan : LOAN_UNCONFIRMED;
     if (record->loan) {
         manifest->may_have_unconfirmed |= record->loan == LOAN_UNCONFIRMED;
+        record->lent_content = cursor_le64(from);
         record->lent_mode = cursor_varint(from) & 0777;
         record->lent_owner = decode_owner(from);
     }
@@ -384,7 +386,8 @@ static bool is_empty(const struct manifest_record *record)
 {
     return record->ownership == OWNERSHIP_NONE && record->progress == PROGRESS_SETTLED &&
            list_is_empty(&record->in_pending) && record->mode_limit == 0777 && !record->tolerated &&
-           !record->access.identity && file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
+           !record->loan && !record->access.identity &&
+           file_owner_equal(record->local_owner, FILE_OWNER_DEFAULT);
 }
 
 static void mark_all_saved(struct sync_manifest *manifest)

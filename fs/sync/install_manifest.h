@@ -26,12 +26,12 @@ enum ownership {
     OWNERSHIP_OWNED,
 };
 
-/* An equal local file that was adopted after the first sync is borrowed until the installer changes
- * its content. The numbers are stored. */
+/* See install_loans.h. The numbers are stored. */
 enum loan {
     LOAN_NONE,
     LOAN_UNCONFIRMED, /* its change may still fail, so it is not removed */
     LOAN_CONFIRMED,   /* a deletion removes it, but an undo does not */
+    LOAN_RETURNED,    /* it is foreign again */
 };
 
 /* All but the first are stored as unknown. */
@@ -57,7 +57,8 @@ struct manifest_record {
     bool needs_repair;              /* not stored */
     /* Exceptions: */
     enum loan loan;
-    uint32_t lent_mode; /* of the borrowed file, like the next */
+    uint64_t lent_content; /* from the digest of the borrowed file */
+    uint32_t lent_mode;    /* of that file, like the next */
     struct file_owner lent_owner;
     uint32_t former_mode; /* before a renderer took read access away, or 0 */
     uint64_t tolerated;   /* install_review.h; 0: nothing */

@@ -7,11 +7,11 @@
 
 #include "fs/sync/folder_visit.h"
 #include "fs/sync/install_access.h"
+#include "fs/sync/install_loans.h"
 #include "fs/sync/install_modes.h"
 #include "fs/sync/install_peers.h"
 #include "fs/sync/install_review.h"
 #include "fs/sync/install_strays.h"
-#include "proto/layout.h"
 
 /* ---- the paths that may change ---- */
 
@@ -243,45 +243,19 @@ static void find_local_access(struct installer *installer, struct install_step *
         !step->entry && kept->acl.size && (kept->granted || !attributes_may_inherit_acl(folder));
 }
 
-/* found must have its digest. */
-static bool has_published_content(const struct install_step *step)
-{
-    const struct file_version *found = &step->found.version;
-    return step->entry && found->kind == (enum target_kind)step->entry->kind &&
-           file_version_has_content(found) &&
-           file_digest_equal(&found->digest, &step->entry->digest);
-}
-
-/* A rendered file may come from any key. */
-static bool may_be_undone(const struct installer *installer, const char *path)
-{
-    struct buf key = {0};
-    if (installer->options.is_rendered ||
-        !layout_key_of_path(installer->options.prefix, bytes_of_text(path), &key))
-        buf_clear(&key);
-    bool may_be =
-        undone_keys_may_have(&installer->undos.keys, buf_bytes(&key), installer->undos.since);
-    buf_release(&key);
-    return may_be;
-}
-
 /* Finds out whose file was found. Returns 0 or an errno. */
 static int classify(struct installer *installer, struct install_step *step,
                     const struct manifest_record *record)
 {
     bool owns_content = record && file_version_has_content(&record->installed);
     step->may_take_over = owns_content || may_take_over(installer, step, record);
-    step->is_read = step->may_take_over || (step->entry && step->entry->size == step->found.size);
+    bool may_be_known =
+        step->entry && (step->entry->size == step->found.size || (record && record->loan));
+    step->is_read = step->may_take_over || may_be_known;
     int error = step->is_read ? target_digest(&installer->target, step->path, &step->found) : 0;
     step->is_tolerated = install_is_tolerated(installer, record, &step->found);
     step->origin = step->is_tolerated ? ORIGIN_INSTALLED : origin_of(record, &step->found);
     step->is_stray &= step->origin == ORIGIN_FOREIGN;
-    enum loan loan = owns_content ? record->loan : LOAN_NONE;
-    if (step->entry)
-        step->is_borrowed = (loan || !step->may_take_over) && has_published_content(step);
-    else
-        step->is_borrowed =
-            loan == LOAN_UNCONFIRMED || (loan && may_be_undone(installer, step->path));
     return error;
 }
 
@@ -295,6 +269,9 @@ static enum err_code plan_step(struct installer *installer, struct install_step 
     int error = new_parent ? 0 : target_stat(target, step->path, &step->found);
     if (!error)
         error = classify(installer, step, record);
+    enum err_code code = error ? ERR_OK : loans_plan(installer, step, record, err);
+    if (code)
+        return code;
     if (!error)
         error = install_access_find(installer, step, parent, record);
     if (error)
@@ -458,6 +435,7 @@ void install_plan_release(struct install_plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++) {
         free(plan->steps[i].path);
+        free(plan->steps[i].original);
         file_access_release(&plan->steps[i].access);
     }
     free(plan->steps);

@@ -1,4 +1,4 @@
-/* Decides what an installation does at each path, or refuses it. It only reads. */
+/* Decides what an installation does at each path, or refuses it. It changes nothing there. */
 #ifndef FS_SYNC_INSTALL_PLAN_H
 #define FS_SYNC_INSTALL_PLAN_H
 
@@ -27,6 +27,7 @@ enum install_origin { ORIGIN_FOREIGN, ORIGIN_INSTALLED, ORIGIN_EDITED };
 struct install_step {
     char *path;
     const struct file_entry *entry; /* NULL: not in the set */
+    struct file_entry *original;    /* or NULL; entry then points to it (install_loans.h) */
     enum install_action action;
     enum install_origin origin;
     struct target_file found;
@@ -35,7 +36,7 @@ struct install_step {
     bool may_take_over;           /* a foreign file */
     bool is_stray;                /* install_strays.h */
     bool is_tolerated;            /* install_review.h */
-    bool is_borrowed;             /* see enum loan; without an entry, it stays */
+    bool is_borrowed;             /* a loan begins, or entry is the lent content, or it stays */
     uint64_t identity;            /* of what was found, or 0 */
     bool is_substitute;           /* this and the next two: install_access.h */
     bool is_withheld;             /* from whoever has planted it or its folder */

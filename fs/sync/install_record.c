@@ -1,6 +1,6 @@
 #include "fs/sync/install_record.h"
 
-#include "fs/sync/install_commit.h"
+#include "fs/sync/install_loans.h"
 #include "fs/sync/install_modes.h"
 
 /* The edit has its copy, so it now counts as installed, and is not counted again. */
@@ -20,23 +20,9 @@ static void record_edit(struct installer *installer, const struct install_step *
     sync_manifest_set_pending(manifest, record, true);
 }
 
-static void record_loan(struct sync_manifest *manifest, struct manifest_record *record,
-                        const struct install_step *step)
-{
-    bool is_lent = step->is_borrowed && step->entry;
-    if (!is_lent)
-        record->loan = LOAN_NONE;
-    if (!is_lent || step->origin != ORIGIN_FOREIGN)
-        return;
-    record->loan = LOAN_UNCONFIRMED;
-    manifest->may_have_unconfirmed = true;
-    record->lent_mode = step->found.version.mode & 0777;
-    record->lent_owner = (struct file_owner){step->found.uid, step->found.gid};
-}
-
 static void record_intent(struct sync_manifest *manifest, struct install_step *step)
 {
-    record_loan(manifest, step->record, step);
+    loans_record(manifest, step->record, step);
     step->record->tolerated = 0;
     manifest_record_intend(step->record, PROGRESS_UNTOUCHED, step->wanted);
     step->record->mode_limit = step->mode_limit;
@@ -73,13 +59,13 @@ static bool record_ownership(struct installer *installer, const struct install_s
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
                       "is a mount point, and is not removed");
     else if (record && !step->entry && step->is_borrowed && found.kind != TARGET_ABSENT)
-        install_give_back(installer, step, record);
+        loans_give_back(installer, step, record);
     record = sync_manifest_edit(manifest, step->path);
     record->mode_limit = step->mode_limit;
     record->local_owner = step->local_owner;
     sync_manifest_set(manifest, record, ownership,
                       ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : found);
-    record_loan(manifest, record, step);
+    loans_record(manifest, record, step);
     if (!has_access)
         sync_manifest_set_former_mode(manifest, record, 0);
     if (ownership != OWNERSHIP_NONE || (step->keeps_access && step->access.is_folder))
@@ -89,6 +75,9 @@ static bool record_ownership(struct installer *installer, const struct install_s
 
 static void log_change(const struct installer *installer, const struct install_step *step)
 {
+    if (step->original)
+        installer_log(installer, LOG_LEVEL_NOTICE, step->path,
+                      "gets back the content that it had before it was published");
     if (step->is_withheld)
         installer_log(
             installer, LOG_LEVEL_WARNING, step->path,

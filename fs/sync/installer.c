@@ -12,6 +12,7 @@
 #include "fs/sync/install_commit.h"
 #include "fs/sync/install_copies.h"
 #include "fs/hook/file_io.h"
+#include "fs/sync/install_loans.h"
 #include "fs/sync/install_modes.h"
 #include "fs/sync/install_peers.h"
 #include "fs/sync/install_record.h"
@@ -187,7 +188,7 @@ static bool finds_lost_folder(const struct installer *installer, const struct in
     return false;
 }
 
-/* ret_lock is NULL if nothing will be changed. */
+/* ret_lock is NULL if nothing will be changed, or the lock is held. */
 static enum err_code begin_plan(struct installer *installer, struct file_set *files, int *ret_lock,
                                 struct install_plan *ret, struct err *err)
 {
@@ -271,7 +272,10 @@ static bool keeps_obsolete_folder(const struct install_plan *plan)
 static enum err_code execute(struct installer *installer, const struct install_plan *plan,
                              struct file_set *files, struct err *err)
 {
-    enum err_code code = change_files(installer, plan, err);
+    enum err_code code = copies_save(installer, plan, err);
+    if (code)
+        return code;
+    code = change_files(installer, plan, err);
     if (code)
         try_save(installer);
     else
@@ -281,7 +285,8 @@ static enum err_code execute(struct installer *installer, const struct install_p
         strays_note_removed(installer, plan);
     }
     installer->needs_recovery = code != ERR_OK;
-    set_installed(installer, code || keeps_obsolete_folder(plan) ? NULL : files);
+    bool owns_more = keeps_obsolete_folder(plan) || loans_need_second_pass(plan);
+    set_installed(installer, code || owns_more ? NULL : files);
     return code;
 }
 
@@ -294,9 +299,13 @@ enum err_code installer_install(struct installer *installer, struct file_set *fi
         strays_forget(installer);
     enum err_code code = begin_plan(installer, files, &lock, &plan, err);
     if (!code)
-        code = copies_save(installer, &plan, err);
-    if (!code)
         code = execute(installer, &plan, files, err);
+    if (!code && loans_need_second_pass(&plan)) {
+        end_plan(installer, &plan);
+        code = begin_plan(installer, files, NULL, &plan, err);
+        if (!code)
+            code = execute(installer, &plan, files, err);
+    }
     if (!code && installer->options.is_reviewed)
         installer_list_pending(installer, &installer->unreviewed);
     if (lock >= 0)

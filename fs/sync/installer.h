@@ -89,8 +89,8 @@ void installer_review(struct installer *installer);
 /* Notes that the installed set can no longer fail. Until then, an equal file that was adopted
  * after the first installation stays if it leaves the set. */
 void installer_confirm(struct installer *installer);
-/* Even afterwards such a file stays if an undo may have deleted it, provided that the installer has
- * never changed its content. This copies what is known of undos for the next sets. */
+/* Even afterwards such a file stays if an undo may have deleted it (install_loans.h).
+ * This copies what is known of undos for the next sets. */
 struct installer_undos {
     struct undone_keys keys;
     kv_rev since; /* the revision of the installed set */

@@ -20,6 +20,7 @@ libfs_a_SOURCES += fs/sync/installer.c fs/sync/installer.h fs/sync/install_state
 	fs/sync/install_manifest.c fs/sync/install_manifest.h \
 	fs/sync/install_modes.c fs/sync/install_modes.h \
 	fs/sync/install_peers.c fs/sync/install_peers.h \
+	fs/sync/install_loans.c fs/sync/install_loans.h \
 	fs/sync/install_review.c fs/sync/install_review.h \
 	fs/sync/install_strays.c fs/sync/install_strays.h \
 	fs/sync/install_plan.c fs/sync/install_plan.h \

@@ -399,7 +399,9 @@ static enum err_code emit_change(struct reading *reading, const struct change_ro
         (code = read_note_of(reading, row->revision.main, &(struct note){0})))
         return code;
     bool is_undo = history_action_is_reversal(reading->action);
-    struct feed_item item = {.kind = FEED_DELETE, .key = row->key, .is_ordinary = !is_undo};
+    struct feed_item item = {.kind = FEED_DELETE,
+                             .key = row->key,
+                             .deletion = is_undo ? DELETION_UNDO : DELETION_ORDINARY};
     if (cursor->is_jump)
         item.point = (struct feed_point){row->revision.main, row->time};
     emit(reading, &item);

@@ -6,9 +6,9 @@ static void only_the_last_deletion_of_a_key_counts(void **state)
 {
     (void)state;
     struct undone_keys keys = undone_keys_decode(BYTES_EMPTY);
-    undone_keys_note(&keys, BYTES_LITERAL("a"), 5, false);
-    undone_keys_note(&keys, BYTES_LITERAL("b"), 6, false);
-    undone_keys_note(&keys, BYTES_LITERAL("a"), 8, true);
+    undone_keys_note(&keys, BYTES_LITERAL("a"), 5, DELETION_UNDO);
+    undone_keys_note(&keys, BYTES_LITERAL("b"), 6, DELETION_UNDO);
+    undone_keys_note(&keys, BYTES_LITERAL("a"), 8, DELETION_ORDINARY);
     assert_false(undone_keys_may_have(&keys, BYTES_LITERAL("a"), 1));
     assert_true(undone_keys_may_have(&keys, BYTES_LITERAL("b"), 1));
     assert_true(undone_keys_may_have(&keys, BYTES_EMPTY, 5));
@@ -23,15 +23,18 @@ static void no_undo_is_forgotten(void **state)
     for (kv_rev revision = 1; revision < 1000; revision++) {
         uint64_t random = hash_u64((uint64_t)revision);
         size_t key = random % ARRAY_COUNT(undone_at);
-        bool is_ordinary = random % 3 == 0;
+        enum deletion deletion = random % 3;
+        bool is_ordinary = deletion == DELETION_ORDINARY;
         struct buf stored = {0};
         undone_at[key] = is_ordinary ? 0 : revision;
-        undone_keys_note(&keys, bytes_of(&key, sizeof key), revision, is_ordinary);
+        undone_keys_note(&keys, bytes_of(&key, sizeof key), revision, deletion);
         undone_keys_encode(&keys, &stored);
         keys = undone_keys_decode(buf_bytes(&stored));
         buf_release(&stored);
         assert_int_equal(undone_keys_may_have(&keys, bytes_of(&key, sizeof key), revision - 1),
                          !is_ordinary);
+        assert_int_equal(undone_keys_have(&keys, bytes_of(&key, sizeof key)),
+                         deletion == DELETION_UNDO);
         for (key = 0; key < ARRAY_COUNT(undone_at); key++)
             if (undone_at[key])
                 assert_true(

@@ -226,11 +226,53 @@ static void test_undo_leaves_late_equal_file(void **state)
     shell("cd dir; printf 1 | tee b c >d");
     assert_ok(install("a=1 b=1:600 c=1 d=1 e=1"));
     installer_confirm(fixture.installer);
-    assert_installs("a=1 b=1:600 c=2 e=1", "a=1 b=1:600 c=2 e=1");
+    assert_installs("a=1 b=1:600 c=2:600 e=1", "a=1 b=1:600 c=2:600 e=1");
     assert_false(installer_status_get(fixture.installer).awaits_confirmation);
     restart();
     installer_set_undos(fixture.installer, &(struct installer_undos){.keys.unknown_through = 1});
+    assert_installs("a=1", "a=1 b=1 c=2:600");
+}
+
+static void test_failure_restores_first_content(void **state)
+{
+    (void)state;
+    assert_ok(install("a=1 p/"));
+    shell("cd dir; printf 1 | tee b damaged edited lost >p/f; chmod 750 b; ln -s a l");
+    assert_ok(install("a=1 b=1 damaged=1 edited=1 l>a lost=1 p/ p/f=1"));
+    assert_ok(install("a=1 b=2:600 damaged=2 edited=2 l=a:600 lost=2 p/ p/f=2"));
+    shell("printf 3 | tee dir/edited data/adopted/damaged.* >/dev/null; rm data/adopted/lost.*");
+    restart();
+    assert_installs("a=1", "a=1 b=1:750 damaged=2 edited=3 l=a:600 lost=2 p/ p/f=1");
+    assert_int_equal(installer_status_get(fixture.installer).files, 1);
+}
+
+static void test_returned_file_is_borrowed_again(void **state)
+{
+    (void)state;
+    assert_ok(install("a=1"));
+    shell("printf 1 >dir/b");
+    assert_ok(install("a=1 b=1"));
     assert_installs("a=1", "a=1 b=1");
+    assert_ok(installer_scrub(fixture.installer, NULL));
+    restart();
+    assert_installs("a=1 b=22", "a=1 b=22");
+    assert_installs("a=1", "a=1 b=1");
+    shell("printf 3 >dir/b");
+    assert_int_equal(install("a=1 b=22"), ERR_CONFLICT);
+}
+
+static void test_deletion_ends_loan(void **state)
+{
+    (void)state;
+    assert_ok(install("a=1"));
+    shell("printf 1 >dir/b");
+    assert_ok(install("a=1 b=1"));
+    installer_confirm(fixture.installer);
+    assert_ok(install("a=1 b=2"));
+    assert_installs("a=1", "a=1");
+    assert_ok(install("a=1 b=1"));
+    installer_set_undos(fixture.installer, &(struct installer_undos){.keys.unknown_through = 1});
+    assert_installs("a=1", "a=1");
 }
 
 static void test_strays(void **state)
@@ -523,6 +565,9 @@ int main(void)
         TEST(test_takeover_of_equal_file),
         TEST(test_late_equal_file_stays_until_confirmed),
         TEST(test_undo_leaves_late_equal_file),
+        TEST(test_failure_restores_first_content),
+        TEST(test_returned_file_is_borrowed_again),
+        TEST(test_deletion_ends_loan),
         TEST(test_strays),
         TEST(test_strays_stay_without_a_copy),
         TEST(test_strays_spare_the_data_folder),
