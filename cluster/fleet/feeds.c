@@ -444,6 +444,12 @@ static bool try_skip(struct feed_subscriber *subscriber, uint64_t hash)
     return true;
 }
 
+/* The first PROGRESS tells a host that it is up to date, so an earlier round will not do. */
+static bool awaits_round(const struct feed_subscriber *subscriber)
+{
+    return subscriber->barrier || !subscriber->progress_round;
+}
+
 static void send_progress(struct feed_cohort *cohort)
 {
     const struct feeds *feeds = cohort->group->feeds;
@@ -460,11 +466,13 @@ static void send_progress(struct feed_cohort *cohort)
     list_splice_back(&waiting, &cohort->expecting);
     for (struct list *link; (link = list_pop_front(&waiting));) {
         struct feed_subscriber *subscriber = container_of(link, struct feed_subscriber, expecting);
-        bool has_barrier = subscriber->barrier && subscriber->barrier_round <= feeds->rounds_done;
-        bool is_due = has_barrier || (subscriber->progress_round < feeds->periodic_done &&
-                                      !try_skip(subscriber, hash));
+        bool has_barrier =
+            awaits_round(subscriber) && subscriber->barrier_round <= feeds->rounds_done;
+        bool has_period =
+            subscriber->progress_round && subscriber->progress_round < feeds->periodic_done;
+        bool is_due = has_barrier || (has_period && !try_skip(subscriber, hash));
         if (!is_due || !subscriber->is_ready(subscriber)) {
-            if (subscriber->barrier)
+            if (awaits_round(subscriber))
                 expect_progress(subscriber);
             continue;
         }
@@ -847,9 +855,10 @@ void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, st
     cohort->takes_jumps = position->takes_jumps;
     cohort->admitted = admitted_lists_find_target(&feeds->lists, subscriber->host);
     subscriber->position = *position;
-    subscriber->barrier = subscriber->progress_round = subscriber->progress_hash = 0;
+    subscriber->progress_round = subscriber->progress_hash = 0;
     list_init(&subscriber->expecting);
     cohort_add(cohort, subscriber);
+    feeds_request_barrier(feeds, subscriber, 0);
 }
 
 void feeds_unsubscribe(struct feeds *feeds, struct feed_subscriber *subscriber)

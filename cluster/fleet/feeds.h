@@ -4,6 +4,8 @@
  * Invariants
  *   - A subscriber gets nothing before a read barrier has shown that this member is current and
  *     that the subscriber's position is part of its history.
+ *   - Its first PROGRESS follows all changes that were committed before it subscribed, apart from
+ *     those that a rollout holds back.
  *   - Subscribers at the same place of the same prefix share each read and each message.
  *   - Nothing is queued for a subscriber that is not ready, and nobody waits for it.
  *   - A prefix that does not change costs no reads, unless a rollout holds its subscribers back.

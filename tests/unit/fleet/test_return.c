@@ -37,15 +37,19 @@ static void ignore_wake(void *context)
     (void)context;
 }
 
+static void step(int64_t ms)
+{
+    sim_clock_advance(&clock_of_test, ms * NS_PER_MS);
+    feeds_turn(feeds, clock_monotonic_ns(&clock_of_test.door) / NS_PER_MS);
+    kv_direct_turn(&member);
+    host_advance_job(&host);
+    mirror_turn(host.mirror);
+}
+
 static void run(int seconds)
 {
-    for (int i = 0; i < 10 * seconds; i++) {
-        sim_clock_advance(&clock_of_test, 100 * NS_PER_MS);
-        feeds_turn(feeds, clock_monotonic_ns(&clock_of_test.door) / NS_PER_MS);
-        kv_direct_turn(&member);
-        host_advance_job(&host);
-        mirror_turn(host.mirror);
-    }
+    for (int i = 0; i < 10 * seconds; i++)
+        step(100);
 }
 
 static void cut_off(void)
@@ -54,11 +58,16 @@ static void cut_off(void)
     mirror_disconnect(host.mirror, NULL);
 }
 
-static void reconnect(void)
+static void subscribe(void)
 {
     cut_off();
     struct feed_position position = mirror_connect(host.mirror, &host.feeder);
     feeds_subscribe(feeds, &host.subscriber, BYTES_LITERAL(FOLDER), &position);
+}
+
+static void reconnect(void)
+{
+    subscribe();
     run(5);
 }
 
@@ -338,6 +347,21 @@ static void a_scrub_of_older_revisions_leaves_only_the_confirmed_files(void **st
     assert_false(has_fallback());
 }
 
+static void a_new_connection_confirms_no_outdated_copy(void **state)
+{
+    (void)state;
+    end_attempt(true);
+    kv_direct_other_delete(&member, ROLLOUT_RECORD_PREFIX FOLDER);
+    run(5);
+    cut_off();
+    kv_direct_other_put(&member, FOLDER "conf", "newest");
+    subscribe();
+    for (int i = 0; i < 100 && !state_of_host().is_connected; i++)
+        step(0);
+    assert_true(state_of_host().is_connected);
+    expect_file(FOLDER "conf", "newest");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -351,6 +375,7 @@ int main(void)
         TEST(it_follows_a_change_that_was_confirmed_without_it),
         TEST(a_scrub_erases_the_fallback),
         TEST(a_scrub_of_older_revisions_leaves_only_the_confirmed_files),
+        TEST(a_new_connection_confirms_no_outdated_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
