@@ -35,7 +35,8 @@ enum item_field {
     ITEM_RESERVED,
     ITEM_CONFIRMED,
     ITEM_RECONNECT_ODDS,
-    ITEM_DELETION,
+    ITEM_ORDINARY,
+    ITEM_REVERTED,
     ITEM_FIELD_END
 };
 
@@ -143,7 +144,8 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
         [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
         [ITEM_JUMP] = item->is_jump,
         [ITEM_COMPLETE] = item->is_complete,
-        [ITEM_DELETION] = item->deletion,
+        [ITEM_ORDINARY] = item->is_ordinary,
+        [ITEM_REVERTED] = (uint64_t)item->reverted,
         [ITEM_PINNED] = item->source.is_pinned,
         [ITEM_SCRUBBED] = (uint64_t)item->source.scrubbed,
         [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
@@ -240,8 +242,11 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
     case ITEM_COMPLETE:
         ret->is_complete = wire_bool(cursor, field);
         break;
-    case ITEM_DELETION:
-        ret->deletion = wire_below(cursor, field, DELETION_UNDO);
+    case ITEM_REVERTED:
+        ret->reverted = read_count(cursor, field);
+        break;
+    case ITEM_ORDINARY:
+        ret->is_ordinary = wire_bool(cursor, field);
         break;
     case ITEM_JUMP:
         ret->is_jump = wire_bool(cursor, field);

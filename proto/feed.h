@@ -111,20 +111,13 @@ enum feed_kind {
     FEED_RENAME,     /* key, to, is_exchange: for observers; the changes of the keys follow */
     FEED_PIECE,      /* piece_id, offset, value: the bytes of one extent */
     FEED_PUT,        /* key, value, value_kind, version, created; in a seed or jump also point */
-    FEED_DELETE,     /* key, which may not exist, and deletion; in a jump also point */
+    FEED_DELETE,     /* key, which may not exist, is_ordinary, reverted; in a jump also point */
     FEED_FOLDER,     /* key without its '/'; point: the last change of its names */
     FEED_END,
     /* Nothing else has changed up to point, which was the cluster's newest revision, or the limit
      * of a rollout, after the host requested barrier (0: it has requested none), and less than a
      * second or two ago. */
     FEED_PROGRESS,
-};
-
-/* Why a key is deleted. The numbers are sent. */
-enum deletion {
-    DELETION_UNKNOWN, /* 0.5 does not tell */
-    DELETION_ORDINARY,
-    DELETION_UNDO, /* or a restore */
 };
 
 struct feed_item {
@@ -140,7 +133,8 @@ struct feed_item {
     uint64_t remaining; /* PIECE: the bytes of this one and the following ones of its value */
     bool is_exchange, is_jump;
     bool is_complete; /* a publish, restore or undo, which is no step of a larger change */
-    enum deletion deletion;
+    bool is_ordinary; /* the deletion is no undo or restore; 0.5 does not tell */
+    kv_rev reverted;  /* otherwise the revision that it has undone or restored, if known */
 };
 
 /* Makes a PUT or FOLDER of a return a change at point, with a new modification time. Records stay

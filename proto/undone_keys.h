@@ -1,8 +1,8 @@
-/* The keys of a host's copy that an undo or restore has deleted. sync needs them to tell a
+/* The keys of a host's copy that an undo or restore may have deleted. sync needs them to tell a
  * publication that is taken back from a file that is retired.
  *
- * It has a fixed size. Up to the last entry that it has dropped, or deletion of unknown cause, any
- * key may be undone. Zeros are an empty set. Pure.
+ * It has a fixed size. For the revisions of the entries that it drops, any key may be undone.
+ * Zeros are an empty set. Pure.
  */
 #ifndef PROTO_UNDONE_KEYS_H
 #define PROTO_UNDONE_KEYS_H
@@ -17,14 +17,14 @@ struct undone_keys {
     struct undone_key {
         uint64_t hash;
         kv_rev revision;
+        kv_rev reverted;        /* as in feed_item */
     } entries[UNDONE_KEYS_MAX]; /* the oldest is first */
 };
 
 /* Notes a deletion, in the order of revisions. */
-void undone_keys_note(struct undone_keys *self, struct bytes key, kv_rev revision,
-                      enum deletion deletion);
-/* Returns true if an undo is known to have deleted key. */
-bool undone_keys_have(const struct undone_keys *self, struct bytes key);
+void undone_keys_note(struct undone_keys *self, const struct feed_item *deletion, kv_rev revision);
+/* Returns true if key was certainly deleted by a return to before revision, at which it existed. */
+bool undone_keys_go_before(const struct undone_keys *self, struct bytes key, kv_rev revision);
 /* Returns true if an undo may have deleted key, which still existed at the revision since. An empty
  * key stands for any. */
 bool undone_keys_may_have(const struct undone_keys *self, struct bytes key, kv_rev since);

@@ -70,9 +70,8 @@ void etcd_items_add_change(struct etcd_items *items, enum kv_event_kind kind,
     } else if (kind == KV_EVENT_PUT) {
         add_put(items, item);
     } else {
-        etcd_items_add(items, &(struct feed_item){.kind = FEED_DELETE,
-                                                  .key = item->key,
-                                                  .deletion = DELETION_ORDINARY});
+        etcd_items_add(
+            items, &(struct feed_item){.kind = FEED_DELETE, .key = item->key, .is_ordinary = true});
     }
 }
 

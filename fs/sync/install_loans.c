@@ -16,9 +16,9 @@ static uint64_t content_id(const struct file_digest *digest, bool is_link)
     return get_le64(digest->bytes) ^ is_link;
 }
 
-static uint64_t found_content(const struct install_step *step)
+static uint64_t content_of(const struct file_version *version)
 {
-    return content_id(&step->found.version.digest, step->found.version.kind == TARGET_LINK);
+    return content_id(&version->digest, version->kind == TARGET_LINK);
 }
 
 static bool is_lent(const struct file_entry *entry, const struct manifest_record *record)
@@ -34,7 +34,7 @@ static bool may_borrow(const struct install_step *step, const struct manifest_re
         return false;
     bool is_equal = found->kind == (enum target_kind)step->entry->kind &&
                     file_digest_equal(&found->digest, &step->entry->digest);
-    return is_equal || (record && record->loan && found_content(step) == record->lent_content);
+    return is_equal || (record && record->loan && content_of(found) == record->lent_content);
 }
 
 /* A rendered file may come from any key. */
@@ -47,7 +47,8 @@ static enum removal classify_removal(const struct installer *installer,
     if (installer->options.is_rendered ||
         !layout_key_of_path(installer->options.prefix, bytes_of_text(record->path), &key))
         buf_clear(&key);
-    if (record->loan == LOAN_UNCONFIRMED || undone_keys_have(&undos->keys, buf_bytes(&key)))
+    if (record->loan == LOAN_UNCONFIRMED ||
+        undone_keys_go_before(&undos->keys, buf_bytes(&key), record->lent_revision))
         removal = REMOVAL_TAKES_BACK;
     else if (undone_keys_may_have(&undos->keys, buf_bytes(&key), undos->since))
         removal = REMOVAL_MAY_TAKE_BACK;
@@ -55,7 +56,7 @@ static enum removal classify_removal(const struct installer *installer,
     return removal;
 }
 
-/* Without an intact copy of a regular file, as after a scrub, the step stays as it is. */
+/* Without an intact copy of a regular file, as after a scrub, the path is removed. */
 static enum err_code plan_original(const struct installer *installer, struct install_step *step,
                                    const struct manifest_record *record, struct err *err)
 {
@@ -72,6 +73,7 @@ static enum err_code plan_original(const struct installer *installer, struct ins
     step->original = mem_xalloc(sizeof entry);
     *step->original = entry;
     step->entry = step->original;
+    step->is_borrowed = true;
     return ERR_OK;
 }
 
@@ -87,12 +89,11 @@ enum err_code loans_plan(const struct installer *installer, struct install_step 
         return ERR_OK;
     }
     enum removal removal = classify_removal(installer, record);
-    bool is_overwritten =
-        step->origin == ORIGIN_INSTALLED && found_content(step) != record->lent_content;
-    step->is_borrowed = removal != REMOVAL_DELETES;
-    return is_overwritten && removal == REMOVAL_TAKES_BACK
-               ? plan_original(installer, step, record, err)
-               : ERR_OK;
+    if (content_of(&record->installed) == record->lent_content)
+        step->is_borrowed = removal != REMOVAL_DELETES;
+    else if (removal == REMOVAL_TAKES_BACK && step->found.version.kind != TARGET_ABSENT)
+        return plan_original(installer, step, record, err);
+    return ERR_OK;
 }
 
 bool loans_need_second_pass(const struct install_plan *plan)
@@ -103,7 +104,7 @@ bool loans_need_second_pass(const struct install_plan *plan)
     return false;
 }
 
-void loans_record(struct sync_manifest *manifest, struct manifest_record *record,
+void loans_record(struct installer *installer, struct manifest_record *record,
                   const struct install_step *step)
 {
     bool is_foreign = step->origin == ORIGIN_FOREIGN;
@@ -114,8 +115,9 @@ void loans_record(struct sync_manifest *manifest, struct manifest_record *record
     if (!is_foreign || !step->is_borrowed)
         return;
     record->loan = LOAN_UNCONFIRMED;
-    manifest->may_have_unconfirmed = true;
-    record->lent_content = found_content(step);
+    installer->manifest.may_have_unconfirmed = true;
+    record->lent_revision = installer->undos.revision;
+    record->lent_content = content_of(&step->found.version);
     record->lent_mode = step->found.version.mode & 0777;
     record->lent_owner = (struct file_owner){step->found.uid, step->found.gid};
 }
@@ -123,14 +125,11 @@ void loans_record(struct sync_manifest *manifest, struct manifest_record *record
 void loans_give_back(struct installer *installer, const struct install_step *step,
                      struct manifest_record *record)
 {
-    bool is_original = found_content(step) == record->lent_content;
-    char *text = mem_xformat("is no longer published, but stays, because this host had it before "
-                             "it was published%s; if it is no longer needed, delete it by hand",
-                             is_original ? "" : ", though with other content");
-    installer_log(installer, LOG_LEVEL_WARNING, step->path, text);
-    free(text);
     int fd;
-    if (!is_original || step->origin != ORIGIN_INSTALLED || step->is_substitute ||
+    installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                  "is no longer published, but stays, because this host had it before it was "
+                  "published; if it is no longer needed, delete it by hand");
+    if (step->origin != ORIGIN_INSTALLED || step->is_substitute ||
         target_open_file(&installer->target, step->path, O_RDONLY, &fd) != 0)
         return;
     if (attributes_verify(fd, step->identity) != 0 ||

@@ -1,12 +1,13 @@
 /* An equal local file that is adopted after the first sync is only borrowed. Its loan lasts as long
  * as the installer owns a file at that path, whatever the content. If the path leaves the set:
  *
- *     its publication has failed or is undone    the file stays, and gets its first content back
- *     that is possible, but not certain          the file stays as it is
- *     otherwise                                  the file is removed
+ *     its adoption has failed or is undone    the file stays, and gets its first content back
+ *     that is possible, but not certain       it stays only if it has its first content
+ *     otherwise                               it is removed
  *
- * The first content is never restored on suspicion, because it may grant what was revoked since. It
- * takes two installations: one writes it as if it were published, and the next gives the file back.
+ * So only the host's own content is ever left behind. That is never restored on suspicion, because
+ * it may grant what was revoked since. Restoring takes two installations: one writes the content as
+ * if it were published, and the next gives the file back.
  *
  * Any version may borrow the unchanged file again, or else it would block the undo of that undo.
  */
@@ -22,10 +23,10 @@ enum err_code loans_plan(const struct installer *installer, struct install_step 
 /* Returns true if plan restores a first content, so that another installation has to follow. */
 bool loans_need_second_pass(const struct install_plan *plan);
 /* Begins or ends the loan of record, as step requires. */
-void loans_record(struct sync_manifest *manifest, struct manifest_record *record,
+void loans_record(struct installer *installer, struct manifest_record *record,
                   const struct install_step *step);
-/* Leaves a borrowed file in place. Its first content also gets the earlier mode and owner, since
- * the published ones may be why the change has failed. */
+/* Leaves a borrowed file in place with its earlier mode and owner, since the published ones may be
+ * why the change has failed. */
 void loans_give_back(struct installer *installer, const struct install_step *step,
                      struct manifest_record *record);
 

@@ -275,6 +275,7 @@ static void encode_exceptions(const struct manifest_record *record, struct buf *
 {
     buf_append_u8(to, (uint8_t)record->loan);
     if (record->loan) {
+        buf_append_varint(to, (uint64_t)record->lent_revision);
         buf_append_le64(to, record->lent_content);
         buf_append_varint(to, record->lent_mode);
         encode_owner(record->lent_owner, to);
@@ -291,6 +292,7 @@ static void decode_exceptions(struct sync_manifest *manifest, struct cursor *fro
     record->loan = loan <= LOAN_RETURNED ? loan : LOAN_UNCONFIRMED;
     if (record->loan) {
         manifest->may_have_unconfirmed |= record->loan == LOAN_UNCONFIRMED;
+        record->lent_revision = (kv_rev)cursor_varint(from);
         record->lent_content = cursor_le64(from);
         record->lent_mode = cursor_varint(from) & 0777;
         record->lent_owner = decode_owner(from);

@@ -17,6 +17,7 @@
 #include "fs/sync/scope.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/list.h"
+#include "proto/kv.h"
 
 /* The numbers are stored. */
 enum ownership {
@@ -57,6 +58,7 @@ struct manifest_record {
     bool needs_repair;              /* not stored */
     /* Exceptions: */
     enum loan loan;
+    kv_rev lent_revision;  /* at which the loan began */
     uint64_t lent_content; /* from the digest of the borrowed file */
     uint32_t lent_mode;    /* of that file, like the next */
     struct file_owner lent_owner;

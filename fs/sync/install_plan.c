@@ -171,8 +171,8 @@ static const char *decide_file(struct install_step *step, const struct manifest_
     bool wants_folder = step->wanted.kind == TARGET_FOLDER;
     if (step->origin == ORIGIN_FOREIGN && !step->is_borrowed && !step->may_take_over) {
         if (!wants_folder)
-            return "exists and does not belong to sync; move it away, and the next attempt "
-                   "installs the published file";
+            return "exists and does not belong to sync; move it away, or give it the published "
+                   "content, so that it keeps its owner and permissions";
         return step->found.version.kind == TARGET_LINK
                    ? "is a link in the place of a folder, and is not followed; move it away"
                    : "is a file in the place of a folder, and does not belong to sync; move it "

@@ -20,9 +20,9 @@ static void record_edit(struct installer *installer, const struct install_step *
     sync_manifest_set_pending(manifest, record, true);
 }
 
-static void record_intent(struct sync_manifest *manifest, struct install_step *step)
+static void record_intent(struct installer *installer, struct install_step *step)
 {
-    loans_record(manifest, step->record, step);
+    loans_record(installer, step->record, step);
     step->record->tolerated = 0;
     manifest_record_intend(step->record, PROGRESS_UNTOUCHED, step->wanted);
     step->record->mode_limit = step->mode_limit;
@@ -65,7 +65,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
     record->local_owner = step->local_owner;
     sync_manifest_set(manifest, record, ownership,
                       ownership == OWNERSHIP_NONE ? FILE_VERSION_ABSENT : found);
-    loans_record(manifest, record, step);
+    loans_record(installer, record, step);
     if (!has_access)
         sync_manifest_set_former_mode(manifest, record, 0);
     if (ownership != OWNERSHIP_NONE || (step->keeps_access && step->access.is_folder))
@@ -111,7 +111,7 @@ struct manifest_record **install_record_intents(struct installer *installer,
         struct install_step *step = &plan->steps[i];
         if (step->record) {
             log_change(installer, step);
-            record_intent(&installer->manifest, step);
+            record_intent(installer, step);
             records[count++] = step->record;
         }
     }

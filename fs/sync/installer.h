@@ -93,7 +93,8 @@ void installer_confirm(struct installer *installer);
  * This copies what is known of undos for the next sets. */
 struct installer_undos {
     struct undone_keys keys;
-    kv_rev since; /* the revision of the installed set */
+    kv_rev since;    /* the revision of the installed set */
+    kv_rev revision; /* of the next one */
 };
 void installer_set_undos(struct installer *installer, const struct installer_undos *undos);
 /* Makes path no stray file, because it may be published although the set lacks it. */

@@ -33,8 +33,9 @@ struct reading {
     struct arena scratch;        /* of one key */
     struct note_rename *renames; /* of the cursor's revision, with both ends in the prefix */
     size_t rename_count;
-    kv_rev noted;      /* the revision of the last note that was read */
-    unsigned action;   /* of that note */
+    kv_rev noted;    /* the revision of the last note that was read */
+    unsigned action; /* of that note, like the next */
+    kv_rev reverted;
     struct buf parent; /* of the last change of a jump, with its '/' */
 };
 
@@ -292,6 +293,7 @@ static enum err_code read_note_of(struct reading *reading, kv_rev revision, stru
         *ret = (struct note){0};
     reading->noted = revision;
     reading->action = ret->action;
+    reading->reverted = ret->source;
     return code;
 }
 
@@ -401,7 +403,8 @@ static enum err_code emit_change(struct reading *reading, const struct change_ro
     bool is_undo = history_action_is_reversal(reading->action);
     struct feed_item item = {.kind = FEED_DELETE,
                              .key = row->key,
-                             .deletion = is_undo ? DELETION_UNDO : DELETION_ORDINARY};
+                             .is_ordinary = !is_undo,
+                             .reverted = is_undo ? reading->reverted : 0};
     if (cursor->is_jump)
         item.point = (struct feed_point){row->revision.main, row->time};
     emit(reading, &item);

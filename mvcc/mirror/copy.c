@@ -368,7 +368,7 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
         int64_t earlier_changes = txn.sub;
         code = write_item(&txn, &item, err);
         if (item.kind == FEED_DELETE && txn.sub > earlier_changes) /* the key has existed */
-            undone_keys_note(&label.undone, item.key, copy->point.revision, item.deletion);
+            undone_keys_note(&label.undone, &item, copy->point.revision);
     }
     if (is_jump)
         txn_move(&txn, copy->point);

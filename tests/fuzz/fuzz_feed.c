@@ -54,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (host_report_decode(from, &report))
         CHECK(strlen(report.hook.message) < sizeof report.hook.message);
     struct undone_keys undone = undone_keys_decode(from);
-    undone_keys_note(&undone, BYTES_LITERAL("key"), 1, DELETION_UNDO);
+    undone_keys_note(&undone, &(struct feed_item){.key = BYTES_LITERAL("key")}, 1);
     CHECK(undone_keys_may_have(&undone, BYTES_LITERAL("key"), 0));
     return 0;
 }

@@ -265,7 +265,8 @@ static void encode_put(const struct feed_item *item)
     put.level = item->source.level;
     put.rollout = item->source.rollout;
     put.is_jump = item->is_jump;
-    put.deletion = item->deletion;
+    put.is_ordinary = item->is_ordinary;
+    put.reverted = item->reverted;
     put.is_pinned = item->source.is_pinned;
     put.scrubbed = item->source.scrubbed;
     put.test = item->test;
@@ -308,7 +309,8 @@ static void items_match_the_schema(void **state)
     check_put((struct feed_item){.source.is_pinned = true}, "3203b80101");
     check_put((struct feed_item){.source.scrubbed = 7}, "3203c00107");
     check_put((struct feed_item){.test = 7}, "3203c80107");
-    check_put((struct feed_item){.deletion = DELETION_UNDO}, "3203f80102");
+    check_put((struct feed_item){.is_ordinary = true}, "3203f80101");
+    check_put((struct feed_item){.reverted = 7}, "3203800207");
     check_put((struct feed_item){.source.returned_to = 1, .trial = {2, 3, 4}},
               "320cd80101e00102e80103f00104");
     check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0,

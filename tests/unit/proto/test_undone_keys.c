@@ -6,11 +6,12 @@ static void only_the_last_deletion_of_a_key_counts(void **state)
 {
     (void)state;
     struct undone_keys keys = undone_keys_decode(BYTES_EMPTY);
-    undone_keys_note(&keys, BYTES_LITERAL("a"), 5, DELETION_UNDO);
-    undone_keys_note(&keys, BYTES_LITERAL("b"), 6, DELETION_UNDO);
-    undone_keys_note(&keys, BYTES_LITERAL("a"), 8, DELETION_ORDINARY);
+    undone_keys_note(&keys, &(struct feed_item){.key = BYTES_LITERAL("a")}, 5);
+    undone_keys_note(&keys, &(struct feed_item){.key = BYTES_LITERAL("b")}, 6);
+    undone_keys_note(&keys, &(struct feed_item){.key = BYTES_LITERAL("a"), .is_ordinary = true}, 8);
     assert_false(undone_keys_may_have(&keys, BYTES_LITERAL("a"), 1));
     assert_true(undone_keys_may_have(&keys, BYTES_LITERAL("b"), 1));
+    assert_false(undone_keys_go_before(&keys, BYTES_LITERAL("b"), 5)); /* as from 0.5 */
     assert_true(undone_keys_may_have(&keys, BYTES_EMPTY, 5));
     assert_false(undone_keys_may_have(&keys, BYTES_EMPTY, 6));
 }
@@ -23,18 +24,19 @@ static void no_undo_is_forgotten(void **state)
     for (kv_rev revision = 1; revision < 1000; revision++) {
         uint64_t random = hash_u64((uint64_t)revision);
         size_t key = random % ARRAY_COUNT(undone_at);
-        enum deletion deletion = random % 3;
-        bool is_ordinary = deletion == DELETION_ORDINARY;
+        bool is_ordinary = random % 3 == 0;
         struct buf stored = {0};
         undone_at[key] = is_ordinary ? 0 : revision;
-        undone_keys_note(&keys, bytes_of(&key, sizeof key), revision, deletion);
+        struct feed_item deletion = {
+            .key = bytes_of(&key, sizeof key), .is_ordinary = is_ordinary, .reverted = 2};
+        undone_keys_note(&keys, &deletion, revision);
         undone_keys_encode(&keys, &stored);
         keys = undone_keys_decode(buf_bytes(&stored));
         buf_release(&stored);
         assert_int_equal(undone_keys_may_have(&keys, bytes_of(&key, sizeof key), revision - 1),
                          !is_ordinary);
-        assert_int_equal(undone_keys_have(&keys, bytes_of(&key, sizeof key)),
-                         deletion == DELETION_UNDO);
+        assert_int_equal(undone_keys_go_before(&keys, deletion.key, 2), !is_ordinary);
+        assert_false(undone_keys_go_before(&keys, deletion.key, 1));
         for (key = 0; key < ARRAY_COUNT(undone_at); key++)
             if (undone_at[key])
                 assert_true(

@@ -230,7 +230,7 @@ static void test_undo_leaves_late_equal_file(void **state)
     assert_false(installer_status_get(fixture.installer).awaits_confirmation);
     restart();
     installer_set_undos(fixture.installer, &(struct installer_undos){.keys.unknown_through = 1});
-    assert_installs("a=1", "a=1 b=1 c=2:600");
+    assert_installs("a=1", "a=1 b=1");
 }
 
 static void test_failure_restores_first_content(void **state)
@@ -242,7 +242,8 @@ static void test_failure_restores_first_content(void **state)
     assert_ok(install("a=1 b=2:600 damaged=2 edited=2 l=a:600 lost=2 p/ p/f=2"));
     shell("printf 3 | tee dir/edited data/adopted/damaged.* >/dev/null; rm data/adopted/lost.*");
     restart();
-    assert_installs("a=1", "a=1 b=1:750 damaged=2 edited=3 l=a:600 lost=2 p/ p/f=1");
+    assert_installs("a=1", "a=1 b=1:750 edited=1 p/ p/f=1");
+    shell("[ $(cat data/edits/*) = 3 ]");
     assert_int_equal(installer_status_get(fixture.installer).files, 1);
 }
 
