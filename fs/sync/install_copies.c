@@ -205,9 +205,8 @@ static int save_step(struct installer *installer, const struct install_step *ste
     int error = write_copy(&installer->target, step, path, flusher);
     static const char *const reasons[COPY_NONE] = {
         [COPY_ORIGINAL] = "is taken over by sync",
-        [COPY_ADOPTED] = ("equals a published version, past or present, and now belongs to sync, "
-                          "so deleting it in the "
-                          "cluster deletes it here"),
+        [COPY_ADOPTED] =
+            "is published and now belongs to sync, so deleting it in the cluster deletes it here",
         [COPY_EDIT] = "was edited locally",
         [COPY_STRAY] = "is not published, and will be deleted"};
     /* At a first sync, all files may be equal. */

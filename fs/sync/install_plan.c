@@ -171,8 +171,8 @@ static const char *decide_file(struct install_step *step, const struct manifest_
     bool wants_folder = step->wanted.kind == TARGET_FOLDER;
     if (step->origin == ORIGIN_FOREIGN && !step->is_borrowed && !step->may_take_over) {
         if (!wants_folder)
-            return "exists and does not belong to sync; move it away, or give it the published "
-                   "content, so that it keeps its owner and permissions";
+            return "exists and does not belong to sync; move it away, and the next attempt "
+                   "installs the published file, with the published mode";
         return step->found.version.kind == TARGET_LINK
                    ? "is a link in the place of a folder, and is not followed; move it away"
                    : "is a file in the place of a folder, and does not belong to sync; move it "
@@ -372,6 +372,8 @@ static enum err_code choose_owner(const struct installer *installer, struct inst
         return refuse(
             installer, step, ERR_DENIED,
             "cannot keep its owner and group; run as root, or set them with -o owner=", err);
+    else
+        step->loses_owner = !is_new;
     return ERR_OK;
 }
 
@@ -390,6 +392,13 @@ static enum err_code vet_permissions(struct installer *installer, struct install
     if (error)
         return target_error(&installer->target, error, "change", step->path, err);
     return step->entry ? choose_owner(installer, step, folder, err) : ERR_OK;
+}
+
+/* Only its owner and group may read such a file, so later versions must be able to keep them. */
+static bool borrows_private_file(const struct install_step *step)
+{
+    return step->is_borrowed && step->origin == ORIGIN_FOREIGN &&
+           !(step->found.version.mode & S_IROTH);
 }
 
 /* Returns the step of the folder that step lies in, or NULL for the directory. */
@@ -425,7 +434,7 @@ enum err_code install_plan_init(struct install_plan *plan, struct installer *ins
         bool is_removed = step->action == INSTALL_REMOVE || step->action == INSTALL_CONVERT;
         if (is_removed && step->found.version.kind == TARGET_FOLDER)
             code = vet_emptying(installer, plan, step, err);
-        if (!code && install_step_is_change(step))
+        if (!code && (install_step_is_change(step) || borrows_private_file(step)))
             code = vet_permissions(installer, step, err);
     }
     return code;

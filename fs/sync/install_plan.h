@@ -37,6 +37,7 @@ struct install_step {
     bool is_stray;                /* install_strays.h */
     bool is_tolerated;            /* install_review.h */
     bool is_borrowed;             /* a loan begins, or entry is the lent content, or it stays */
+    bool loses_owner;             /* or group, for lack of privileges */
     uint64_t identity;            /* of what was found, or 0 */
     bool is_substitute;           /* this and the next two: install_access.h */
     bool is_withheld;             /* from whoever has planted it or its folder */

@@ -83,6 +83,9 @@ static void log_change(const struct installer *installer, const struct install_s
             installer, LOG_LEVEL_WARNING, step->path,
             "is private, and does not get the owner, group or ACL that another user has "
             "set up in a shared folder; to grant access, run chown on it, or use -o owner=");
+    else if (step->loses_owner)
+        installer_log(installer, LOG_LEVEL_WARNING, step->path,
+                      "cannot keep its owner and group; if a service needs them, run sync as root");
     else if (step->is_substitute && step->action == INSTALL_REPLACE && !step->is_tolerated)
         installer_log(installer, LOG_LEVEL_WARNING, step->path,
                       "was replaced locally, and gets its earlier owner and ACL");

@@ -512,6 +512,21 @@ static void test_without_root(void **state)
     assert_installs("", "r/ x=x");
 }
 
+static void test_late_adoption_without_root(void **state)
+{
+    (void)state;
+    if (geteuid() != 0)
+        skip();
+    shell("printf 1 | tee dir/public >dir/private; chown -R 7:8 .; chmod 640 dir/private");
+    CHECK(seteuid(7) == 0);
+    fixture.options.directory = "dir";
+    restart();
+    assert_ok(install("a=1"));
+    assert_refuses("a=1 private=1", ERR_DENIED, "cannot keep its owner");
+    assert_ok(install("a=1 public=1"));
+    assert_installs("a=1 public=2", "a=1 private=1:640 public=2");
+}
+
 static void test_foreign_hidden_folder(void **state)
 {
     (void)state;
@@ -581,6 +596,7 @@ int main(void)
         TEST(test_costs),
         TEST(test_owners_and_labels),
         TEST(test_without_root),
+        TEST(test_late_adoption_without_root),
         TEST(test_foreign_hidden_folder),
         TEST(test_mounts),
     };
