@@ -58,7 +58,8 @@ for offset in +1d -1d; do
 done
 
 say "no quorum"
-has_no_quorum() { ! grep '^quorum: yes' "$(at "$1")/.fs/status"; }
+# A read lease proves for 0.4 s that nothing was saved, even if an election begins meanwhile.
+has_no_quorum() { grep '^quorum: lost [1-9]' "$(at "$1")/.fs/status"; }
 for alone in a b c; do
     until_serves $alone "$(now_ms)"
     others=$(for host in $hosts; do [ "$host" = $alone ] || pid_of "$host"; done)
