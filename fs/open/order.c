@@ -59,6 +59,18 @@ bool order_await_earlier(struct fs_op *op, const struct image *image, op_step st
     return false;
 }
 
+bool order_is_unknown(const struct image *image)
+{
+    if (!image->staging.is_adrift)
+        return false;
+    LIST_FOR_EACH(link, &image->node->open->images) {
+        const struct image *other = container_of(link, struct image, of_file);
+        if (other != image && is_earlier(other))
+            return true;
+    }
+    return false;
+}
+
 void order_join_appender(struct handle *handle)
 {
     const struct image *image = handle->image;

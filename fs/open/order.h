@@ -20,6 +20,9 @@
 /* Saves the changes that precede op's change of image. Returns true if step follows, which must
  * then call this again. Each other image is saved at most once for a request. */
 bool order_await_earlier(struct fs_op *op, const struct image *image, op_step step);
+/* Returns true if image was written as a new file, and has turned out to be one with unsaved
+ * changes here. They could not be saved first, so its save must count as that of another host. */
+bool order_is_unknown(const struct image *image);
 /* Lets a handle that only appends join the newest image, so that it has nothing to wait for. */
 void order_join_appender(struct handle *handle);
 /* Notes that handle, which may be NULL, is about to change the begun staging of image. */

@@ -6,6 +6,7 @@
 #include "fs/open/inode.h"
 #include "fs/open/mark.h"
 #include "fs/open/permits.h"
+#include "fs/open/order.h"
 #include "fs/open/recreate.h"
 #include "fs/open/save_times.h"
 #include "fs/open/states.h"
@@ -206,8 +207,11 @@ void save_submit(struct image *image)
 /* ---- it is saved ---- */
 
 /* The version made was written here; right after base, which is 0 when it is not known. */
-static void note_own(struct node *node, kv_rev base, kv_rev made)
+static void note_own(const struct image *image, kv_rev base, kv_rev made)
 {
+    struct node *node = image->node;
+    if (order_is_unknown(image))
+        base = 0;
     if (node->open->own_last > made) {            /* it is found out later that it was */
         if (node->open->own_first == made && base)
             node->open->own_first = base;
@@ -252,7 +256,7 @@ static void save_succeed(struct image *image)
         recreate_on_committed(image);
     save_leave_readers(image);
     if (save->puts_content)
-        note_own(node, save->basis == SAVE_ON_VERSION ? save->newest.mod_revision : 0,
+        note_own(image, save->basis == SAVE_ON_VERSION ? save->newest.mod_revision : 0,
                  item->mod_revision);
     if (save->puts_content && image->staging.frozen.kind != STAGING_REPLACE &&
         (save->newest.mod_revision != image->file.mod_revision || image->staging.is_adrift)) {
@@ -479,7 +483,7 @@ static void save_on_happened(struct image *image)
     struct attempt *attempt = &image->attempt;
     save_set_attempted(image);
     moves_forget(&image->moves, attempt->high);
-    note_own(node, attempt->last_wins ? 0 : attempt->base, attempt->high);
+    note_own(image, attempt->last_wins ? 0 : attempt->base, attempt->high);
     cache_own_change(image->handles->fs, node, &save->newest);
     if (!staging_is_live(&image->staging))
         image->store_revision = attempt->high;     /* the file is that version's */

@@ -57,6 +57,22 @@ static void an_open_file_is_saved_to_a_name_that_it_never_knew(void **state)
     assert_value(mount, "/deep/b", "Jello");
 }
 
+static void an_append_through_a_new_name_is_not_overwritten(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file writer, appender;
+    kv_direct_other_put(&mount->direct, "/a", "0");
+    assert_int_equal(sim_open_path(mount, "a", O_RDWR, FIRST, &writer), 0);
+    assert_int_equal(sim_write(mount, &writer, 1, "11"), 0);
+    assert_int_equal(sim_open_path(mount, "b", O_RDWR | O_CREAT | O_APPEND, FIRST, &appender), 0);
+    other_renames(mount, "/a", "/b", false);
+    assert_int_equal(sim_write(mount, &appender, 0, "2"), 0);
+    assert_int_equal(sim_close(mount, &appender), 0);
+    assert_int_equal(sim_close(mount, &writer), -ESTALE);
+    assert_value(mount, "/b", "02");
+    assert_int_equal(conflicts_count(mount->fs), 1);
+}
+
 static void a_mount_of_a_cluster_with_an_old_member_makes_none(void **state)
 {
     struct sim_mount *mount = *state;
@@ -172,6 +188,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FILES(content_counts_once),
         WITH_FILES(an_open_file_is_saved_to_a_name_that_it_never_knew),
+        WITH_FILES(an_append_through_a_new_name_is_not_overwritten),
         WITH_MOUNT(a_mount_of_a_cluster_with_an_old_member_makes_none),
         WITH_FILES(random_changes_keep_the_names_of_a_file_equal),
     };
