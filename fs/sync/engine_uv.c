@@ -714,13 +714,13 @@ static bool is_return_due(const struct engine *engine)
            (can_withhold(engine) || !engine->trial.fallback);
 }
 
+/* It does not wait for --on-change, because a host whose hook is broken must still delete files. */
 static bool is_confirmation_due(const struct engine *engine)
 {
     const struct engine_input *input = &engine->input;
     bool shows_installed =
         engine->is_current && !input->has_unsaved_change && !has_goal_changed(engine);
-    return engine->state.files.awaits_confirmation && shows_installed && !input->is_on_trial &&
-           engine->reload.has_succeeded;
+    return engine->state.files.awaits_confirmation && shows_installed && !input->is_on_trial;
 }
 
 static void begin_due_task(struct engine *engine)

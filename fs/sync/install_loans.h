@@ -1,7 +1,7 @@
 /* An equal local file that is adopted after the first sync is only borrowed. Its loan lasts as long
  * as the installer owns a file at that path, whatever the content. If the path leaves the set:
  *
- *     its adoption has failed or is undone    the file stays, and gets its first content back
+ *     its adoption is rolled back or undone   the file stays, and gets its first content back
  *     that is possible, but not certain       it stays only if it has its first content
  *     otherwise                               it is removed
  *

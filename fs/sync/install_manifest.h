@@ -30,7 +30,7 @@ enum ownership {
 /* See install_loans.h. The numbers are stored. */
 enum loan {
     LOAN_NONE,
-    LOAN_UNCONFIRMED, /* its change may still fail, so it is not removed */
+    LOAN_UNCONFIRMED, /* its rollout may still fail, so it is not removed */
     LOAN_CONFIRMED,   /* a deletion removes it, but an undo does not */
     LOAN_RETURNED,    /* it is foreign again */
 };

@@ -86,7 +86,7 @@ void installer_clear_pending(struct installer *installer);
 
 /* Call it when --on-change has run for the last installations (install_review.h). */
 void installer_review(struct installer *installer);
-/* Notes that the installed set can no longer fail. Until then, an equal file that was adopted
+/* Notes that no rollout can take the installed set back. Until then, an equal file that was adopted
  * after the first installation stays if it leaves the set. */
 void installer_confirm(struct installer *installer);
 /* Even afterwards such a file stays if an undo may have deleted it (install_loans.h).
