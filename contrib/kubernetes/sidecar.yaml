@@ -14,7 +14,7 @@ spec:
   initContainers:
     # Installs the files before the application starts.
     - name: fetch
-      image: localhost/concordfs:0.6.0
+      image: localhost/concordfs:0.7.0
       args: [sync, --once, --join, /secret/invitation, --data, /state, /config]
       securityContext: &restricted
         allowPrivilegeEscalation: false
@@ -26,7 +26,7 @@ spec:
         - {name: config, mountPath: /config}
     # Keeps them current. Replace the command of --on-change with one that makes the application reload.
     - name: sync
-      image: localhost/concordfs:0.6.0
+      image: localhost/concordfs:0.7.0
       restartPolicy: Always
       args: [sync, -f, --join, /secret/invitation, --data, /state, --on-change, "echo the files have changed", /config]
       securityContext: *restricted
@@ -40,7 +40,7 @@ spec:
   containers:
     # Put your application here.
     - name: app
-      image: localhost/concordfs:0.6.0
+      image: localhost/concordfs:0.7.0
       command: [sh, -c, "trap exit TERM; sleep 3650d & wait"]
       securityContext: *restricted
       volumeMounts:
