@@ -64,8 +64,13 @@ enum level {
     LEVEL_LASTING_KEYS = 7,
     /* hosts that expired or were refused are recorded (cluster/fleet/lockout.h) */
     LEVEL_LOCKOUTS = LEVEL_LASTING_KEYS,
+    /* every leader carries out "rollout restart" (proto/rollout.h) */
+    LEVEL_RESTARTS = 8,
+    /* a file keeps its set-ID bits if a credential only takes permissions from it
+     * (mvcc/store/publishers.h) */
+    LEVEL_NARROWING = LEVEL_RESTARTS,
 
-    LEVEL_KNOWN = LEVEL_LASTING_KEYS /* the highest one that this program knows */
+    LEVEL_KNOWN = LEVEL_RESTARTS /* the highest one that this program knows */
 };
 
 /* The field of an encoded membership that has the level (schema/member.proto). The store reads it

@@ -19,8 +19,8 @@
  *   R2  A folder is in the list if and only if it has a record that is not ENDED.
  *   R3  confirmed never decreases. Under a policy, the folder does not change after it up to base.
  *   R4  While a rollout runs, confirmed <= base < first <= target.
- *   R5  Fields and values marked "level 6" are stored only from LEVEL_SAFEGUARDS on. Commands of
- * 0.4 read such a value as the nearest one that they know, and drop such fields when they write.
+ *   R5  Fields and values marked with a level are stored only from that level on. Older commands
+ *       read such a value as the nearest one that they know, and drop such fields when they write.
  *
  * An attempt is one run of the steps for one target.
  *
@@ -121,6 +121,8 @@ enum rollout_request {
     ROLLOUT_REQUEST_ABORT,   /* fails the rollout that runs, or else the changes that wait */
     ROLLOUT_REQUEST_UNSET,   /* PROMOTE, and the record becomes ENDED */
     ROLLOUT_REQUEST_RETRY, /* level 6: forgets losses and delays, and tries failed changes again */
+    /* Level 8: ends the attempt that runs if edits wait behind it, and otherwise does nothing. */
+    ROLLOUT_REQUEST_RESTART,
 };
 
 /* What the current step waits for. */
@@ -284,6 +286,9 @@ struct rollout_record {
     struct rollout_result untested;
     struct rollout_repeats repeats;
     struct rollout_losses losses;
+    /* Level 8: the target of the last attempt that ROLLOUT_REQUEST_RESTART has ended, or 0. It
+     * tells the command whether its request had an effect. */
+    kv_rev restarted;
 };
 
 static inline bool rollout_has_target(const struct rollout_record *record)

@@ -132,7 +132,10 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.max_failures = record->policy.max_failures;
     message.is_once = record->policy.is_once;
     message.wants_retry = record->request == ROLLOUT_REQUEST_RETRY;
-    message.request = message.wants_retry ? ROLLOUT_REQUEST_NONE : record->request;
+    message.wants_restart = record->request == ROLLOUT_REQUEST_RESTART;
+    message.request =
+        record->request > ROLLOUT_REQUEST_UNSET ? ROLLOUT_REQUEST_NONE : record->request;
+    message.restarted = record->restarted;
     message.state = record->state;
     message.confirmed = record->confirmed;
     message.base_revision = record->base;
@@ -295,6 +298,9 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
 {
     if (message->wants_retry)
         ret->request = ROLLOUT_REQUEST_RETRY;
+    else if (message->wants_restart)
+        ret->request = ROLLOUT_REQUEST_RESTART;
+    ret->restarted = message->restarted;
     ret->policy.max_failures_percent = narrow(message->max_failures_percent);
     ret->returned = message->returned;
     ret->withdrawals = narrow(message->withdrawals);

@@ -10,10 +10,11 @@
 
 /* A program without generations ignores them, and drops them from the records that it changes.
  * The same holds for the mark of unfinished files. It also ignores the system keys and settings of
- * LEVEL_SAFEGUARDS. LEVEL_LASTING_KEYS affects only the membership, which no backup has. */
+ * LEVEL_SAFEGUARDS, and a pending request of LEVEL_RESTARTS. LEVEL_LASTING_KEYS affects only the
+ * membership, which no backup has. */
 static unsigned level_to_read(unsigned level)
 {
-    return level >= LEVEL_GENERATIONS && level <= LEVEL_LASTING_KEYS ? LEVEL_MOUNTS : level;
+    return level >= LEVEL_GENERATIONS && level <= LEVEL_RESTARTS ? LEVEL_MOUNTS : level;
 }
 
 enum err_code restore_describe(const struct view *view, struct restore_summary *ret,

@@ -202,6 +202,7 @@
     /* returns */ \
     X(RETURN_NOT_SENT, "hosts keep the files of an attempt that has ended unconfirmed") \
     X(RETURN_NEEDS_MEMBER, "a host that a change has cut off does not return by itself") \
+    X(MOUNT_STARTS_ON_TRIAL, "a mount starts with unconfirmed files although a member answers") \
     /* fair tests */ \
     X(ROLLOUT_TRIES_BROKEN, "a host that fails on the confirmed files is tried like any other") \
     X(ROLLOUT_COUNTS_UNAFFECTED, "a host whose output is unchanged approves a step") \
@@ -228,6 +229,7 @@
     X(ROLLOUT_IGNORES_WITHDRAWAL, "an attempt continues after its change was taken back") \
     X(ROLLOUT_IGNORES_UNDO, "an undo to an unconfirmed version is no withdrawal") \
     X(ROLLOUT_WITHDRAWS_LATE, "a partial withdrawal ends the last step") \
+    X(ROLLOUT_RESTARTS_ALWAYS, "a restart stops a rollout behind which only a swap file waits") \
     X(ROLLOUT_UNDOES_MITIGATION, "a change that only failing hosts have tried is undone") \
     /* commands of hosts */ \
     X(GATE_CHECKS_APPLIED_FILES, "a check can reject the files that were last applied") \

@@ -20,7 +20,7 @@ static const char help[] =
     "usage: concordfs rollout set DIR [--steps STEPS] [--bake TIME] [--max-failures N]\n"
     "       concordfs rollout status [--join FILE] [DIR]\n"
     "       concordfs rollout promote [--force] DIR\n"
-    "       concordfs rollout abort|retry|unset DIR\n"
+    "       concordfs rollout abort|restart|retry|unset DIR\n"
     "\n"
     "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
     "fail, they return to the confirmed files. The cluster also undoes the changes in DIR, if one\n"
@@ -30,6 +30,7 @@ static const char help[] =
     "  status              print the progress and the last results; without DIR, of all policies\n"
     "  promote             skip the remaining steps: send DIR as it is to all hosts\n"
     "  abort               fail the rollout that runs, and restore the confirmed state\n"
+    "  restart             if a later change waits, stop the rollout and send both from step 1\n"
     "  retry               forget lost hosts and delays, so that a change can reach other hosts\n"
     "  unset               remove the policy\n"
     "\n" OPTIONS_HELP "\n"
@@ -112,9 +113,9 @@ static void read_advice(struct rollout_command *command, const struct rollout_vi
                 rollout_advice_needs_hosts(view) ? get_survey(command) : NULL, ret);
 }
 
-/* promoted is the view before a promotion, or NULL. */
+/* order has led to view, or is NULL. */
 static void print_json(struct rollout_command *command, const struct rollout_view *view,
-                       const struct rollout_view *promoted, enum pack_part part)
+                       const struct rollout_order *order, enum pack_part part)
 {
     struct invocation *invocation = &command->invocation;
     const struct roster_view *hosts = hosts_for_percentage(command, &view->record);
@@ -122,8 +123,10 @@ static void print_json(struct rollout_command *command, const struct rollout_vie
     struct json_t *json = fleet_json_rollout(
         view, bytes_of_text(rollout_path(invocation, view->folder)), clock_wall_ns(clock_system()));
     add_files(invocation, view, view->revision, "unconfirmed", json);
-    if (promoted)
-        add_files(invocation, promoted, view->record.confirmed, "promoted", json);
+    if (order && order->request == ROLLOUT_REQUEST_PROMOTE)
+        add_files(invocation, &order->before, view->record.confirmed, "promoted", json);
+    if (order && order->request == ROLLOUT_REQUEST_RESTART)
+        pack_add(json, "{sb}", "restarted", order->was_needed);
     if (hosts)
         pack_add(json, "{so}", "allowed_failures",
                  pack_unsigned(policy_allowed_failures(&view->record.policy, view->folder, hosts)));
@@ -195,6 +198,19 @@ static void print_status(struct rollout_command *command, const struct rollout_v
         print_result(invocation, &record->results[i]);
 }
 
+static void format_restart(const struct rollout_order *order, struct buf *ret)
+{
+    const struct rollout_record *before = &order->before.record;
+    if (!order->was_needed) {
+        buf_append_format(ret, "nothing to restart: no later change waits behind a running "
+                               "rollout\n");
+        return;
+    }
+    buf_append_format(ret, "stopped the rollout of ");
+    rollout_format_revisions(before->first, before->target, ret);
+    buf_append_format(ret, "; the folder's newest state begins at step 1\n");
+}
+
 /* Prints the results that the order has added, and what is left. */
 static void print_order(struct invocation *invocation, const struct rollout_order *order)
 {
@@ -210,7 +226,9 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
         format_files(invocation, &order->before, after->confirmed, "promoted", &text);
         rollout_format_lost(before, &text);
     }
-    if (!order->was_needed)
+    if (order->request == ROLLOUT_REQUEST_RESTART)
+        format_restart(order, &text);
+    else if (!order->was_needed)
         buf_append_format(&text, "nothing to %s: ",
                           order->request == ROLLOUT_REQUEST_ABORT   ? "abort"
                           : order->request == ROLLOUT_REQUEST_RETRY ? "retry"
@@ -313,8 +331,7 @@ static int submit(struct rollout_command *command, enum rollout_request request)
     if (code)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
-        print_json(command, &order.after, request == ROLLOUT_REQUEST_PROMOTE ? &order.before : NULL,
-                   PACK_LINE);
+        print_json(command, &order.after, &order, PACK_LINE);
     else
         print_order(invocation, &order);
     const struct rollout_record *after = &order.after.record;
@@ -340,6 +357,7 @@ static const struct action {
     {"status", .run = status},
     {"promote", .request = ROLLOUT_REQUEST_PROMOTE},
     {"abort", .request = ROLLOUT_REQUEST_ABORT},
+    {"restart", .request = ROLLOUT_REQUEST_RESTART},
     {"retry", .request = ROLLOUT_REQUEST_RETRY},
     {"unset", .request = ROLLOUT_REQUEST_UNSET},
 };

@@ -115,17 +115,23 @@ static enum err_code check_level(struct client *client, struct err *err)
                    LEVEL_ROLLOUTS);
 }
 
-enum err_code rollout_require_safeguards(struct client *client, const char *feature,
-                                         struct err *err)
+static enum err_code require_level(struct client *client, const char *feature, enum level needed,
+                                   struct err *err)
 {
     unsigned level;
     enum err_code code = client_read_level(client, &level, err);
-    if (code || level >= LEVEL_SAFEGUARDS)
+    if (code || level >= needed)
         return code;
     return err_set(
         err, ERR_NOT_CAPABLE,
         "%s needs feature level %d: upgrade every member. \"concordfs status\" shows the level",
-        feature, LEVEL_SAFEGUARDS);
+        feature, needed);
+}
+
+enum err_code rollout_require_safeguards(struct client *client, const char *feature,
+                                         struct err *err)
+{
+    return require_level(client, feature, LEVEL_SAFEGUARDS, err);
 }
 
 static enum err_code check_folder(struct invocation *invocation, struct bytes folder,
@@ -437,10 +443,25 @@ static enum err_code check_finished(struct client *client, const struct rollout_
     return code;
 }
 
-static bool has_something_to_retry(const struct rollout_view *view)
+static enum err_code check_support(struct client *client, enum rollout_request request,
+                                   struct err *err)
 {
-    enum rollout_phase phase = rollout_view_phase(view);
-    return view->record.losses.count || view->record.repeats.count || phase == ROLLOUT_PHASE_FAILED;
+    if (request == ROLLOUT_REQUEST_RETRY)
+        return rollout_require_safeguards(client, "retry", err);
+    if (request == ROLLOUT_REQUEST_RESTART)
+        return require_level(client, "restart", LEVEL_RESTARTS, err);
+    return ERR_OK;
+}
+
+static bool may_have_effect(const struct rollout_view *view, enum rollout_request request)
+{
+    const struct rollout_record *record = &view->record;
+    if (request == ROLLOUT_REQUEST_RETRY)
+        return record->losses.count || record->repeats.count ||
+               rollout_view_phase(view) == ROLLOUT_PHASE_FAILED;
+    if (request == ROLLOUT_REQUEST_RESTART)
+        return record->state == ROLLOUT_RUNNING && view->waiting_last;
+    return rollout_view_base(view) || request == ROLLOUT_REQUEST_UNSET;
 }
 
 static enum err_code try_request(struct invocation *invocation, struct bytes folder,
@@ -458,9 +479,9 @@ static enum err_code try_request(struct invocation *invocation, struct bytes fol
     kv_rev base = rollout_view_base(view);
     bool is_unset = order->request == ROLLOUT_REQUEST_UNSET;
     order->after = *view;
-    if (is_retry && (code = rollout_require_safeguards(&invocation->client, "retry", err)))
+    if ((code = check_support(&invocation->client, order->request, err)))
         return code;
-    order->was_needed = is_retry ? has_something_to_retry(view) : base || is_unset;
+    order->was_needed = may_have_effect(view, order->request);
     if (!order->was_needed || view->record.request == order->request)
         return ERR_OK;
     if (view->record.request != ROLLOUT_REQUEST_NONE)
@@ -506,5 +527,8 @@ enum err_code rollout_submit(struct invocation *invocation, struct bytes folder,
             return err_wrap(err, ERR_TIMEOUT,
                             "the request is stored; see \"concordfs rollout status\"");
     }
+    /* Only the leader knows whether more than swap files and keys with a lease has waited. */
+    if (!code && order->request == ROLLOUT_REQUEST_RESTART)
+        order->was_needed &= order->after.record.restarted >= order->before.record.target;
     return code;
 }

@@ -44,14 +44,14 @@ struct rollout_order {
     enum rollout_request request;
     bool may_promote; /* UNSET: also if changes are unconfirmed; PROMOTE: or have failed */
     /* These are set by rollout_submit. */
-    bool was_needed; /* false: there was nothing to promote, abort or retry */
+    bool was_needed; /* false: there was nothing to promote, abort, retry or restart */
     struct rollout_view before, after;
 };
 
 /* Stores the request, and waits until the leader has carried it out. Errors:
  *   NOT_FOUND  folder has no policy
  *   INVALID    UNSET, and changes are unconfirmed; PROMOTE, and one of them has failed
- *   NOT_CAPABLE  RETRY below LEVEL_SAFEGUARDS
+ *   NOT_CAPABLE  RETRY below LEVEL_SAFEGUARDS; RESTART below LEVEL_RESTARTS
  *   TIMEOUT    the leader may still carry it out */
 enum err_code rollout_submit(struct invocation *invocation, struct bytes folder,
                              struct rollout_order *order, struct err *err) MUST_USE;

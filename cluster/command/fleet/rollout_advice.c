@@ -54,21 +54,15 @@ static void append_data(struct adviser *self)
     terminal_shell_word(self->facts->data ? self->facts->data : "MOUNT", &self->command);
 }
 
-static void append_action(struct adviser *self, const char *action)
+static void suggest_action(struct adviser *self, const char *action, const char *purpose)
 {
     const char *path = self->facts->path;
     char *key = bytes_to_text(self->facts->view->folder);
-    buf_append_format(&self->command, "%sconcordfs rollout %s", self->command.size ? "; " : "",
-                      action);
+    buf_append_format(&self->command, "concordfs rollout %s", action);
     terminal_shell_word(path ? path : key, &self->command);
     if (!path)
         append_data(self);
     free(key);
-}
-
-static void suggest_action(struct adviser *self, const char *action, const char *purpose)
-{
-    append_action(self, action);
     add_remedy(self, purpose);
 }
 
@@ -277,15 +271,13 @@ static void explain_failure(struct adviser *self)
     suggest_abort(self);
 }
 
-/* With later edits, an abort only stops the rollout, and exits with 1. */
 static void explain_overwriting(struct adviser *self)
 {
     buf_append_format(&self->text, "a later change overwrites files of ");
     rollout_format_revisions(self->record->first, self->record->target, &self->text);
     add_note(self, "overwritten", ADVICE_NOTABLE,
              ", but that earlier version goes on to all hosts first");
-    append_action(self, "abort");
-    suggest_action(self, "retry", "to stop it while it runs, and send the new one");
+    suggest_action(self, "restart", "to stop it, and send the new one instead");
 }
 
 /* Returns the last withdrawal, unless a change after it has reached hosts and has its result. */

@@ -1,6 +1,6 @@
 /* The leader's work for one record of proto/rollout.h.
  *
- *     IDLE ──changes, then quiet──▶ RUNNING ──all steps, promote, or a withdrawal──▶ IDLE
+ *     IDLE ──changes, then quiet──▶ RUNNING ──all steps, promote, restart, or a withdrawal──▶ IDLE
  *                                     │ a failure, or abort
  *                                     ▼
  *                                  UNDOING ──restored, or not to be undone──▶ IDLE

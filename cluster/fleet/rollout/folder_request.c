@@ -1,8 +1,10 @@
 /* Carries out the requests of commands. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "cluster/fleet/rollout/losses.h"
+#include "proto/base/mutant.h"
 
 /* An undo would remove the changes that have waited. Without their mark, no rollout follows. */
 static void stop_without_undo(struct work *work)
@@ -39,13 +41,20 @@ static void promote(struct work *work, bool is_unset)
     folder_confirm(work, has_target ? record->target : record->confirmed, is_unset);
 }
 
+/* Swap files and keys with a lease are no edits. */
+static bool do_edits_wait_behind_attempt(const struct work *work)
+{
+    return work->record.state == ROLLOUT_RUNNING &&
+           (work->edits.last > work->record.target ||
+            (MUTANT(ROLLOUT_RESTARTS_ALWAYS) && work->stored->changed));
+}
+
 static void abort_changes(struct work *work)
 {
     struct rollout_record *record = &work->record;
-    bool is_running = record->state == ROLLOUT_RUNNING;
-    bool has_later_edits = is_running && work->edits.last > record->target;
+    bool has_later_edits = do_edits_wait_behind_attempt(work);
     bool takes = work->stored->changed && record->state != ROLLOUT_UNDOING;
-    if (is_running)
+    if (record->state == ROLLOUT_RUNNING)
         (void)folder_end_attempt(work);
     if (takes) {
         folder_take_changes(work);
@@ -73,6 +82,25 @@ static void retry(struct work *work)
         folder_write_record(work);
 }
 
+/* The next attempt begins like any other, once the writer has paused, so it takes no half of a job.
+ * The ended one gets no result: its changes are still in the folder, and share that of the next.
+ * Its hosts are remembered as after any other unconfirmed attempt, in case it has broken them. */
+static void restart(struct work *work)
+{
+    struct rollout_record *record = &work->record;
+    if (do_edits_wait_behind_attempt(work)) {
+        kv_rev first = record->first;
+        record->restarted = record->target;
+        buf_append_format(&work->folder->announcement,
+                          "the rollout of revision %" PRId64 " was stopped for a restart",
+                          record->target);
+        (void)folder_end_attempt(work);
+        folder_enter_idle(work);
+        record->first = first;
+    }
+    folder_write_record(work);
+}
+
 void folder_follow_request(struct work *work)
 {
     enum rollout_request request = work->record.request;
@@ -83,6 +111,8 @@ void folder_follow_request(struct work *work)
         abort_changes(work);
     else if (request == ROLLOUT_REQUEST_RETRY)
         retry(work);
+    else if (request == ROLLOUT_REQUEST_RESTART)
+        restart(work);
     else
         promote(work, request == ROLLOUT_REQUEST_UNSET);
 }
