@@ -5,6 +5,7 @@
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/acl.h"
+#include "proto/level.h"
 #include "proto/pieces.h"
 
 #define SET_ID_BITS ((uint32_t)(S_ISUID | S_ISGID))
@@ -138,6 +139,7 @@ enum err_code publishers_admit(struct txn *txn, const struct entry_request *requ
 struct ancestry {
     const struct history_source *source;
     const struct publisher *publisher;
+    unsigned level;         /* of the cluster */
     struct bytes directory; /* of the keys that they are above */
     struct buf folders;     /* struct meta */
 };
@@ -226,6 +228,16 @@ static void drop_privileges(struct meta *meta)
     meta->xattr_count = kept;
 }
 
+/* Such a change lets nobody run the file, or run other code by it, who could not before. */
+static bool only_removes_permissions(const struct tree_pair *pair)
+{
+    const struct history_state *before = &pair->before.state, *after = &pair->after.state;
+    unsigned aspects = pair->aspects | history_attribute_aspects(before, after);
+    return (aspects & ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS)) == HISTORY_MODE &&
+           before->meta.has_mode && after->meta.has_mode &&
+           !(after->meta.mode & ~before->meta.mode);
+}
+
 static enum err_code refuse_attribute(const struct ancestry *ancestry, struct bytes key,
                                       const char *what)
 {
@@ -251,7 +263,8 @@ static enum err_code confine_attributes(struct ancestry *ancestry, struct tree_p
     for (size_t i = 0; i < meta->xattr_count; i++)
         if (!may_have_xattr(before, &meta->xattrs[i]))
             return refuse_attribute(ancestry, pair->key, "an extended attribute");
-    if (!pair->is_directory)
+    bool is_narrowed = ancestry->level >= LEVEL_NARROWING && only_removes_permissions(pair);
+    if (!pair->is_directory && !is_narrowed)
         drop_privileges(meta);
     return ERR_OK;
 }
@@ -294,7 +307,8 @@ static enum err_code confine_step(struct ancestry *ancestry, bool is_publish,
 enum err_code publishers_confine(const struct txn *txn, const struct history_source *source,
                                  const struct history_change *change, struct plan *plan)
 {
-    struct ancestry ancestry = {.source = source, .publisher = &txn->publisher->record};
+    struct ancestry ancestry = {
+        .source = source, .publisher = &txn->publisher->record, .level = txn->store->level};
     enum err_code code = check_root(source, ancestry.publisher);
     for (size_t i = 0; i < plan->count && !code; i++)
         code = confine_step(&ancestry, change->action == HISTORY_PUBLISH, &plan->steps[i]->pair);

@@ -10,7 +10,8 @@
  *
  * A publish keeps the owner and the extended attributes of what exists. What is new has the user
  * and group of a folder above it within the prefix, and no extended attributes but ACLs. A file
- * that it writes loses its set-ID bits and capabilities; a folder can only inherit set-group-ID.
+ * that it changes loses its set-ID bits and capabilities, from LEVEL_NARROWING on unless it only
+ * loses permissions; a folder can only inherit set-group-ID.
  *
  * Threads: writer only. All functions can return IO and CORRUPT.
  */

@@ -338,6 +338,24 @@ static void test_pieces(void)
     expect(&ci, "the id of a deleted piece", stage(id + 1, own), ERR_EXISTS);
 }
 
+static void check_mode_after(const char *what, uint32_t given, uint32_t stored)
+{
+    struct meta meta = stored_meta(KV_META_PREFIX "/app/setuid");
+    struct history_edit edit = {.key = T("/app/setuid"), .kind = HISTORY_EDIT_ATTRIBUTES};
+    meta.mode = given;
+    ALLOWED(publish("/app", edit, meta));
+    kv_rev published = response.revision;
+    holds(what, stored_meta(KV_META_PREFIX "/app/setuid").mode == stored);
+    ALLOWED(change(HISTORY_RESTORE, "/app", published - 1, published));
+}
+
+static void test_modes_of_setuid_file(void)
+{
+    check_mode_after("a narrower mode stays set-ID", 04750, 04750);
+    check_mode_after("a wider mode does not", 04775, 0775);
+    check_mode_after("nor does one that is partly wider", 04770, 0770);
+}
+
 static void test_changes(void)
 {
     const struct meta plain = {0};
@@ -359,6 +377,7 @@ static void test_changes(void)
     ALLOWED(file("/app/linked", stored_meta(KV_META_PREFIX "/app/linked")));
     expect(&admin, "the other link", range("/secret/linked", ""), ERR_OK);
     holds("it is unchanged", bytes_equal(response.result.range.items[0].value, T("old\n")));
+    test_modes_of_setuid_file();
     ALLOWED(file("/app/setuid", stored_meta(KV_META_PREFIX "/app/setuid")));
     kv_rev published = response.revision;
     holds("new content is not set-ID", stored_meta(KV_META_PREFIX "/app/setuid").mode == 0755);

@@ -29,9 +29,9 @@ static const char help[] =
     "\n"
     "Makes the folder DIR of a mount equal to the local folder SOURCE, in one revision. It\n"
     "compares content, type and execute bit, and sends only what differs. Existing files keep\n"
-    "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE,\n"
-    "and inherit a group and a default ACL as with cp. If DIR has a policy, the change reaches "
-    "the\n"
+    "their owner and other permissions. New ones get the owner of DIR and their mode in SOURCE,\n"
+    "and inherit a group and a default ACL as with cp. They are never writable by all users, and\n"
+    "by their group only in a folder that it shares. If DIR has a policy, the change reaches the\n"
     "hosts in steps, and --wait and --rollback follow its rollout.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
@@ -84,6 +84,8 @@ static const struct option_row options[] = {
      OPTION_CALL(struct publish_command, exclusions, take_exclusion)},
     {"dereference", 'L', NULL, "follow symbolic links in SOURCE, and publish what they lead to",
      OPTION_FLAG(struct publish_command, source.follows_links)},
+    {"modes", 0, NULL, "take permissions from existing files that a new copy would not have",
+     OPTION_FLAG(struct publish_command, plan.narrows_modes), .since = 7},
     {"preserve", 0, NULL, "also copy modes, owners, times of files, ACLs and extended attributes",
      OPTION_FLAG(struct publish_command, plan.preserves)},
     {"force", 0, NULL,
@@ -131,6 +133,9 @@ static int check_usage(const struct publish_command *command)
         return cmd_usage("publish", "the message has more than %d bytes", HISTORY_MESSAGE_SIZE_MAX);
     if (command->check && !command->check[strspn(command->check, " \t\n")])
         return cmd_usage("publish", "the command of --check is empty");
+    if (command->plan.narrows_modes && command->plan.preserves)
+        return cmd_usage("publish", "--modes only takes permissions away, and --preserve copies "
+                                    "them; give one of the two");
     if (invocation->join && command->plan.preserves)
         return cmd_usage(
             "publish",

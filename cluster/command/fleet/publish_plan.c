@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/command/fleet/publish_modes.h"
 #include "proto/acl.h"
 #include "proto/layout.h"
 #include "proto/base/check.h"
@@ -332,27 +333,69 @@ static void inherit_group(const struct meta *folder, struct meta *meta)
         meta->mode |= S_ISGID;
 }
 
+static const struct meta *folder_of(const struct planner *planner, const struct source_entry *entry)
+{
+    return entry->path[0] ? planner->folders[entry->parent] : &planner->above;
+}
+
 static struct meta new_attributes(const struct planner *planner, const struct source_entry *entry)
 {
-    const struct meta *folder = entry->path[0] ? planner->folders[entry->parent] : &planner->above;
+    const struct meta *folder = folder_of(planner, entry);
     struct bytes acl = xattr_get(folder, ACL_DEFAULT);
-    enum meta_type type = type_of(entry);
-    mode_t mask = type == META_DIRECTORY ? 07777 : type == META_FILE ? 0777 : 0;
-    if (planner->plan->client->publisher)
-        mask &= ~(mode_t)(S_ISUID | S_ISGID);
-    struct meta meta = {.type = type,
-                        .has_mode = type != META_SYMLINK,
-                        .mode = entry->status.st_mode & mask,
+    struct meta meta = {.type = type_of(entry),
                         .has_owner = planner->owner.has_owner,
                         .uid = planner->owner.uid,
                         .gid = planner->owner.gid};
+    meta.has_mode = meta.type != META_SYMLINK;
+    if (meta.has_mode)
+        meta.mode = publish_modes_of_copy(entry->status.st_mode, folder);
+    if (meta.type == META_DIRECTORY)
+        meta.mode |= entry->status.st_mode & (planner->plan->client->publisher ? S_ISVTX : 07000);
     if (folder->has_mode && (folder->mode & S_ISGID))
         inherit_group(folder, &meta);
-    if (acl.size && type != META_SYMLINK) {
-        meta.mode &= acl_mode(acl, 07777);
+    if (acl.size && meta.has_mode)
         acl_inherit(acl, &planner->plan->arena, &meta);
-    }
     return meta;
+}
+
+/* A file without a stored mode has the mount's default, which may keep it private. Returns unknown
+ * if no mount shows the file. */
+static mode_t shown_mode(struct planner *planner, struct bytes key, const struct meta *meta,
+                         mode_t unknown)
+{
+    struct stat status;
+    const struct location *location = planner->plan->location;
+    if (meta->has_mode)
+        return meta->mode;
+    buf_clear(&planner->path);
+    location_append_path(location, key, &planner->path);
+    buf_append_u8(&planner->path, '\0');
+    bool is_shown = location->path && lstat((const char *)planner->path.data, &status) == 0;
+    return is_shown ? status.st_mode & 0777 : unknown;
+}
+
+/* Returns the mode that a mount shows by default if there is no stored one. */
+static mode_t default_mode(const struct source_entry *entry)
+{
+    return S_ISDIR(entry->status.st_mode) ? 0755 : 0644;
+}
+
+/* Applies --modes to the attributes of an existing file or folder. */
+static void narrow_mode(struct planner *planner, const struct source_entry *entry, struct bytes key,
+                        struct meta *meta)
+{
+    if (!planner->plan->narrows_modes || S_ISLNK(entry->status.st_mode))
+        return;
+    mode_t allowed = entry->path[0]
+                         ? publish_modes_of_copy(entry->status.st_mode, folder_of(planner, entry))
+                         : publish_modes_of_top(meta);
+    mode_t removed = 0777 & ~allowed;
+    if (!((meta->has_mode ? meta->mode : default_mode(entry)) & removed))
+        return;
+    /* With authentication, mounts keep a file without a mode private, but not a folder. */
+    mode_t unknown = S_ISDIR(entry->status.st_mode) ? default_mode(entry) : 0600;
+    meta->mode = shown_mode(planner, key, meta, unknown) & ~removed;
+    meta->has_mode = true;
 }
 
 static int by_found_key(const void *wanted, const void *change)
@@ -386,24 +429,9 @@ static void find_folders(struct planner *planner)
         *meta = found                             ? found->difference.after.meta
                 : exists_implicitly(planner, key) ? (struct meta){0}
                                                   : new_attributes(planner, key->entry);
+        narrow_mode(planner, key->entry, key->key, meta);
         planner->folders[key->entry - plan->source->entries] = meta;
     }
-}
-
-/* A file without a stored mode has the mount's default, which may keep it private. Returns unknown
- * if no mount shows the file. */
-static mode_t shown_mode(struct planner *planner, struct bytes key, const struct meta *meta,
-                         mode_t unknown)
-{
-    struct stat status;
-    const struct location *location = planner->plan->location;
-    if (meta->has_mode)
-        return meta->mode;
-    buf_clear(&planner->path);
-    location_append_path(location, key, &planner->path);
-    buf_append_u8(&planner->path, '\0');
-    bool is_shown = location->path && lstat((const char *)planner->path.data, &status) == 0;
-    return is_shown ? status.st_mode & 0777 : unknown;
 }
 
 /* As in git, whoever may read an executable file may execute it. */
@@ -420,34 +448,44 @@ static void copy_execute_bit(struct planner *planner, const struct source_entry 
 
 /* ---- warnings ---- */
 
-static bool is_more_readable(mode_t mode, mode_t source_mode, bool is_directory)
+static void add_warning(struct planner *planner, struct publish_warning warning)
 {
-    mode_t others = is_directory ? S_IROTH | S_IXOTH : S_IROTH;
-    mode_t granted = source_mode | (source_mode & others) << 3; /* others include the group */
-    return mode & ~granted & (others | others << 3);
+    struct publish_plan *plan = planner->plan;
+    CHECK(plan->warning_count < plan->source->count + planner->current.count);
+    plan->warnings[plan->warning_count++] = warning;
 }
 
-/* The mode of the top folder is not compared: it is often that of a temporary folder. */
+/* Only write permission counts for the top folder: its source is often a temporary folder. */
 static void find_warning(struct planner *planner, const struct source_entry *entry,
                          const struct history_difference *difference)
 {
-    struct publish_plan *plan = planner->plan;
-    struct publish_warning warning = {.key = difference->key,
-                                      .source_mode = entry->status.st_mode & 0777};
-    bool applies = false;
+    const struct meta *meta = &difference->after.meta;
+    bool is_directory = difference->is_directory;
+    mode_t source_mode = entry->status.st_mode & 0777;
+    struct publish_warning warning = {
+        .key = difference->key, .mode = meta->mode & 0777, .source_mode = source_mode};
     if (S_ISLNK(entry->status.st_mode)) {
         warning.kind = PUBLISH_LINK_LEADS_OUT;
-        applies = source_tree_link_leads_out(plan->source, entry);
-    } else if (entry->path[0] &&
-               is_more_readable(0777, warning.source_mode, difference->is_directory)) {
-        warning.kind = PUBLISH_MORE_READABLE;
-        warning.mode = 0777 & shown_mode(planner, difference->key, &difference->after.meta,
-                                         difference->is_directory ? 0755 : 0644);
-        applies = is_more_readable(warning.mode, warning.source_mode, difference->is_directory);
+        if (source_tree_link_leads_out(planner->plan->source, entry))
+            add_warning(planner, warning);
+        return;
     }
-    CHECK(plan->warning_count < plan->source->count);
-    if (applies)
-        plan->warnings[plan->warning_count++] = warning;
+    if (planner->plan->preserves)
+        return;
+    bool is_source_private =
+        entry->path[0] && publish_modes_is_more_readable(0777, source_mode, is_directory);
+    if (is_source_private)
+        warning.mode = 0777 & shown_mode(planner, difference->key, meta, default_mode(entry));
+    if (publish_modes_is_writable_by_all(meta))
+        warning.kind = PUBLISH_WRITABLE_BY_ALL;
+    else if (is_source_private &&
+             publish_modes_is_more_readable(warning.mode, source_mode, is_directory))
+        warning.kind = PUBLISH_MORE_READABLE;
+    else if (publish_modes_is_writable_without_team(meta) && !(source_mode & S_IWGRP))
+        warning.kind = PUBLISH_WRITABLE_BY_GROUP;
+    else
+        return;
+    add_warning(planner, warning);
 }
 
 /* ---- changes ---- */
@@ -468,6 +506,7 @@ static enum err_code compare_entry(struct planner *planner, const struct source_
         code = copy_attributes(planner, entry, &after->meta);
     else if (is_kept && after->meta.type == META_FILE)
         copy_execute_bit(planner, entry, difference->key, &after->meta);
+    narrow_mode(planner, entry, difference->key, &after->meta);
     difference->aspects = history_attribute_aspects(before, after);
     after->meta.is_unfinished = false; /* the mark is of the old content */
     if (!code && is_kept && !difference->is_directory)
@@ -563,14 +602,20 @@ static enum err_code plan_surplus(struct planner *planner, const struct history_
     /* No mount shows a value at the key of its root. */
     if (planner->base.size == 0 && bytes_equal(found->key, planner->plan->location->scope.key))
         return ERR_OK;
-    if (!matches_exclusions(planner->plan, found) &&
-        !(found->is_directory && has_key_below(&planner->excluded, found->key))) {
+    bool stays = matches_exclusions(planner->plan, found) ||
+                 (found->is_directory && has_key_below(&planner->excluded, found->key));
+    if (!stays) {
         add_change(planner, &(struct history_difference){.key = found->key,
                                                          .is_directory = found->is_directory,
                                                          .aspects = HISTORY_EXISTENCE,
                                                          .before = found->after});
         return ERR_OK;
     }
+    if (!planner->plan->preserves && publish_modes_is_writable_by_all(&found->after.meta))
+        add_warning(planner,
+                    (struct publish_warning){.kind = PUBLISH_EXCLUDED_WRITABLE_BY_ALL,
+                                             .key = arena_copy(&planner->plan->arena, found->key),
+                                             .mode = found->after.meta.mode & 0777});
     const struct source_key *file = find_source(planner->plan, found->key, false);
     return file ? obstructed(planner, file) : ERR_OK;
 }
@@ -603,10 +648,11 @@ static enum err_code make(struct publish_plan *plan, const struct bytes *rewritt
     change_list_clear(&plan->leased);
     change_list_clear(&plan->closed);
     arena_clear(&plan->arena);
-    plan->warnings = ARENA_NEW_ARRAY(&plan->arena, struct publish_warning, plan->source->count);
-    plan->warning_count = 0;
     exclusions_top_path(&planner.top, &planner.base);
     enum err_code code = list_current(&planner);
+    plan->warnings = ARENA_NEW_ARRAY(&plan->arena, struct publish_warning,
+                                     plan->source->count + planner.current.count);
+    plan->warning_count = 0;
     if (!code)
         code = inspect_folder(&planner);
     if (!code)

@@ -2,8 +2,9 @@
  *
  *   - Content, type and the owner's execute bit are compared; with preserves, all attributes.
  *   - An existing file keeps its other attributes. A new one, or one of another type, gets the
- *     owner of the cluster's folder and the source's mode without set-id bits. As with cp, it
- *     inherits the group of a set-group-ID folder, and the default ACL, which may narrow its mode.
+ *     owner of the cluster's folder and the mode that publish_modes.h gives it. As with cp, it
+ *     inherits the group of a set-group-ID folder, and the default ACL.
+ *   - With narrows_modes, an existing file or folder loses what a new one would lack.
  *   - Excluded paths and keys with a lease stay, and so do the folders that contain them.
  */
 #ifndef CLUSTER_COMMAND_FLEET_PUBLISH_PLAN_H
@@ -18,18 +19,21 @@ struct publish_warning {
     enum publish_warning_kind {
         PUBLISH_LINK_LEADS_OUT,
         PUBLISH_MORE_READABLE, /* it keeps a mode that lets more users read it than its source's */
+        PUBLISH_WRITABLE_BY_GROUP, /* unlike its source, and not for the sake of a team */
+        PUBLISH_WRITABLE_BY_ALL,
+        PUBLISH_EXCLUDED_WRITABLE_BY_ALL, /* no option of the publish would change it */
         PUBLISH_WARNING_KIND_COUNT
     } kind;
     struct bytes key;
-    mode_t mode, source_mode; /* MORE_READABLE */
+    mode_t mode, source_mode;
 };
 
-/* Fill in the first four fields, and zero the others. */
+/* Fill in the first five fields, and zero the others. */
 struct publish_plan {
     struct client *client;
     const struct location *location;
     const struct source_tree *source;
-    bool preserves;
+    bool preserves, narrows_modes; /* at most one */
 
     kv_rev revision;            /* with which the source was compared */
     struct change_list changes; /* in the order of keys; "after" is the state that is published */

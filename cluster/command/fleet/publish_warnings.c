@@ -4,7 +4,7 @@
 
 #include "cluster/command/history/undo_notices.h"
 
-#define NAMED_MAX 20 /* of each kind; the others are counted */
+#define NAMED_MAX 20 /* of each kind with a summary; the others are counted */
 
 static void warn_of_hard_links(const struct invocation *invocation,
                                const struct change_list *changes)
@@ -21,29 +21,44 @@ static void warn_of_hard_links(const struct invocation *invocation,
 static void print_warning(const struct invocation *invocation,
                           const struct publish_warning *warning)
 {
-    char text[128] = "is a link that leads out of the folder, so hosts may lack its target; -L "
-                     "publishes the target";
-    if (warning->kind == PUBLISH_MORE_READABLE)
-        snprintf(text, sizeof text,
-                 "keeps the mode %04o, which is more readable than its source (%04o); use chmod "
-                 "in a member's mount%s",
-                 warning->mode, warning->source_mode, invocation->join ? "" : ", or --preserve");
-    invocation_warn(invocation, warning->key, text);
+    struct buf text = {0};
+    unsigned mode = warning->mode;
+    if (warning->kind == PUBLISH_LINK_LEADS_OUT)
+        buf_append_format(&text, "is a link that leads out of the folder, so hosts may lack its "
+                                 "target; -L publishes the target");
+    else if (warning->kind == PUBLISH_MORE_READABLE)
+        buf_append_format(&text,
+                          "keeps the mode %04o, which is more readable than its source (%04o)",
+                          mode, warning->source_mode);
+    else
+        buf_append_format(&text, "keeps the mode %04o, so it is writable by %s", mode,
+                          warning->kind == PUBLISH_WRITABLE_BY_GROUP ? "its group" : "all users");
+    if (warning->kind == PUBLISH_EXCLUDED_WRITABLE_BY_ALL)
+        buf_append_format(&text, "; SOURCE does not have it, so use chmod in a member's mount");
+    else if (warning->kind != PUBLISH_LINK_LEADS_OUT)
+        buf_append_format(&text, "; --modes takes that away");
+    buf_append_u8(&text, '\0');
+    invocation_warn(invocation, warning->key, (const char *)text.data);
+    buf_release(&text);
 }
 
 void publish_warnings_print(const struct invocation *invocation, const struct publish_plan *plan)
 {
-    static const char *const kinds[PUBLISH_WARNING_KIND_COUNT] = {
+    /* What all users can write has no summary: each such file may have been tampered with. */
+    static const char *const summaries[PUBLISH_WARNING_KIND_COUNT] = {
         [PUBLISH_LINK_LEADS_OUT] = "links that lead out of the folder",
-        [PUBLISH_MORE_READABLE] = "files that stay more readable than their source"};
+        [PUBLISH_MORE_READABLE] = "files that stay more readable than their source",
+        [PUBLISH_WRITABLE_BY_GROUP] = "files that stay writable by their group"};
     size_t counts[PUBLISH_WARNING_KIND_COUNT] = {0};
     notice_obstacles(invocation, &plan->leased);
     warn_of_hard_links(invocation, &plan->changes);
-    for (size_t i = 0; i < plan->warning_count; i++)
-        if (++counts[plan->warnings[i].kind] <= NAMED_MAX)
+    for (size_t i = 0; i < plan->warning_count; i++) {
+        enum publish_warning_kind kind = plan->warnings[i].kind;
+        if (!summaries[kind] || ++counts[kind] <= NAMED_MAX)
             print_warning(invocation, &plan->warnings[i]);
+    }
     for (size_t kind = 0; kind < PUBLISH_WARNING_KIND_COUNT; kind++)
         if (counts[kind] > NAMED_MAX)
             fprintf(stderr, "concordfs publish: there are %zu %s; only the first %d are named\n",
-                    counts[kind], kinds[kind], NAMED_MAX);
+                    counts[kind], summaries[kind], NAMED_MAX);
 }

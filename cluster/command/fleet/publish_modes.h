@@ -1,0 +1,33 @@
+/* The permissions that a publish gives, takes away and warns of, unless it has --preserve.
+ *
+ * The modes of a checkout say little about what its author wants: git stores only the execute bit,
+ * and several CI runners clone with umask 0. So write permission for anyone but the owner has to be
+ * backed by the folder that a file is published into.
+ *
+ * Invariants
+ *   - Nothing that is new or narrowed is writable by all users.
+ *   - Narrowing adds no permission, and leaves set-ID and sticky bits alone.
+ *
+ * folder is the record of the cluster's folder that contains the file, or zeros. Pure.
+ */
+#ifndef CLUSTER_COMMAND_FLEET_PUBLISH_MODES_H
+#define CLUSTER_COMMAND_FLEET_PUBLISH_MODES_H
+
+#include <sys/stat.h>
+
+#include "proto/meta.h"
+
+/* Returns the permissions, within 0777, that a new copy of a source with source_mode gets. */
+mode_t publish_modes_of_copy(mode_t source_mode, const struct meta *folder);
+/* Returns the permissions that the top folder may keep. Its source is often a temporary folder of
+ * mode 700, and a credential cannot see its parent, so only its own record counts. */
+mode_t publish_modes_of_top(const struct meta *top);
+
+/* Returns true if mode lets users read who cannot read the source. */
+bool publish_modes_is_more_readable(mode_t mode, mode_t source_mode, bool is_directory);
+bool publish_modes_is_writable_by_all(const struct meta *meta);
+/* Returns true if the group of a file can write it, but is no team: it is root's group or none, and
+ * no ACL names another. Programs such as cron refuse such a file. */
+bool publish_modes_is_writable_without_team(const struct meta *meta);
+
+#endif
