@@ -274,8 +274,13 @@ static bool decode_own_host(const struct publish_guard *guard, const struct kv_i
 
 static struct bytes reduce_host(const struct publish_guard *guard, const struct fleet_host *host)
 {
-    struct fleet_host shown = {
-        .prefix = host->prefix, .enrolled = host->enrolled, .seen = host->seen, .stop = host->stop};
+    /* With the group, these are all fields by which roster_view_host decides whom to await. */
+    struct fleet_host shown = {.prefix = host->prefix,
+                               .enrolled = host->enrolled,
+                               .seen = host->seen,
+                               .is_ephemeral = host->is_ephemeral,
+                               .is_one_shot = host->is_one_shot,
+                               .stop = host->stop};
     struct buf value = {0};
     char id[MEMBER_KEY_TEXT_SIZE];
     member_key_format(&host->id, id);
