@@ -59,6 +59,8 @@ static inline bool status_is_of_client(struct bytes text)
 #define STATUS_SYNCED "directory"
 #define STATUS_SYNCED_ID "directory id" /* these two are absent up to release 0.5 */
 #define STATUS_UP_TO_DATE "up to date"
+#define STATUS_SYNC_EXPOSED "exposure warning"
+#define STATUS_SYNC_COPIES "space warning"
 static inline bool status_is_of_sync_client(struct bytes text)
 {
     return status_is_of_client(text) && status_find(text, STATUS_SYNCED).size;

@@ -60,8 +60,8 @@ dist_check_SCRIPTS += tests/script/sync-engine
 TESTS += tests/script/sync-engine
 
 # the command
-dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts
-TESTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts
+dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts tests/script/sync-warnings
+TESTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts tests/script/sync-warnings
 dist_check_SCRIPTS += tests/script/first-messages
 TESTS += tests/script/first-messages
 

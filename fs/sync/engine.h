@@ -26,6 +26,7 @@
 #define FS_SYNC_ENGINE_H
 
 #include "fs/hook/hook.h"
+#include "fs/sync/exposure.h"
 #include "fs/sync/installer.h"
 
 #define ENGINE_INSPECT_MS 60000
@@ -109,6 +110,7 @@ struct engine_state {
     bool is_withheld;                 /* by E8; installed is then the confirmed revision */
     kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
+    char exposure[EXPOSURE_TEXT_SIZE]; /* exposure.warning */
 };
 void engine_state_get(const struct engine *engine, struct engine_state *ret);
 

@@ -61,6 +61,7 @@ void engine_disk_release(struct engine_disk *disk)
     source_folder_free(disk->source_folder);
     objects_close(disk->objects);
     reserve_release(&disk->reserve);
+    exposure_release(&disk->exposure);
     buf_release(&disk->pending);
     free(disk->folder);
     free(disk->source_route);
@@ -220,9 +221,26 @@ static void try_save(struct engine_disk *disk)
         add_line(disk, LOG_LEVEL_WARNING, err.text);
 }
 
+/* A renderer that reads private files runs with umask 077, so it has opened its output on purpose.
+ */
+static void find_exposure(struct engine_disk *disk)
+{
+    const struct exporter *shown = disk->exporters[SIDE_SHOWN];
+    bool is_prefix_private =
+        shown && export_is_top_private(shown) &&
+        !(disk->options->render && work_folder_is_private(export_files(shown)));
+    exposure_update(&disk->exposure,
+                    &(struct exposure_input){.directory = disk->options->directory,
+                                             .files = disk->pass.tree.files,
+                                             .is_prefix_private = is_prefix_private,
+                                             .say = add_line,
+                                             .context = disk});
+}
+
 enum err_code engine_disk_note_installed(struct engine_disk *disk, struct err *err)
 {
     const struct engine_pass *pass = &disk->pass;
+    find_exposure(disk);
     accepted_note_installed(&disk->accepted, &pass->tree, pass->source, &pass->installation);
     try_save(disk);
     kv_rev fallback = pass->installation.fallback;
@@ -262,7 +280,10 @@ enum err_code engine_disk_withhold(struct engine_disk *disk, struct err *err)
     reserve_remove(&disk->reserve);
     disk->accepted.is_withheld = true;
     try_save(disk);
-    return install_tree(disk, err);
+    enum err_code code = install_tree(disk, err);
+    if (!code)
+        find_exposure(disk);
+    return code;
 }
 
 enum err_code engine_disk_review(struct engine_disk *disk, struct err *err)

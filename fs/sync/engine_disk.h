@@ -15,6 +15,7 @@
 #include "fs/sync/accepted.h"
 #include "fs/sync/engine.h"
 #include "fs/sync/export.h"
+#include "fs/sync/exposure.h"
 #include "fs/sync/reserve.h"
 #include "fs/sync/source_folder.h"
 
@@ -28,6 +29,7 @@ struct engine_disk {
     struct installer *installer; /* NULL until engine_disk_open has succeeded */
     struct accepted accepted;
     struct reserve reserve;
+    struct exposure exposure;
     struct source_folder *source_folder;
     struct exporter *exporters[SIDE_COUNT]; /* each is NULL until it is needed */
     struct buf lines;                       /* for the log: a level, a text and a NUL each */

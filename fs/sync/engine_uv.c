@@ -621,6 +621,7 @@ static void end_task(struct engine *engine)
     engine_disk_set_tree(&engine->disk, NULL);
     if (engine->disk.installer) {
         engine->state.files = installer_status_get(engine->disk.installer);
+        memcpy(engine->state.exposure, engine->disk.exposure.warning, EXPOSURE_TEXT_SIZE);
         engine->state.oldest_stored = engine->disk.accepted.oldest_stored;
         if (engine->task.leaves_garbage && engine->collect_ms == NEVER)
             engine->collect_ms = now_ms(engine) + COLLECT_DELAY_MS;

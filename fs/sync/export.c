@@ -24,7 +24,15 @@ struct changed_name {
     uint8_t key[];
 };
 
-enum step_kind { STEP_YIELD, STEP_LOOKUP, STEP_LIST, STEP_LIST_MORE, STEP_VALUE, STEP_PIECE };
+enum step_kind {
+    STEP_YIELD,
+    STEP_TOP, /* the folder of the prefix itself */
+    STEP_LOOKUP,
+    STEP_LIST,
+    STEP_LIST_MORE,
+    STEP_VALUE,
+    STEP_PIECE
+};
 
 /* A read that is still to be made. */
 struct step {
@@ -42,6 +50,7 @@ struct exporter {
     struct kv_observer observer;
     struct file_set *files;
     struct hash_table changed; /* empty if needs_scan */
+    bool is_top_private;
     bool needs_scan;
     bool is_overtaken; /* the kv has changed since the update began */
     enum { EXPORT_IDLE, EXPORT_READING, EXPORT_STORING } state;
@@ -254,6 +263,13 @@ static void add_name(struct exporter *self, struct bytes key, const struct kv_na
     add_entry(self, key, name, true);
 }
 
+static void note_top(struct exporter *self, const struct kv_name *name)
+{
+    struct fs_file top;
+    layout_root(&self->options.layout, name, 0, &self->request.arena, &top);
+    self->is_top_private = !(top.attr.st_mode & S_IXOTH);
+}
+
 static void add_listing(struct exporter *self, struct bytes folder,
                         const struct kv_list_result *listing)
 {
@@ -331,7 +347,9 @@ static void add_value(struct exporter *self, struct step *step, const struct kv_
 static void take_response(struct exporter *self, struct step *step)
 {
     const struct kv_request *request = &self->request;
-    if (request->kind == KV_LOOKUP)
+    if (step->kind == STEP_TOP)
+        note_top(self, &request->name);
+    else if (request->kind == KV_LOOKUP)
         add_name(self, buf_bytes(&step->key), &request->name);
     else if (request->kind == KV_LIST)
         add_listing(self, buf_bytes(&step->key), &request->listing);
@@ -368,6 +386,7 @@ static void submit(struct exporter *self, struct step *step)
         request->kind = KV_CURRENT;
         request->is_local = true;
         break;
+    case STEP_TOP:
     case STEP_LOOKUP:
         request->kind = KV_LOOKUP;
         request->lookup = kv_lookup_of(key);
@@ -425,6 +444,10 @@ static void begin(struct exporter *self)
     CHECK(!self->steps && content_batch_is_empty(&self->batch));
     self->is_overtaken = false;
     self->err.code = ERR_OK;
+    struct bytes prefix = self->options.layout.prefix;
+    self->is_top_private = false;
+    if (prefix.size)
+        push_step(self, STEP_TOP, history_scope_of_directory(prefix).key);
     if (self->needs_scan)
         plan_scan(self);
     HASH_TABLE_FOR_EACH(link, &self->changed)
@@ -516,6 +539,11 @@ void export_free(struct exporter *self)
 struct file_set *export_files(const struct exporter *self)
 {
     return self->files;
+}
+
+bool export_is_top_private(const struct exporter *self)
+{
+    return self->is_top_private;
 }
 
 void export_share(struct exporter *self, struct file_set *files)

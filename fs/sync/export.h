@@ -54,6 +54,8 @@ void export_reset(struct exporter *self);
 /* Returns the result of the last successful update; borrowed. objects_collect must keep it, and
  * must not run during an update. */
 struct file_set *export_files(const struct exporter *self);
+/* Returns true if not all users may enter the folder of the prefix, as of that update. */
+bool export_is_top_private(const struct exporter *self);
 /* Replaces that result by files if they are equal, so that they share their entries. */
 void export_share(struct exporter *self, struct file_set *files);
 

@@ -12,6 +12,7 @@
 #include "fs/sync/folder_visit.h"
 #include "proto/base/anchor.h"
 #include "proto/base/hash.h"
+#include "proto/base/readable.h"
 
 #define NAMED_PATH_SIZE_MAX 200
 #define LINK_SUFFIX ".link"
@@ -122,6 +123,44 @@ enum err_code copies_scrub(const char *data_path, struct err *err)
     for (enum copy_kind kind = COPY_ADOPTED; kind < COPY_NONE && !code; kind++)
         code = erase_kind(data_path, kind, err);
     return code;
+}
+
+/* ---- measuring ---- */
+
+static int add_size(void *context, int folder, const char *name)
+{
+    struct stat about;
+    if (fstatat(folder, name, &about, AT_SYMLINK_NOFOLLOW) == 0)
+        *(uint64_t *)context += (uint64_t)about.st_size;
+    return 0;
+}
+
+void copies_describe_deleted(const struct installer *installer, char *ret, size_t size)
+{
+    ret[0] = '\0';
+    if (installer->deleted_size > COPIES_EDITS_SIZE_MAX)
+        (void)snprintf(ret, size,
+                       "\"%.600s/%s\" has %s of files that --delete has removed; sync keeps the "
+                       "last copy of each name, so delete those that you no longer need",
+                       anchor_show(installer->options.data_path).text, folder_names[COPY_STRAY],
+                       readable_size(installer->deleted_size).text);
+}
+
+void copies_measure_deleted(struct installer *installer)
+{
+    const struct installer_options *options = &installer->options;
+    char *path = mem_xformat("%s/%s", options->data_path, folder_names[COPY_STRAY]);
+    char line[INSTALLER_WARNING_SIZE];
+    installer->deleted_size = 0;
+    (void)!folder_visit(AT_FDCWD, path, add_size, &installer->deleted_size);
+    free(path);
+    copies_describe_deleted(installer, line, sizeof line);
+    if (!line[0]) {
+        installer->logged_deleted_size = 0;
+    } else if (installer->deleted_size / 2 >= installer->logged_deleted_size && options->say) {
+        installer->logged_deleted_size = installer->deleted_size;
+        options->say(options->context, LOG_LEVEL_WARNING, line);
+    }
 }
 
 /* ---- saving ---- */
@@ -253,6 +292,8 @@ static enum err_code save_kind(struct installer *installer, const struct install
         return ERR_OK;
     char *path = mem_xformat("%s/%s", installer->options.data_path, folder_names[kind]);
     int error = fill_folder(installer, plan, kind, path);
+    if (kind == COPY_STRAY)
+        copies_measure_deleted(installer);
     enum err_code code = ERR_OK;
     if (error)
         code = err_set_errno(err, error, "cannot copy the local files of \"%s\" to \"%s\"",

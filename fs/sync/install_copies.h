@@ -19,6 +19,11 @@
 /* Copies the contents that plan would destroy, durably. */
 enum err_code copies_save(struct installer *installer, const struct install_plan *plan,
                           struct err *err) MUST_USE;
+/* Measures deleted/, which has no limit, and logs it when that has grown past
+ * COPIES_EDITS_SIZE_MAX, or has doubled again since. Sets installer->deleted_size. */
+void copies_measure_deleted(struct installer *installer);
+/* Describes that folder; ret is empty unless it is so large. */
+void copies_describe_deleted(const struct installer *installer, char *ret, size_t size);
 enum err_code copies_scrub(const char *data_path, struct err *err) MUST_USE;
 /* Opens the copy of a regular file by the first le64 of its digest. Returns 0 or an errno. */
 int copies_open_adopted(const struct installer *installer, const char *path, uint64_t digest,

@@ -62,11 +62,13 @@ enum err_code installer_open(struct installer **ret, const struct installer_opti
     enum err_code code = create_data_folder(options->data_path, err);
     if (!code)
         code = load_manifest(installer, err);
-    if (code)
+    if (code) {
         installer_close(installer);
-    else
-        *ret = installer;
-    return code;
+        return code;
+    }
+    copies_measure_deleted(installer);
+    *ret = installer;
+    return ERR_OK;
 }
 
 void installer_close(struct installer *installer)
@@ -166,6 +168,8 @@ static void try_save(struct installer *installer)
 enum err_code installer_inspect(struct installer *installer, size_t *ret_edited, struct err *err)
 {
     installer->needs_recovery = true;
+    if (installer->logged_deleted_size) /* the user may have followed that warning */
+        copies_measure_deleted(installer);
     enum err_code code = open_target(installer, ret_edited, err);
     if (!code)
         *ret_edited += strays_count(installer);
@@ -391,10 +395,13 @@ struct installer_status installer_status_get(const struct installer *installer)
                                       .awaits_confirmation =
                                           installer->manifest.may_have_unconfirmed};
     modes_describe_unreadable(installer, status.unreadable, sizeof status.unreadable);
+    copies_describe_deleted(installer, status.large_copies, sizeof status.large_copies);
     return status;
 }
 
 enum err_code installer_scrub(struct installer *installer, struct err *err)
 {
-    return copies_scrub(installer->options.data_path, err);
+    enum err_code code = copies_scrub(installer->options.data_path, err);
+    copies_measure_deleted(installer);
+    return code;
 }

@@ -27,6 +27,8 @@
 #include "proto/layout.h"
 #include "proto/undone_keys.h"
 
+#define INSTALLER_WARNING_SIZE 1024
+
 struct installer;
 
 /* Everything is borrowed. */
@@ -104,7 +106,8 @@ struct installer_status {
     uint64_t files;          /* that it owns */
     uint64_t local_edits;    /* that it has ever replaced */
     const char *absent_path; /* the first given path that the installed set lacks, or NULL */
-    char unreadable[1024];   /* a warning if a renderer has taken read access away, or empty */
+    /* Warnings, or empty: a renderer has taken read access away; the copies of strays are large. */
+    char unreadable[INSTALLER_WARNING_SIZE], large_copies[INSTALLER_WARNING_SIZE];
     bool awaits_review, awaits_confirmation;
 };
 struct installer_status installer_status_get(const struct installer *installer);

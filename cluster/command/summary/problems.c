@@ -18,6 +18,8 @@ static const struct notice {
 } notices[] = {
     {"advice", "", ""},
     {"warning", "", ""},
+    {STATUS_SYNC_EXPOSED, "", ""},
+    {STATUS_SYNC_COPIES, "", ""},
     {EXPIRY_LIST_FIELD, "", ""},
     {"locked out", "", ""},
     {"callers", "", ""},

@@ -1,0 +1,36 @@
+/* Finds installed files that all users of the host can read, although a private folder protects
+ * them in the cluster. That happens because sync never changes a folder that it has not created,
+ * and does not give its directory the mode of the prefix.
+ *
+ * It only warns: a prefix is often private by accident, after a publish from "mktemp -d".
+ *
+ * System calls are needed only for folders and files that are suspect by their published modes, and
+ * none below a folder that is private on the host. Blocking; one thread at a time.
+ */
+#ifndef FS_SYNC_EXPOSURE_H
+#define FS_SYNC_EXPOSURE_H
+
+#include "fs/sync/file_set.h"
+#include "proto/base/log.h"
+
+#define EXPOSURE_TEXT_SIZE 1024
+
+/* Zeroed memory knows of no file. */
+struct exposure {
+    char warning[EXPOSURE_TEXT_SIZE]; /* about all such files; empty if there is none */
+    struct buf paths;                 /* private */
+};
+
+struct exposure_input {
+    const char *directory;
+    const struct file_set *files; /* that are installed there */
+    bool is_prefix_private;
+    void (*say)(void *context, enum log_level level, const char *line);
+    void *context;
+};
+
+/* Examines the directory again, and logs the files that were not exposed at the last call. */
+void exposure_update(struct exposure *exposure, const struct exposure_input *input);
+void exposure_release(struct exposure *exposure);
+
+#endif
