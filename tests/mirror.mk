@@ -11,7 +11,7 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/rollout/operator.c tests/sim/rollout/rollouts.c tests/sim/rollout/world.h \
 	tests/sim/service/cluster.c tests/sim/service/daemon.c tests/sim/service/machine.c \
 	tests/sim/service/connection.c tests/sim/service/daemon.h tests/sim/service/mount_client.c \
-	tests/sim/service/sync_client.c fs/host/report.c fs/sync/engine_uv.c \
+	tests/sim/service/sync_client.c fs/host/host.c fs/host/report.c fs/sync/engine_uv.c \
 	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
 	tests/sim/service/judgments.c tests/sim/service/observations.h tests/sim/service/pipelines.c \
 	tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
@@ -21,7 +21,7 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	mvcc/history/feed_window.c mvcc/store/rollout_marks.c \
 	cluster/fleet/rollout/folder_running.c cluster/fleet/rollout/folder_undo.c \
 	cluster/fleet/rollout/folder_withdrawal.c cluster/fleet/rollout/health.c \
-	cluster/fleet/rollout/repeats.c cluster/fleet/rollout/steps.c \
+	cluster/fleet/rollout/folder_request.c cluster/fleet/rollout/repeats.c cluster/fleet/rollout/steps.c \
 	cluster/mirror/gate.c cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/self_test.c cluster/mirror/serving.c
 tests_sim_mirror_simulate_CFLAGS = $(AM_CFLAGS) -DCONCORD_VERIFY=1
 tests_sim_mirror_simulate_LDADD = $(concordfs_LDADD)

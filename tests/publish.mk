@@ -1,6 +1,7 @@
 # Tests of publish.
 PUBLISH_TESTS = tests/script/publish tests/script/publish-wait tests/script/publish-nginx \
-	tests/script/publish-access tests/script/publish-guard tests/script/guide-distribute
+	tests/script/publish-access tests/script/publish-modes tests/script/publish-guard \
+	tests/script/publish-departed tests/script/guide-distribute
 dist_check_SCRIPTS += $(PUBLISH_TESTS)
 TESTS += $(PUBLISH_TESTS)
 EXTRA_DIST += tests/script/nginx.sh
@@ -23,8 +24,10 @@ tests_fuzz_fuzz_publisher_SOURCES = tests/fuzz/fuzz_publisher.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_publisher_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_publisher_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
-dist_check_SCRIPTS += tests/script/rollout tests/script/rollout-nginx
-TESTS += tests/script/rollout tests/script/rollout-nginx
+ROLLOUT_TESTS = tests/script/rollout tests/script/rollout-nginx tests/script/rollout-reboot \
+	tests/script/rollout-restart
+dist_check_SCRIPTS += $(ROLLOUT_TESTS)
+TESTS += $(ROLLOUT_TESTS)
 EXTRA_DIST += tests/script/nginx_load.py
 
 FUZZ += tests/fuzz/fuzz_steps

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 /* ---- calls of the owner and the output ---- */
 
@@ -56,6 +57,20 @@ struct gate_state host_gate_state(const struct host *host)
     else
         mirror_state_get(host->shown, &state.mirror);
     return state;
+}
+
+static int64_t trial_patience_end_ns(const struct host *host)
+{
+    return host->started_ns + HOST_TRIAL_PATIENCE_MS * NS_PER_MS;
+}
+
+bool host_awaits_trial_result(const struct host *host)
+{
+    struct mirror_state shown;
+    mirror_state_get(host->shown, &shown);
+    return host->feeder && shown.is_on_trial && !shown.is_connected &&
+           clock_monotonic_ns(host->options.clock) < trial_patience_end_ns(host) &&
+           !MUTANT(MOUNT_STARTS_ON_TRIAL);
 }
 
 void host_note_source(struct host *host)
@@ -146,6 +161,8 @@ int64_t host_turn(struct host *host)
         if (turn.gate != OUTPUT_SKIPS_GATE)
             due_ns = earlier(due_ns, turn_gate(host, turn.gate == OUTPUT_ALLOWS_CHECK));
     }
+    if (host_awaits_trial_result(host))
+        due_ns = earlier(due_ns, trial_patience_end_ns(host));
     if (!output->after_gate(output))
         return due_ns;
     report_update(host);
@@ -211,6 +228,7 @@ enum err_code host_open_gate(struct host *host, struct mirror_slots *slots, uint
 void host_start(struct host *host, struct feeder *feeder)
 {
     host->feeder = feeder;
+    host->started_ns = clock_monotonic_ns(host->options.clock);
     report_hello(host);
     host_wake(host);
 }

@@ -19,6 +19,7 @@
 #include "fs/host/report.h"
 
 #define HOST_STALL_MS 120000 /* without more of a copy that the daemon waits for */
+#define HOST_TRIAL_PATIENCE_MS 5000
 
 /* Each call gets host_options.context. */
 struct host_owner {
@@ -60,6 +61,7 @@ struct host {
     struct err refusal;    /* of the source, which an operator must resolve */
     struct err outage;     /* why the last attempt to reach the source has failed */
     struct report_state report;
+    int64_t started_ns;
     enum { HOST_RUNNING, HOST_CLOSING_FEEDER, HOST_STOPPED } stage;
 };
 
@@ -93,6 +95,10 @@ void host_close(struct host *host);
 
 /* ---- for outputs ---- */
 
+/* Returns true while the stored files should not be presented after a start, because they are
+ * unconfirmed, and their rollout may have failed meanwhile. That ends when the source has confirmed
+ * or replaced them, or after HOST_TRIAL_PATIENCE_MS, since a host must boot without a network. */
+bool host_awaits_trial_result(const struct host *host);
 /* Call it in each turn before a stop. The owner may then stop the output. */
 void host_note_source(struct host *host);
 /* These call the owner. context is the host. */

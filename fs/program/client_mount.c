@@ -105,7 +105,10 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
         state->source.is_guarded ? shown_owner_warning(self->mount.options) : NULL;
     if (warning)
         daemon_announce(&self->core.daemon, warning);
-    covered_warn_of_files(&self->mount, "publish or move those that are still needed");
+    covered_warn_of_files(&self->mount,
+                          "publish or move those that are still needed. If a package has "
+                          "installed any of them, its updates will fail, because the mount is "
+                          "read-only; use \"concordfs sync\" for such a folder");
     if (client_core_choose_prefix(&self->core, state->source.prefix, &err) != ERR_OK ||
         mount_open(&self->mount, mirror_kv(self->core.host.shown), &err) != ERR_OK) {
         fail(&self->mount, &err);
@@ -125,7 +128,15 @@ static void on_adopted(void *context)
 
 /* ---- the steps of a turn ---- */
 
-/* The first check precedes the mount. Later ones wait for --on-change. */
+/* A daemon that takes a mount over does not wait: programs are using its files already. */
+static bool delays_mounting(struct client_mount *self)
+{
+    return !self->mount.fs && !mount_is_successor(&self->mount) &&
+           host_awaits_trial_result(&self->core.host);
+}
+
+/* The first check precedes the mount, and so does that of a return from a rollout that has ended
+ * while the host was off. Later ones wait for --on-change. */
 static bool prepare_check(struct client_mount *self)
 {
     struct mirror_state shown, received;
@@ -134,7 +145,7 @@ static bool prepare_check(struct client_mount *self)
     mirror_state_get(self->core.host.received, &received);
     if (self->mount.is_stopping || !received.has_copy)
         return false;
-    if (shown.has_copy)
+    if (shown.has_copy && !delays_mounting(self))
         return self->mount.is_serving && !hook_needs_standstill(self->mount.hook);
     if (client_core_choose_prefix(&self->core, received.source.prefix, &err) != ERR_OK)
         fail(&self->mount, &err);
@@ -165,6 +176,8 @@ static bool after_gate(struct host_output *output)
         return false;
     host_note_source(&self->core.host);
     const struct mirror_state state = host_gate_state(&self->core.host).mirror;
+    if (delays_mounting(self))
+        return false;
     if (state.has_copy && !self->mount.fs)
         mount_copy(self, &state);
     hook_set_rollout(self->mount.hook, state.rollout, state.test);

@@ -127,8 +127,9 @@ static void check_result(struct world *world, const struct rollout_record *old, 
     if (result->outcome == ROLLOUT_CONFIRMED)
         check_step_end(world, before);
     if (result->outcome == ROLLOUT_PROMOTED)
-        judge_require(world, old->request && old->request != ROLLOUT_REQUEST_ABORT,
-                      "a rollout was promoted without a request");
+        judge_require(
+            world, old->request == ROLLOUT_REQUEST_PROMOTE || old->request == ROLLOUT_REQUEST_UNSET,
+            "a rollout was promoted without a request");
     if (result->outcome == ROLLOUT_UNDONE)
         judge_require(world,
                       content_of(world, entry_of(world, world->record.confirmed)) ==

@@ -14,7 +14,7 @@
 /* clang-format off */
 #define FAULTS(X) \
     X(changes, 30) X(bursts, 8) X(bad_changes, 8) X(repairs, 8) \
-    X(policies, 3) X(promotions, 2) X(aborts, 3) X(unsets, 1) \
+    X(policies, 3) X(promotions, 2) X(aborts, 3) X(unsets, 1) X(restarts, 10) \
     X(enrolments, 6) X(revocations, 2) X(boots, 30) X(absences, 8) \
     X(returns, 12) X(broken_hosts, 8) X(cuts, 30) X(full_disks, 10) \
     X(full_members, 6) X(elections, 12) X(member_restarts, 6) X(lost_quorums, 10) \
@@ -116,6 +116,10 @@ static void inject(struct world *world, enum fault fault)
     case FAULT_aborts:
     case FAULT_unsets:
         operator_request(world, ROLLOUT_REQUEST_PROMOTE + (fault - FAULT_promotions));
+        break;
+    case FAULT_restarts:
+        if (source->level >= LEVEL_RESTARTS)
+            operator_request(world, ROLLOUT_REQUEST_RESTART);
         break;
     case FAULT_full_members:
         world->is_full = below(world, 4) == 0;
@@ -221,7 +225,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     world->term = 1;
     rand_init(&world->rand, seed);
     world->folder = below(world, 4) == 0;
-    source_init(&world->source, &world->rand, seed % 2 ? LEVEL_ROLLOUTS : LEVEL_SAFEGUARDS);
+    source_init(&world->source, &world->rand, seed % 2 ? LEVEL_ROLLOUTS : LEVEL_RESTARTS);
     world->source.has_generations = true;
     scenario_clock_init(&world->time, world->source.clock);
     report_table_init(&world->reports, 1);

@@ -135,7 +135,7 @@ void cluster_init(struct site *site)
 {
     struct kv_status *status = &site->store.status;
     kv_direct_init(&site->store);
-    kv_direct_set_level(&site->store, LEVEL_SAFEGUARDS);
+    kv_direct_set_level(&site->store, LEVEL_RESTARTS);
     status->cluster_id = status->member_id = status->leader_id = 1;
     status->has_quorum = true;
     scenario_clock_init(&site->time, site->store.clock);

@@ -158,6 +158,20 @@ bool daemon_is_running(const struct daemon *daemon)
     return daemon->process.host.shown != NULL;
 }
 
+bool daemon_is_on_trial(const struct daemon *daemon)
+{
+    struct mirror_state shown;
+    mirror_state_get(daemon->process.host.shown, &shown);
+    return shown.is_on_trial;
+}
+
+bool daemon_read_mount(struct daemon *daemon, struct files *ret)
+{
+    if (daemon->process.mount.hook)
+        *ret = mount_client.read(daemon, &(struct run){.kind = HOOK_ON_CHANGE});
+    return daemon->process.mount.hook != NULL;
+}
+
 bool daemon_cannot_start(struct daemon *daemon)
 {
     if (!daemon_is_running(daemon) || daemon->process.report.cluster_id)

@@ -71,7 +71,7 @@ bool machine_has_backend(const struct machine *machine)
 static void use_backend(struct machine *machine)
 {
     struct site *site = machine->site;
-    bool is_greedy = machine->state == MACHINE_RUNNING &&
+    bool is_greedy = machine->state == MACHINE_RUNNING && !machine->awaits_mount &&
                      machine_harms(machine, machine->loaded) & BIT(HARM_GREED);
     if (!site->greedy || site->greedy == machine)
         site->greedy = is_greedy ? machine : NULL;
@@ -126,8 +126,22 @@ static bool check(struct machine *machine, struct files files)
     return passes;
 }
 
+/* The service is ordered after the mount, and reads whatever that shows first. */
+static void start_on_mount(struct machine *machine)
+{
+    struct files files;
+    if (!machine->awaits_mount || !daemon_read_mount(machine->daemon, &files))
+        return;
+    machine->awaits_mount = false;
+    if (!files_equal(files, machine->loaded))
+        (void)reload(machine, files);
+    machine_start_service(machine);
+    promises_note_mounted(machine);
+}
+
 bool machine_run(struct machine *machine, enum hook_command command, struct files files)
 {
+    start_on_mount(machine);
     if (command == HOOK_ON_CHANGE)
         return reload(machine, files);
     return command == HOOK_PROBE ? probe(machine) : check(machine, files);
@@ -160,7 +174,9 @@ static void boot(struct machine *machine)
     machine->state = MACHINE_RUNNING;
     machine->boot_ms = machine->site->now_ms;
     daemon_boot(machine->daemon, is_once);
-    machine_start_service(machine);
+    machine->awaits_mount = machine->kind == CLIENT_MOUNT && daemon_is_on_trial(machine->daemon);
+    if (!machine->awaits_mount)
+        machine_start_service(machine);
 }
 
 void machine_tick(struct machine *machine)
@@ -179,6 +195,7 @@ void machine_tick(struct machine *machine)
     }
     use_backend(machine);
     daemon_tick(daemon);
+    start_on_mount(machine);
     if (machine->state == MACHINE_RUNNING && daemon_cannot_start(daemon)) {
         site_trace(machine->site, "host%zu is started again without its check", machine->number);
         machine_shut_down(machine, true, SECONDS(5));

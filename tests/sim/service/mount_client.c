@@ -85,6 +85,8 @@ static bool after_gate(struct host_output *output)
     if (process->host.stage != HOST_RUNNING || !state.has_copy)
         return false;
     host_note_source(&process->host);
+    if (!process->mount.hook && host_awaits_trial_result(&process->host))
+        return false;
     if (!process->mount.hook)
         process->mount.hook = open_hook(container_of(process, struct daemon, process));
     hook_set_rollout(process->mount.hook, state.rollout, state.test);

@@ -21,7 +21,7 @@ struct attempt {
     bool was_withdrawn;  /* as a whole, at any time */
     bool is_in_incident; /* the backend has been down all the time */
     int64_t began_ms, ended_ms;
-    bool is_confirmed, has_failed, has_ended_by_withdrawal;
+    bool is_confirmed, has_failed, has_ended_by_withdrawal, has_ended_by_request;
     bool has_saved_withdrawal, is_withdrawn_only_as_whole;
     bool is_forgiven;        /* an exception of P1 applies */
     bool may_have_harmed;    /* it has ended unconfirmed, and not only by clean stops */
@@ -61,6 +61,7 @@ struct observations {
     size_t confirmed_count;
     struct last_write writes[FILE_COUNT], newest;
     kv_rev other_job_revision; /* the last write before the newest job's */
+    kv_rev edit_at_request;    /* the last edit before the last request to the leader */
     unsigned saved_withdrawals;
     int64_t retried_ms, confirmed_ms;
     size_t confirmed_attempts; /* those up to the last one that hosts have confirmed */

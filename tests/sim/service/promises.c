@@ -10,6 +10,7 @@
 
 #define REACTION_MS SECONDS(12) /* for a running command, a reconnect, a check and a reload */
 #define LOCKOUT_MS SECONDS(30)
+#define BOOT_PATIENCE_MS SECONDS(5)
 #define ISOLATION_MS SECONDS(300)
 #define JOB_PAUSE_MS SECONDS(15)
 #define REPEAT_DELAY_MS SECONDS(60)
@@ -172,6 +173,31 @@ static void note_withdrawal(struct site *site, enum origin origin, unsigned writ
     attempt->is_withdrawn_only_as_whole = is_whole && !part_counts;
 }
 
+/* ---- P7: restart ---- */
+
+/* The leader has carried the request out, with the write that leads from old to site->record. It
+ * may or may not have seen an edit that came after the request. */
+static void check_restart(struct site *site, const struct rollout_record *old)
+{
+    const struct rollout_record *record = &site->record;
+    kv_rev edit = record->state == old->state ? site->seen->edit_at_request : site->last_edit;
+    bool was_needed = old->state == ROLLOUT_RUNNING && edit > old->target;
+    site->totals[was_needed ? SITE_RESTARTS : SITE_NEEDLESS_RESTARTS]++;
+    promises_require(
+        site, record->confirmed == old->confirmed && record->failed_total == old->failed_total,
+        "P7: a restart has confirmed or failed a change");
+    if (was_needed) {
+        promises_require(site, record->state == ROLLOUT_IDLE && record->restarted == old->target,
+                         "P7: a restart has not stopped the rollout");
+        site->seen->running->has_ended_by_request = true;
+    } else {
+        promises_require(site,
+                         record->state == old->state && record->target == old->target &&
+                             record->step == old->step && record->restarted == old->restarted,
+                         "P7: a restart has had an effect although no edit was waiting");
+    }
+}
+
 /* ---- attempts ---- */
 
 static void end_unconfirmed(struct site *site, struct attempt *attempt)
@@ -195,7 +221,8 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
         host->may_be_lost = true;
     }
     bool is_restart = site->record.state == ROLLOUT_RUNNING;
-    attempt->has_ended_by_withdrawal = !is_restart && !attempt->has_failed;
+    attempt->has_ended_by_withdrawal =
+        !is_restart && !attempt->has_failed && !attempt->has_ended_by_request;
     attempt->may_have_harmed =
         !is_restart || !has_only_stops || seen->member_down_ms > attempt->began_ms;
     seen->deserted_attempts += has_stops;
@@ -241,6 +268,11 @@ static void begin_attempt(struct site *site)
     struct observations *seen = site->seen;
     struct files files = folder_files_at(site->store.store, site->record.target);
     promises_require(site, seen->attempt_count < ATTEMPTS_MAX, "P4: attempts do not end");
+    bool follows_restart =
+        seen->attempt_count && seen->attempts[seen->attempt_count - 1].has_ended_by_request;
+    promises_require(site,
+                     !follows_restart || (files_equal(files, site->folder) && !site->record.step),
+                     "P7: after a restart, the newest files do not begin at the first step");
     site->totals[SITE_ATTEMPTS]++;
     seen->running = &seen->attempts[seen->attempt_count++];
     *seen->running = (struct attempt){.target = site->record.target,
@@ -354,6 +386,10 @@ static void follow_rollout(struct site *site)
                seen->revision, rollout_phase_name(rollout_phase_of(record, false)),
                record->confirmed, record->target, record->step, record->progress.late_hosts,
                record->progress.excused_hosts, record->cause);
+    if (!old.request && record->request)
+        seen->edit_at_request = site->last_edit;
+    if (old.request == ROLLOUT_REQUEST_RESTART && !record->request)
+        check_restart(site, &old);
     if (seen->running && (!is_running || record->target != old.target))
         end_attempt(site, &old);
     if (record->confirmed_total + record->failed_total != old.confirmed_total + old.failed_total)
@@ -438,6 +474,15 @@ void promises_note_reload(struct machine *machine, struct files files)
     host->attempt = attempt;
     if (machine->dies_ms == NEVER && !machine->defect)
         host->killer = attempt;
+}
+
+void promises_note_mounted(struct machine *machine)
+{
+    const struct attempt *attempt = history_of(machine)->attempt;
+    promises_require(machine->site,
+                     !attempt || attempt->ended_ms >= machine->boot_ms ||
+                         machine->site->now_ms - machine->boot_ms >= BOOT_PATIENCE_MS,
+                     "P2: a service starts with the files of an attempt that has ended");
 }
 
 void promises_note_passed_probe(struct machine *machine)

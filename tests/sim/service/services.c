@@ -215,6 +215,17 @@ static void change_during_partition(struct site *site)
     writer_change_file(site, site->writers, file, (enum harm)draw(site, HARM_COUNT));
 }
 
+/* The operator types it soon after a correction, but also too late, and for no reason. */
+static void operate(struct site *site)
+{
+    bool has_reason =
+        site->record.state == ROLLOUT_RUNNING && site->last_edit > site->record.target;
+    uint64_t mean_pause_ms = has_reason ? SECONDS(8) : SECONDS(20);
+    if (site->has_operator && site->engine &&
+        rand_below(&site->operator_rand, mean_pause_ms / TICK_MS) == 0)
+        write_restart(site);
+}
+
 /* Each run leaves out about half of the kinds, so that the others meet more often. */
 static void run_events(struct site *site)
 {
@@ -228,6 +239,7 @@ static void run_events(struct site *site)
         rates[event] =
             draw(site, event <= EVENT_repeats ? 5 : 2) ? 1 + draw(site, rates[event]) : 0;
     for (int64_t end_ms = site->now_ms + EVENTS_MS; site->now_ms < end_ms; tick(site)) {
+        operate(site);
         int64_t lot = draw(site, EVENTS_MS / TICK_MS);
         enum event event = 0;
         while (event < EVENT_COUNT && lot >= rates[event])
@@ -490,6 +502,8 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     CHECK(site->scratch);
     site->now_ms = START_MS;
     rand_init(&site->rand, seed);
+    rand_init(&site->operator_rand, ~seed);
+    site->has_operator = seed % 4 == 3;
     cluster_init(site);
     promises_init(site);
     bool reload_starts_service = draw(site, 2), has_renderers = draw(site, 2);
@@ -554,6 +568,8 @@ const struct scenario service_scenario = {.run = run_seed,
                                                      "confirmed with silent hosts",
                                                      "waits",
                                                      "of them timed out",
+                                                     "restarts",
+                                                     "restarts without effect",
                                                      EVENTS(X)},
 #undef X
                                           .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};

@@ -42,6 +42,8 @@ enum site_total {
     SITE_WITH_SILENT,
     SITE_WAITS,
     SITE_TIMEOUTS,
+    SITE_RESTARTS,
+    SITE_NEEDLESS_RESTARTS,
     SITE_EVENTS
 };
 
@@ -84,6 +86,7 @@ struct machine {
     bool has_check, check_needs_service, reload_starts_service;
     int64_t start_delay_ms;
     enum defect defect;
+    bool awaits_mount; /* it has booted during a trial, and its service has not started yet */
     struct files loaded;
     int64_t ready_ms, dies_ms, halts_ms;
 
@@ -111,6 +114,8 @@ struct site {
     struct scenario_clock time;
     int64_t now_ms;
     struct rand rand;
+    struct rand operator_rand; /* when "rollout restart" is typed */
+    bool has_operator;
     uint64_t *totals;
     bool is_verbose;
     char *scratch;       /* the real folder of this run */
@@ -180,6 +185,9 @@ void daemon_install(struct machine *machine);
 void daemon_uninstall(struct machine *machine);
 void daemon_boot(struct daemon *daemon, bool is_once);
 bool daemon_is_running(const struct daemon *daemon);
+bool daemon_is_on_trial(const struct daemon *daemon);
+/* For a mount. Returns false until it is mounted. */
+bool daemon_read_mount(struct daemon *daemon, struct files *ret);
 /* Returns true if the check has rejected its first copy, at which a real client exits. */
 bool daemon_cannot_start(struct daemon *daemon);
 /* After a clean stop, a sync client may run for some more ticks. */
@@ -242,6 +250,7 @@ void write_correction(struct site *site);
 void write_heartbeat(struct site *site);
 void write_swap_file(struct site *site);
 void write_retry(struct site *site);
+void write_restart(struct site *site);
 void write_enrolment(struct machine *machine, bool is_enrolled);
 
 /* ---- promises.c: a broken promise ends the process ---- */
@@ -254,6 +263,8 @@ void promises_require(const struct site *site, bool holds, const char *promise);
 void promises_note_write(struct site *site, enum origin origin, unsigned job, unsigned written);
 /* The service of machine is about to load files. */
 void promises_note_reload(struct machine *machine, struct files files);
+/* It has booted during a trial, and its mount is there now. */
+void promises_note_mounted(struct machine *machine);
 void promises_note_failed_check(struct machine *machine, struct files files);
 void promises_note_passed_probe(struct machine *machine);
 /* The sync client of machine ends without a crash. */

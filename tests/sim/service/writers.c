@@ -254,6 +254,16 @@ void write_retry(struct site *site)
     commit_record(site, &record, &(struct fleet_txn){0});
 }
 
+void write_restart(struct site *site)
+{
+    struct rollout_record record = site->record;
+    if (record.request)
+        return;
+    site_trace(site, "rollout restart");
+    record.request = ROLLOUT_REQUEST_RESTART;
+    commit_record(site, &record, &(struct fleet_txn){0});
+}
+
 void write_enrolment(struct machine *machine, bool is_enrolled)
 {
     struct fleet_host record = {.id = machine->id, .prefix = BYTES_LITERAL(FOLDER), .group = "web"};
