@@ -130,25 +130,16 @@ static bool commit(void *context)
     return is_first;
 }
 
-static void warn(const struct sync_client *self, const char *warning)
+static void warn_of_absent_files(const struct sync_client *self)
 {
-    if (!warning || !warning[0])
+    const struct engine_state state = sync_output_state(&self->sync);
+    char *warning = client_status_sync_warning(&state);
+    if (!warning)
         return;
     char *line = mem_xformat("warning: %s", warning);
     daemon_announce(&self->core.daemon, line);
     free(line);
-}
-
-static void warn_of_files(const struct sync_client *self)
-{
-    const struct engine_state state = sync_output_state(&self->sync);
-    char *warning = client_status_sync_warning(&state);
-    warn(self, warning);
     free(warning);
-    if (self->core.daemon.foreground) /* its output is the log, which has the other two */
-        return;
-    warn(self, state.exposure);
-    warn(self, state.files.large_copies);
 }
 
 static void warn_of_private_keys(const struct client_core *core)
@@ -167,13 +158,13 @@ static void on_ready(void *context, const struct err *problem)
     const struct err *warning = problem ? problem : &core->host.refusal;
     warn_of_private_keys(core);
     if (core->arguments->is_once) {
-        warn_of_files(self);
+        warn_of_absent_files(self);
         return;
     }
     char *line = mem_xformat("syncing \"%s\", data in \"%s\"", core->directory, core->folder.path);
     say(self, LOG_LEVEL_INFO, line);
     free(line);
-    warn_of_files(self);
+    warn_of_absent_files(self);
     supervisor_ready(getpid());
     daemon_tell(&core->daemon, CMD_OK, warning->code ? warning->text : NULL);
     running_syncs_enter(core->daemon.data); /* daemon_tell has left it */

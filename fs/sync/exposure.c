@@ -130,12 +130,13 @@ static void log_new(const struct exposure_input *input, const struct buf *paths,
                     const struct buf *known)
 {
     struct buf added = {0};
-    char line[EXPOSURE_TEXT_SIZE];
+    char text[EXPOSURE_TEXT_SIZE], line[sizeof "warning: " + sizeof text];
     size_t count = find_new(paths, known, &added);
     const char *path = NULL;
     for (size_t logged = 1; logged <= LOGGED_MAX && (path = installer_next_path(&added, path));
          logged++) {
-        describe(input, path, logged == LOGGED_MAX ? count - logged : 0, line);
+        describe(input, path, logged == LOGGED_MAX ? count - logged : 0, text);
+        (void)snprintf(line, sizeof line, "warning: %s", text);
         input->say(input->context, LOG_LEVEL_WARNING, line);
     }
     buf_release(&added);

@@ -150,12 +150,13 @@ void copies_measure_deleted(struct installer *installer)
 {
     const struct installer_options *options = &installer->options;
     char *path = mem_xformat("%s/%s", options->data_path, folder_names[COPY_STRAY]);
-    char line[INSTALLER_WARNING_SIZE];
+    char text[INSTALLER_WARNING_SIZE], line[sizeof "warning: " + sizeof text];
     installer->deleted_size = 0;
     (void)!folder_visit(AT_FDCWD, path, add_size, &installer->deleted_size);
     free(path);
-    copies_describe_deleted(installer, line, sizeof line);
-    if (!line[0]) {
+    copies_describe_deleted(installer, text, sizeof text);
+    (void)snprintf(line, sizeof line, "warning: %s", text);
+    if (!text[0]) {
         installer->logged_deleted_size = 0;
     } else if (installer->deleted_size / 2 >= installer->logged_deleted_size && options->say) {
         installer->logged_deleted_size = installer->deleted_size;
