@@ -448,9 +448,16 @@ static enum err_code check_support(struct client *client, enum rollout_request r
 {
     if (request == ROLLOUT_REQUEST_RETRY)
         return rollout_require_safeguards(client, "retry", err);
-    if (request == ROLLOUT_REQUEST_RESTART)
-        return require_level(client, "restart", LEVEL_RESTARTS, err);
-    return ERR_OK;
+    if (request != ROLLOUT_REQUEST_RESTART)
+        return ERR_OK;
+    enum err_code code = require_level(client, "restart", LEVEL_RESTARTS, err);
+    if (code != ERR_NOT_CAPABLE)
+        return code;
+    struct err reason = *err;
+    return err_set(err, code,
+                   "%s. Until then, use \"concordfs rollout abort\" and then \"retry\", but only "
+                   "while \"concordfs rollout status\" shows the correction as waiting",
+                   reason.text);
 }
 
 static bool may_have_effect(const struct rollout_view *view, enum rollout_request request)
