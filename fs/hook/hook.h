@@ -34,7 +34,7 @@ struct hook_options {
     const char *mountpoint; /* absolute */
     const char *data_path;  /* the locked data folder, or its route */
     bool is_strict;         /* reads=strict: a run waits until the mount can be read */
-    bool defers_retry;      /* a stored failure waits for a change or hook_retry */
+    bool runs_once;         /* sync --once: any failure waits for a change or hook_retry */
     struct uv_loop_s *loop;
     /* Calls settled(argument) on the loop after notify_settle with watchers. It may do so at once,
      * after hook_close, or never if the daemon stops. */
@@ -50,7 +50,8 @@ struct hook_options {
 };
 
 /* Call it when the mount serves. It cannot fail: a state that cannot be read or written is logged,
- * and causes at most an additional run. A run that has failed before the start is repeated. */
+ * and causes at most an additional run. A run that has failed before the start is repeated once,
+ * and that of a new command as repeat_schedule.h decides. */
 struct hook *hook_open(const struct hook_options *options);
 
 enum hook_news {

@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "fs/hook/probe_schedule.h"
+#include "fs/hook/repeat_schedule.h"
 #include "fs/hook/runner.h"
 #include "fs/hook/state_file.h"
 #include "fs/hook/tracker.h"
@@ -40,6 +41,7 @@ struct hook {
     struct runner *runner;
     struct hook_status status;
     struct probe_schedule probes;
+    struct repeat_schedule repeats;
     int64_t probe_timeout_ms;
     uv_timer_t timer;
 
@@ -175,6 +177,8 @@ static void on_timer(uv_timer_t *timer)
     struct hook *hook = timer->data;
     if (is_paused(hook))
         return;
+    if (!hook->is_winding_down && repeat_schedule_is_due(&hook->repeats, now_ms(hook)))
+        hook->ledger.is_due = true;
     if (!has_work(hook) && !is_behind(hook)) {
         if (!try_probe(hook))
             schedule(hook, 0);
@@ -379,8 +383,15 @@ static void on_run_ended(void *context, const struct hook_status *result)
         end_probe(hook, result);
         return;
     }
+    repeat_schedule_record(&hook->repeats, result->outcome, now_ms(hook));
     if (result->outcome == HOOK_SUCCEEDED)
         say(hook, LOG_LEVEL_INFO, "on-change succeeded at revision %" PRId64, result->first);
+    else if (hook->repeats.pause_ms)
+        say(hook, LOG_LEVEL_WARNING,
+            "on-change failed at revision %" PRId64
+            " with exit status %d; it runs again in %" PRId64
+            " s, since the service may not have started yet",
+            result->first, result->exit_status, hook->repeats.pause_ms / 1000);
     else
         say(hook, LOG_LEVEL_WARNING,
             "on-change failed at revision %" PRId64 " with exit status %d; it runs again after the "
@@ -490,7 +501,9 @@ static void load(struct hook *hook)
     setup = hash_bytes(setup, bytes_of_text(options->command ? options->command : ""));
     ledger_init(&hook->ledger, prefix, setup, buf_bytes(&file));
     buf_release(&file);
-    hook->ledger.is_due |= hook->ledger.result.outcome == HOOK_FAILED && !options->defers_retry;
+    if (hook->ledger.is_setup_new && !options->runs_once)
+        repeat_schedule_begin(&hook->repeats, now_ms(hook));
+    hook->ledger.is_due |= hook->ledger.result.outcome == HOOK_FAILED && !options->runs_once;
     hook->status = hook->ledger.result;
     hook->status.first = 0;
     hook->status.is_running = hook->ledger.is_due;

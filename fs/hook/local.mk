@@ -6,6 +6,7 @@ libfs_a_SOURCES += \
 	fs/hook/ledger.c fs/hook/ledger.h fs/hook/overlay.c fs/hook/overlay.h \
 	fs/hook/runner.h fs/hook/runner_uv.c \
 	fs/hook/probe_schedule.c fs/hook/probe_schedule.h \
+	fs/hook/repeat_schedule.c fs/hook/repeat_schedule.h \
 	fs/hook/state_file.c fs/hook/state_file.h fs/hook/tracker.c fs/hook/tracker.h \
 	fs/hook/transcript.c fs/hook/transcript.h
 EXTRA_DIST += fs/hook/README.md

@@ -68,7 +68,7 @@ void reload_init(struct reload *self, const struct engine_options *options)
                                                       .prefix = "",
                                                       .mountpoint = options->directory,
                                                       .data_path = options->data_route,
-                                                      .defers_retry = options->is_once,
+                                                      .runs_once = options->is_once,
                                                       .loop = options->loop,
                                                       .record = record,
                                                       .recorded = on_recorded,
