@@ -17,13 +17,14 @@ bool roster_view_is_complete(const struct roster_view *view, int64_t since_ms,
     return true;
 }
 
-/* A mount that has stopped has taken its files away, so only an ephemeral one may leave. */
+/* A mount that has stopped has taken its files away, and a host whose commands have not succeeded
+ * needs attention. Neither matters for an ephemeral host, which will not come back. */
 static enum fleet_stop reported_stop(const struct host_report *report,
                                      const struct fleet_host *record)
 {
     const struct hook_status *result = host_report_result(report);
     bool is_healthy = result->outcome != HOOK_FAILED && !result->is_running;
-    bool may_leave = is_healthy && (report->output_changed || record->is_ephemeral);
+    bool may_leave = record->is_ephemeral || (is_healthy && report->output_changed);
     if (!report->has_stopped)
         return FLEET_STOP_NONE;
     return may_leave ? FLEET_STOP_GOODBYE : FLEET_STOP_CLEAN;
