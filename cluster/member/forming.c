@@ -147,8 +147,8 @@ static enum err_code refuse_another(const struct forming *forming, raft_id id, s
     const char *name = name_of(forming, id);
     snprintf(word, sizeof word, "%016" PRIx64, id);
     return err_set(err, ERR_EXISTS,
-                   "this cluster exists and knows another data folder of member %s: remove "
-                   "%s, then use --join%s",
+                   "this cluster exists and knows another data folder of member %s: run "
+                   "\"concordfs member invite --replace %s\", then use --join%s",
                    name ? name : word, name ? name : word,
                    forming_is_on(forming) ? " (if the cluster has never been used, empty the data "
                                             "folders of all its members instead)"
@@ -159,8 +159,12 @@ static enum err_code refuse_another(const struct forming *forming, raft_id id, s
 static enum err_code refuse_unknown(const struct forming *forming, struct err *err)
 {
     const char *name = name_of(forming, forming->common->identity.member_id);
-    return err_set(err, ERR_EXISTS, "this cluster exists and does not know this data folder: use --join instead of --cluster. "
-                   "If %s was a member before and has lost its data, first run \"concordfs member remove %s\"", name ? name : "?", name ? name : "?");
+    return err_set(
+        err, ERR_EXISTS,
+        "this cluster exists and does not know this data folder: use --join instead of --cluster. "
+        "If %s was a member before and has lost its data, invite it with \"concordfs member invite "
+        "--replace %s\"",
+        name ? name : "?", name ? name : "?");
 }
 
 enum err_code forming_hello(struct forming *forming, raft_id from, uint64_t generation,

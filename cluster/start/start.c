@@ -424,8 +424,11 @@ static enum err_code decide_form(struct start *start, const struct start_options
         return code;
     const struct membership_member *self = first_members_find(&start->first, start->name);
     if (!self)
-        return err_set(err, ERR_INVALID, "this member is \"%s\" and --cluster has none of that "
-                       "name: choose one of its names with --name", start->name);
+        return err_set(err, ERR_INVALID,
+                       "this member is \"%s\" and --cluster has none of that "
+                       "name: to add it to a running cluster, use --join with an invitation from "
+                       "\"concordfs member invite %s\"; to create one, --name must be in that list",
+                       start->name, start->name);
     if (options->advertise && strcmp(options->advertise, self->address) != 0)
         return err_set(err, ERR_INVALID, "--advertise \"%s\" is not the address of \"%s\" in "
                        "--cluster, which is \"%s\"", options->advertise, self->name, self->address);

@@ -310,7 +310,8 @@ static void refused_as_emptied(uint64_t number)
     struct place *place = &places[number];
     snprintf(wanted, sizeof wanted,
              "this cluster exists and knows another data folder of member m%" PRIu64
-             ": remove m%" PRIu64 ", then use --join", number, number);
+             ": run \"concordfs member invite --replace m%" PRIu64 "\", then use --join",
+             number, number);
     assert_null(place->host.node);
     assert_non_null(strstr(place->host.last_refusal, wanted));
 }
