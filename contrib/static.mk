@@ -1,11 +1,11 @@
 # One program without shared libraries, from the objects of the ordinary one. It is always linked anew, because the system's
 # libraries may have been updated.
-EXTRA_DIST += contrib/static contrib/kubernetes tests/image
+EXTRA_DIST += contrib/static contrib/kubernetes tests/image tests/kubernetes
 EXTRA_LIBRARIES = libstatic_link.a
 libstatic_link_a_SOURCES = fs/program/static_link.c
 CLEANFILES += libstatic_link.a concordfs-static concordfs-static.inputs concordfs-*-linux-*.tar.gz* concordfs-*-linux-*.oci.tar
 
-.PHONY: static dist-static image image-check
+.PHONY: static dist-static image image-check kubernetes-check
 static: all libstatic_link.a
 	$(AM_V_at)$(srcdir)/contrib/static/link concordfs-static $(CCLD) $(AM_CFLAGS) $(CFLAGS) $(AM_LDFLAGS) $(LDFLAGS) \
 	  $(concordfs_OBJECTS) libstatic_link.a $(concordfs_LDADD) $(LIBS) `$(PKG_CONFIG) --static --libs libcrypto`
@@ -13,6 +13,9 @@ dist-static: static
 	@$(srcdir)/contrib/static/pack $(VERSION)
 image: static
 	@$(srcdir)/contrib/static/image $(VERSION)
-# Not part of "make check": it needs root and podman, and takes minutes.
+# Not part of "make check": these two need root, and install podman or Kubernetes.
+kubernetes-check: image
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/kubernetes/check \
+	  '$(abs_top_builddir)'/concordfs-$(VERSION)-linux-`uname -m`.oci.tar
 image-check: image
 	@$(srcdir)/tests/image/run concordfs-$(VERSION)-linux-`uname -m`.oci.tar

@@ -67,12 +67,15 @@ spec:
               value: concordfs.$(NAMESPACE).svc
             - name: FIRST_MEMBERS
               value: concordfs-0=concordfs-0.$(DOMAIN):2380,concordfs-1=concordfs-1.$(DOMAIN):2380,concordfs-2=concordfs-2.$(DOMAIN):2380
+            - name: OUTSIDE
+              valueFrom: {configMapKeyRef: {name: concordfs, key: outside, optional: true}}
           # A pod with an empty volume joins if it has an invitation. Otherwise it offers to create the cluster, which
           # succeeds only if all first members are new.
           command:
             - sh
             - -c
             - |
+              set -- "$@" --advertise-hosts "$POD.$DOMAIN:2382${OUTSIDE:+,$OUTSIDE}"
               if [ -e /data/concordfs/identity ]; then
                 exec concordfs "$@"
               elif [ -e "/invitations/$POD" ]; then
@@ -90,7 +93,6 @@ spec:
             - --advertise=$(POD).$(DOMAIN):2380
             - --listen-metrics=0.0.0.0:2381
             - --listen-hosts=0.0.0.0:2382
-            - --advertise-hosts=$(POD).$(DOMAIN):2382
           ports:
             - {name: peers, containerPort: 2380}
             - {name: metrics, containerPort: 2381}

@@ -16,6 +16,8 @@ spec:
     - name: repair
       image: localhost/concordfs:0.7.0
       command: [sh, -c, "trap exit TERM; sleep 3650d & wait"]
+      resources:
+        requests: {cpu: 100m, memory: 512Mi}
       securityContext:
         allowPrivilegeEscalation: false
         capabilities: {drop: [ALL]}

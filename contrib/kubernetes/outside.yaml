@@ -1,0 +1,10 @@
+# Lets hosts and pipelines outside Kubernetes reach the members, at port 30382 of each node. The type LoadBalancer works too.
+apiVersion: v1
+kind: Service
+metadata:
+  name: concordfs-outside
+spec:
+  type: NodePort
+  selector: {app.kubernetes.io/name: concordfs}
+  ports:
+    - {name: hosts, port: 2382, nodePort: 30382}
