@@ -5,7 +5,8 @@
 
 #include "fs/kernel/notify.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/process.h"
+#include "fs/tree/capability.h"
+#include "fs/tree/intent.h"
 
 #define COSTS "a rewrite can be saved before it is complete, and authors are unknown"
 
@@ -80,7 +81,7 @@ static int read_yama_scope(void)
 /* Root's other programs may have more capabilities than the daemon, which hides them too. */
 static enum fs_sight expected_sight(const struct fs *fs)
 {
-    bool may_trace = process_has_capability(getpid(), CAP_SYS_PTRACE) != PROC_NO;
+    bool may_trace = capability_is_effective(getpid(), CAP_SYS_PTRACE) != PROC_NO;
     if (!may_trace && (geteuid() == 0 || !fs->options.is_private))
         return FS_SIGHT_NO_DESCRIPTORS;
     bool hides_calls = read_yama_scope() >= (may_trace ? YAMA_NO_ATTACH : 1) ||

@@ -5,14 +5,14 @@
 #include <unistd.h>
 
 #include "proto/acl.h"
-#include "fs/tree/process.h"
+#include "fs/tree/capability.h"
 
 #define SET_ID_BITS (S_ISUID | S_ISGID)
 
 /* A right that is unknown is not granted. */
-static bool has_capability(const struct caller *caller, int capability)
+static bool has_capability(const struct caller *caller, int capability, const struct stat *file)
 {
-    return caller->uid == 0 || process_has_capability(caller->thread, capability) == PROC_YES;
+    return caller->uid == 0 || capability_covers_file(caller->thread, capability, file);
 }
 
 static bool is_in_group(const struct caller *caller, gid_t gid)
@@ -58,22 +58,23 @@ bool access_permits(const struct caller *caller, const struct stat *attr, struct
                : mode_permits(caller, attr, (mode_t)mask))
         return true;
     if (!(mask & W_OK) && (is_directory || !(mask & X_OK)) &&
-        has_capability(caller, CAP_DAC_READ_SEARCH))
+        has_capability(caller, CAP_DAC_READ_SEARCH, attr))
         return true;
     bool may_override = is_directory || !(mask & X_OK) || attr->st_mode & 0111;
-    return may_override && has_capability(caller, CAP_DAC_OVERRIDE);
+    return may_override && has_capability(caller, CAP_DAC_OVERRIDE, attr);
 }
 
 bool access_owns(const struct caller *caller, const struct stat *attr)
 {
-    return caller->uid == attr->st_uid || has_capability(caller, CAP_FOWNER);
+    return caller->uid == attr->st_uid || caller->uid == 0 ||
+           capability_covers_owner(caller->thread, CAP_FOWNER, attr);
 }
 
 bool access_may_remove(const struct caller *caller, const struct stat *directory,
                        const struct stat *file)
 {
     return !(directory->st_mode & S_ISVTX) || caller->uid == directory->st_uid ||
-           access_owns(caller, file);
+           caller->uid == file->st_uid || has_capability(caller, CAP_FOWNER, file);
 }
 
 /* ---- changes ---- */
@@ -85,7 +86,7 @@ static bool may_chown(const struct caller *caller, const struct stat *now,
     bool keeps_owner = !change->sets_uid || (owns && change->uid == now->st_uid);
     bool may_group = !change->sets_gid ||
                      (owns && (change->gid == now->st_gid || is_in_group(caller, change->gid)));
-    return (keeps_owner && may_group) || has_capability(caller, CAP_CHOWN);
+    return (keeps_owner && may_group) || has_capability(caller, CAP_CHOWN, now);
 }
 
 /* The kernel clears set-id bits for a writer who need not own the file. */
@@ -118,7 +119,7 @@ int access_change(const struct caller *caller, const struct stat *now, struct ac
         if (!access_owns(caller, now))
             return EPERM;
         if (change->mode & S_ISGID && !is_in_group(caller, now->st_gid) &&
-            !has_capability(caller, CAP_FSETID))
+            !has_capability(caller, CAP_FSETID, now))
             change->mode &= ~(mode_t)S_ISGID;
     }
     if (change->sets_times && !access_owns(caller, now))

@@ -1,6 +1,6 @@
 /* The Linux permission rules, applied to a caller and file attributes. Pure, except that the
- * caller's groups and capabilities are read from /proc when uid, gid and mode are not sufficient to
- * grant access.
+ * caller's groups and capabilities (capability.h) are read from /proc when uid, gid and mode are
+ * not sufficient to grant access.
  *
  * The kernel checks every call against the attributes it last received. These functions repeat its
  * checks when newer attributes are known (fs/open/permits.h).

@@ -211,25 +211,6 @@ int process_core_of(pid_t thread)
     return proc_read_stat(thread, &stat) == PROC_YES ? stat.core : -1;
 }
 
-/* Root of another namespace has every capability there, and none here. */
-static enum proc_answer is_in_our_namespace(pid_t thread)
-{
-    char ours[32], theirs[32];
-    if (proc_read_link(getpid(), "ns/user", ours, sizeof(ours)) != PROC_YES)
-        return PROC_UNKNOWN;
-    enum proc_answer answer = proc_read_link(thread, "ns/user", theirs, sizeof(theirs));
-    return answer == PROC_YES ? proc_answer_of(strcmp(ours, theirs) == 0) : answer;
-}
-
-enum proc_answer process_has_capability(pid_t thread, int capability)
-{
-    struct proc_status status;
-    enum proc_answer answer = proc_read_status(thread, &status);
-    if (answer != PROC_YES)
-        return answer;
-    return status.capabilities >> capability & 1 ? is_in_our_namespace(thread) : PROC_NO;
-}
-
 static enum proc_answer system_is_renaming(struct process_door *door, pid_t thread)
 {
     (void)door;

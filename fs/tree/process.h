@@ -57,9 +57,6 @@ uint64_t process_start(pid_t group);
 /* Whether the process that began then has died, and a thread of it has not come back from the kernel. */
 bool process_is_stuck(pid_t group, uint64_t start);
 
-/* Whether the thread has an effective capability (capabilities(7)) in our own user namespace. */
-enum proc_answer process_has_capability(pid_t thread, int capability);
-
 /* Whether the thread has a descriptor of a file with this name on a mount that was detached, as that of a dead daemon is.
  * Reads /proc. */
 enum proc_answer process_has_detached(pid_t thread, struct bytes name);
