@@ -276,7 +276,8 @@ static void setattr_size(struct fs_op *op)
                  request->has_handle && handle->flags & (O_SYNC | O_DSYNC));
 }
 
-/* Checks the change that op asks for, and notes whether the file's owner makes it as such. */
+/* Checks the change that op asks for, and notes the owner for whom that check holds. Only root's rights are the same
+ * for every owner. */
 static int take_change(struct fs_op *op, struct image *image, const struct stat *now)
 {
     struct kernel_request *request = &op->request;
@@ -289,10 +290,8 @@ static int take_change(struct fs_op *op, struct image *image, const struct stat 
     request->attr.st_mode = change.mode;
     if (!change.sets_uid && !change.sets_gid)
         request->set &= ~(unsigned)(KERNEL_SET_UID | KERNEL_SET_GID);
-    if (request->uid != 0 && request->uid == now->st_uid) {
-        staged->is_owners = true;
-        staged->owner = request->uid;
-    }
+    if (request->uid != 0 && (request->uid == now->st_uid || !staged->is_owners))
+        staged_attributes_require_owner(staged, now->st_uid);
     return 0;
 }
 

@@ -477,6 +477,14 @@ bool staged_attributes_are_empty(const struct staged_attributes *attributes)
            !attributes->has_atime && !attributes->has_mtime && attributes->xattr_count == 0;
 }
 
+void staged_attributes_require_owner(struct staged_attributes *attributes, uint32_t owner)
+{
+    if (attributes->has_uid)
+        return;
+    attributes->is_owners = true;
+    attributes->owner = owner;
+}
+
 struct staged_attributes staged_attributes_for(const struct staged_attributes *attributes, uint32_t owner)
 {
     struct staged_attributes ret = *attributes;
@@ -563,6 +571,8 @@ void staged_attributes_apply(const struct staged_attributes *attributes, struct 
 
 void staged_attributes_merge(struct staged_attributes *to, const struct staged_attributes *from)
 {
+    if (from->is_owners)
+        staged_attributes_require_owner(to, from->owner);
     if (from->has_mode) {
         to->has_mode = true;
         to->mode = from->mode;
@@ -582,10 +592,6 @@ void staged_attributes_merge(struct staged_attributes *to, const struct staged_a
     if (from->has_mtime) {
         to->has_mtime = true;
         to->mtime = from->mtime;
-    }
-    if (from->is_owners) {
-        to->is_owners = true;
-        to->owner = from->owner;
     }
     for (size_t i = 0; i < from->xattr_count; i++)
         staged_attributes_xattr(to, buf_bytes(&from->xattrs[i].name),

@@ -64,7 +64,7 @@ struct staged_attributes {
     bool has_mode, has_uid, has_gid, has_atime, has_mtime;
     uint32_t mode, uid, gid;
     kv_time atime, mtime;
-    bool is_owners;             /* the file's owner has set them, by no other right: if the file has another owner
+    bool is_owners;             /* the right to set them depended on the file's owner: if the file has another owner
                                    when it is saved, they do not count */
     uint32_t owner;
     struct staged_xattr *xattrs;
@@ -155,6 +155,9 @@ void staging_drop(struct staging *staging);
 
 void staged_attributes_release(struct staged_attributes *attributes);
 bool staged_attributes_are_empty(const struct staged_attributes *attributes);
+/* Makes them depend on owner, whom the file shows now. Does nothing after a staged chown: the stored file does not have
+ * that owner yet, and the condition of the chown remains. */
+void staged_attributes_require_owner(struct staged_attributes *attributes, uint32_t owner);
 /* What counts of them for a file that owner has; it borrows. What a former owner has set does not: the new owner's own
  * settings came after it. */
 struct staged_attributes staged_attributes_for(const struct staged_attributes *attributes, uint32_t owner);

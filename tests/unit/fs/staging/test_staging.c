@@ -420,6 +420,22 @@ static void test_random_operations_on_disk(void **state)
     test_folder_remove(folder);
 }
 
+/* A save with a chown has failed, and the new owner has made a chmod meanwhile. */
+static void test_staged_chown_keeps_its_condition(void **state)
+{
+    (void)state;
+    struct staged_attributes first = {0}, second = {.has_mode = true, .mode = 0600};
+    staged_attributes_require_owner(&first, 1);
+    first.has_uid = true;
+    first.uid = 2;
+    staged_attributes_require_owner(&second, 2);
+    staged_attributes_merge(&first, &second);
+    assert_true(staged_attributes_for(&first, 1).has_uid);
+    assert_true(staged_attributes_for(&first, 1).has_mode);
+    assert_false(staged_attributes_for(&first, 0).has_uid);
+    assert_false(staged_attributes_for(&first, 0).has_mode);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -433,6 +449,7 @@ int main(void)
         cmocka_unit_test(test_attributes),
         cmocka_unit_test(test_random_operations),
         cmocka_unit_test(test_random_operations_on_disk),
+        cmocka_unit_test(test_staged_chown_keeps_its_condition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
