@@ -72,7 +72,7 @@ spec:
                       kubectl exec $pod -c member -- concordfs snapshot save /dev/stdout >/backups/incoming &&
                       exit
                   done
-                  echo "no member has a quorum, or /backups is full" >&2
+                  echo "no member has delivered a backup; the lines above say why" >&2
                   exit 1
               resources: &small
                 requests: {cpu: 50m, memory: 128Mi}
