@@ -85,7 +85,9 @@ struct retention_step retention_decide(const struct store_history *history,
     bool is_at_gap = history->gap_end && floor >= history->gap_after; /* it is passed in one step */
     kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
     bool has_old = ages.day_old > floor;
-    bool is_displaced = demand->level >= (has_old ? DEMAND_WRITES : DEMAND_STEADY);
+    bool is_nearly_full = history->used > history->limit - history->limit / RETENTION_FREE_PARTS;
+    bool is_displaced =
+        is_nearly_full && demand->level >= (has_old ? DEMAND_WRITES : DEMAND_STEADY);
     uint64_t lacks = lacking(history), above = is_displaced ? excess(history) : 0;
     uint64_t needed = lacks > above ? lacks : above;
     bool is_for_quota = needed || (overdrawn(history) && !history->is_alarmed);

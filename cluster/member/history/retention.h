@@ -6,8 +6,9 @@
  *     quota:   [ live | history ....................| free ]
  *                     |<- RETENTION_SHARE_NUMERATOR/4 of the space left by live data ->|
  *
- *   - above that share, so that steady writers still have space while a step is in progress. A
- *     deletion also puts the history above its share, so it takes writes (retention_demand);
+ *   - down to that share once the quota is nearly full, so that steady writers still have space
+ *     while a step is in progress. A deletion also puts the history above its share, so it takes
+ *     writes (retention_demand);
  *   - if a write exceeded the quota, but fits with less history (proto/quota_room.h);
  *   - if that helps disks that are nearly full (shortage.h);
  *   - when locks or a rollback have overdrawn RETENTION_OVERDRAFT bytes (mvcc/index/quota.h).
@@ -24,6 +25,8 @@
 #include "proto/base/limits.h"
 
 #define RETENTION_SHARE_NUMERATOR 3 /* of 4 parts: history has this share of the room */
+/* the quota is nearly full if less than this part of it is free */
+#define RETENTION_FREE_PARTS 16
 /* a step is this part of the readable revisions, or more if more is needed */
 #define RETENTION_STEPS 8
 /* history below this part of the quota goes only for a refused write */
@@ -41,8 +44,9 @@ struct retention_ages {
 
 /* What was written since the history exceeded its share. All zeros at the start.
  *
- * Any writes displace history that is older than a day. The last day only goes for steady writers:
- * most of what they write turns into history, and that has used half of the free quota. */
+ * In a nearly full quota, any writes displace history that is older than a day. The last day only
+ * goes for steady writers: most of what they write turns into history, and that has used half of
+ * the free quota. */
 struct retention_demand {
     bool is_above_share; /* these three: at the last observation */
     uint64_t used, live;

@@ -3,6 +3,7 @@
 #include "cluster/member/storage/space.h"
 #include "cluster/write/setting_units.h"
 #include "proto/base/rand.h"
+#include "proto/quota_room.h"
 #include "tests/test.h"
 
 #define GIB ((uint64_t)1024 * MIB)
@@ -61,22 +62,26 @@ static void what_is_too_old_goes_in_pieces(void **state)
 static void revisions_that_a_restore_skipped_are_one_step(void **state)
 {
     (void)state;
-    struct store_history history = sample(GIB, GIB / 4 * 3 + 10);
+    struct store_history history = sample(GIB, GIB / 8 * 7 + 10);
     history.gap_after = 9000;
     history.gap_end = 1000009000;
     history.revision = history.gap_end + 50;
-    assert_step(&history, 0, 0, 2001, KV_HISTORY_QUOTA);
+    assert_step(&history, 0, 0, 2143, KV_HISTORY_QUOTA);
     history.floor = 9000;
     assert_step(&history, 0, 0, history.gap_end, KV_HISTORY_QUOTA);
     assert_step(&history, history.revision, 0, history.gap_end, KV_HISTORY_AGE);
 }
 
-static void above_its_share_the_oldest_goes(void **state)
+static void in_a_nearly_full_quota_history_shrinks_to_its_share(void **state)
 {
     (void)state;
-    struct store_history below = sample(GIB, GIB / 4 * 3), above = sample(GIB, GIB / 4 * 3 + 10);
+    struct store_history below = sample(GIB, GIB / 8 * 7), above = sample(GIB, GIB / 8 * 7 + 1);
     assert_step(&below, 0, 0, 0, 0);
-    assert_step(&above, 0, 0, 2001, KV_HISTORY_QUOTA);
+    assert_step(&above, 0, 0, 2143, KV_HISTORY_QUOTA); /* a seventh is above the share */
+    struct store_history within = sample(2 * GIB - 200 * MIB, 150 * MIB);
+    assert_step(&within, 0, 0, 0, 0);
+    within.used++;
+    assert_step(&within, 0, 0, 2001, KV_HISTORY_QUOTA);
     /* Half of the history is above it: half of the revisions go. */
     struct store_history twice = sample(0, 3 * GIB);
     assert_step(&twice, 0, 0, 5001, KV_HISTORY_QUOTA);
@@ -131,6 +136,50 @@ static void only_steady_writers_displace_the_last_day(void **state)
     }
     assert_int_not_equal(change(&replaces, 3, 3), 0);
     assert_int_not_equal(change(&recreates, 3, 0), 0);
+}
+
+static void a_deleted_copy_spares_the_history(void **state)
+{
+    (void)state;
+    for (uint64_t copy = 1500; copy <= 1900; copy += 100) {
+        struct observed store = {.history = sample(MIB, MIB), .ages.day_old = 8000};
+        assert_int_equal(change(&store, copy, 0), 0);
+        assert_int_equal(change(&store, 0, copy), 0);
+        for (int i = 0; i < 10; i++)
+            assert_int_equal(change(&store, 1, 1), 0);
+    }
+}
+
+/* Asserts that the write is admitted, and compacts as long as the policy wants. All of the history
+ * is old, and its revisions are alike. */
+static void save(struct observed *store, uint64_t written, uint64_t deleted)
+{
+    struct store_history *history = &store->history;
+    struct quota_usage usage = {history->used, history->live, history->limit, KV_HISTORY_QUOTA,
+                                2 * QUOTA_RECENT_S * NS_PER_S};
+    assert_true(quota_room(&usage) > written * MIB);
+    store->ages.day_old = history->revision += 100;
+    for (kv_rev floor = change(store, written, deleted); floor;
+         floor = retention_decide(history, &store->demand, store->ages, 0).revision) {
+        history->used -= retention_history_bytes(history) * (uint64_t)(floor - history->floor) /
+                         (uint64_t)(history->revision - history->floor);
+        history->floor = floor;
+        retention_observe(&store->demand, history);
+    }
+}
+
+/* A refused write does not get the last sixteenth of history (quota_room.h), so that has to go
+ * earlier, also if most of the writes were new files. */
+static void rewrites_are_not_refused_while_old_history_can_go(void **state)
+{
+    (void)state;
+    for (uint64_t percent = 5; percent <= 95; percent += 5) {
+        struct observed store = {.history = sample(0, 100 * MIB)};
+        while (store.history.live < store.history.limit / 100 * percent)
+            save(&store, 1, 0);
+        for (int i = 0; i < 1000; i++)
+            save(&store, 10, 10);
+    }
 }
 
 static void disks_get_the_bytes_that_they_want(void **state)
@@ -265,7 +314,9 @@ int main(void)
         cmocka_unit_test(what_is_young_and_fits_stays),
         cmocka_unit_test(the_overdraft_of_locks_is_freed_while_space_is_short),
         cmocka_unit_test(what_is_too_old_goes_in_pieces),
-        cmocka_unit_test(above_its_share_the_oldest_goes),
+        cmocka_unit_test(in_a_nearly_full_quota_history_shrinks_to_its_share),
+        cmocka_unit_test(a_deleted_copy_spares_the_history),
+        cmocka_unit_test(rewrites_are_not_refused_while_old_history_can_go),
         cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),
         cmocka_unit_test(a_refused_write_gets_room_if_history_has_it),
         cmocka_unit_test(only_steady_writers_displace_the_last_day),
