@@ -1,6 +1,6 @@
 /* concordfs txn: several operations at once, if all comparisons hold. */
+#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "cluster/api/gateway/json.h"
@@ -11,6 +11,9 @@
 #include "proto/base/limits.h"
 #include "proto/base/text.h"
 #include "proto/base/wire.h"
+
+/* Twice what the largest request takes if each of its bytes is written as "\xff". */
+#define LINE_SIZE_MAX (8 * (size_t)REQUEST_SIZE_MAX)
 
 static const char help[] =
     "usage: concordfs txn [OPTION..] < TXN\n"
@@ -52,21 +55,35 @@ static const struct option_row options[] = {
 
 /* ---- the text ---- */
 
+/* Replaces ret with the next line and its newline; it is empty at the end of the input. */
+static enum err_code read_line(struct buf *ret, struct err *err)
+{
+    buf_clear(ret);
+    for (int byte = 0; byte != '\n' && (byte = getchar_unlocked()) != EOF;) {
+        if (ret->size == LINE_SIZE_MAX)
+            return err_set(err, ERR_TOO_BIG, "a line of the transaction is longer than %zu bytes",
+                           LINE_SIZE_MAX);
+        buf_append_u8(ret, (uint8_t)byte);
+    }
+    if (ferror(stdin))
+        return err_set(err, ERR_IO, "cannot read standard input: %s", strerror(errno));
+    return ERR_OK;
+}
+
 /* Reads up to an empty line, or the end. part: 1 comparisons, 2 and 3 operations. */
 static int read_part(struct txn *txn, uint32_t part)
 {
     static const char *const prompts[] = {
         "compares:", "success requests (get, put, del):", "failure requests (get, put, del):"};
     struct err err = {0};
-    char *line = NULL;
-    size_t capacity = 0;
-    ssize_t size;
+    struct buf line = {0};
     enum err_code code = ERR_OK;
     if (txn->is_interactive)
         puts(prompts[part - 1]);
-    while (code == ERR_OK && (size = getline(&line, &capacity, stdin)) > 0) {
-        struct bytes raw = bytes_of(line, (size_t)size), stripped = text_strip_line(raw);
-        char *text = line + (stripped.data - raw.data);
+    while (code == ERR_OK && (code = read_line(&line, &err)) == ERR_OK && line.size) {
+        buf_reserve(&line, 1);
+        struct bytes stripped = text_strip_line(buf_bytes(&line));
+        char *text = (char *)line.data + (stripped.data - line.data);
         text[stripped.size] = '\0';
         if (text_is_binary(stripped))
             code = err_set(
@@ -81,11 +98,11 @@ static int read_part(struct txn *txn, uint32_t part)
             code = err_set(&err, ERR_TOO_BIG, "the transaction is larger than %d bytes",
                            REQUEST_SIZE_MAX);
     }
-    free(line);
+    buf_release(&line);
     if (code == ERR_OK)
         return CMD_OK;
     (void)cmd_fail_reading("txn", code, &err);
-    return code == ERR_DENIED ? CMD_FAILED : CMD_USAGE;
+    return code == ERR_DENIED || code == ERR_IO ? CMD_FAILED : CMD_USAGE;
 }
 
 /* ---- the answer ---- */
