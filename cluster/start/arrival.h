@@ -52,7 +52,7 @@ int64_t arrival_next_wake_ns(const struct arrival *arrival);
 /* It is behind: what it is asked now may wait for a state that is still on its way. A learner that has
  * its state and reaches nobody is not behind, once its start is done (cluster/member/kv/startup.h). */
 bool arrival_is_behind(const struct arrival *arrival);
-/* Returns a warning for the user who started this member if it becomes the second voter or one too many, else NULL.
+/* Returns a warning for the user who started this member if it becomes the second or fourth voter or one too many, else NULL.
  * Call it once the member has caught up. Borrowed until the next call. */
 const char *arrival_warning(struct arrival *arrival);
 /* Nothing new is begun; what is in flight ends with the node. */
