@@ -287,6 +287,10 @@ static enum err_code first_of_joiner(struct opening *opening, struct home *home,
     identity_of(opening)->cluster_id = opening->joined.cluster_id;
     identity_of(opening)->member_id = opening->joined.id;
     identity_of(opening)->generation = opening->start.joining.generation;
+    /* An earlier attempt, whose response was lost, may have been admitted under another name. */
+    for (size_t i = 0; i < opening->joined.count; i++)
+        if (opening->joined.members[i].id == opening->joined.id && opening->joined.members[i].name[0])
+            memcpy(identity_of(opening)->name, opening->joined.members[i].name, sizeof identity_of(opening)->name);
     struct identity identity = *identity_of(opening);
     if (MUTANT(IDENTITY_BEFORE_LOG) &&
         datadir_set_identity(opening->options.folder, &identity, err) != ERR_OK)

@@ -137,6 +137,7 @@ static enum err_code read_joining(struct start *start, const struct datadir *fol
     if (text) {
         take_line(text, "at", start->joining.at, sizeof start->joining.at);
         take_line(text, "name", start->name, sizeof start->name);
+        start->is_named_after_host = has_line(text, "named-after-host");
         take_ticket(text, &start->joining.ticket);
         take_line(text, "member", number, sizeof number);
         start->joining.id = strtoull(number, NULL, 16);
@@ -203,6 +204,8 @@ enum err_code start_keep(const struct start *start, const struct datadir *folder
                       "concordfs joining\nat %s\nname %s\nmember %016" PRIx64
                       "\ngeneration %016" PRIx64 "\n", start->joining.at, start->name,
                       start->joining.id, start->joining.generation);
+    if (start->is_named_after_host)
+        buf_append_format(&text, "named-after-host\n");
     if (start->joining.ticket.count) {
         buf_append_format(&text, "invitation ");
         ticket_format(&start->joining.ticket, &text);
@@ -391,6 +394,7 @@ static enum err_code take_access(struct start *start, const struct start_options
 /* Of a member that is alone any line will do. */
 static void take_free_name(struct start *start, const char *name)
 {
+    start->is_named_after_host = !name;
     if (name)
         snprintf(start->name, sizeof start->name, "%s", name);
     else if (gethostname(start->name, sizeof start->name - 1) != 0)
@@ -470,7 +474,7 @@ static enum err_code decide_join(struct start *start, const struct start_options
         return err_set(err, ERR_INVALID, "--join needs --listen HOST:PORT: the other members "
                        "connect to this one there");
     enum err_code code = take_addresses(start, options, err);
-    if (code == ERR_OK && (!is_retry || options->name))
+    if (code == ERR_OK && (!is_retry || options->name || start->is_named_after_host))
         code = take_name(start, options, err);
     start->learner |= options->learner;
     start->kind = START_JOIN;

@@ -59,6 +59,7 @@ enum start_kind {
 struct start {
     enum start_kind kind;
     char name[MEMBER_NAME_SIZE];
+    bool is_named_after_host;               /* nobody chose the name, so a repeated join takes the host name again */
     char listen[MEMBER_ADDRESS_SIZE];       /* "": nowhere, it has no peers */
     char advertise[MEMBER_ADDRESS_SIZE];    /* "": nowhere */
     char listen_client[START_LIST_SIZE];    /* HOST:PORT,...; "": nowhere */
