@@ -2,6 +2,7 @@
 
 #include "proto/base/limits.h"
 
+#define DISK_BYTES_PER_BYTE 3 /* staging, log and store */
 #define MARGIN_PARTS 256
 #define KEPT_PARTS 16 /* at most this part of the quota is kept history */
 
@@ -36,4 +37,14 @@ uint64_t quota_room_of_status(const struct kv_status *status)
                                 .reason = status->history_reason,
                                 .history_ns = status->clock - status->history_since};
     return usage.limit ? quota_room(&usage) : UINT64_MAX;
+}
+
+uint64_t disk_room_of_status(const struct kv_status *status)
+{
+    return status->is_disk_low ? status->disk_free / DISK_BYTES_PER_BYTE : UINT64_MAX;
+}
+
+bool disk_room_is_used_up(const struct kv_status *status)
+{
+    return disk_room_of_status(status) < FILE_SIZE_WHOLE;
 }

@@ -27,4 +27,10 @@ uint64_t quota_room(const struct quota_usage *usage);
 /* Returns UINT64_MAX if status has no quota. */
 uint64_t quota_room_of_status(const struct kv_status *status);
 
+/* Returns how much a mount may save with the disk of its own member; UINT64_MAX unless that is low.
+ * A follower raises no alarm, but must store a save before it can confirm it. */
+uint64_t disk_room_of_status(const struct kv_status *status);
+/* Returns true if that is too little for ordinary saves. */
+bool disk_room_is_used_up(const struct kv_status *status);
+
 #endif

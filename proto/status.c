@@ -88,6 +88,19 @@ static void format_alarm(const struct status_writer *to, const struct kv_status 
         status_report_mark(to->report, STATUS_PROBLEM_DISK_FULL);
 }
 
+/* The other members go on saving, so the cluster has no alarm. */
+static void format_own_disk(const struct status_writer *to, const struct kv_status *status)
+{
+    if (!status->is_disk_low || status->is_alarmed)
+        return;
+    if (!disk_room_is_used_up(status)) {
+        status_write_text(to, "own disk", "nearly full, so saves on this host can fail");
+        return;
+    }
+    status_write_text(to, "alarm", "disk nearly full: this host");
+    status_report_mark(to->report, STATUS_PROBLEM_DISK_FULL);
+}
+
 /* Beside a full disk. The first line "alarm" is the most urgent one. */
 static void format_other_alarms(const struct status_writer *to, const struct kv_status *status)
 {
@@ -337,6 +350,7 @@ void status_write(const struct status_writer *to, const struct kv_status *status
     format_quorum(to, status);
     format_missing(to, status);
     format_alarm(to, status);
+    format_own_disk(to, status);
     format_other_alarms(to, status);
     format_notices(to, status);
     for (size_t i = 0; i < status->member_count; i++)

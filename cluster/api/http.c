@@ -9,6 +9,7 @@
 
 #include "cluster/api/reply.h"
 #include "proto/base/mem.h"
+#include "proto/quota_room.h"
 
 #define TEXT "text/plain; charset=utf-8"
 
@@ -122,7 +123,8 @@ static int health_answer(struct api *api, struct bytes query, struct http_respon
     const char *reason = "";
     bool is_liveness_probe = query_has(query, "serializable", "true");
     kv_status_get(api->kv, &status);
-    if (status.no_space && !query_has(query, "exclude", "NOSPACE"))
+    bool lacks_space = status.no_space || (disk_room_is_used_up(&status) && !is_liveness_probe);
+    if (lacks_space && !query_has(query, "exclude", "NOSPACE"))
         reason = "ALARM NOSPACE";
     else if ((status.damage.is_damaged || kv_alarms_have(&status.alarms, KV_ALARM_CORRUPT)) &&
              !query_has(query, "exclude", "CORRUPT"))

@@ -89,6 +89,7 @@ static bool judge(struct bytes status, const struct status_report *report, int a
     add_fact(ret_facts, status, "alarm");
     add_fact(ret_facts, status, "last error");
     explain_alarm(ret_facts, report);
+    add_fact(ret_facts, status, "own disk");
     add_fact(ret_facts, status, "refused"); /* a stranger must not decide the verdict */
     return has_value(report, "quorum") && !has_value(report, "alarm") &&
            !has_value(report, "last error");

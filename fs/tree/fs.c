@@ -48,15 +48,13 @@ const struct kv_status *fs_status(struct fs *fs)
 
 #define NEW_RECORD_BYTES 48             /* at most, of a new file's metadata without xattrs */
 #define ROOM_NEAR (64 * MIB)            /* more than other saves take within KV_STATUS_AGE_MS */
-#define DISK_BYTES_PER_BYTE 3           /* staging, log and store */
 
-/* A follower raises no alarm, but must store a save before it can confirm it. */
 static uint64_t room_of(const struct kv_status *status)
 {
     if (status->refuses_space)
         return 0;
-    uint64_t room = quota_room_of_status(status), on_disk = status->disk_free / DISK_BYTES_PER_BYTE;
-    return status->is_disk_low && on_disk < room ? on_disk : room;
+    uint64_t room = quota_room_of_status(status), on_disk = disk_room_of_status(status);
+    return on_disk < room ? on_disk : room;
 }
 
 void fs_measure_disk(struct fs *fs)
