@@ -9,6 +9,7 @@
 
 #include "cluster/client/client.h"
 #include "cluster/client/patience.h"
+#include "cluster/client/remote.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/pack.h"
 #include "cluster/command/report.h"
@@ -181,6 +182,11 @@ static void probe(const struct remote_options *where, int age_max_ms)
     if (code == ERR_OK)
         dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size,
                 (const char *)facts.data);
+    else if (code == ERR_DENIED && !where->endpoints)
+        dprintf(STDOUT_FILENO,
+                UNHEALTHY "not checked, because %s: run this command as root, or read "
+                          "\".fs/status\" in the mount",
+                err.text);
     else
         dprintf(STDOUT_FILENO, UNHEALTHY "%s%s", err.text, cmd_failure_hint());
     buf_release(&facts);
