@@ -86,6 +86,7 @@ static bool judge(struct bytes status, const struct status_report *report, int a
     if (status_is_of_client(status))
         return judge_client(status, report, age_max_ms, ret_facts);
     add_fact(ret_facts, status, "quorum");
+    add_fact(ret_facts, status, "no address");
     add_fact(ret_facts, status, "missing");
     add_fact(ret_facts, status, "alarm");
     add_fact(ret_facts, status, "last error");
@@ -110,6 +111,7 @@ static void announce_read(struct bytes status)
     struct buf facts = {0};
     buf_append_format(&facts, "the member runs, but cannot serve a read yet");
     add_fact(&facts, status, "quorum");
+    add_fact(&facts, status, "no address");
     add_fact(&facts, status, "starting");
     add_fact(&facts, status, "slow disk");
     add_fact(&facts, status, "slow link");

@@ -20,6 +20,7 @@ struct place {
     uv_poll_t poll;
     struct net_listener *listener;
     int fd;
+    union net_sockaddr address;
 };
 
 struct net_listener {
@@ -168,12 +169,12 @@ static int listen_at(const union net_sockaddr *at)
     return -1;
 }
 
-static uint16_t bound_port(int fd)
+static union net_sockaddr bound_address(int fd)
 {
     union net_sockaddr at = {0};
     socklen_t size = sizeof(at);
     CHECK(getsockname(fd, &at.any, &size) == 0);
-    return net_sockaddr_port(&at);
+    return at;
 }
 
 /* Of the addresses of a name those that are not ours are passed over, as long as one is. 0, or
@@ -188,7 +189,8 @@ static int listen_at_all(union net_sockaddr *places, size_t count, uint16_t *por
         int fd = listen_at(&places[i]);
         if (fd >= 0) {
             ret_fds[done++] = fd;
-            *port = bound_port(fd);
+            union net_sockaddr bound = bound_address(fd);
+            *port = net_sockaddr_port(&bound);
             continue;
         }
         error = errno;
@@ -200,6 +202,32 @@ static int listen_at_all(union net_sockaddr *places, size_t count, uint16_t *por
     }
     *ret_count = done;
     return done ? 0 : error;
+}
+
+static bool is_loopback(const struct place *place)
+{
+    char text[NET_ADDRESS_TEXT_SIZE];
+    net_sockaddr_format(&place->address, text);
+    return net_address_is_loopback(text);
+}
+
+/* Debian's /etc/hosts maps the host's own name to 127.0.1.1. A number or "localhost" is a deliberate choice. */
+static void warn_of_loopback(const struct net_listener *listener)
+{
+    const struct net_uv_options *options = &listener->net->options;
+    const char *host = listener->address.host;
+    union net_sockaddr number;
+    char text[NET_ADDRESS_TEXT_SIZE];
+    if (!options->say_loopback || net_address_number(&listener->address, &number) || strstr(host, "localhost"))
+        return;
+    for (size_t i = 0; i < listener->count; i++)
+        if (!is_loopback(&listener->places[i]))
+            return;
+    net_sockaddr_format(&listener->places[0].address, text);
+    char *line = mem_xformat("warning: \"%s\" is a loopback address on this host, so other hosts cannot connect to %s: "
+                             "listen on this host's IP address instead, or correct /etc/hosts", host, text);
+    options->say_loopback(options->context, line);
+    free(line);
 }
 
 /* Listens on those of places that this host has. Returns 0 or an error of libuv. */
@@ -216,9 +244,11 @@ static int take_places(struct net_listener *listener, const union net_sockaddr *
     for (size_t i = 0; i < count; i++) {
         listener->places[i].listener = listener;
         listener->places[i].fd = fds[i];
+        listener->places[i].address = bound_address(fds[i]);
         CHECK(uv_poll_init(listener->net->loop, &listener->places[i].poll, fds[i]) == 0);
     }
     polls_start(listener);
+    warn_of_loopback(listener);
     return 0;
 }
 
@@ -286,6 +316,31 @@ enum err_code net_listener_open(struct net *net, const char *address,
 }
 
 uint16_t net_uv_port(const struct net_listener *listener) { return listener->address.port; }
+
+/* A socket stays bound when its address is removed, so only a new one can tell. */
+static bool is_removed(union net_sockaddr address)
+{
+    int fd = socket(address.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    net_sockaddr_set_port(&address, 0);
+    bool is_refused = bind(fd, &address.any, net_sockaddr_size(&address)) != 0 && errno == EADDRNOTAVAIL;
+    close(fd);
+    return is_refused;
+}
+
+const char *net_uv_missing_host(struct net *net)
+{
+    LIST_FOR_EACH(link, &net_uv_of(net)->listeners) {
+        const struct net_listener *listener = container_of(link, struct net_listener, link);
+        size_t removed = 0;
+        while (removed < listener->count && is_removed(listener->places[removed].address))
+            removed++;
+        if (removed == listener->count)
+            return listener->address.host;
+    }
+    return NULL;
+}
 
 /* ---- the end ---- */
 

@@ -38,6 +38,8 @@ struct net_uv_options {
     /* Gets lines for the log. If it is set, listening on an address that the host does not have yet, or on a name that does
      * not resolve, succeeds, and is tried again every second. */
     void (*say_waiting)(void *context, const char *line);
+    /* Gets a warning if a name to listen on has only loopback addresses. May be NULL. */
+    void (*say_loopback)(void *context, const char *line);
     void *context;
     /* With so many streams, or when only the reserved descriptors are left, new connections wait in
      * the listen backlog. The reserve is at most a quarter of the limit. 0: no such bound. */
@@ -62,5 +64,7 @@ void net_uv_close(struct net *net, void (*closed)(void *context), void *context)
 void net_uv_give(struct net *net, int fd, const char *address, struct bytes first, const struct net_acceptor *acceptor);
 /* Where a listener listens; what port 0 became. */
 uint16_t net_uv_port(const struct net_listener *listener);
+/* Returns the name or number of a listener that has none of this host's present addresses, or NULL. Borrowed. */
+const char *net_uv_missing_host(struct net *net);
 
 #endif

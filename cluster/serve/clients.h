@@ -43,6 +43,8 @@ struct clients_options {
     void (*want_flush)(void *context); /* has clients_flush called at the end of this turn */
     /* who was refused for his certificate, and the like */
     void (*say)(void *context, const char *line);
+    /* a warning for both the log and the user who waits for the start */
+    void (*announce)(void *context, const char *line);
     /* What a client changes is answered once programs on this host see it: at once where is_told
      * says that they do, else after settle. */
     bool (*is_told)(void *context);

@@ -146,6 +146,7 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
                        .waits_for_addresses = start_waits_for_addresses(options->start),
                        .want_flush = options->want_flush,
                        .say = options->say,
+                       .announce = options->announce,
                        .context = options->context};
     port_init(&clients->main, &clients->ports, RPC_CONNECTIONS_MAX, CLIENTS_DESCRIPTORS_RESERVED,
               0);

@@ -282,8 +282,20 @@ const char *member_warning(struct member *member)
     return arrival_warning(&member->arrival);
 }
 
-void member_write_expiry(struct member *member, const struct status_writer *to)
+static void write_missing_address(struct member *member, const struct status_writer *to)
 {
+    const char *host = member->tcp ? net_uv_missing_host(member->tcp) : NULL;
+    if (!host)
+        return;
+    char *text = mem_xformat("this host does not have the address \"%s\", so other members cannot connect: bring it back, "
+                             "or restart this member with its new address in --listen", host);
+    status_write_text(to, "no address", text);
+    free(text);
+}
+
+void member_write_status(struct member *member, const struct status_writer *to)
+{
+    write_missing_address(member, to);
     expiry_monitor_write_status(&member->expiry_monitor, to);
 }
 

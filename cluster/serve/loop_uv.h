@@ -53,8 +53,8 @@ struct event_loop *member_events(struct member *member);
 bool member_is_behind(const struct member *member);
 /* See arrival_warning. */
 const char *member_warning(struct member *member);
-/* Adds the lines of expiry_monitor.h to a status. */
-void member_write_expiry(struct member *member, const struct status_writer *to);
+/* Adds the lines that the node does not know to a status: "no address", and those of expiry_monitor.h. */
+void member_write_status(struct member *member, const struct status_writer *to);
 
 /* Runs until member_stop, or until a fault ends the member: then its code, and err says why (REMOVED: it is
  * no member any more). On return every request has been answered. */

@@ -139,7 +139,7 @@ static enum err_code socket_mount(void *context, const struct socket_mount *requ
 static void socket_mount_status(void *context, const struct status_writer *to)
 {
     struct member *member = context;
-    member_write_expiry(member, to);
+    member_write_status(member, to);
     if (member->mount.status)
         member->mount.status(member->mount.context, to);
 }
@@ -238,6 +238,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
         .budgets = member->budgets,
         .want_flush = loop_want_flush,
         .say = say_warning,
+        .announce = opening_announce,
         .is_told = client_is_told,
         .settle = client_settle,
         .write_more_metrics = write_more_metrics,
@@ -293,7 +294,8 @@ static enum err_code open_net(struct member *member, struct err *err)
     enum err_code code = open_key(member, &has_key, err);
     if (code != ERR_OK || !member->opening.start.listen[0])
         return code;
-    struct net_uv_options options = {.say_waiting = start_waits_for_addresses(start) ? say_warning : NULL, .context = member};
+    struct net_uv_options options = {.say_waiting = start_waits_for_addresses(start) ? say_warning : NULL,
+                                     .say_loopback = opening_announce, .context = member};
     member->net = member->tcp = net_uv_new(member_loop(member), &options);
     if (!has_key && !is_certified)
         return ERR_OK;

@@ -55,12 +55,19 @@ static void set_alarm(void *context, int64_t at_ms)
     uv_timer_start(&port->timer, on_timer, delay_ms > 0 ? (uint64_t)delay_ms : 0, 0);
 }
 
+static void announce(void *context, const char *line)
+{
+    const struct ports *ports = ((struct port *)context)->ports;
+    ports->announce(ports->context, line);
+}
+
 void port_init(struct port *port, struct ports *ports, size_t streams_max,
                size_t descriptors_reserved, int replace_after_ms)
 {
     struct net_uv_options options = {.silence_ms = CLIENTS_SILENCE_MAX_MS,
                                      .context = port,
                                      .say_waiting = ports->waits_for_addresses ? port_warn : NULL,
+                                     .say_loopback = announce,
                                      .say_full = port_warn,
                                      .streams_max = streams_max,
                                      .descriptors_reserved = descriptors_reserved,

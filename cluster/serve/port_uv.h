@@ -16,6 +16,7 @@ struct ports {
     bool waits_for_addresses;          /* start_waits_for_addresses */
     void (*want_flush)(void *context); /* has port_flush called at the end of this turn */
     void (*say)(void *context, const char *line);
+    void (*announce)(void *context, const char *line); /* as in struct clients_options */
     void *context;
 
     /* private */

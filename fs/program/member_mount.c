@@ -46,9 +46,9 @@ static bool resigns(struct mount *mount)
     return member_resign(self_of(mount)->member);
 }
 
-static void write_expiry(struct mount *mount, const struct status_writer *to)
+static void write_status(struct mount *mount, const struct status_writer *to)
 {
-    member_write_expiry(self_of(mount)->member, to);
+    member_write_status(self_of(mount)->member, to);
 }
 
 static void on_hook_changed(struct mount *mount)
@@ -192,7 +192,7 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
 {
     static const struct mount_owner owner = {.stopped = on_stopped,
                                              .hook_changed = on_hook_changed,
-                                             .more_status = write_expiry,
+                                             .more_status = write_status,
                                              .resigns = resigns};
     struct member_mount self = {.mount = {.owner = &owner,
                                           .options = &arguments->options,

@@ -23,6 +23,7 @@ static const struct notice {
     {EXPIRY_LIST_FIELD, "", ""},
     {"locked out", "", ""},
     {"callers", "", ""},
+    {"no address", "", ""},
     {"low on disk", "members with a nearly full disk: ", " Free space there."},
     {"damaged file", "this file is damaged: ", " Replace it from a backup, or delete it."},
     {"damaged members", "members with damaged data: ",
@@ -149,11 +150,12 @@ static void check_quorum(struct summary *summary)
 {
     if (!summary_line(summary, "quorum") || summary_number(summary, "quorum"))
         return;
-    summary_add_problem(
-        summary, SUMMARY_ERROR,
-        "There is no quorum, so nothing can be saved here. Start the other members, "
-        "and check the network. Only if most voters are lost for good, see "
-        "\"concordfs recover --help\".");
+    summary_add_problem(summary, SUMMARY_ERROR,
+                        "There is no quorum, so nothing can be saved here. %s",
+                        summary_line(summary, "no address")
+                            ? "First correct the address of this member."
+                            : "Start the other members, and check the network. Only if most voters "
+                              "are lost for good, see \"concordfs recover --help\".");
 }
 
 static void add_missing(struct summary *summary, const struct status_member *member)

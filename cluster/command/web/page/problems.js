@@ -88,7 +88,7 @@ function ofField(status, name, text, code = null) {
     "starting"]
     .includes(name) || name.startsWith("peer "))
     return {isUrgent: false, text: sentence(`${name}: ${text}`)};
-  return name === "advice" || name === "warning" ? {isUrgent: false, text: sentence(text)} : null;
+  return ["advice", "warning", "no address"].includes(name) ? {isUrgent: false, text: sentence(text)} : null;
 }
 
 /**
@@ -101,8 +101,10 @@ export function problemsOf(status) {
   const all = [
     !hasQuorum && {
       isUrgent: true, text: "There is no quorum, so nothing can be saved.",
-      advice: "Start the missing members. Only if a majority is lost for good, stop this member and run:",
-      command: commandFor(status, "recover"),
+      ...(field(status, "no address") ? {advice: "First correct the address of this member."} : {
+        advice: "Start the missing members. Only if a majority is lost for good, stop this member and run:",
+        command: commandFor(status, "recover"),
+      }),
     },
     ...status.members.filter(member => member.isMissing).map(member => ({
       isUrgent: false, text: `Member ${member.name} ${member.hasJoined ? "does not respond" : "has not joined"}.`,
