@@ -135,7 +135,7 @@ LONG_TESTS = \
 	tests/mount/77-whole-files.sh tests/mount/85-remount.sh tests/mount/97-keeper.sh tests/mount/94-requests.sh \
 	tests/portable/static tests/script/harmless-refusals tests/script/history-undo tests/script/publish-guard \
 	tests/script/publish-join tests/script/restart tests/mount/92-client-jumps.sh tests/script/memory \
-	tests/script/history-safety tests/mount/92-client-scrub.sh tests/mount/51-events.sh
+	tests/script/history-safety tests/mount/92-client-scrub.sh tests/mount/51-events.sh tests/script/first-steps
 UNIT_QUEUE = tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh contrib/test_lint.sh $(UNIT) $(FUZZ)
 .PHONY: check-programs list-busy-tests list-unit-tests list-other-tests
 check-programs: $(check_PROGRAMS) $(check_DATA)
