@@ -116,6 +116,17 @@ static enum err_code warn_if_unknown(struct client *client, const char *word, st
     return ERR_OK;
 }
 
+static void warn_unless_revoked(const char *name, struct bytes response)
+{
+    if (bytes_equal(response, BYTES_LITERAL(MEMBER_KEY_REVOKED)))
+        return;
+    const char *doubt = bytes_equal(response, BYTES_LITERAL(MEMBER_KEY_UNCHANGED))
+                            ? "had this key already, so none was revoked"
+                            : "was not seen without its previous key, so a copy of its data folder may have the new one too";
+    terminal_print_line(stderr, "concordfs member: warning: \"%s\" %s. To lock out a copy, stop that member, delete the file "
+                        "\"key\" in its data folder, start it, and announce its new key; see security.md", name, doubt);
+}
+
 static int ask(const struct remote_options *where, const struct action *action, const struct socket_member *member,
                bool is_json)
 {
@@ -130,9 +141,8 @@ static int ask(const struct remote_options *where, const struct action *action, 
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_INVALID && strstr(err.text, UNKNOWN_ACTION_TEXT))
         err_set(&err, code, "the running member is too old for \"member %s\": upgrade and restart all members", action->name);
-    if (code == ERR_OK && bytes_equal(response.status, BYTES_LITERAL(MEMBER_KEY_UNCHANGED)))
-        terminal_print_line(stderr, "concordfs member: warning: \"%s\" had this key already, so none was revoked. To revoke it, "
-                            "give that member a new key, and restart it with all its options; see security.md", member->target);
+    if (code == ERR_OK && action->action == SOCKET_MEMBER_KEY && member->target[0])
+        warn_unless_revoked(member->target, response.status);
     if (code == ERR_OK && action->done && member->target[0])
         terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)

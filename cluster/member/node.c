@@ -144,6 +144,11 @@ bool node_is_encrypted(const struct node *node, raft_id id)
     return node->common.peers && peers_find(node->common.peers, id, &peer) && peer.encrypted;
 }
 
+bool node_has_refused_key(const struct node *node, raft_id id, const struct member_key *key)
+{
+    return node->common.peers && peers_has_refused_key(node->common.peers, id, key);
+}
+
 struct member_key node_own_key(const struct node *node) { return trust_own_key(&node->trust); }
 struct backups *node_backups(struct node *node) { return &node->backups; }
 raft_id node_id(const struct node *node) { return node->common.identity.member_id; }

@@ -243,6 +243,8 @@ bool node_arrival(const struct node *node, uint64_t *ret_done, uint64_t *ret_who
 bool node_is_encrypted(const struct node *node, raft_id id);
 /* Returns true if that member is this one, or is connected with it. */
 bool node_hears(const struct node *node, raft_id id);
+/* See peers_has_refused_key. */
+bool node_has_refused_key(const struct node *node, raft_id id, const struct member_key *key);
 /* The key that this member proves to others; zeros: none. */
 struct member_key node_own_key(const struct node *node);
 raft_id node_id(const struct node *node);

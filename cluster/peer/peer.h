@@ -178,6 +178,8 @@ void peers_hint(struct peers *peers, raft_id id, enum peer_source source, struct
 /* The key of a peer that was set; zeros: it is not known, and the first one that it proves counts. Connections with
  * another key end. */
 void peers_set_key(struct peers *peers, raft_id id, const struct member_key *key);
+/* Returns true if the last hello that was refused in that peer's name had this key, which must be set. */
+bool peers_has_refused_key(const struct peers *peers, raft_id id, const struct member_key *key);
 /* Returns which of a member's keys the membership should have at that feature level. */
 struct member_key peers_key_to_record(const struct net_keys *keys, unsigned level);
 /* What this member accepts, and how it connects (peer_trust.c). At first UNDECIDED. */

@@ -151,6 +151,8 @@ static enum peer_refusal hello_check(struct connection *connection,
     enum peer_refusal why = check_former(connection, hello, err);
     if (!why && !was_removed)
         why = trust_check(connection, hello->from, err);
+    if (why == PEER_REFUSED_KEY)
+        trust_note_refusal(connection, hello->from);
     if (why)
         return why;
     if (hello->version != FRAME_VERSION)

@@ -100,6 +100,7 @@ struct peer {
     struct peer_link link;
     struct member_key key;          /* zeros: not known */
     struct net_keys proved;         /* of its last good hello */
+    struct member_key refused_key;  /* of the last hello in its name that lacked its key */
     bool cannot_encrypt, must_encrypt;      /* it has shown so */
     int64_t last_contact_ns, tried_ns;
     enum peer_refusal refusal;
@@ -193,6 +194,8 @@ struct net_way trust_way(const struct peers *peers, const struct peer *peer);
 struct member_key trust_key_of_joiner(const struct peers *peers, const struct net_keys *proved);
 /* Whether the other side of the connection may say hello as that id; 0: it may. */
 enum peer_refusal trust_check(const struct connection *connection, raft_id from, struct err *err);
+/* Remembers the key of a hello that got PEER_REFUSED_KEY. */
+void trust_note_refusal(const struct connection *connection, raft_id from);
 /* Time between tries to replace a connection, which works meanwhile. */
 #define PEER_NEXT_NS (1 * NS_PER_S)
 /* The lane has a plain connection where an encrypted one is wanted, and none is under way. */

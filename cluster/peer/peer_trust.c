@@ -71,6 +71,21 @@ enum peer_refusal trust_check(const struct connection *connection, raft_id from,
     return PEER_REFUSED_KEY;
 }
 
+void trust_note_refusal(const struct connection *connection, raft_id from)
+{
+    const struct peers *peers = connection->peers;
+    struct peer *peer = peers_get(peers, from);
+    struct net_keys proved;
+    if (peer && net_peer_keys(peers->options.net, connection->stream, &proved))
+        peer->refused_key = peers_key_to_record(&proved, peers->required_level);
+}
+
+bool peers_has_refused_key(const struct peers *peers, raft_id id, const struct member_key *key)
+{
+    const struct peer *peer = peers_get(peers, id);
+    return peer && member_key_equal(&peer->refused_key, key);
+}
+
 bool trust_is_outdated(const struct peers *peers, const struct peer *peer, const struct lane *lane)
 {
     const struct connection *connection = lane->connection;

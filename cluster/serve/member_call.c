@@ -17,7 +17,7 @@ struct work {
     struct node_ask ask;
     struct socket_member_call *call;
     struct ticket ticket;           /* of an invitation */
-    bool is_same_key;               /* "member key" names the recorded one */
+    const char *key_response;       /* of "member key"; NULL: the id, as for other actions */
 };
 
 /* ---- list ---- */
@@ -166,8 +166,8 @@ static void on_done(struct node_ask *ask, enum err_code code)
     }
     if (code == ERR_OK && ask->kind == NODE_ASK_INVITE)
         code = print_ticket(work, call);
-    else if (code == ERR_OK && work->is_same_key)
-        buf_append_format(&call->text, MEMBER_KEY_UNCHANGED);
+    else if (code == ERR_OK && work->key_response)
+        buf_append(&call->text, bytes_of_text(work->key_response));
     else if (code == ERR_OK)
         buf_append_format(&call->text, "%016" PRIx64 "\n", ask->id);
     else if (code == ERR_NO_LEADER && ask->kind == NODE_ASK_DEMOTE)
@@ -223,6 +223,15 @@ static enum err_code make_update(struct node *node, struct socket_member_call *c
     return ERR_OK;
 }
 
+/* After a renewal, a key file has both the recorded key and a newer one, and so may a copy of it. A member proves all its keys,
+ * so only a refusal shows that the new key is from another file. */
+static const char *key_response(const struct node *node, const struct membership_member *wanted)
+{
+    if (member_key_equal(&membership_find(node_membership(node), wanted->id)->key, &wanted->key))
+        return MEMBER_KEY_UNCHANGED;
+    return node_has_refused_key(node, wanted->id, &wanted->key) ? MEMBER_KEY_REVOKED : NULL;
+}
+
 static enum err_code make_ask(struct node *node, struct socket_member_call *call,
                               struct work *work)
 {
@@ -251,8 +260,8 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
     }
     enum err_code code = find(node, call, ask);
     ask->member.key = key;
-    work->is_same_key = code == ERR_OK && ask->kind == NODE_ASK_KEY &&
-                        member_key_equal(&membership_find(node_membership(node), ask->member.id)->key, &key);
+    if (code == ERR_OK && ask->kind == NODE_ASK_KEY)
+        work->key_response = key_response(node, &ask->member);
     return code;
 }
 

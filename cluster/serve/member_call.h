@@ -8,8 +8,9 @@
 #include "cluster/member/node.h"
 #include "cluster/serve/socket.h"
 
-/* The response to "concordfs member key" if the key was recorded already. */
-#define MEMBER_KEY_UNCHANGED "unchanged\n"
+/* Responses to "concordfs member key". Any other one leaves open whether a copy of the data folder is locked out. */
+#define MEMBER_KEY_UNCHANGED "unchanged\n"  /* the key was recorded already */
+#define MEMBER_KEY_REVOKED "revoked\n"      /* it is from a key file that lacks the previous key */
 
 /* call->done runs once, later or (for a list, a bad word) before this returns. Members are called by name or
  * id. Errors: NOT_FOUND no such member; INVALID a name or address that cannot be one; as node_ask. */

@@ -67,3 +67,30 @@ found_cluster() { # of a, b and c
     for name in a b c; do serve_certified "$name" --cluster "a=${at[a]},b=${at[b]},c=${at[c]}"; done
     for name in a b c; do until_true "$name requires encryption" requires_encryption "$name"; done
 }
+
+# Starts NAME, whose key has changed, and announces that key on OTHER, which must not warn.
+replace_key() { # NAME OTHER OPTION..
+    local pid
+    serve "$1" "${@:3}" &
+    pid=$!
+    until_true "$1 is refused" status_has "$1" "refused by \"$2\".*key does not belong"
+    is "the announcement" "$(c member key --data "$(data "$2")" "$1" "$(key_of "$1")" 2>&1)" "new key of $1"
+    wait "$pid" || wrong "$1 does not start"
+}
+# Runs $work/copy in the place of NAME for a while.
+copy_is_refused() { # NAME OTHER..
+    local pid
+    c stop --data "$(data "$1")" 2>/dev/null # unless it was killed
+    mv "$(data "$1")" "$work/original"
+    mv "$work/copy" "$(data "$1")"
+    serve "$1" -f >"$work/$1.out" 2>&1 &
+    pid=$!
+    until_true "the copy is refused" status_has "$1" "this member is refused.*key does not belong"
+    all_work "${@:2}"
+    killed "$1"
+    wait "$pid"
+    rm -r "$(data "$1")"
+    mv "$work/original" "$(data "$1")"
+    start_members "$1"
+    all_work "$@"
+}
