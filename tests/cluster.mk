@@ -120,8 +120,8 @@ TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/first-steps
 dist_check_SCRIPTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
 TESTS += tests/script/memory tests/script/voters tests/script/refusals tests/script/recovered-copy
-dist_check_SCRIPTS += tests/script/renewal tests/script/upgrade-certificates
-TESTS += tests/script/renewal
+dist_check_SCRIPTS += tests/script/certificates tests/script/renewal tests/script/upgrade-certificates
+TESTS += tests/script/certificates tests/script/renewal
 EXTRA_DIST += tests/script/renewal.sh
 dist_check_SCRIPTS += tests/script/harmless-refusals
 TESTS += tests/script/harmless-refusals

@@ -32,7 +32,7 @@ struct tls_context;
  * the caller compares its key. Errors as tls_context_new. */
 struct tls_member {
     const struct key_secret *secret; /* unused with files */
-    struct keyring *ring;            /* with files; it outlives the net. NULL: no lasting keys */
+    struct keyring *ring;            /* it outlives the net. NULL: no lasting keys */
     struct tls_files files;          /* all NULL: none */
     /* Where the links in files led at an earlier time (tls_identity.h); all NULL: no links. */
     struct tls_files resolved;

@@ -9,14 +9,18 @@
 
 #define CHALLENGE_SIZE 32
 
-/* An ALPN list with one name. A server that does not know it selects nothing. */
-static const unsigned char protocols[] = "\021concordfs-proof/1";
+/* ALPN lists. A server that does not know a name selects nothing. Both names mean an exchange of
+ * proofs. A member without lasting keys offers the second, and accepts only the first, so that two
+ * such members save the round trip. */
+#define PROTOCOL_PROOF "\021concordfs-proof/1"
+#define PROTOCOL_VERIFY "\022concordfs-verify/1"
 
 struct tls_identity {
     struct tls_context *current;
     struct tls_context *resolved; /* NULL: there is none, or its files cannot be used */
     struct keyring *ring;         /* borrowed; NULL: none */
     struct member_key recorded;
+    bool has_certificate;
     bool is_held_back;  /* resolved was chosen last */
     bool is_ring_stale; /* its last update has failed */
     void (*say)(void *context, const char *line);
@@ -34,6 +38,7 @@ enum err_code tls_identity_new(struct tls_identity **ret, const struct tls_membe
     struct tls_identity *identity = mem_xzalloc(sizeof *identity);
     *identity = (struct tls_identity){.current = current, .say = say, .say_context = say_context};
     identity->ring = member->ring;
+    identity->has_certificate = member->files.certificate != NULL;
     const struct tls_member resolved = {.files = member->resolved};
     if (resolved.files.certificate)
         (void)!tls_context_new_member(&identity->resolved, &resolved, true, NULL, NULL, NULL);
@@ -82,6 +87,8 @@ struct tls_context *tls_identity_context(struct tls_identity *identity)
 /* After a failure, the member goes on with the keys that it has, and the next call tries again. */
 static void update_ring(struct tls_identity *identity, const struct member_key *certificate)
 {
+    if (!identity->has_certificate)
+        return;
     struct err err = {0};
     bool is_updated =
         keyring_update(identity->ring, certificate, &identity->recorded, &err) == ERR_OK;
@@ -111,12 +118,20 @@ void tls_identity_set_recorded_key(struct tls_identity *identity, const struct m
 
 /* ---- the proof ---- */
 
+static bool has_lasting_keys(const struct tls_identity *identity)
+{
+    return identity->has_certificate || identity->ring->count > 0;
+}
+
 static int select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
                            const unsigned char *offered, unsigned offered_size, void *argument)
 {
-    (void)ssl, (void)argument;
-    int found = SSL_select_next_proto((unsigned char **)(uintptr_t)ret, ret_size, protocols,
-                                      sizeof protocols - 1, offered, offered_size);
+    const struct bytes known = has_lasting_keys(argument)
+                                   ? BYTES_LITERAL(PROTOCOL_PROOF PROTOCOL_VERIFY)
+                                   : BYTES_LITERAL(PROTOCOL_PROOF);
+    (void)ssl;
+    int found = SSL_select_next_proto((unsigned char **)(uintptr_t)ret, ret_size, known.data,
+                                      (unsigned)known.size, offered, offered_size);
     return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
@@ -124,8 +139,10 @@ SSL *tls_identity_begin(struct tls_identity *identity)
 {
     SSL_CTX *openssl = tls_context_get(tls_identity_context(identity));
     if (identity->ring) {
-        SSL_CTX_set_alpn_select_cb(openssl, select_protocol, NULL);
-        CHECK(SSL_CTX_set_alpn_protos(openssl, protocols, sizeof protocols - 1) == 0);
+        const struct bytes offer = has_lasting_keys(identity) ? BYTES_LITERAL(PROTOCOL_PROOF)
+                                                              : BYTES_LITERAL(PROTOCOL_VERIFY);
+        SSL_CTX_set_alpn_select_cb(openssl, select_protocol, identity);
+        CHECK(SSL_CTX_set_alpn_protos(openssl, offer.data, (unsigned)offer.size) == 0);
     }
     return SSL_new(openssl);
 }

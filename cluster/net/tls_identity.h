@@ -2,8 +2,8 @@
  *
  * On each connection, a member with a certificate proves the certificate's key in the handshake,
  * and then all its lasting keys (keyring.h). The membership records one key for each member, and a
- * connection must prove that one. The authority's signature is required as well, but identifies
- * nobody.
+ * connection must prove that one. With --peer-ca, the authority's signature is required as well,
+ * but identifies nobody.
  *
  *     the membership has         when                       a certificate with a new key
  *     the certificate's key      below LEVEL_LASTING_KEYS   needs "concordfs member key"
@@ -18,7 +18,9 @@
  *     tls_member.resolved has that key, and has not expired, the member shows that certificate.
  *   - Incoming and outgoing connections get the same certificate.
  *
- * Without a certificate, a member or host proves only the key of key_tls.h.
+ * Without a certificate, the handshake proves the key of key_tls.h. Such a member generates no
+ * lasting keys, but proves those that it has, and verifies those of others. So members with and
+ * without certificates can connect, while certificates are added or removed. A host has no ring.
  *
  * Loop thread only.
  */

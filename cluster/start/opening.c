@@ -42,6 +42,12 @@ static bool needs_inquiry(const struct start *start)
     return start->kind == START_AGAIN && start->joining.ticket.count && start->listen[0];
 }
 
+/* A switch of certificates is kept only when the store is open, and switch_certificates allows it. */
+static enum err_code keep_options(const struct opening *opening, struct err *err)
+{
+    return opening->start.switches_certificates ? ERR_OK : start_keep(&opening->start, opening->options.folder, err);
+}
+
 enum err_code opening_begin(struct opening *opening, const struct opening_options *options,
                             struct err *err)
 {
@@ -56,7 +62,7 @@ enum err_code opening_begin(struct opening *opening, const struct opening_option
     if (code != ERR_OK)
         return code;
     start_draw(&opening->start, &opening->rand);
-    return needs_inquiry(&opening->start) ? ERR_OK : start_keep(&opening->start, folder, err);
+    return needs_inquiry(&opening->start) ? ERR_OK : keep_options(opening, err);
 }
 
 /* ---- joining ---- */
@@ -99,7 +105,7 @@ static enum err_code finish_inquiry(const struct opening *opening, struct err *e
 {
     const struct datadir *folder = opening->options.folder;
     if (opening->asked_code != ERR_CONFLICT)
-        return start_keep(&opening->start, folder, err);
+        return keep_options(opening, err);
     return err_set(err, ERR_INVALID, "the invitation is for another cluster than that of \"%s\": pass it to "
                    "\"concordfs rejoin\" to join that cluster, or leave --join out to start the old one", folder->path);
 }
@@ -363,6 +369,42 @@ enum err_code opening_log_and_store(struct opening *opening, struct wal_recovery
     return code;
 }
 
+/* A member that is still known by the key of its handshake takes back a switch that an earlier release has allowed. */
+static bool is_cut_off_by_switch(const struct node_options *options)
+{
+    if (!options->store || !options->net || !options->net->key_calls)
+        return false;
+    const struct net_keys keys = net_own_keys(options->net);
+    struct membership *membership = mem_xzalloc(sizeof *membership);
+    struct buf encoded = {0};
+    store_configuration(options->store, &encoded);
+    bool is_read = membership_decode(buf_bytes(&encoded), membership, NULL) == ERR_OK;
+    const struct membership_member *self = is_read ? membership_find(membership, options->identity.member_id) : NULL;
+    bool is_cut_off = self && membership->count > 1 && membership->encryption >= ENCRYPTION_PREFER &&
+                      !member_key_equal(&self->key, &keys.handshake);
+    buf_release(&encoded);
+    membership_release(membership);
+    free(membership);
+    return is_cut_off;
+}
+
+/* Members that require an authority cannot connect with members that have no certificate. So a cluster gets from one state
+ * to the other through "--peer-ca none", in which a member connects with both. */
+static enum err_code switch_certificates(const struct opening *opening, const struct node_options *options, struct err *err)
+{
+    if (!is_cut_off_by_switch(options))
+        return start_keep(&opening->start, opening->options.folder, err);
+    if (opening->start.peer_certificate[0])
+        return err_set(err, ERR_INVALID,
+                       "adding --peer-cert and --peer-ca at once would cut this member off. Once all members run this release, "
+                       "restart each with --peer-cert, --peer-key and \"--peer-ca none\", and announce its new key with "
+                       "\"concordfs member key\". When all have a certificate, restart each with --peer-ca FILE; see security.md");
+    return err_set(err, ERR_INVALID,
+                   "removing --peer-cert and --peer-ca at once would cut this member off. Once all members run this release, "
+                   "restart each with only \"--peer-ca none\". When all have that, restart each with \"--peer-cert none "
+                   "--peer-key none\"; see security.md");
+}
+
 static enum err_code open_node(struct opening *opening, const struct node_options *with,
                                struct node **ret, struct err *err)
 {
@@ -387,6 +429,13 @@ static enum err_code open_node(struct opening *opening, const struct node_option
     options.data_path = opening->options.folder->path;
     options.trace = opening->options.trace;
     enum err_code code = opening_log_and_store(opening, &recovery, &options, err);
+    if (code == ERR_OK && start->switches_certificates) {
+        code = switch_certificates(opening, &options, err);
+        if (code != ERR_OK) {
+            store_close(options.store);
+            wal_abandon(options.wal);
+        }
+    }
     if (code == ERR_OK) {
         if (recovery.dropped_bytes)
             say(opening, LOG_LEVEL_WARNING, "%s", recovery.dropped_text);

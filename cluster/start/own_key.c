@@ -124,21 +124,22 @@ struct tls_files start_client_files(const struct start *start)
 
 static const char *given_path(const char *link, const char *resolved)
 {
-    return link[0] ? link : resolved;
+    const char *path = link[0] ? link : resolved;
+    return path[0] ? path : NULL;
 }
 
 struct tls_member own_key_shown(struct own_key *key, const struct start *start)
 {
-    struct tls_member shown = {.secret = key ? &key->secret : NULL};
+    struct tls_member shown = {.secret = key ? &key->secret : NULL,
+                               .ring = key ? &key->ring : NULL};
     if (!start->peer_certificate[0])
         return shown;
-    shown.ring = key ? &key->ring : NULL;
     shown.files =
         (struct tls_files){given_path(start->peer_certificate_link, start->peer_certificate),
                            given_path(start->peer_key_link, start->peer_key),
                            given_path(start->peer_authority_link, start->peer_authority)};
     if (start->peer_certificate_link[0] || start->peer_key_link[0])
-        shown.resolved =
-            (struct tls_files){start->peer_certificate, start->peer_key, start->peer_authority};
+        shown.resolved = (struct tls_files){start->peer_certificate, start->peer_key,
+                                            given_path("", start->peer_authority)};
     return shown;
 }

@@ -336,14 +336,19 @@ static enum err_code take_peer_certificates(struct start *start, const struct st
 {
     if (options->is_successor && (start->peer_certificate_link[0] || start->peer_key_link[0]))
         return ERR_OK;
+    const bool had_certificate = start->peer_certificate[0], had_authority = start->peer_authority[0];
     enum err_code code = take_peer_file("--peer-cert", options->peer_certificate, start->peer_certificate,
                                         start->peer_certificate_link, err);
     if (code == ERR_OK)
         code = take_peer_file("--peer-key", options->peer_key, start->peer_key, start->peer_key_link, err);
     if (code == ERR_OK)
         code = take_peer_file("--peer-ca", options->peer_authority, start->peer_authority, start->peer_authority_link, err);
-    bool goes_together = !start->peer_certificate[0] == !start->peer_key[0] &&
-                         !start->peer_certificate[0] == !start->peer_authority[0];
+    const bool has_certificate = start->peer_certificate[0], has_authority = start->peer_authority[0];
+    /* Only an explicit "--peer-ca none" waives the authority. */
+    bool goes_together = has_certificate == (start->peer_key[0] != '\0') &&
+                         (has_certificate ? had_certificate || options->peer_authority : !has_authority);
+    start->switches_certificates = start->kind == START_AGAIN && start->has_options &&
+                                   has_certificate != had_certificate && has_authority != had_authority;
     if (code == ERR_OK && !goes_together)
         code = err_set(err, ERR_INVALID, "--peer-cert, --peer-key and --peer-ca must be given together");
     return code;

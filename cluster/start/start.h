@@ -79,6 +79,7 @@ struct start {
     bool learner;
     uint64_t first_cluster_id;              /* of a folder that was recovered or has joined again; else 0 */
     bool has_options;                       /* an earlier start has kept some */
+    bool switches_certificates;             /* AGAIN: it adds or removes --peer-cert and --peer-ca at once */
     bool has_new_address;                   /* to listen on: one that they do not have */
     struct first_members first;             /* FORM; AGAIN: of --cluster */
     bool has_later_list;                    /* AGAIN: the cluster was not created with that list, so the node checks it */
