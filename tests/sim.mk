@@ -98,6 +98,10 @@ UNIT += tests/unit/cluster/test_elections
 tests_unit_cluster_test_elections_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_elections_LDADD = $(DIRECTED_LDADD)
 
+UNIT += tests/unit/cluster/test_failover
+tests_unit_cluster_test_failover_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_failover_LDADD = $(DIRECTED_LDADD)
+
 UNIT += tests/unit/cluster/test_proposals
 tests_unit_cluster_test_proposals_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_proposals_LDADD = $(DIRECTED_LDADD)

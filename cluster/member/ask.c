@@ -335,10 +335,23 @@ static bool try_one(struct asks *asks, int64_t now)
     return false;
 }
 
+/* Makes all asks due when the first entry of a new leader is applied. Before that, it would ignore them (is_sure). */
+static void follow_term(struct asks *asks)
+{
+    const struct common *common = asks->common;
+    raft_term term = raftlog_term(&common->raftlog, raft_applied(common->raft));
+    if (term <= asks->term)
+        return;
+    asks->term = term;
+    LIST_FOR_EACH (link, &asks->waiting)
+        ask_of(link)->tried_ns = INT64_MIN;
+}
+
 static bool work(void *part)
 {
     struct asks *asks = part;
     int64_t now = common_now(asks->common);
+    follow_term(asks);
     while (try_one(asks, now))
         continue;
     finish_granted(asks, now);

@@ -9,9 +9,9 @@
  *
  * Repeating an ASK is safe: the request is either in progress or already fulfilled. When the leader
  * is lost, its work is either dropped or completed by the change that it submitted. No failure is
- * reported; the requester retries with the next leader. A change that another one overtook was
- * validated against an outdated membership. It gets no response, and the next ASK is validated
- * again.
+ * reported; the requester retries as soon as the next leader has committed an entry. A change that
+ * another one overtook was validated against an outdated membership. It gets no response, and the
+ * next ASK is validated again.
  *
  * The requester reports success when it has applied the change too, so that its member list shows
  * it. It does not wait for that beyond the request's deadline or its own end, nor for the routine
@@ -41,6 +41,7 @@ struct asks {
     struct list joins; /* struct join_work: joiners that asked this member */
     /* of the last ask; begins by the clock, so that none is taken for one of the process before */
     uint64_t number;
+    raft_term term; /* of the last applied entry */
 };
 
 extern const struct part_ops asks_part;

@@ -280,6 +280,14 @@ static void serve_list(struct reads *reads, struct list *list)
         serve(reads, request_of(link));
 }
 
+/* Lets the reads of the round in flight wait for the next one. A late response is ignored. */
+static void drop_round(struct reads *reads)
+{
+    blob_unref(reads->context);
+    reads->context = NULL;
+    list_splice_back(&reads->waiting, &reads->asking);
+}
+
 static void ask(struct reads *reads)
 {
     struct common *common = reads->common;
@@ -291,11 +299,9 @@ static void ask(struct reads *reads)
     reads->context = read_grants_decide(reads->grants, common->identity.member_id, context);
     blob_unref(context);
     reads->asked_ns = common_now(common);
-    if (raft_read_index(common->raft, reads->context) != ERR_OK) {
-        blob_unref(reads->context); /* no leader: the next turn tries again */
-        reads->context = NULL;
-        list_splice_back(&reads->waiting, &reads->asking);
-    }
+    reads->asked_term = raft_current_term(common->raft);
+    if (raft_read_index(common->raft, reads->context) != ERR_OK)
+        drop_round(reads); /* no leader: the next turn tries again */
 }
 
 static bool has_read_of_strict_mount(struct list *list)
@@ -419,6 +425,8 @@ static bool answer(void *part)
         served = true;
     }
     serve_lengthy(reads);
+    if (reads->context && reads->asked_term != raft_current_term(common->raft))
+        drop_round(reads);
     bool stale = give_up_round(reads);
     if (stale)
         list_splice_back(&reads->waiting, &reads->asking);

@@ -8,6 +8,9 @@
  * served immediately, once the start is done (startup.h), and so are reads that a read lease covers
  * (read_lease.h).
  *
+ * A leader forgets its rounds when its term ends. So a round of an earlier term is repeated, with a
+ * new id, as soon as a leader is known. One that is lost in any other way is repeated by a timer.
+ *
  * A long read never blocks short ones. The cost of a read is known only afterwards, so it is tried
  * in up to three stages, and restarts in the next stage when it exceeds the step limit:
  *
@@ -52,6 +55,7 @@ struct reads {
     raft_index index;        /* of confirmed */
     raft_term current_term;  /* the term that current_from belongs to */
     raft_index current_from; /* a leader that is alone is current once this is applied */
+    raft_term asked_term;    /* in which the round in flight began */
     int64_t asked_ns;
     int64_t round_ns; /* the last round under this leader took so long, or longer */
     struct read_lease lease;
