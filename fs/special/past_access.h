@@ -22,7 +22,7 @@
  * member's user may access it, and only its own modes apply, which the kernel checks.
  *
  * The check reads state after the mount's read barrier, so a mount with strict reads needs a quorum
- * for it.
+ * for it. Some requests share the barrier of an earlier one (fs/tree/barrier.h).
  */
 #ifndef FS_PAST_ACCESS_H
 #define FS_PAST_ACCESS_H

@@ -1,4 +1,4 @@
-/* Which requests of a strict mount wait for the leader, and the one case that need not.
+/* Which requests of a strict mount wait for the leader, and the two cases that need not.
  *
  * A read barrier covers a system call if it begins after the call has begun. A request does not
  * show which call it belongs to: stat("d/f") sends the same LOOKUPs as stat("d") followed by
@@ -28,6 +28,11 @@
  *   B3  Attributes that would refuse the caller are not used, because no request would follow.
  *   B4  Otherwise the call reads attributes without a name lookup, which may be old
  *       (concordfs(7)). They are as new as those that the kernel has cached from the same barrier.
+ *
+ * An old revision never changes. There, the barrier serves only to check the caller's present
+ * permissions (fs/special/past_access.h), and LOOKUP, GETATTR and LISTXATTR rely on such a recent
+ * barrier too. So a user who has just lost access can see names and attributes for a moment longer.
+ * Requests for content (OPEN, OPENDIR, READLINK, GETXATTR) and all refusals have their own.
  *
  * Loop thread only.
  */

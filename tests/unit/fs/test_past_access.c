@@ -214,11 +214,58 @@ static void test_without_a_quorum(void **state)
     mount->direct.has_no_leader = false;
 }
 
+/* ---- on a distant member (fs/tree/barrier.h) ---- */
+
+/* Sends a request of OTHER while no new barrier can be passed, and P1 has just passed a slow one.
+ */
+static int ask_after_barrier(struct sim_mount *mount, enum kernel_kind kind, uint64_t node,
+                             const char *name, pid_t pid)
+{
+    barriers_note(&mount->fs->barriers, P1, 0, fs_now_ns() + 3600 * NS_PER_S);
+    mount->direct.has_no_leader = true;
+    int result = ask(mount, kind, node, name, OTHER, pid);
+    mount->direct.has_no_leader = false;
+    return result;
+}
+
+static void test_only_requests_without_content_share_a_barrier(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_rev then = kv_direct_other_put(&mount->direct, "/d/f", "1");
+    uint64_t d = found(mount, past_of(mount, NODE_ROOT, then), "d"), f = found(mount, d, "f");
+    assert_int_equal(ask_after_barrier(mount, KERNEL_LOOKUP, d, "f", P1), 0);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_GETATTR, f, "", P1), 0);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_LISTXATTR, f, "", P1), 0);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_LOOKUP, d, "f", P2), -ETIMEDOUT);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_OPEN, f, "", P1), -ETIMEDOUT);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_OPENDIR, d, "", P1), -ETIMEDOUT);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_READLINK, f, "", P1), -ETIMEDOUT);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_GETXATTR, f, "user.x", P1), -ETIMEDOUT);
+}
+
+static void test_a_refusal_has_its_own_barrier(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_rev then = kv_direct_other_put(&mount->direct, "/d/f", "1");
+    uint64_t d = found(mount, past_of(mount, NODE_ROOT, then), "d"), f = found(mount, d, "f");
+    change_mode(mount, NODE_ROOT, "d", 0700);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_LOOKUP, d, "f", P1), -ETIMEDOUT);
+    assert_int_equal(ask_after_barrier(mount, KERNEL_GETATTR, f, "", P1), -ETIMEDOUT);
+    assert_int_equal(ask(mount, KERNEL_LOOKUP, d, "f", OTHER, P1), -EACCES);
+    assert_int_equal(ask(mount, KERNEL_GETATTR, f, "", OTHER, P1), -EACCES);
+    assert_int_equal(ask(mount, KERNEL_LISTXATTR, f, "", OTHER, P1), -EACCES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_MOUNT(test_a_file_that_was_closed),  WITH_MOUNT(test_groups),
-        WITH_MOUNT(test_a_directory_on_the_path), WITH_MOUNT(test_files_that_are_gone),
-        WITH_MOUNT(test_names_that_a_file_had),   WITH_MOUNT(test_without_a_quorum)};
+        WITH_MOUNT(test_a_file_that_was_closed),
+        WITH_MOUNT(test_groups),
+        WITH_MOUNT(test_a_directory_on_the_path),
+        WITH_MOUNT(test_files_that_are_gone),
+        WITH_MOUNT(test_names_that_a_file_had),
+        WITH_MOUNT(test_without_a_quorum),
+        WITH_MOUNT(test_only_requests_without_content_share_a_barrier),
+        WITH_MOUNT(test_a_refusal_has_its_own_barrier)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
