@@ -49,6 +49,15 @@ EXTRA_DIST += tests/bench/bench_leases.sh tests/bench/bench_leases.py
 bench-leases: concordfs
 	BUILDDIR='$(abs_top_builddir)' BASELINE='$(BASELINE)' $(SHELL) $(srcdir)/tests/bench/bench_leases.sh $(WORKLOADS)
 
+# These need root. Each script describes the options that BENCH_FLAGS can give it.
+EXTRA_DIST += tests/bench/bench_failover.py tests/bench/bench_wan.py tests/bench/three_mounts.py
+BENCH_BUILDS = '$(abs_top_builddir)/concordfs' $(if $(BASELINE),'$(BASELINE)')
+.PHONY: bench-failover bench-wan
+bench-failover: concordfs
+	@python3 -B $(srcdir)/tests/bench/bench_failover.py $(BENCH_BUILDS) $(BENCH_FLAGS)
+bench-wan: concordfs
+	@python3 -B $(srcdir)/tests/bench/bench_wan.py $(BENCH_BUILDS) $(BENCH_FLAGS)
+
 EXTRA_PROGRAMS += tests/bench/bench_scale
 tests_bench_bench_scale_SOURCES = tests/bench/bench_scale.c tests/bench/bench.c tests/bench/bench.h
 tests_bench_bench_scale_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) -lpthread
