@@ -16,7 +16,7 @@
 #define GRACE_MS 100 /* other commands lock the file briefly, to see whether a member runs */
 
 /* Returns 0 if the file names no process. */
-static long holder_of(int fd)
+long folder_lock_holder(int fd)
 {
     char text[32] = "";
     return pread(fd, text, sizeof text - 1, 0) > 0 ? strtol(text, NULL, 10) : 0;
@@ -44,7 +44,7 @@ enum err_code folder_lock_take(int fd, const char *path, const char *folder, str
 {
     int limit_ms = GRACE_MS;
     for (int waited_ms = 0; flock(fd, LOCK_EX | LOCK_NB) != 0; waited_ms += POLL_MS) {
-        long holder = holder_of(fd);
+        long holder = folder_lock_holder(fd);
         if (is_ending(holder))
             limit_ms = waited_ms + GRACE_MS;
         if (waited_ms >= limit_ms)

@@ -14,5 +14,7 @@
  * its folder folder. Errors: BUSY (the text names the holder), IO, NO_SPACE. */
 enum err_code folder_lock_take(int fd, const char *path, const char *folder,
                                struct err *err) MUST_USE;
+/* Returns the process id in the open file fd, which stays there after the unlock, or 0. */
+long folder_lock_holder(int fd);
 
 #endif

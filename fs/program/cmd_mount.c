@@ -104,11 +104,12 @@ static enum err_code resolve(const char *directory, char **ret_text, struct err 
 }
 
 /* Waits for a mount of the data folder that is being restarted: its requests wait until it serves
- * or is given up. */
+ * or is given up. Neither happens if the keeper was killed too, and the daemon cannot end. */
 static enum err_code await_restart(const char *directory, struct plan *plan, struct err *err)
 {
     const char *data = plan->data_path;
-    char *kept = datadir_is_kept(data) ? mount_note_place(data) : NULL, *named = NULL;
+    bool may_restart = datadir_is_kept(data) && !mount_note_blocks_restart(data);
+    char *kept = may_restart ? mount_note_place(data) : NULL, *named = NULL;
     enum err_code code = ERR_OK;
     for (int tries = 0; kept && tries < RESTART_TRIES; tries++)
         if ((code = bounded_check_mount(kept, err)) == ERR_OK || !mount_note_is_restarted(data))

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cluster/platform/datadir.h"
+#include "cluster/platform/folder_lock.h"
 #include "fs/kernel/remount.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/process.h"
@@ -22,6 +23,7 @@
 #define NOTE_SIZE_MAX 8192
 #define LOOK_MS 10
 #define CLAIM_TRIES 100
+#define BLOCKED_MS 3000         /* a keeper aborts the mount of such a process within 2 s */
 
 struct note {                   /* on the disk: "process start device mountpoint" */
     int process;
@@ -160,6 +162,30 @@ static enum err_code wait_for_end(const struct note *note, const char *state, co
         nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * NS_PER_MS}, NULL);
     }
     return ERR_OK;
+}
+
+static bool holds_folder(const char *data, const struct note *note)
+{
+    char *path = mem_xformat("%s/lock", data);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool holds = fd >= 0 && folder_lock_holder(fd) == note->process && datadir_is_locked(data);
+    if (fd >= 0)
+        close(fd);
+    free(path);
+    return holds;
+}
+
+bool mount_note_blocks_restart(const char *data)
+{
+    struct note note;
+    if (!read_note(data, &note))
+        return false;
+    for (int waited = 0; process_is_stuck(note.process, note.start) && holds_folder(data, &note); waited += LOOK_MS) {
+        if (waited >= BLOCKED_MS)
+            return true;
+        nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * NS_PER_MS}, NULL);
+    }
+    return false;
 }
 
 enum err_code mount_note_let_go(const char *data, struct err *err)

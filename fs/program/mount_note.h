@@ -25,6 +25,10 @@ void mount_note_end(const char *data, const char *mountpoint);
  * or root, must break it; BUSY the process does not end. */
 enum err_code mount_note_let_go(const char *data, struct err *err) MUST_USE;
 
+/* Returns true if the noted process was killed, and keeps the data folder locked for longer than a keeper allows. Waits
+ * that long only while it does. */
+bool mount_note_blocks_restart(const char *data);
+
 /* The folder on which the member of that data folder serves a mount; the caller frees it. NULL: it serves none. */
 char *mount_note_find(const char *data);
 /* The same, also while its daemon is being replaced. */
