@@ -117,7 +117,7 @@ MOUNT_TESTS = \
 	tests/mount/81-power.sh \
 	tests/mount/82-fleet-kills.sh \
 	tests/mount/83-exactly-once.sh \
-	tests/mount/84-stuck.sh \
+	tests/mount/84-killed-busy.sh tests/mount/84-stuck.sh \
 	tests/mount/85-remount.sh \
 	tests/mount/86-no-quorum.sh \
 	tests/mount/87-large-crashes.sh \

@@ -608,10 +608,7 @@ static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
 
 static void fuse_separate_thread(struct kernel *kernel)
 {
-    const struct kernel_options *options =
-        &container_of(kernel, struct kernel_fuse, kernel)->options;
-    if (options->is_kept)
-        separate_thread(options->wake_fd);
+    separate_thread(container_of(kernel, struct kernel_fuse, kernel)->options.wake_fd);
 }
 
 static const struct kernel_ops fuse_ops = {

@@ -2,7 +2,8 @@
  *
  * A thread that waits for a request on its own mount cannot be killed, and a shared table stays
  * open until the last thread has ended. It would keep the data folder locked and the ports bound,
- * so that no new daemon could start and respond to that request.
+ * so that no new daemon could start and respond to that request. Without a keeper, it would also
+ * keep /dev/fuse open, so that the kernel never aborted that request.
  */
 #ifndef FS_KERNEL_SEPARATE_H
 #define FS_KERNEL_SEPARATE_H

@@ -170,8 +170,8 @@ struct kernel_options {
     bool allow_other, read_only, allow_dev_suid, no_exec, is_sync;
     bool readdirplus;               /* entries of listings carry attributes where that saves lookups */
     bool debug;
+    int wake_fd;  /* the only descriptor that separate_thread leaves open */
     bool is_kept; /* another process holds the connection, too */
-    int wake_fd;  /* then: the only descriptor that separate_thread leaves open */
     int journal;  /* then: kernel_journal of the previous daemon, borrowed; -1: there is none */
 };
 

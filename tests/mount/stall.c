@@ -5,16 +5,20 @@
  *     STALL.answers    from then on an answer that brings a node (of MKDIR, say) is never given; STALL.answer
  *                      is made then
  *     STALL.writes     from then on the answer to a WRITE is lost
+ *     STALL.shares     while there is such a file, a thread cannot get descriptors of its own, as in some containers
  *     STALL.searches   while there is such a file, the search for watchers waits; STALL.search is made then
  */
 #include <dirent.h>
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -47,6 +51,15 @@ static void hold_back(const struct fuse_out_header *head)
         for (;;)
             pause();
     }
+}
+
+int unshare(int flags)
+{
+    if (flags == CLONE_FILES && is_there("shares")) {
+        errno = EPERM;
+        return -1;
+    }
+    return (int)syscall(SYS_unshare, flags);
 }
 
 DIR *opendir(const char *name)
