@@ -146,6 +146,10 @@ UNIT += tests/unit/fs/files/test_mark
 tests_unit_fs_files_test_mark_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_files_test_mark_LDADD = $(SIM_MOUNT_LDADD)
 
+UNIT += tests/unit/fs/files/test_new_files
+tests_unit_fs_files_test_new_files_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_files_test_new_files_LDADD = $(SIM_MOUNT_LDADD)
+
 UNIT += tests/unit/fs/files/test_whole_files
 tests_unit_fs_files_test_whole_files_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_files_test_whole_files_LDADD = $(SIM_MOUNT_LDADD)

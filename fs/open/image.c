@@ -585,8 +585,10 @@ void image_on_staged(struct image *image)
 {
     image->touched = image_now();
     image_schedule(image);
-    if (mark_is_name_overdue(image) && !image->removed)
+    if (mark_is_name_overdue(image) && !image->removed) {
+        image->naming_ms = fs_now_ms();
         image_save_name(image, NULL, NULL);
+    }
 }
 
 void image_schedule(struct image *image)
@@ -626,8 +628,10 @@ static void on_timer(struct fs_timer *timer)
         return;
     if (save_is_running(&image->save))
         fs_timer_set(image->handles->fs, timer, APPEND_MS);
-    else if (image->appends || image_is_new(image))
+    else if (image->appends)
         image_save(image, NULL, NULL);
+    else if (image_is_new(image))
+        image_save_paused(image);
     else
         watch_rewrite(image);
 }

@@ -118,7 +118,7 @@ struct image {
     struct orphans orphans;
     struct caller maker; /* of a pending name */
     enum image_replacement replacement;
-    int64_t replacing_ms; /* when that began */
+    int64_t naming_ms; /* when a new file was created, or last tried to commit its name */
 
     /* what is written over it */
     struct staging staging;

@@ -113,7 +113,7 @@ void mark_on_saved(struct image *image)
     image->early = EARLY_NONE;
 }
 
-/* ---- replacements ---- */
+/* ---- new names ---- */
 
 void mark_note_vacated(struct fs *fs, struct bytes key)
 {
@@ -135,15 +135,14 @@ static bool was_vacated(const struct handles *handles, struct bytes key)
 
 void mark_on_created(struct image *image)
 {
-    if (!unfinished_is_marked(&image->file) ||
-        !was_vacated(image->handles, buf_bytes(&image->place)))
-        return;
-    image->replacement = REPLACEMENT_RUNNING;
-    image->replacing_ms = fs_now_ms();
+    image->naming_ms = fs_now_ms();
+    if (unfinished_is_marked(&image->file) && was_vacated(image->handles, buf_bytes(&image->place)))
+        image->replacement = REPLACEMENT_RUNNING;
 }
 
+/* Appends have a timer of their own, which a save of the name would cancel. */
 bool mark_is_name_overdue(const struct image *image)
 {
-    return image->replacement != REPLACEMENT_NONE && image->node->pending &&
-           fs_now_ms() - image->replacing_ms >= NEW_PAUSE_MS;
+    return image->node->pending && !image->appends &&
+           fs_now_ms() - image->naming_ms >= NEW_PAUSE_MS;
 }

@@ -1,8 +1,9 @@
 /* The mark of an unfinished file (meta.is_unfinished), from LEVEL_SAFEGUARDS on.
  *
- * Other hosts see a new file before it is complete: O_EXCL commits the name, and each pause of the
- * writer publishes. These saves mark the file, unless it was opened for appending. It is readable,
- * but causes no close_write, --on-change or rollout.
+ * Other hosts see a new file before it is complete: O_EXCL commits the name, and so does a write
+ * after the first second. Each pause of the writer publishes the content. These saves mark the
+ * file, unless it was opened for appending. It is readable, but causes no close_write, --on-change
+ * or rollout.
  *
  * A close that may not be the last one marks the file too (verdict.h). A rewrite then stays one: it
  * replaces what others save before its next save, and leaves the mark if its writer is killed. The
@@ -13,8 +14,8 @@
  * doubt, that revision has the role AUTHOR_FINISHING, so that logs can omit it.
  *
  * A new file is a replacement if this mount has just removed its name, as in `rm f; COMMAND >f`.
- * Hosts must get neither the removal alone nor half of the output. So its name is committed even if
- * the writer never pauses, and the mark stays if the writer is killed.
+ * Hosts must get neither the removal alone nor half of the output. So the mark stays if the writer
+ * is killed.
  *
  * Loop thread only.
  */
@@ -51,14 +52,14 @@ bool mark_is_only_removed(const struct image *image);
 /* Notes that the frozen changes are saved. */
 void mark_on_saved(struct image *image);
 
-/* ---- replacements ---- */
+/* ---- new names ---- */
 
 /* Notes that the file or folder at key is being removed or renamed. Only recent ones are
  * remembered. */
 void mark_note_vacated(struct fs *fs, struct bytes key);
-/* Finds out whether the file that was just created with image is a replacement. */
+/* Notes that the file of image was just created, and whether it is a replacement. */
 void mark_on_created(struct image *image);
-/* Returns true if image is a replacement whose name other hosts should have by now. */
+/* Returns true if image is a new file whose name other hosts should have by now. */
 bool mark_is_name_overdue(const struct image *image);
 
 #endif

@@ -123,11 +123,13 @@ bool order_await_position(struct fs_op *op, struct image *image, op_step step, u
     return true;
 }
 
-/* Leaves the rewrite with nothing to save, unless it writes. */
-static void take_truncation(struct image *rewrite)
+void order_take_truncation(struct image *rewrite)
 {
+    struct staged_attributes attributes = rewrite->staging.live.attributes;
+    rewrite->staging.live.attributes = (struct staged_attributes){0};
     staging_drop(&rewrite->staging);
     image_begin_empty(rewrite);
+    rewrite->staging.live.attributes = attributes;
     image_enter_truncation(rewrite, TRUNCATION_TAKEN);
 }
 
@@ -153,7 +155,7 @@ static bool follow_truncations(const struct image *image)
         image_enter_truncation(other, TRUNCATION_REPLACED);
         if (!is_rewriting) {
             has_taken |= known <= other->changed_after; /* else a later save has replaced it */
-            take_truncation(other);
+            order_take_truncation(other);
         }
     }
     return has_taken;
@@ -197,7 +199,7 @@ static void end_replaced_truncations(const struct image *rewrite)
         struct image *other = container_of(link, struct image, of_file);
         if (other->truncation == TRUNCATION_REPLACED && !other->removed &&
             is_idle_truncation(other))
-            take_truncation(other);
+            order_take_truncation(other);
     }
 }
 

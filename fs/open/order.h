@@ -30,6 +30,8 @@ void order_on_change(struct image *image, const struct handle *handle, bool appe
 /* Saves the appends that the READ op reaches, unless their position is final. Returns true if step
  * follows, which must then call this again. Otherwise *ret_end is where the READ must stop. */
 bool order_await_position(struct fs_op *op, struct image *image, op_step step, uint64_t *ret_end);
+/* Drops the truncation of an unwritten rewrite, but no attribute. A write truncates again. */
+void order_take_truncation(struct image *rewrite);
 /* Turns the rewrite image into an update in place. */
 void order_end_rewrite(struct image *image);
 

@@ -115,11 +115,16 @@ static void dismiss_holders(const struct image *coherent, const struct handle *r
     }
 }
 
+static void enter_rewrite(struct image *image)
+{
+    image_enter(image, IMAGE_REWRITE);
+    image->rewrite_ms = fs_now_ms();
+}
+
 static struct image *make_rewrite(const struct handle *handle)
 {
     struct image *image = image_copy_version(handle->image, handle->node);
-    image_enter(image, IMAGE_REWRITE);
-    image->rewrite_ms = fs_now_ms();
+    enter_rewrite(image);
     return image;
 }
 
@@ -144,6 +149,56 @@ void rewrite_begin(const struct fs_op *op, struct handle *handle)
     }
     handle_enter(handle, is_relative ? HANDLE_RELATIVE : HANDLE_REWRITER);
     users_begin(handle);
+}
+
+static bool is_stranger(const struct handle *handle)
+{
+    return !handle_is_output(handle) && handle->state != HANDLE_RELATIVE;
+}
+
+/* Returns the handle that has made image with O_TRUNC, or NULL. The changes of a stranger must not
+ * wait for its close, so they prevent a rewrite. */
+static struct handle *find_truncating_creator(const struct image *image)
+{
+    struct handle *creator = NULL;
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct handle *handle = handle_at(link);
+        if (is_stranger(handle) && handle->changed)
+            return NULL;
+        if (handle->state == HANDLE_CREATOR && handle->writable && handle->flags & O_TRUNC)
+            creator = handle;
+    }
+    return creator;
+}
+
+/* Moves the strangers to the newest version. A reader stays if it may have read a part of image. */
+static void move_strangers(struct image *image)
+{
+    struct image *newest = image_share(image->handles, image->node, &image->save.newest,
+                                       buf_bytes(&image->place), image->store_revision);
+    bool is_written = image_is_written(image);
+    LIST_FOR_EACH_SAFE(link, &image->shown_by) {
+        struct handle *handle = handle_at(link);
+        if (is_stranger(handle) && (handle->writable || !is_written))
+            handle_show(handle, newest);
+    }
+    image_unref(newest);
+}
+
+bool rewrite_continue_new(struct image *image)
+{
+    struct open_file *file = image->node->open;
+    struct handle *creator = find_truncating_creator(image);
+    if (!creator || !image_is_new(image) || image == file->coherent)
+        return false;
+    if (file->shared == image)
+        file->shared = NULL;
+    enter_rewrite(image);
+    handle_enter(creator, HANDLE_REWRITER);
+    if (image->early != EARLY_NONE)
+        image->early = EARLY_REWRITE;
+    move_strangers(image);
+    return true;
 }
 
 bool rewrite_has_relative(const struct image *image, pid_t process)

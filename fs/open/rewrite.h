@@ -6,7 +6,8 @@
  * the rewrite when it opens the file for writing without O_TRUNC. An open with O_TRUNC joins only
  * an unwritten rewrite of its own thread, as in `COMMAND >out 2>out`, and one that is its standard
  * output or error, as in `echo >/dev/stderr`. A new file that was made with O_TRUNC is not private,
- * but its save waits for the same relatives.
+ * but its save waits for the same relatives. It becomes a rewrite if its first content would
+ * replace a file that somebody else has saved meanwhile.
  *
  * Loop thread only.
  */
@@ -20,6 +21,9 @@
 
 /* Makes handle show its rewrite. op is the CREATE or SETATTR of its O_TRUNC, and stages that. */
 void rewrite_begin(const struct fs_op *op, struct handle *handle);
+/* Turns the new file image into a rewrite, because its save has found the version in save.newest.
+ * Returns false if it was not made with O_TRUNC, or if others share its changes. */
+bool rewrite_continue_new(struct image *image);
 bool rewrite_has_relative(const struct image *image, pid_t process);
 /* Returns the rewrite of the file of op that its caller is a relative of, or NULL. */
 struct image *rewrite_of_relative(const struct fs_op *op);

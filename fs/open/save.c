@@ -8,6 +8,7 @@
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
 #include "fs/open/recreate.h"
+#include "fs/open/rewrite.h"
 #include "fs/open/save_times.h"
 #include "fs/open/states.h"
 #include "fs/open/turns.h"
@@ -385,6 +386,32 @@ void save_yield(struct image *image)
     save_end(image, ERR_OK);
 }
 
+/* Lets a new file whose truncation is unsaved continue as a rewrite of the version in save->newest.
+ * Returns true if that ends the save: a pause publishes no rewrite, nor does an unwritten one empty
+ * that version. */
+static bool save_defers_to_rewrite(struct image *image)
+{
+    struct save *save = &image->save;
+    struct staging *staging = &image->staging;
+    const struct staging_list *list = staging->is_frozen ? &staging->frozen : &staging->live;
+    if (list->kind != STAGING_REPLACE || image->attempt.is_open || !rewrite_continue_new(image))
+        return false;
+    if (staging->is_frozen)
+        staging_thaw(staging);
+    if (image_yields(image)) {
+        order_take_truncation(image);
+        image->should_finish = false;   /* a mark is that of the other writer */
+    }
+    if (save->is_after_pause)
+        save->scope = SAVE_NAME;
+    if (save->scope == SAVE_ALL && staging_is_live(staging)) {
+        save_freeze(image);
+        return false;
+    }
+    save_end(image, ERR_OK);
+    return true;
+}
+
 static void save_rebase(struct image *image)
 {
     struct save *save = &image->save;
@@ -394,6 +421,8 @@ static void save_rebase(struct image *image)
         moves_follow(image, save_on_moved);
         return;
     }
+    if (!is_base && save_defers_to_rewrite(image))
+        return;
     if (!is_base && image_is_marked_rewrite(image) && !image->attempt.is_open)
         staging_turn_into_replace(&image->staging.frozen);
     enum staging_kind kind = image->staging.frozen.kind;
@@ -540,6 +569,11 @@ static void save_on_denied(struct image *image)
     save_end(image, image->save.scope == SAVE_NAME ? ERR_OK : ERR_DENIED);
 }
 
+static bool is_in_place(const struct staging_list *list)
+{
+    return list->kind == STAGING_IN_PLACE || list->kind == STAGING_FIXED;
+}
+
 /* Someone else has made it. What was opened to be emptied or appended to goes on there, as if it had been
  * found when it was opened; writes in place were meant for an empty file. */
 static void save_adopt(struct image *image)
@@ -554,6 +588,11 @@ static void save_adopt(struct image *image)
     }
     if (!S_ISREG(save->task.file.attr.st_mode)) {
         save_end(image, ERR_CONFLICT);
+        return;
+    }
+    if (!is_ours && save->scope == SAVE_NAME && list_is_empty(&save->waiting) &&
+        is_in_place(&image->staging.live)) {
+        save_end(image, ERR_OK);        /* the name exists; it stays pending here, so that the content is refused below */
         return;
     }
     save->basis = SAVE_ON_VERSION;
@@ -573,6 +612,8 @@ static void save_adopt(struct image *image)
     if (!is_ours) {
         image_confirm(image);
         inode_on_changed(image, NULL);
+        if (save_defers_to_rewrite(image))
+            return;
     }
     if (!is_ours && image_yields(image) && save->scope == SAVE_NAME)
         image_discard(image);
@@ -582,8 +623,7 @@ static void save_adopt(struct image *image)
         save_end(image, ERR_OK);
     else if (is_ours && image->attempt.is_open)
         save_settle(image, save->newest.create_revision);
-    else if (!is_ours && (image->staging.frozen.kind == STAGING_IN_PLACE ||
-                          image->staging.frozen.kind == STAGING_FIXED))
+    else if (!is_ours && is_in_place(&image->staging.frozen))
         save_end(image, ERR_CONFLICT);
     else
         save_build(image);
@@ -715,6 +755,7 @@ static void save_finish(struct image *image, enum err_code code)
     struct node *node = image->node;
     CHECK(save_is_running(save));
     save_enter(save, SAVE_IDLE);
+    save->is_after_pause = false;
     handles->saves--;
     image->saved_ms = fs_now_ms();
     if (code != ERR_OK || save->scope != SAVE_ALL)
@@ -803,6 +844,7 @@ static void save_for(struct image *image, struct fs_op *op, struct list *where)
 static void request_save(struct image *image, struct fs_op *op, op_step step)
 {
     struct save *save = &image->save;
+    save->is_after_pause = false;
     if (op) {
         op->step = step;
         image_confirm(image);
@@ -831,6 +873,12 @@ void image_save_marked(struct image *image, struct fs_op *op, op_step step)
 {
     mark_request(image);
     request_save(image, op, step);
+}
+
+void image_save_paused(struct image *image)
+{
+    image->save.is_after_pause = true;
+    save_start(image, SAVE_ALL);
 }
 
 void image_save_name(struct image *image, struct fs_op *op, op_step step)

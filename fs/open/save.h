@@ -93,6 +93,7 @@ struct save {
     kv_rev folder_create_revision; /* of a new name whose folder another host has renamed */
     struct recreation *recreation; /* NULL unless a rewrite has found its file gone */
     bool finishes;                 /* image.should_finish, when the changes were frozen */
+    bool is_after_pause;           /* only a pause of a new file's writer has asked for it */
     bool puts_content, puts_meta;
     struct rope content;     /* of the new version */
     struct buf value;        /* what is put: its bytes, or */
@@ -137,6 +138,8 @@ enum successor_kind save_successor(const struct image *image, const struct fs_fi
 void image_save(struct image *image, struct fs_op *op, op_step step);
 /* The same for a close that may not be the last one: the file becomes unfinished. */
 void image_save_marked(struct image *image, struct fs_op *op, op_step step);
+/* Publishes what the paused writer of a new file has written. No save runs. */
+void image_save_paused(struct image *image);
 /* Makes a pending name, empty, for everyone. op may be NULL. */
 void image_save_name(struct image *image, struct fs_op *op, op_step step);
 /* Publishes what is left after a RELEASE. Later LOOKUPs wait for it. */

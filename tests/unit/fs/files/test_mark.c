@@ -2,7 +2,7 @@
 #include "fs/open/conflict.h"
 #include "fs/open/handles.h"
 #include "fs/tree/unfinished.h"
-#include "tests/unit/fs/files/fixture.h"
+#include "tests/unit/fs/files/rewrite_fixture.h"
 
 static struct sim_file create(struct sim_mount *mount, int flags, const char *text)
 {
@@ -126,11 +126,8 @@ static void a_replacement_that_never_pauses_gets_its_name(void **state)
     kv_direct_other_put(&mount->direct, "/f", "old");
     for (int fails = 0; fails < 2; fails++) {
         struct sim_file file = create(mount, O_WRONLY | O_TRUNC, "a");
-        struct list *images = &mount->fs->handles->images;
-        container_of(images->previous, struct image, all)->replacing_ms -= NEW_PAUSE_MS;
         mount->direct.hold_writes = fails;
-        assert_int_equal(sim_write(mount, &file, 1, "b"), 0);
-        sim_mount_settle(mount);
+        write_a_second_later(mount, &file, 1, "b");
         if (!fails)
             assert_value(mount, "/f", "");
         sim_release(mount, &file);
@@ -141,6 +138,20 @@ static void a_replacement_that_never_pauses_gets_its_name(void **state)
         if (!fails)
             assert_value(mount, "/f", "ab");
     }
+}
+
+static void a_new_file_that_never_pauses_gets_its_name(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = create(mount, O_WRONLY | O_TRUNC, "a");
+    assert_int_equal(sim_write(mount, &file, 1, "b"), 0);
+    sim_mount_settle(mount);
+    assert_int_equal(count_keys(mount, "/f", NULL), 0);
+    write_a_second_later(mount, &file, 2, "c");
+    assert_value(mount, "/f", "");
+    assert_true(is_marked(mount));
+    assert_close_finishes(mount, &file, 1);
+    assert_value(mount, "/f", "abc");
 }
 
 static void a_lower_level_has_no_mark(void **state)
@@ -161,6 +172,7 @@ int main(void)
         WITH_FILES(a_close_finishes_after_a_running_or_uncertain_save),
         WITH_FILES(a_file_that_has_lost_writes_stays_unfinished_until_a_sync),
         WITH_FILES(a_replacement_that_never_pauses_gets_its_name),
+        WITH_FILES(a_new_file_that_never_pauses_gets_its_name),
         cmocka_unit_test_setup_teardown(a_lower_level_has_no_mark, setup, teardown_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
