@@ -258,7 +258,7 @@ static void an_update_reads_only_the_changes(void **state)
     assert_ok(write_ops(rig, &move, 1));
     rig->direct.requests = 0;
     assert_ok(update(rig));
-    assert_int_equal(rig->direct.requests, 5); /* d, d/0, e, e/0 and its value */
+    assert_int_equal(rig->direct.requests, 6); /* the top folder, d, d/0, e, e/0 and its value */
     assert_int_equal(file_set_count(export_files(rig->exporter)), 601);
     assert_file(rig, "e/0", 0640, BYTES_LITERAL("v"));
 }
