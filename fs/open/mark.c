@@ -140,6 +140,12 @@ void mark_on_created(struct image *image)
         image->replacement = REPLACEMENT_RUNNING;
 }
 
+void mark_on_named(struct image *image)
+{
+    if (unfinished_is_marked(&image->file))
+        image->author.continues = image->file.mod_revision;
+}
+
 /* Appends have a timer of their own, which a save of the name would cancel. */
 bool mark_is_name_overdue(const struct image *image)
 {

@@ -59,6 +59,8 @@ void mark_on_saved(struct image *image);
 void mark_note_vacated(struct fs *fs, struct bytes key);
 /* Notes that the file of image was just created, and whether it is a replacement. */
 void mark_on_created(struct image *image);
+/* Notes that the name of image is saved. The content refers to that, so an undo removes both. */
+void mark_on_named(struct image *image);
 /* Returns true if image is a new file whose name other hosts should have by now. */
 bool mark_is_name_overdue(const struct image *image);
 

@@ -180,9 +180,10 @@ void order_on_change(struct image *image, const struct handle *handle, bool appe
         CHECK(staging_truncate(&image->staging, 0) == ERR_OK);
         inode_on_changed(image, NULL);
     }
-    if (image->changer && image->changer != changer)
+    bool follows_other = image->changer && image->changer != changer;
+    if (follows_other)
         image_confirm(image);
-    image->changer = was_clean || image->changer == changer ? changer : CHANGER_MANY;
+    image->changer = follows_other && !was_clean ? CHANGER_MANY : changer;
     if (image->merge != MERGE_NEVER)
         image->merge = was_clean || image->merge == merge ? merge : MERGE_OWN;
     image->staging.copies_max =

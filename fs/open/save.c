@@ -293,10 +293,12 @@ static void save_succeed(struct image *image)
         if (other != node && other->current && list_is_empty(&other->handles))
             cache_forget_attr(fs, other);
     }
-    if (save->scope == SAVE_ALL)
+    if (save->scope == SAVE_ALL) {
         save_on_saved(image, save_times_correct(image, item->mod_time));
-    else
+    } else {
+        mark_on_named(image);
         save_end(image, ERR_OK);
+    }
 }
 
 static void save_on_committed(struct fs_task *task, enum err_code code)
@@ -877,6 +879,9 @@ void image_save_marked(struct image *image, struct fs_op *op, op_step step)
 
 void image_save_paused(struct image *image)
 {
+    /* The output of `COMMAND >f` may be a log, which a later refusal must not remove. */
+    if (image->staging.live.kind == STAGING_REPLACE && image_is_written(image))
+        image_confirm(image);
     image->save.is_after_pause = true;
     save_start(image, SAVE_ALL);
 }

@@ -1,4 +1,5 @@
-/* A new file whose name another host saves first (fs/open/rewrite.h). */
+/* A new file whose name is saved before its content, here or by another host (fs/open/rewrite.h).
+ */
 #include "fs/open/conflict.h"
 #include "tests/unit/fs/files/rewrite_fixture.h"
 
@@ -155,6 +156,45 @@ static void writes_without_o_trunc_are_not_mixed_into_it(void **state)
     assert_value(mount, "/f", OTHER);
 }
 
+static void refuse_a_write(struct sim_mount *mount, const struct sim_file *file)
+{
+    assert_int_equal(sim_write(mount, file, INT64_MAX / 2, "x"), -EFBIG);
+    (void)sim_close(mount, file);
+    sim_mount_settle(mount);
+}
+
+static void a_refused_write_removes_the_saved_name(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = create(mount, 0, "a");
+    write_a_second_later(mount, &file, 1, "b");
+    assert_value(mount, "/f", "");
+    refuse_a_write(mount, &file);
+    assert_value(mount, "/f", NULL);
+}
+
+static void a_refused_write_keeps_what_a_pause_has_saved(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = create(mount, 0, "a");
+    pass_time(mount);
+    assert_int_equal(sim_write(mount, &file, 1, "b"), 0);
+    refuse_a_write(mount, &file);
+    assert_value(mount, "/f", "a");
+}
+
+static void the_content_continues_the_saved_name(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = create(mount, 0, "a");
+    const struct image *image = handle_by_id(mount->fs->handles, file.handle)->image;
+    write_a_second_later(mount, &file, 1, "b");
+    assert_int_equal(sim_write(mount, &file, 2, "c"), 0);
+    assert_true(image->author.continues > 0);
+    assert_int_equal(image->author.continues, image->file.mod_revision);
+    assert_close_leaves(mount, &file, "abc");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +207,9 @@ int main(void)
         WITH_FILES(a_mode_that_precedes_the_output_is_kept),
         WITH_FILES(strangers_continue_in_the_other_file),
         WITH_FILES(writes_without_o_trunc_are_not_mixed_into_it),
+        WITH_FILES(a_refused_write_removes_the_saved_name),
+        WITH_FILES(a_refused_write_keeps_what_a_pause_has_saved),
+        WITH_FILES(the_content_continues_the_saved_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
