@@ -114,6 +114,7 @@ static void save_freeze(struct image *image)
     staging_freeze(&image->staging);
     image->save.task.author = image->author;
     image->save.finishes = image->should_finish;
+    image->save.is_output_appended = false;
     image->act = IMAGE_ACT_NONE;
 }
 
@@ -431,6 +432,7 @@ static void save_rebase(struct image *image)
     bool is_overtaken = kind == STAGING_REPLACE && image->staging.frozen_view.size == 0 && !is_base &&
                         save->newest.origin > image->changed_after && !staging_is_live(&image->staging);
     bool needs_base = image->merge == MERGE_NEVER;
+    bool was_in_place = kind == STAGING_IN_PLACE || save->is_output_appended;
     if (is_overtaken && image_yields(image)) {
         save_yield(image);
     } else if (is_overtaken && image_is_rewrite(image) && !needs_base && !image->attempt.is_open &&
@@ -442,8 +444,7 @@ static void save_rebase(struct image *image)
         bool last_wins = !is_base && save->tries > EAGER_TRIES && !image->attempt.is_open;
         save->basis = last_wins ? SAVE_ON_LIFE : SAVE_ON_VERSION;
         save_build(image);
-    } else if (kind == STAGING_APPEND ||
-               (kind == STAGING_IN_PLACE && save_prepare_merge(image))) {
+    } else if (was_in_place ? save_prepare_merge(image) : kind == STAGING_APPEND) {
         save_build(image);
     } else {
         save_end(image, ERR_CONFLICT);

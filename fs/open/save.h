@@ -94,6 +94,7 @@ struct save {
     struct recreation *recreation; /* NULL unless a rewrite has found its file gone */
     bool finishes;                 /* image.should_finish, when the changes were frozen */
     bool is_after_pause;           /* only a pause of a new file's writer has asked for it */
+    bool is_output_appended;       /* save_prepare_merge has made an append of the frozen list */
     bool puts_content, puts_meta;
     struct rope content;     /* of the new version */
     struct buf value;        /* what is put: its bytes, or */
@@ -158,7 +159,7 @@ void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 /* ---- for mark.c, recreate.c, turns.c and save_*.c ---- */
 
 /* Returns true if the frozen changes in place may be replayed on the version in save->newest.
- * Output becomes an append for that. */
+ * Output becomes an append for that, but follows only appends, also after a lost race. */
 bool save_prepare_merge(struct image *image);
 /* After appends were saved on a rewritten file, lets the readers keep their version. */
 void save_leave_readers(struct image *image);

@@ -15,12 +15,17 @@ enum successor_kind save_successor(const struct image *image, const struct fs_fi
 
 bool save_prepare_merge(struct image *image)
 {
-    enum successor_kind successor = save_successor(image, &image->save.newest);
+    struct save *save = &image->save;
+    enum successor_kind successor = save_successor(image, &save->newest);
     if (successor == SUCCESSOR_OWN ||
         (image->merge == MERGE_LOCKED && image == image->node->open->coherent))
         return true;
-    return successor == SUCCESSOR_EXTENDS && image->merge == MERGE_OUTPUT &&
-           staging_turn_into_append(&image->staging.frozen, (uint64_t)image->file.attr.st_size);
+    if (successor != SUCCESSOR_EXTENDS)
+        return false;
+    if (!save->is_output_appended && image->merge == MERGE_OUTPUT)
+        save->is_output_appended =
+            staging_turn_into_append(&image->staging.frozen, (uint64_t)image->file.attr.st_size);
+    return save->is_output_appended;
 }
 
 void save_leave_readers(struct image *image)

@@ -349,6 +349,26 @@ static void output_continues_after_what_another_host_has_appended(void **state)
     assert_after_flush(mount, &job, P1, "1 note 2 3 note 4 ");
 }
 
+static void but_not_after_a_rewrite_that_overtakes_its_save(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (int turns = 0; turns < 8; turns++) {
+        size_t conflicts = conflicts_count(mount->fs);
+        struct sim_file job = open_as(mount, "f", O_WRONLY | O_CREAT | O_EXCL, P1);
+        assert_int_equal(sim_write(mount, &job, 0, "output"), 0);
+        other_append(mount, "/f", "note");
+        struct sim_call *flush = sim_flush_begin(mount, &job, P1);
+        for (int i = 0; i < turns; i++)
+            (void)kv_direct_turn(&mount->direct);
+        kv_direct_other_put(&mount->direct, "/f", "theirs");
+        int result = sim_mount_wait(mount, flush);
+        release(mount, &job);
+        assert_value(mount, "/f", "theirs");
+        assert_int_equal(conflicts_count(mount->fs), conflicts + (result != 0));
+        assert_int_equal(sim_unlink(mount, "f"), 0);
+    }
+}
+
 static void a_write_fails_once_its_save_is_bound_to_fail(void **state)
 {
     struct sim_mount *mount = *state;
@@ -558,6 +578,7 @@ int main(void)
         WITH_FILES(a_read_in_the_middle_ends_following),
         WITH_FILES(a_read_saves_the_appends_that_it_reaches),
         WITH_FILES(output_continues_after_what_another_host_has_appended),
+        WITH_FILES(but_not_after_a_rewrite_that_overtakes_its_save),
         WITH_FILES(a_write_fails_once_its_save_is_bound_to_fail),
         WITH_FILES(a_log_that_two_hosts_create_is_read_in_its_final_order),
         WITH_FILES(strangers_wait_for_the_save_that_an_orphan_delays),
