@@ -78,9 +78,12 @@ spec:
               set -- "$@" --advertise-hosts "$POD.$DOMAIN:2382${OUTSIDE:+,$OUTSIDE}"
               if [ -e /data/concordfs/identity ]; then
                 exec concordfs "$@"
-              elif [ -e "/invitations/$POD" ]; then
+              elif [ -e "/invitations/$POD" ] && [ ! -e /tmp/uninvited ]; then
                 exec concordfs "$@" --join "/invitations/$POD"
               else
+                # If a first member has lost its data, this pod and its volume get replaced. It must
+                # not use up the invitation that is meant for its successor.
+                case ",$FIRST_MEMBERS" in *",$POD="*) touch /tmp/uninvited ;; esac
                 exec concordfs "$@" --cluster "$FIRST_MEMBERS"
               fi
             - sh
