@@ -104,7 +104,7 @@ static bool depends_on_call(const struct fs_op *op)
 {
     LIST_FOR_EACH(link, &op->node->open->images) {
         const struct image *image = container_of(link, struct image, of_file);
-        if (image_is_apart(image) && image_is_dirty(image))
+        if (image_is_apart(image) && (image_is_dirty(image) || image_is_marked_rewrite(image)))
             return true;
     }
     for (const struct handle *own = NULL;
