@@ -87,8 +87,7 @@ static enum err_code run_member(struct serve *serve, struct err *err)
     enum err_code code = member_open(&serve->member, &serve->options, err);
     if (code != ERR_OK)
         return code;
-    event_loop_on_signal(member_events(serve->member), SIGTERM, on_signal, serve);
-    event_loop_on_signal(member_events(serve->member), SIGINT, on_signal, serve);
+    event_loop_on_stop_signal(member_events(serve->member), on_signal, serve);
     member_set_asked_to_stop(serve->member, on_asked_to_stop, serve);
     serve->first = (struct kv_request){.kind = KV_CURRENT, .done = on_first_answer};
     kv_submit(member_kv(serve->member), &serve->first);

@@ -70,8 +70,9 @@ struct event_alarm {
 void event_alarm_set(struct event_loop *loop, struct event_alarm *alarm, int64_t delay_ms);
 void event_alarm_stop(struct event_alarm *alarm); /* can be repeated */
 
-/* Delivers a signal on the loop, until the loop is freed. */
-void event_loop_on_signal(struct event_loop *loop, int number,
-                          void (*caught)(void *context, int number), void *context);
+/* Delivers SIGTERM and SIGINT on the loop. Call it once, on the loop's thread, which blocks them
+ * from then on. One that the loop no longer receives stays pending, also across execve(2). */
+void event_loop_on_stop_signal(struct event_loop *loop, void (*caught)(void *context, int number),
+                               void *context);
 
 #endif

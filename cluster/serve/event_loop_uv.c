@@ -2,8 +2,10 @@
 
 #include <pthread.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/signalfd.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -26,16 +28,15 @@
 #define SPIN_RETRY 64
 #define SPIN_STAY_NS 200000 /* with one descriptor, before the loop polls all of them again */
 
-#define SIGNALS_MAX 4
-
 struct post {
     struct list link;
     void (*call)(void *context);
     void *context;
 };
 
-struct signal_handle {
-    uv_signal_t handle;
+struct stop_signals {
+    uv_poll_t handle;
+    int fd; /* -1: they are not caught */
     void (*caught)(void *context, int number);
     void *context;
 };
@@ -59,8 +60,7 @@ struct event_loop {
     uv_idle_t idle;   /* active: the loop must not sleep */
     uv_timer_t timer; /* the next turn */
     uv_timer_t budget_timer;
-    struct signal_handle signals[SIGNALS_MAX];
-    size_t signal_count;
+    struct stop_signals signals;
     pthread_mutex_t mutex;
     struct list mailbox;
     struct event_loop_owner owner;
@@ -294,6 +294,7 @@ struct event_loop *event_loop_new(const struct event_loop_owner *owner)
     struct event_loop *loop = mem_xzalloc(sizeof *loop);
     loop->owner = *owner;
     loop->armed_ns = INT64_MAX;
+    loop->signals.fd = -1;
     pthread_mutex_init(&loop->mutex, NULL);
     list_init(&loop->mailbox);
     CHECK(uv_loop_init(&loop->uv) == 0);
@@ -336,6 +337,8 @@ void event_loop_free(struct event_loop *loop)
         continue; /* a stop was pending */
     CHECK(uv_loop_close(&loop->uv) == 0);
     close(loop->post_fd);
+    if (loop->signals.fd >= 0)
+        close(loop->signals.fd);
     budget_free(loop->budgets.clients);
     budget_free(loop->budgets.reserve);
     pthread_mutex_destroy(&loop->mutex);
@@ -433,19 +436,42 @@ void event_alarm_stop(struct event_alarm *alarm)
     uv_close((uv_handle_t *)handle, free_handle);
 }
 
-static void on_signal(uv_signal_t *handle, int number)
+/* libuv's signal handles do not fit. Their handler needs descriptors, which not every thread has
+ * (fs/kernel/separate.h), and closing them restores the default action, which ends the process. */
+static pthread_t signal_thread;
+
+/* Runs in threads that were started before the signals were blocked. */
+static void forward_signal(int number)
 {
-    struct signal_handle *signal = container_of(handle, struct signal_handle, handle);
-    signal->caught(signal->context, number);
+    (void)pthread_kill(signal_thread, number);
 }
 
-void event_loop_on_signal(struct event_loop *loop, int number,
-                          void (*caught)(void *context, int number), void *context)
+static void on_signal(uv_poll_t *handle, int status, int events)
 {
-    CHECK(loop->signal_count < SIGNALS_MAX);
-    struct signal_handle *signal = &loop->signals[loop->signal_count++];
-    signal->caught = caught;
-    signal->context = context;
-    uv_signal_init(&loop->uv, &signal->handle);
-    uv_signal_start(&signal->handle, on_signal, number);
+    struct stop_signals *signals = container_of(handle, struct stop_signals, handle);
+    struct signalfd_siginfo info;
+    (void)status;
+    (void)events;
+    if (read(signals->fd, &info, sizeof(info)) == sizeof(info))
+        signals->caught(signals->context, (int)info.ssi_signo);
+}
+
+void event_loop_on_stop_signal(struct event_loop *loop, void (*caught)(void *context, int number),
+                               void *context)
+{
+    struct stop_signals *signals = &loop->signals;
+    struct sigaction action = {.sa_handler = forward_signal, .sa_flags = SA_RESTART};
+    sigset_t set;
+    CHECK(signals->fd < 0);
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    signal_thread = pthread_self();
+    pthread_sigmask(SIG_BLOCK, &set, NULL);
+    CHECK(sigaction(SIGTERM, &action, NULL) == 0 && sigaction(SIGINT, &action, NULL) == 0);
+    signals->caught = caught;
+    signals->context = context;
+    signals->fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    CHECK(signals->fd >= 0 && uv_poll_init(&loop->uv, &signals->handle, signals->fd) == 0);
+    CHECK(uv_poll_start(&signals->handle, UV_READABLE, on_signal) == 0);
 }

@@ -432,21 +432,9 @@ void mount_stop(struct mount *mount, bool unmounts)
     event_alarm_set(mount->events, &mount->stop_alarm, 0);
 }
 
-static volatile sig_atomic_t is_signaled;
-
-static void on_late_signal(int number)
-{
-    (void)number;
-    is_signaled = true;
-}
-
 void mount_hand_over(struct mount *mount, int program)
 {
     mount->handover->program = program;
-    /* They are for the next program. Another thread may take one when the loop no longer runs. */
-    handover_block_signals(true);
-    signal(SIGTERM, on_late_signal);
-    signal(SIGINT, on_late_signal);
     handover_send(mount->handover, HANDOVER_UPGRADING, &program, 1);
     kernel_leave(mount->kernel);
     mount_stop(mount, false);
@@ -466,9 +454,7 @@ static void on_signal(void *context, int number)
 
 void mount_catch_signals(struct mount *mount)
 {
-    event_loop_on_signal(mount->events, SIGTERM, on_signal, mount);
-    event_loop_on_signal(mount->events, SIGINT, on_signal, mount);
-    handover_block_signals(false);
+    event_loop_on_stop_signal(mount->events, on_signal, mount);
 }
 
 void mount_end(struct mount *mount)
@@ -656,9 +642,8 @@ void mount_serve(struct mount *mount, const char *remark, const char *warning)
 static int run_next(struct mount *mount)
 {
     struct handover *handover = mount->handover;
-    handover_block_signals(true);
-    if (mount->unmounts || is_signaled) /* it was asked to stop meanwhile */
-        kill(getpid(), SIGTERM);
+    if (mount->unmounts) /* it was asked to stop meanwhile, which the next program must do */
+        raise(SIGTERM);
     int error = handover_exec(handover, HANDOVER_UPGRADE, handover->program);
     char *dead = mount_note_dead(mount->mountpoint);
     char *line = mem_xformat("cannot run the new program: %s; %s", strerror(error), dead);

@@ -175,8 +175,7 @@ static void on_ready(void *context, const struct err *problem)
 static void serve(struct sync_client *self)
 {
     struct client_core *core = &self->core;
-    event_loop_on_signal(core->events, SIGTERM, on_signal, self);
-    event_loop_on_signal(core->events, SIGINT, on_signal, self);
+    event_loop_on_stop_signal(core->events, on_signal, self);
     running_syncs_enter(core->daemon.data);
     client_core_start(core);
     if (!core->host.gate)

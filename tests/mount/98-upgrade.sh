@@ -142,6 +142,26 @@ for delay in 0.01 0.015 0.02 0.025 0.03 0.04; do
     done
 done
 
+# The kernel gives a signal to any thread that does not block it.
+say "SIGTERM unmounts, whichever thread receives it"
+signal_thread() { # INDEX; fails if there are fewer such threads
+    python3 -c 'import ctypes, os, re, signal, sys
+process, index = map(int, sys.argv[1:])
+def accepts(thread):
+    status = open(f"/proc/{process}/task/{thread}/status").read()
+    return not int(re.search(r"SigBlk:\s*(\w+)", status)[1], 16) >> (signal.SIGTERM - 1) & 1
+threads = sorted(filter(accepts, map(int, os.listdir(f"/proc/{process}/task"))))
+sys.exit(index >= len(threads) or ctypes.CDLL(None).tgkill(process, threads[index], signal.SIGTERM))' "$daemon" "$1"
+}
+index=0
+while start_mount -o restart=off && signal_thread "$index"; do
+    until_true "the daemon ends after a signal to thread $index" has_ended "$daemon" || kill "$daemon"
+    ends_with 0 "after a signal to thread $index"
+    index=$((index + 1))
+done
+stop_mount
+[ "$index" -gt 0 ] || wrong "no thread accepts SIGTERM"
+
 if [ "$(id -u)" = 0 ]; then
     say "only a bind mount is left"
     start_mount
