@@ -7,7 +7,7 @@
 #                  that apt knows. On other systems, names the packages
 #   debian_mirror  prints the address of the Debian mirror that apt uses here
 #   generate FOLDER  autoreconf, with its output in FOLDER; skipped if GENERATED is the source folder
-#   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER
+#   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER; CFLAGS or else $default_cflags
 #   compile WHAT TARGET  make in the current folder, with progress; ends the script if that fails
 
 set -eu
@@ -19,9 +19,13 @@ build_packages="autoconf automake make gcc libc6-dev pkg-config libfuse3-dev fus
 test_packages="clang rsync git vim-tiny attr strace e2fsprogs python3 procps iproute2 dnsmasq-base
  bind9-dnsutils xz-utils busybox etcd-client acl sqlite3 lmdb-utils btrfs-progs xfsprogs dpkg-dev
  curl openssl patch nginx chromium zsh fish g++ libsnappy-dev faketime haproxy jq"
+quick_test_packages="openssl procps iproute2"
 lint_packages="clang-format clang-tidy shellcheck mypy pyflakes3"
 script_lint_packages="node-typescript eslint"
 asan_packages="libclang-rt-dev|clang" # older releases of clang include it
+
+# Optimised as in a release, but without debug information, which takes a fifth of the time of a build.
+default_cflags="-O2 -pipe"
 
 say() { printf '%s\n' "== $*"; }
 
@@ -203,7 +207,7 @@ build() {
     generate "$folder"
     cd "$folder"
     if [ ! -f Makefile ]; then
-        "$top/configure" "$@" >configure.out 2>&1 || {
+        "$top/configure" CFLAGS="${CFLAGS-$default_cflags}" "$@" >configure.out 2>&1 || {
             tail -n 20 configure.out >&2
             die "configure failed; all it said is in $folder/configure.out"
         }

@@ -1,8 +1,8 @@
 # Setting up (run, check), and the checks on the house itself.
 EXTRA_DIST += contrib/README.md contrib/arrows contrib/check contrib/conditions.py contrib/cover contrib/fleet contrib/format contrib/lib.sh \
 	contrib/lint contrib/mutate contrib/mutate.equivalent contrib/run contrib/tidy contrib/variant
-dist_check_SCRIPTS += contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
-TESTS += contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
+dist_check_SCRIPTS += contrib/test_check.sh contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
+TESTS += contrib/test_check.sh contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
 
 # Suppressions are read by programs built with --enable-tsan alone.
 EXTRA_DIST += contrib/tsan.supp

@@ -107,6 +107,14 @@ tests/unit/%.o: override CFLAGS += -O0 -U_FORTIFY_SOURCE
 tests/unit/%: override LDFLAGS := $(TEST_LDFLAGS) $(LDFLAGS)
 tests/fuzz/%: override LDFLAGS := $(TEST_LDFLAGS) $(LDFLAGS)
 
+# Automake builds all test programs, even for "make check TESTS=NAME". This limits it to those that the named tests may run:
+# a program is its own test, a script of tests/sim needs the simulators, and any other script the small helper programs.
+SCRIPT_HELPERS = $(filter-out tests/unit/% tests/fuzz/% tests/sim/%,$(check_PROGRAMS))
+programs_of = $(sort $(filter $(1),$(check_PROGRAMS)) \
+	$(if $(filter tests/sim/%,$(1)),$(filter tests/sim/%,$(check_PROGRAMS))) \
+	$(if $(filter-out tests/unit/% tests/fuzz/% tests/sim/%,$(1)),$(SCRIPT_HELPERS)))
+AM_MAKEFLAGS = $(if $(findstring command,$(origin TESTS)),check_LIBRARIES= check_PROGRAMS='$(call programs_of,$(TESTS))')
+
 # contrib/check runs the tests in three queues, with the longest first, so that no long one is
 # left for the end. Busy tests keep a core at work. Many have load that lasts until their last step,
 # so they would take more CPU time if they all ran at once. Long tests mostly wait.
@@ -138,8 +146,12 @@ LONG_TESTS = \
 	tests/script/publish-join tests/script/restart tests/mount/92-client-jumps.sh tests/script/memory \
 	tests/script/history-safety tests/mount/92-client-scrub.sh tests/mount/51-events.sh tests/script/first-steps
 UNIT_QUEUE = tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh contrib/test_lint.sh $(UNIT) $(FUZZ)
-.PHONY: check-programs list-busy-tests list-unit-tests list-other-tests
+QUICK_TESTS = tests/mount/03-three-uses.sh $(filter tests/unit/%,$(TESTS))
+.PHONY: check-programs quick-programs list-quick-tests list-busy-tests list-unit-tests list-other-tests
 check-programs: $(check_PROGRAMS) $(check_DATA)
+quick-programs: $(call programs_of,$(QUICK_TESTS)) $(check_DATA)
+list-quick-tests:
+	@echo $(QUICK_TESTS)
 list-busy-tests:
 	@echo $(BUSY_TESTS)
 list-unit-tests:

@@ -62,7 +62,7 @@ EXTRA_DIST += tests/mount/older.c tests/mount/stall.c tests/mount/withhold.c
 
 MOUNT_TESTS = \
 	tests/mount/00-ledger.sh \
-	tests/mount/01-mount.sh tests/mount/02-setup.sh \
+	tests/mount/01-mount.sh tests/mount/02-setup.sh tests/mount/03-three-uses.sh \
 	tests/mount/10-cp.sh \
 	tests/mount/11-rsync.sh \
 	tests/mount/12-tar.sh \

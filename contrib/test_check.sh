@@ -1,0 +1,56 @@
+#!/bin/sh
+# Runs contrib/check in a small project with one test in each list: which tests it runs, and in which build folder.
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../tests/lib.sh"
+need_command autoreconf
+make_work check
+trap remove_work EXIT
+cd "$work" || exit 1
+unset CFLAGS CONFIGURE_FLAGS GENERATED MAKEFLAGS MFLAGS MAKELEVEL TESTS TEST_LOGS TEST_SUITE_LOG
+
+mkdir contrib
+cp "$SRCDIR/contrib/check" "$SRCDIR/contrib/lib.sh" contrib
+echo 'need() { :; }' >>contrib/lib.sh # a test must not install packages
+cat >configure.ac <<'END'
+AC_INIT([small], [1])
+AM_INIT_AUTOMAKE([foreign])
+AC_ARG_VAR([CFLAGS], [flags])
+AC_CONFIG_FILES([Makefile])
+AC_OUTPUT
+END
+cat >Makefile.am <<'END'
+TESTS = busy unit other
+LOG_COMPILER = $(SHELL)
+check-programs quick-programs:
+list-quick-tests list-unit-tests: ; @echo unit
+list-busy-tests: ; @echo busy
+list-other-tests: ; @echo other
+END
+touch busy unit
+echo false >other
+autoreconf -i >/dev/null 2>&1 || die "autoreconf has failed"
+export GENERATED="$work"
+
+check_ends() { # STATUS LAST_LINE FOLDER [OPTION]
+    status=$1 line=$2 folder=$3
+    shift 3
+    ends "$status" contrib/check "$@"
+    is "the last line" "$(tail -n 1 "$work/out")" "$line"
+    holds "the build folder" "$(cat "$work/out")" "is in $work/$folder/tests"
+}
+
+say "it continues the build of contrib/run"
+# shellcheck disable=SC2016
+ends 0 sh -c '. contrib/lib.sh; build "$top/build"' contrib/run
+check_ends 0 "1 passed, 0 failed" build --quick
+check_ends 1 "2 passed, 1 failed" build
+ends 2 contrib/check --quik
+
+say "but not with other flags"
+export CFLAGS=-g
+check_ends 0 "1 passed, 0 failed" build-check --quick
+unset CFLAGS
+rm -r build
+mv build-check build
+check_ends 0 "1 passed, 0 failed" build-check --quick
+finish
