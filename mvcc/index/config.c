@@ -1,4 +1,4 @@
-/* One table row per setting: description, field, default, smallest, largest. */
+/* One table row per setting: description, field, default, smallest, largest, feature level. */
 #include "mvcc/index/config.h"
 
 #include <pthread.h>
@@ -22,6 +22,9 @@ struct setting {
     struct setting_info info;
     size_t place;
     uint64_t otherwise, smallest, largest;
+    /* The lowest level that accepts it. A new setting needs a level that no release knows, because
+     * older members refuse its entry (proto/level.h). */
+    enum level level;
 };
 
 #define FIELD(name) offsetof(struct store_settings, name)
@@ -30,25 +33,25 @@ struct setting {
  * nanoseconds; timers below the smallest would be elections by themselves. */
 static const struct setting settings[] = {
     {{"history", SETTING_SECONDS, .summary = "how long old revisions are kept"},
-     FIELD(history_s), HISTORY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600},
+     FIELD(history_s), HISTORY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600, LEVEL_FIRST},
     {{"quota", SETTING_BYTES, .summary = "maximum size of all data with history"},
-     FIELD(quota_limit), QUOTA_DEFAULT, QUOTA_RESERVE, INT64_MAX},
+     FIELD(quota_limit), QUOTA_DEFAULT, QUOTA_RESERVE, INT64_MAX, LEVEL_FIRST},
     {{"max_file_size", SETTING_BYTES, .summary = "maximum size of one file"},
-     FIELD(file_size_max), FILE_SIZE_WHOLE, 0, FILE_SIZE_LIMIT},
+     FIELD(file_size_max), FILE_SIZE_WHOLE, 0, FILE_SIZE_LIMIT, LEVEL_FIRST},
     {{"rename_keys", SETTING_COUNT, .summary = "keys in one rename, undo or publish"},
-     FIELD(rename_keys_max), RENAME_KEYS_MAX_DEFAULT, 0, 1000000},
+     FIELD(rename_keys_max), RENAME_KEYS_MAX_DEFAULT, 0, 1000000, LEVEL_FIRST},
     {{"rename_bytes", SETTING_BYTES, .summary = "data in one rename, undo or publish"},
-     FIELD(rename_bytes_max), RENAME_BYTES_MAX_DEFAULT, 0, 1024LL * MIB},
+     FIELD(rename_bytes_max), RENAME_BYTES_MAX_DEFAULT, 0, 1024LL * MIB, LEVEL_FIRST},
     {{"verify", SETTING_SECONDS, .summary = "time between checks for damaged data"},
-     FIELD(verify_s), VERIFY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600},
+     FIELD(verify_s), VERIFY_DEFAULT_S, 0, 100LL * 366 * 24 * 3600, LEVEL_REPAIR},
     {{"heartbeat", SETTING_MILLISECONDS, .summary = "time between the leader's heartbeats"},
-     FIELD(heartbeat_ms), HEARTBEAT_DEFAULT_MS, 5, 60000},
+     FIELD(heartbeat_ms), HEARTBEAT_DEFAULT_MS, 5, 60000, LEVEL_FIRST},
     {{"election", SETTING_MILLISECONDS, .summary = "time until a silent leader is replaced"},
-     FIELD(election_ms), ELECTION_DEFAULT_MS, 25, 300000},
+     FIELD(election_ms), ELECTION_DEFAULT_MS, 25, 300000, LEVEL_FIRST},
     {{"client_keys", SETTING_WORD, "local access to etcd clients' keys", {"shared", "private"}},
-     FIELD(has_private_keys), 0, 0, 1},
+     FIELD(has_private_keys), 0, 0, 1, LEVEL_MOUNTS},
     {{"client_compaction", SETTING_WORD, "effect of an etcd client's compaction", {"hide", "delete"}},
-     FIELD(deletes_compacted), 0, 0, 1},
+     FIELD(deletes_compacted), 0, 0, 1, LEVEL_MOUNTS},
 };
 
 static const struct setting_info client_folders = {
@@ -186,13 +189,6 @@ static bool in_bounds(const struct setting *setting, uint64_t value)
     return value >= setting->smallest && value <= setting->largest;
 }
 
-static unsigned level_needed(const struct setting *setting)
-{
-    if (setting->place == offsetof(struct store_settings, verify_s))
-        return LEVEL_REPAIR;
-    return setting->info.words[0] ? LEVEL_MOUNTS : LEVEL_FIRST;
-}
-
 static bool is_time(const struct setting *setting)
 {
     return setting->info.type == SETTING_SECONDS || setting->info.type == SETTING_MILLISECONDS;
@@ -231,7 +227,7 @@ enum err_code config_validate(unsigned level, struct bytes name, struct bytes va
     if (!setting)
         return err_set(err, ERR_INVALID, "there is no setting \"%.*s\"",
                        (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
-    if (level < level_needed(setting))
+    if (level < setting->level)
         return refuse_level(name, err);
     if (setting->info.words[0] && !parse(setting, value, &number))
         return err_set(err, ERR_INVALID, "setting \"%s\" must be \"%s\" or \"%s\"", setting->info.name, setting->info.words[0],

@@ -4,6 +4,7 @@
 
 #include "mvcc/index/config.h"
 #include "mvcc/index/quota.h"
+#include "mvcc/index/setting_info.h"
 #include "mvcc/index/system.h"
 #include "proto/base/limits.h"
 
@@ -35,6 +36,45 @@ static void settings_are_decimal_numbers(void **state)
     assert_string_equal(refusal.text, "setting \"heartbeat\" must be from 5 to 60000 milliseconds");
     assert_err(setting("quota", "18446744073709551615"), INVALID);
     assert_err(setting("max_file_size", "1500000000"), INVALID);
+}
+
+/* All members must accept the same entries, so the level of a released setting never changes. */
+static void each_setting_begins_at_its_level(void **state)
+{
+    static const struct {
+        const char *name, *value;
+        unsigned level;
+    } rows[] = {
+        {"history", "60", 0},
+        {"quota", "2147483648", 0},
+        {"max_file_size", "1048576", 0},
+        {"max_file_size", "16777216", 3},
+        {"rename_keys", "100", 0},
+        {"rename_bytes", "100", 0},
+        {"heartbeat", "100", 0},
+        {"election", "1000", 0},
+        {"client_keys", "shared", 4},
+        {"client_keys", "private", 4},
+        {"client_compaction", "hide", 4},
+        {"client_compaction", "delete", 4},
+        {"verify", "60", 5},
+        {"client_folders", "/registry/", 6},
+    };
+    const struct setting_info *info;
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
+        struct bytes name = bytes_of_text(rows[i].name), value = bytes_of_text(rows[i].value);
+        for (unsigned level = 0; level <= LEVEL_KNOWN; level++)
+            if ((config_validate(level, name, value, NULL) == ERR_OK) != (level >= rows[i].level))
+                fail_msg("%s=%s must begin at level %u", rows[i].name, rows[i].value, rows[i].level);
+    }
+    for (size_t i = 0; (info = setting_info_at(i)); i++) {
+        bool is_listed = false;
+        for (size_t row = 0; row < ARRAY_COUNT(rows); row++)
+            is_listed |= strcmp(rows[row].name, info->name) == 0;
+        if (!is_listed)
+            fail_msg("give \"%s\" a level that no release knows, and list it here", info->name);
+    }
 }
 
 static void settings_have_defaults(void **state)
@@ -266,6 +306,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_are_decimal_numbers),
+        cmocka_unit_test(each_setting_begins_at_its_level),
         cmocka_unit_test(settings_have_defaults),
         cmocka_unit_test(settings_in_the_store),
         cmocka_unit_test(the_counter),
