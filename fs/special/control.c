@@ -9,6 +9,7 @@
 #include "fs/special/stream.h"
 #include "fs/tree/cache.h"
 #include "proto/base/anchor.h"
+#include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
@@ -16,7 +17,6 @@
 #define CONFLICTS_INO 64        /* of .fs/conflicts; those in it follow, by number */
 #define CONFLICTS "conflicts"
 #define CONTROL_REVISION 1      /* in control_files */
-#define CONTROL_NOW 3           /* the last, and not listed: "ls -l .fs" must work without a quorum */
 
 enum { DIRECTORY_CONTROL, DIRECTORY_CONFLICTS };       /* node->control of the two directories */
 
@@ -24,19 +24,24 @@ struct control_file {
     const char *name;
     mode_t mode;
     void (*text)(struct fs *fs, uid_t uid, struct buf *ret);       /* NULL: a stream (stream.h) */
+    /* Its LOOKUP waits until this host is current. It is not listed: "ls -l .fs" must work without a quorum. */
+    bool needs_quorum;
 };
 
 static void status_text(struct fs *fs, uid_t uid, struct buf *ret);
 static void revision_text(struct fs *fs, uid_t uid, struct buf *ret);
 static void now_text(struct fs *fs, uid_t uid, struct buf *ret);
 
-/* The next daemon gets the indexes, so the order is fixed. */
-static const struct control_file control_files[FS_CONTROL_FILES] = {
-    {"status", 0444, status_text},
-    {"revision", 0444, revision_text},
-    {"watch", 0400, NULL},      /* it names what lies in directories that others may not read */
-    {"now", 0444, now_text},
+/* Add new rows at the end: the index gives the inode number, and the next daemon gets it. */
+static const struct control_file control_files[] = {
+    {"status", 0444, status_text, .needs_quorum = false},
+    {"revision", 0444, revision_text, .needs_quorum = false},
+    {"watch", 0400, NULL, .needs_quorum = false},      /* it names what lies in directories that others may not read */
+    {"now", 0444, now_text, .needs_quorum = true},
 };
+
+static_assert(ARRAY_COUNT(control_files) == FS_CONTROL_FILES, "struct fs has a text for each row");
+static_assert(CONTROL_INO + FS_CONTROL_FILES < CONFLICTS_INO, "inode numbers are unique");
 
 /* ---- the texts ---- */
 
@@ -161,14 +166,15 @@ bool control_entry(const struct fs_op *op, const struct node *directory, size_t 
 {
     if (is_conflicts(directory))
         return conflict_entry(op, place, ret);
-    size_t files = CONTROL_NOW;
-    if (*place < files)
-        *ret = (struct control_entry){control_files[*place].name, CONTROL_INO + 1 + *place, S_IFREG};
-    else if (*place == files)
-        *ret = (struct control_entry){CONFLICTS, CONFLICTS_INO, S_IFDIR};
-    else
+    struct control_entry listed[FS_CONTROL_FILES + 1];
+    size_t count = 0;
+    for (size_t i = 0; i < FS_CONTROL_FILES; i++)
+        if (!control_files[i].needs_quorum)
+            listed[count++] = (struct control_entry){control_files[i].name, CONTROL_INO + 1 + i, S_IFREG};
+    listed[count++] = (struct control_entry){CONFLICTS, CONFLICTS_INO, S_IFDIR};
+    if (*place >= count)
         return false;
-    ++*place;
+    *ret = listed[(*place)++];
     return true;
 }
 
@@ -208,14 +214,29 @@ static bool is_called(const struct control_file *file, struct bytes name)
     return file->text ? bytes_equal(name, bytes_of_text(file->name)) : stream_is_name(name, &revision);
 }
 
-static void now_on_current(struct fs_op *op, enum err_code code)
+/* Returns the index in control_files, or -1. */
+static int find_file(struct bytes name)
 {
-    if (code != ERR_OK) {
+    for (int i = 0; i < FS_CONTROL_FILES; i++)
+        if (is_called(&control_files[i], name))
+            return i;
+    return -1;
+}
+
+static void answer_file(struct fs_op *op, int file)
+{
+    text_take(op->task.fs, file, op->request.uid);
+    answer_node(op, NODE_CONTROL_FILE, file);
+}
+
+static void file_on_current(struct fs_op *op, enum err_code code)
+{
+    int file = find_file(op->request.name);
+    CHECK(file >= 0);
+    if (code == ERR_OK)
+        answer_file(op, file);
+    else
         op_answer_code(op, code, true);
-        return;
-    }
-    text_take(op->task.fs, CONTROL_NOW, op->request.uid);
-    answer_node(op, NODE_CONTROL_FILE, CONTROL_NOW);
 }
 
 void control_lookup(struct fs_op *op)
@@ -228,19 +249,15 @@ void control_lookup(struct fs_op *op)
         answer_node(op, NODE_CONTROL_DIRECTORY, DIRECTORY_CONFLICTS);
         return;
     }
-    if (is_called(&control_files[CONTROL_NOW], op->request.name)) {
+    int file = find_file(op->request.name);
+    if (file < 0) {
+        op_answer_errno(op, ENOENT);
+    } else if (control_files[file].needs_quorum) {
         task_prepare(&op->task, KV_CURRENT);    /* also with reads=local */
-        op_submit(op, now_on_current);
-        return;
+        op_submit(op, file_on_current);
+    } else {
+        answer_file(op, file);
     }
-    for (int i = 0; i < CONTROL_NOW; i++) {
-        if (is_called(&control_files[i], op->request.name)) {
-            text_take(op->task.fs, i, op->request.uid);
-            answer_node(op, NODE_CONTROL_FILE, i);
-            return;
-        }
-    }
-    op_answer_errno(op, ENOENT);
 }
 
 /* ---- open, read, poll, release: the handle is the text, or the stream ---- */

@@ -22,7 +22,7 @@
 #include "proto/level.h"
 #include "proto/mount_metrics.h"
 
-#define FS_CONTROL_FILES 4       /* status, revision, watch and now in .fs */
+#define FS_CONTROL_FILES 4       /* the rows of control_files (fs/special/control.c) */
 #define FS_ELECTION_WAIT_MS 1000 /* longer than an election */
 #define FS_PROBE_REST_MS 4000    /* after a wait in vain for a quorum that has been lost for long */
 

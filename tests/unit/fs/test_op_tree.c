@@ -669,6 +669,34 @@ static void test_control_files(void **state)
     /* and the mount ends while that one is open */
 }
 
+/* A mount that is upgraded in place keeps these numbers. */
+static void test_control_files_keep_their_numbers(void **state)
+{
+    static const struct {
+        const char *name;
+        ino_t ino;
+        bool needs_quorum;
+    } rows[] = {{"status", 3, false}, {"revision", 4, false}, {"watch", 5, false},
+                {"now", 6, true},     {"conflicts", 64, false}};
+    static struct listing listing;
+    struct sim_mount *mount = *state;
+    uint64_t control = found(mount, NODE_ROOT, ".fs"), handle = sim_opendir(mount, control, P1);
+    read_all(mount, control, handle, &listing);
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
+        assert_int_equal(count_of(&listing, rows[i].name), !rows[i].needs_quorum);
+        found(mount, control, rows[i].name);
+        assert_int_equal(mount->attr.st_ino, rows[i].ino);
+    }
+    mount->direct.refuse_reads = ERR_NO_LEADER;
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
+        if (rows[i].needs_quorum)
+            assert_int_equal(missing(mount, control, rows[i].name), ETIMEDOUT);
+        else
+            found(mount, control, rows[i].name);
+    close_directory(mount, control, handle);
+    listing_clear(&listing);
+}
+
 /* ---- what is believed, and errors ---- */
 
 static void test_errors_of_the_cluster(void **state)
@@ -779,7 +807,7 @@ int main(void)
         TEST(modes_die_with_their_key), TEST(times), TEST(xattrs),
         TEST(listing_with_names_coming_and_going), TEST(what_a_listing_shows),
         TEST(the_past),
-        TEST(names_of_the_past), TEST(control_files),
+        TEST(names_of_the_past), TEST(control_files), TEST(control_files_keep_their_numbers),
         TEST(errors_of_the_cluster), TEST(stale_nodes), TEST(timeouts),
         TEST(a_missing_name_is_read_once), TEST(a_lookup_that_was_not_taken),
     };
