@@ -58,7 +58,7 @@ libfs_a_SOURCES += \
 	fs/open/save_merge.c fs/open/states.c fs/open/states.h fs/open/write_check.c fs/open/write_check.h \
 	fs/open/rescue.c fs/open/rescue.h fs/open/save_times.c fs/open/save_times.h \
 	fs/open/readers.c fs/open/readers.h \
-	fs/open/recreate.c fs/open/recreate.h \
+	fs/open/recreate.c fs/open/recreate.h fs/open/save_rebase.c fs/open/save_rebase.h \
 	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h fs/open/save_content.c fs/open/save_txn.c \
 	fs/open/turns.c fs/open/turns.h
 

@@ -2,6 +2,7 @@
 
 #include "fs/kernel/invalidate.h"
 #include "fs/open/handles.h"
+#include "fs/open/save_rebase.h"
 #include "proto/base/check.h"
 #include "proto/history.h"
 #include "proto/rollout_edits.h"

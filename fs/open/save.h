@@ -44,6 +44,8 @@
 #include "fs/staging/edit.h"
 #include "fs/tree/op.h"
 
+#define SAVE_BUSY_MS 10 /* the pause after BUSY, and while a rename is in flight */
+
 enum save_state {
     SAVE_IDLE,
     SAVE_QUEUED,
@@ -171,12 +173,10 @@ void save_build(struct image *image);
 /* The same for a bare truncation that precedes that version. If the version only appends, the
  * appended bytes remain. Otherwise save_yield follows. */
 void save_build_truncation(struct image *image);
-/* Ends the save of a bare truncation that a later save has made void. */
-void save_yield(struct image *image);
 /* Ends the save of a file that stays removed. */
 void save_on_removed(struct image *image);
-/* Closes an attempt that has left nothing, so that its changes are saved again. */
-void save_on_never(struct image *image);
+/* Continues a save whose open attempt has turned out to be committed. */
+void save_on_happened(struct image *image);
 struct tree;
 /* Adds the compares and operations that publish what save_build has made. */
 void save_fill_txn(struct image *image, struct tree *tree);
@@ -188,7 +188,12 @@ void save_update_file(struct image *image, const struct kv_item *item);
 /* Returns true if another host has renamed the file or a folder above it. */
 bool save_is_elsewhere(struct image *image);
 void save_submit(struct image *image);
-void save_look_again(struct image *image);
+/* Takes what is staged, and its author, into the save. */
+void save_freeze(struct image *image);
+/* Copies file to save->newest. */
+void save_set_newest(struct save *save, const struct fs_file *file);
+/* Calls save_look_now after delay_ms. */
+void save_pause(struct image *image, int64_t delay_ms);
 /* Returns where the file is now; in the arena, because it may be renamed while a request is in
  * flight. */
 struct bytes save_key(struct image *image);

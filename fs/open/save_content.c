@@ -1,6 +1,7 @@
 /* What a save puts: the frozen list replayed on the newest version, as one value, as a list of
  * pieces that are sent first, or as an edit of that version (fs/staging/edit.h). */
 #include "fs/open/handles.h"
+#include "fs/open/save_rebase.h"
 #include "fs/staging/fetch.h"
 #include "fs/staging/prefix.h"
 
