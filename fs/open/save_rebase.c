@@ -17,7 +17,7 @@ static struct image *image_of(struct fs_task *task)
     return container_of(task, struct image, save.task);
 }
 
-/* ---- it has changed meanwhile ---- */
+/* ---- the file has a newer version ---- */
 
 static void save_on_moved(struct fs_task *task, enum err_code code)
 {
@@ -95,8 +95,8 @@ void save_rebase(struct image *image)
                staged_attributes_are_empty(&image->staging.frozen.attributes)) {
         save_build_truncation(image);
     } else if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !needs_base) || is_base) {
-        /* A version's one successor is found again when the answer is lost: who loses no more than
-         * a few races is to be that. */
+        /* Compare the version for the first few races. If the response is lost, history then shows
+         * the outcome, because only that version's direct successor can be this save. */
         bool last_wins = !is_base && save->tries > EAGER_TRIES && !image->attempt.is_open;
         save->basis = last_wins ? SAVE_ON_LIFE : SAVE_ON_VERSION;
         save_build(image);
@@ -107,8 +107,8 @@ void save_rebase(struct image *image)
     }
 }
 
-/* What was looked for at key, the file or its folder, is not gone, or may not be: a rename of this
- * mount is on its way, or one took it away while it was looked for. */
+/* Looks again and returns true if the file or its folder, which belongs at key, may be missing only
+ * because of a rename by this mount: one is in flight, or has completed during the read. */
 static bool save_awaits_move(struct image *image, struct bytes key)
 {
     struct save *save = &image->save;
@@ -146,7 +146,7 @@ static void save_on_seen(struct fs_task *task, enum err_code code)
 
 /* ---- an attempt whose outcome was not known ---- */
 
-/* What was written since joins the list. */
+/* What was written since the attempt joins the frozen list. */
 void save_on_never(struct image *image)
 {
     attempt_close(&image->attempt);
@@ -176,7 +176,7 @@ static void save_settle(struct image *image, kv_rev revision)
     attempt_settle(&image->attempt, &image->save.task, revision, save_on_settled);
 }
 
-/* ---- a name that was to be made ---- */
+/* ---- a save that was to create the name ---- */
 
 static void save_on_parent(struct fs_task *task, enum err_code code)
 {
@@ -188,8 +188,8 @@ static void save_on_parent(struct fs_task *task, enum err_code code)
         save_end(image, code);
 }
 
-/* Its handles could not have opened that file. It has the name now, here as well; the image keeps
- * its own bytes. */
+/* Another writer has created the file, and the image's handles would not have been allowed to open
+ * it. That file gets the name on this host too, and the image keeps its own bytes. */
 static void save_on_denied(struct image *image)
 {
     node_remove(&image->handles->fs->nodes, image->node);
@@ -203,8 +203,9 @@ static bool is_in_place(const struct staging_list *list)
     return list->kind == STAGING_IN_PLACE || list->kind == STAGING_FIXED;
 }
 
-/* Someone else has made it. What was opened to be emptied or appended to goes on there, as if it
- * had been found when it was opened; writes in place were meant for an empty file. */
+/* Continues on the file that has the name by now. A rewrite or an append proceeds as if that file
+ * had existed at the open. Writes in place were meant for an empty file, so they are refused unless
+ * this mount has created it. */
 static void save_adopt(struct image *image)
 {
     struct save *save = &image->save;
@@ -222,8 +223,8 @@ static void save_adopt(struct image *image)
     }
     if (!is_ours && save->scope == SAVE_NAME && list_is_empty(&save->waiting) &&
         is_in_place(&image->staging.live)) {
-        save_end(image, ERR_OK); /* the name exists; it stays pending here, so that the content is
-                                    refused below */
+        /* The name stays pending on this host, so that the save of the content is refused below. */
+        save_end(image, ERR_OK);
         return;
     }
     save->basis = SAVE_ON_VERSION;
@@ -260,8 +261,7 @@ static void save_adopt(struct image *image)
         save_build(image);
 }
 
-/* The folder of a new name was renamed by another host, so that the parent's node does not know it.
- */
+/* Another host has renamed the folder of a new name, so the parent's node does not describe it. */
 static void save_on_folder(struct fs_task *task, enum err_code code)
 {
     struct image *image = image_of(task);
@@ -309,7 +309,7 @@ void save_look_now(struct image *image)
         task_look_at(&save->task, node, save_key(image), true, save_on_seen);
 }
 
-/* Another host was faster. Who loses again and again waits a little, each time for longer. */
+/* The pauses are random, and their limit doubles with each lost race. */
 void save_look_again(struct image *image)
 {
     struct save *save = &image->save;
