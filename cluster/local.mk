@@ -221,7 +221,7 @@ EXTRA_DIST += proto/schema/member.proto
 libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS) \
 	$(ZLIB_CFLAGS) $(HTTP_CFLAGS)
 $(libcluster_a_OBJECTS): | $(SCHEMA_H)
-dist_man_MANS += cluster/concordfs.8
+dist_man_MANS += cluster/concordfs.8 cluster/concordfs-rollout.8
 EXTRA_DIST += cluster/README.md cluster/platform/README.md cluster/membership/README.md \
 	cluster/net/README.md cluster/rpc/README.md cluster/client/README.md cluster/peer/README.md \
 	cluster/write/README.md cluster/member/README.md cluster/api/README.md cluster/start/README.md \

@@ -101,7 +101,7 @@ libfs_a_SOURCES += \
 EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/staging/README.md fs/open/README.md fs/lock/README.md fs/special/README.md \
 	fs/request/README.md fs/restart/README.md fs/program/README.md
 
-dist_man_MANS += fs/concordfs.7
+dist_man_MANS += fs/concordfs.7 fs/concordfs-sync.8
 
 # the program
 bin_PROGRAMS += concordfs

@@ -23,7 +23,8 @@ static int print_help(void)
            "Replicated filesystem with a snapshot of every revision.\n");
     cmd_list(commands);
     printf("\n\"concordfs help COMMAND\" or \"concordfs COMMAND --help\" describes one command.\n"
-           "Manual pages: concordfs(8) for commands and options, concordfs(7) for the filesystem.\n");
+           "Manual pages: concordfs(8) for commands and options, concordfs(7) for the filesystem,\n"
+           "concordfs-sync(8) and concordfs-rollout(8) for those two commands.\n");
     return cmd_finish("help", CMD_OK);
 }
 

@@ -134,7 +134,8 @@ static const char sync_help[] =
     "      /etc/ssh sshd_config\n"
     "  concordfs sync --join pods.inv --data /state --once /dags\n"
     "  concordfs sync --endpoints 10.0.0.1:2379 -o prefix=/app/ /etc/app\n\n"
-    "Exit status: 0 installed; 1 failed, or with --once not the newest files; 2 usage.\n";
+    "Exit status: 0 installed; 1 failed, or with --once not the newest files; 2 usage.\n"
+    "Manual page: concordfs-sync(8).\n";
 
 static const struct option_row sync_rows[] = {
     {.group = foreground_rows},

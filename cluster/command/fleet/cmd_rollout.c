@@ -39,7 +39,8 @@ static const char help[] =
     "  concordfs rollout set /cfg/app --steps canary,25% --max-failures 2%\n"
     "  concordfs rollout status\n"
     "\n"
-    "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy.\n";
+    "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy.\n"
+    "Manual page: concordfs-rollout(8).\n";
 
 struct rollout_command {
     struct invocation invocation;

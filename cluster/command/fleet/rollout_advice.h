@@ -32,7 +32,7 @@ struct advice_remedy {
 };
 
 struct advice_note {
-    const char *code; /* for programs; concordfs(8) lists them */
+    const char *code; /* for programs; concordfs-rollout(8) lists them */
     enum advice_level level;
     const char *reason;
     struct advice_remedy remedies[ADVICE_REMEDIES_MAX]; /* alternatives */
