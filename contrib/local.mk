@@ -73,7 +73,7 @@ clean-local:
 
 dist_doc_DATA = contrib/doc/hosts.png contrib/doc/architecture.md contrib/doc/deploy.md contrib/doc/distribute.md contrib/doc/etcd.md contrib/doc/history.md contrib/doc/import.md \
 	contrib/doc/concepts.md contrib/doc/faq.md contrib/doc/kubernetes.md contrib/doc/maintenance.md contrib/doc/monitoring.md contrib/doc/services.md \
-	contrib/doc/pipelines.md contrib/doc/rollouts.md \
+	contrib/doc/pipelines.md contrib/doc/rollouts.md contrib/doc/upgrading.md \
 	contrib/doc/performance.md contrib/doc/recovery.md contrib/doc/security.md contrib/doc/sync.md contrib/doc/tour.md
 
 completiondir = $(datarootdir)/bash-completion/completions
