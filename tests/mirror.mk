@@ -12,6 +12,7 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/service/cluster.c tests/sim/service/daemon.c tests/sim/service/machine.c \
 	tests/sim/service/connection.c tests/sim/service/daemon.h tests/sim/service/mount_client.c \
 	tests/sim/service/sync_client.c fs/host/host.c fs/host/report.c fs/sync/engine_uv.c \
+	fs/sync/engine_task_uv.c \
 	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
 	tests/sim/service/judgments.c tests/sim/service/observations.h tests/sim/service/pipelines.c \
 	tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \

@@ -36,6 +36,7 @@ libfs_a_SOURCES += fs/sync/preview.c fs/sync/preview.h fs/sync/work_folder.c fs/
 # the engine
 libfs_a_SOURCES += \
 	fs/sync/accepted.c fs/sync/accepted.h fs/sync/engine.h fs/sync/engine_uv.c \
+	fs/sync/engine_internal_uv.h fs/sync/engine_task_uv.c \
 	fs/sync/engine_disk.c fs/sync/engine_disk.h fs/sync/reload.c fs/sync/reload.h \
 	fs/sync/removals.c fs/sync/removals.h fs/sync/reserve.c fs/sync/reserve.h \
 	fs/sync/exposure.c fs/sync/exposure.h
