@@ -16,6 +16,8 @@
 
 #define NEAR_COMMANDS_MAX 20
 #define COPIES_NAMED_MAX 5
+#define DISTANT_NAMED_MAX 5
+#define DISTANT_READ_MAX 100 /* commands, including those of other sessions */
 
 static void print_selection(const struct undo_advice *advice, const char *purpose,
                             struct undo_selection selection)
@@ -187,6 +189,72 @@ static void print_extent(const struct undo_advice *advice, const char *name,
     free(purpose);
 }
 
+/* The commands of a job that a pause separates from the series. They may be intended edits. */
+struct distant_commands {
+    struct buf lines;
+    size_t named_count, read_count;
+    bool is_incomplete;
+};
+
+/* The line is escaped also for a pipe, where a part of a file's name could pass for an offer. */
+static void name_command(const struct undo_advice *advice, const struct log_entry *net,
+                         struct buf *ret)
+{
+    struct buf line = {0};
+    buf_append_format(&line, "    revision %" PRId64 " (", net->revision);
+    buf_append(&line, describe_program(&net->note.author));
+    buf_append_format(&line, ") %s ", describe_kind(net->changes[0].kind));
+    describe_change(&advice->invocation->location, &net->changes[0], &line);
+    if (net->change_count > 1)
+        buf_append_format(&line, ", and made %zu more change%s", net->change_count - 1,
+                          net->change_count > 2 ? "s" : "");
+    terminal_escape(buf_bytes(&line), TERMINAL_NAME, ret);
+    buf_append_u8(ret, '\n');
+    buf_release(&line);
+}
+
+/* Adds the session's commands among revisions, newest first. */
+static void add_distant(const struct undo_advice *advice, struct revision_run revisions,
+                        struct distant_commands *distant)
+{
+    const struct undo *undo = advice->undo;
+    if (revisions.first > revisions.last)
+        return;
+    struct command_query query = undo_query(undo);
+    query.since = revisions.first - 1;
+    query.until = revisions.last;
+    struct command_log *log = command_log_new(undo->client, &query);
+    while (!distant->is_incomplete) {
+        const struct command_entry *entry = NULL;
+        distant->is_incomplete = ++distant->read_count > DISTANT_READ_MAX ||
+                                 command_log_next(log, &entry, &(struct err){0}) != ERR_OK;
+        if (distant->is_incomplete || !entry)
+            break;
+        if (!job_has_same_session(&undo->note, &entry->net.note))
+            continue;
+        distant->is_incomplete = ++distant->named_count > DISTANT_NAMED_MAX;
+        if (!distant->is_incomplete)
+            name_command(advice, &entry->net, &distant->lines);
+    }
+    command_log_free(log);
+}
+
+static void print_distant(const struct undo_advice *advice, const struct found_job *job)
+{
+    struct revision_run whole = job->whole.revisions, series = job->series.revisions;
+    struct distant_commands distant = {0};
+    add_distant(advice, (struct revision_run){series.last + 1, whole.last}, &distant);
+    add_distant(advice, (struct revision_run){whole.first, series.first - 1}, &distant);
+    if (distant.is_incomplete)
+        buf_append_format(&distant.lines, "    this list is incomplete; -n shows every change\n");
+    if (distant.lines.size) {
+        fputs("  that also reverts these commands, which a pause separates from this one:\n",
+              stderr);
+        terminal_write(stderr, buf_bytes(&distant.lines), TERMINAL_TEXT);
+    }
+    buf_release(&distant.lines);
+}
+
 void advise_of_job(const struct undo_advice *advice)
 {
     const struct note *note = &advice->undo->note;
@@ -198,8 +266,10 @@ void advise_of_job(const struct undo_advice *advice)
     terminal_print_line(stderr, "concordfs undo: the same session ran other commands around this "
                                 "one, as in a loop or script; -n shows what these would change");
     if (job.whole.revisions.first < job.series.revisions.first ||
-        job.whole.revisions.last > job.series.revisions.last)
+        job.whole.revisions.last > job.series.revisions.last) {
         print_extent(advice, "job, across its pauses", &job.whole);
+        print_distant(advice, &job);
+    }
     if (job.series.has_other_commands)
         print_extent(advice, "series", &job.series);
 }

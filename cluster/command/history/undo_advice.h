@@ -25,7 +25,8 @@ bool advise_of_colleague(const struct undo_advice *advice);
 /* Returns true, and says so, if the ends of a range leave in doubt whose commands are meant, and
  * the undo would not take the caller's. */
 bool advise_of_mixed_range(const struct undo_advice *advice);
-/* Offers to undo the job of the command, if that has other commands. */
+/* Offers to undo the job of the command, if that has other commands. Names the first few that
+ * are beyond a pause, as far as "concordfs log" would show them to the caller. */
 void advise_of_job(const struct undo_advice *advice);
 /* Names each file that the plan moves back as a new file. */
 void advise_of_copies(const struct undo_advice *advice);
