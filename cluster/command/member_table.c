@@ -75,7 +75,9 @@ static void add_row(struct table *table, const struct status_member *member)
 
 static void print_members(const struct status_member *members)
 {
+    static const char *const optional[] = {"MATCH", "HEARD", "LINK", "ID", NULL};
     struct table table = TABLE("NAME", "ID", "ADDRESS", "ROLE", "STATE", "LINK", "HEARD", "MATCH");
+    table.optional = optional;
     for (const struct status_member *member = members; member; member = member->next)
         add_row(&table, member);
     table_print(&table);

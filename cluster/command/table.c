@@ -19,6 +19,8 @@ struct cell {
 struct layout {
     size_t count;
     size_t widths[TABLE_COLUMNS_MAX];
+    bool is_omitted[TABLE_COLUMNS_MAX];
+    size_t omitted_count; /* they are the first of table.optional */
     bool is_terminal, has_notes_below;
 };
 
@@ -60,9 +62,21 @@ static size_t width_of(struct bytes text, bool is_terminal)
 static bool is_too_wide(const struct layout *layout)
 {
     size_t total = 0;
-    for (size_t i = 0; i < layout->count; i++)
-        total += layout->widths[i] + GAP;
+    for (size_t i = 0; i < layout->count - layout->has_notes_below; i++)
+        if (!layout->is_omitted[i])
+            total += layout->widths[i] + GAP;
     return total - GAP > style_screen_of(STDOUT_FILENO).columns;
+}
+
+static struct layout narrowed(const struct table *table, const struct layout *full)
+{
+    struct layout layout = *full;
+    for (const char *const *title = table->optional; *title && is_too_wide(&layout); title++) {
+        for (size_t i = 0; i < layout.count; i++)
+            layout.is_omitted[i] |= strcmp(table->titles[i], *title) == 0;
+        layout.omitted_count++;
+    }
+    return is_too_wide(&layout) ? *full : layout;
 }
 
 static struct layout layout_of(const struct table *table)
@@ -80,7 +94,7 @@ static struct layout layout_of(const struct table *table)
             layout.widths[i % layout.count] = width;
     }
     layout.has_notes_below = table->has_notes && is_too_wide(&layout);
-    return layout;
+    return table->optional ? narrowed(table, &layout) : layout;
 }
 
 /* row is NULL for the header. */
@@ -89,6 +103,8 @@ static void format_row(const struct table *table, const struct layout *layout,
 {
     size_t padding = 0, columns = layout->count - layout->has_notes_below;
     for (size_t i = 0; i < columns; i++) {
+        if (layout->is_omitted[i])
+            continue;
         struct bytes text = row ? buf_bytes(&row[i].text) : bytes_of_text(table->titles[i]);
         if (!text.size)
             text = BYTES_LITERAL("-");
@@ -103,6 +119,16 @@ static void format_row(const struct table *table, const struct layout *layout,
     }
 }
 
+static void format_omitted(const struct table *table, const struct layout *layout, struct buf *ret)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < layout->omitted_count; i++)
+        buf_append_format(&text, "%s%s", i ? ", " : "Too narrow for ", table->optional[i]);
+    buf_append_format(&text, "; append \"| cat\" to see all.");
+    style_append_wrapped(0, buf_bytes(&text), ret);
+    buf_release(&text);
+}
+
 void table_format(struct table *table, struct buf *ret)
 {
     struct layout layout = layout_of(table);
@@ -111,6 +137,8 @@ void table_format(struct table *table, struct buf *ret)
     format_row(table, &layout, NULL, ret);
     for (size_t i = 0; i < count; i += layout.count)
         format_row(table, &layout, &cells[i], ret);
+    if (layout.omitted_count)
+        format_omitted(table, &layout, ret);
     table_release(table);
 }
 

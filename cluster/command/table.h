@@ -19,7 +19,10 @@ struct table {
     const char *titles[TABLE_COLUMNS_MAX];
     /* The last column has sentences. If the table is too wide, each goes below its row. */
     bool has_notes;
-    struct buf cells; /* private */
+    /* The titles of columns that a narrow terminal can do without, the least useful first. They are
+     * omitted only if that makes the table fit, and a last line then names them. */
+    const char *const *optional; /* ends with NULL; may be NULL */
+    struct buf cells;            /* private */
 };
 
 /* Copies text. color is one of style.h. */

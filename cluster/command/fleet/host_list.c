@@ -125,7 +125,8 @@ static void format_table(const struct survey *survey, bool is_long, struct buf *
     static const char *const titles[COLUMNS] = {
         "NAME", "ID",     "GROUP",   "STATE",      "REVISION", "LAG",        "VERSION", "RESULT",
         "SEEN", "MEMBER", "ADDRESS", "INVITATION", "ENROLLED", "MOUNTPOINT", "PROBLEM"};
-    struct table table = {.has_notes = true};
+    static const char *const optional[] = {"MEMBER", "VERSION", "RESULT", "REVISION", "ID", NULL};
+    struct table table = {.has_notes = true, .optional = is_long ? NULL : optional};
     for (size_t i = 0, count = 0; i < COLUMNS; i++)
         if (is_shown(i, is_long))
             table.titles[count++] = titles[i];
