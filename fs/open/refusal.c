@@ -1,3 +1,19 @@
+/* A writer that fails halfway must not publish half a file. Three events can stop it:
+ *
+ *     a WRITE or a resize is refused     refusal_answer, refusal_answer_resize
+ *     the writer is killed               refusal_on_killed
+ *     the mount stops                    refusal_on_stop
+ *
+ * Each has to deal with the image (image.h): the file as this host sees it, with the unsaved
+ * changes of one or more handles. There are two marks. handle->refused makes later writes through
+ * that handle fail. image->refused keeps the unsaved changes from being saved when the last handle
+ * is released, or the mount stops.
+ *
+ * A refused WRITE takes these steps, and op->keep.file carries its handle and errno through them:
+ *
+ *     refuse_and_discard ──▶ discard ──▶ [keep a conflict, or remove the file] ──▶ respond
+ *                            waits for a running save
+ */
 #include "fs/open/refusal.h"
 
 #include <errno.h>
@@ -8,52 +24,35 @@
 #include "fs/open/handle.h"
 #include "fs/tree/tree.h"
 
-static void on_removed(struct fs_op *op, enum err_code code)
-{
-    struct fs *fs = op->task.fs;
-    struct node *node = op->node;
-    uint8_t room[NAME_SIZE_MAX];
-    struct bytes name;
-    if (code == ERR_OK && op->task.kv.result.txn.succeeded) {
-        tree_parent_kept(&op->task, node->parent);
-        if (notify_name_of(node, room, &name))
-            notify_entry(fs, node->parent->id, name);
-        node_remove(&fs->nodes, node);
-        handle_on_removed(node, handle_key(op, node));
-    }
-    op_answer_errno(op, op->keep.file.error);
-}
-
-/* Removes a file that O_EXCL or a pause of its writer has published, unless it has changed. */
-static void remove_file(struct fs_op *op, const struct image *image)
-{
-    struct bytes key = task_key(&op->task, op->node);
-    struct tree tree;
-    tree_init(&tree, &op->task);
-    tree_compare(&tree, key, BYTES_EMPTY, KV_COMPARE_MOD, KV_EQUAL, image->file.mod_revision);
-    tree_delete(&tree, key);
-    tree_keep_parent(&tree, op->node->parent);
-    op_submit_tree(op, &tree, on_removed);
-}
+/* ---- refusing handles ---- */
 
 static void refuse(struct handle *handle, int error)
 {
     handle->refused = error;
-    users_clear(&handle->users);
+    users_clear(&handle->users); /* no save waits for its close any more */
     record_touch(&handle->record);
 }
 
-/* Otherwise their later writes would land in the old version. */
+/* Returns true if handle contributes to the rewrite that it shows. One that is still being opened,
+ * or that a lock has moved here (coherence.h), does so only while it has users (users.h). */
+static bool takes_part_in_rewrite(const struct handle *handle)
+{
+    bool may_be_bystander = handle->state == HANDLE_OPENING || handle->is_joined;
+    return handle->state == HANDLE_REWRITER || handle->users.count || !may_be_bystander;
+}
+
+/* Refuses all writers of a rewrite that is given up. The image then shows the saved version again,
+ * and their later writes would land in that. */
 static void refuse_rewriters(const struct image *image, int error)
 {
     LIST_FOR_EACH(link, &image->shown_by) {
         struct handle *handle = container_of(link, struct handle, of_image);
-        bool takes_part = handle->state == HANDLE_REWRITER || handle->users.count ||
-                          (handle->state != HANDLE_OPENING && !handle->is_joined);
-        if (handle->writable && !handle->refused && takes_part)
+        if (handle->writable && !handle->refused && takes_part_in_rewrite(handle))
             refuse(handle, error);
     }
 }
+
+/* ---- keeping the changes as a conflict ---- */
 
 static void on_kept(struct image *image, enum err_code code)
 {
@@ -74,12 +73,100 @@ static void abandon_as_conflict(struct fs_op *op, struct image *image, enum err_
         step(op, ERR_OK);
 }
 
+/* ---- removing a file that the refused handle has created ---- */
+
+/* The caller gets the error of its WRITE, whether or not the removal has succeeded. */
+static void on_removed(struct fs_op *op, enum err_code code)
+{
+    struct fs *fs = op->task.fs;
+    struct node *node = op->node;
+    uint8_t room[NAME_SIZE_MAX];
+    struct bytes name;
+    if (code == ERR_OK && op->task.kv.result.txn.succeeded) {
+        tree_parent_kept(&op->task, node->parent);
+        if (notify_name_of(node, room, &name))
+            notify_entry(fs, node->parent->id, name);
+        node_remove(&fs->nodes, node);
+        handle_on_removed(node, handle_key(op, node));
+    }
+    op_answer_errno(op, op->keep.file.error);
+}
+
+/* Deletes the file from the store, unless it has changed there. A new file is in the store before
+ * its close if it was created with O_EXCL, or if its writer has paused. */
+static void remove_file(struct fs_op *op, const struct image *image)
+{
+    struct bytes key = task_key(&op->task, op->node);
+    struct tree tree;
+    tree_init(&tree, &op->task);
+    tree_compare(&tree, key, BYTES_EMPTY, KV_COMPARE_MOD, KV_EQUAL, image->file.mod_revision);
+    tree_delete(&tree, key);
+    tree_keep_parent(&tree, op->node->parent);
+    op_submit_tree(op, &tree, on_removed);
+}
+
+/* Returns true if handle has created its file, and a refusal may still take that back. */
+static bool is_creating(const struct handle *handle)
+{
+    return handle->state == HANDLE_CREATOR && handle->image->state == IMAGE_PROVISIONAL;
+}
+
+/* Returns true if the store has a file that exists only for the output of handle. */
+static bool has_left_stored_file(const struct fs_op *op, const struct handle *handle)
+{
+    const struct image *image = handle->image;
+    bool has_other_changer = image->changer && image->changer != handle->number;
+    return is_creating(handle) && !has_other_changer && !image->removed &&
+           !node_has_links(op->node);
+}
+
+/* ---- a refused WRITE or resize ---- */
+
+/* Whose unsaved changes the image of a refused handle has. */
+enum unsaved {
+    UNSAVED_WHOLE_FILE, /* a rewrite, or a new file with one writer whose name is not stored yet */
+    UNSAVED_OWN,        /* changes in place by this handle alone, or none */
+    UNSAVED_OTHERS,     /* also, or only, those of another handle, which must not lose them */
+};
+
+static enum unsaved classify_unsaved(const struct handle *handle)
+{
+    const struct image *image = handle->image;
+    if (image_is_rewrite(image) || (image->writers <= 1 && image->node->pending))
+        return UNSAVED_WHOLE_FILE;
+    if (image->changer == handle->number || !staging_has_content(&image->staging))
+        return UNSAVED_OWN;
+    return UNSAVED_OTHERS;
+}
+
 static void answer_error(struct fs_op *op, enum err_code code)
 {
     (void)code;
     op_answer_errno(op, op->keep.file.error);
 }
 
+/* Drops the unsaved changes, and a file that was created only for them. Then it responds. */
+static void drop_changes(struct fs_op *op, const struct handle *handle)
+{
+    struct image *image = handle->image;
+    bool has_other_writer = image->writers > 1;
+    bool lacks_quorum = op->keep.file.error == EROFS;
+    if (lacks_quorum) /* what was written before the outage is worth keeping */
+        conflict_keep_refused(image, ERR_NO_LEADER);
+    if (has_other_writer && image->node->pending)
+        image_discard(image); /* keeps the unsaved name, which the other writer needs */
+    else
+        image_abandon(image); /* an unsaved name disappears too */
+    image->refused = !has_other_writer;
+    /* A removal is a write, so it needs a quorum too. */
+    if (!has_other_writer && !lacks_quorum && has_left_stored_file(op, handle))
+        remove_file(op, image);
+    else
+        answer_error(op, ERR_OK);
+}
+
+/* Decides what becomes of the unsaved changes. It runs again after waiting for a save, with an
+ * error in code if that wait has failed. */
 static void discard(struct fs_op *op, enum err_code code)
 {
     const struct handle *handle = op->keep.file.handle;
@@ -87,36 +174,23 @@ static void discard(struct fs_op *op, enum err_code code)
     int error = op->keep.file.error;
     if (image_is_rewrite(image))
         refuse_rewriters(image, error);
-    if (code == ERR_OK && save_is_running(&image->save)) {
+    bool is_saving = save_is_running(&image->save);
+    if (is_saving && code == ERR_OK) {
         image_await(image, op, discard);
         return;
     }
-    bool is_alone = image->changer == handle->number || !staging_has_content(&image->staging);
-    bool is_shared = image->writers > 1;
-    bool is_whole = image_is_rewrite(image) || (!is_shared && image->node->pending);
-    if (save_is_running(&image->save) || image->removed || !(is_whole || is_alone)) {
-        image->refused |= is_whole;
-        op_answer_errno(op, error);
-        return;
-    }
-    if (error == ESTALE) {
+    enum unsaved unsaved = classify_unsaved(handle);
+    /* A save still uses the changes, they are all that is left of a removed file, or they are
+     * somebody else's. */
+    bool must_stay = is_saving || image->removed || unsaved == UNSAVED_OTHERS;
+    if (must_stay) {
+        image->refused |= unsaved == UNSAVED_WHOLE_FILE;
+        answer_error(op, ERR_OK);
+    } else if (error == ESTALE) { /* another host has changed the file, or its lock is lost */
         abandon_as_conflict(op, image, ERR_CONFLICT, answer_error);
-        return;
+    } else {
+        drop_changes(op, handle);
     }
-    if (error == EROFS)
-        conflict_keep_refused(image, ERR_NO_LEADER);
-    if (is_shared && image->node->pending) /* the other writer needs the name */
-        image_discard(image);
-    else
-        image_abandon(image);
-    image->refused = !is_shared;
-    bool is_creator = !is_shared && image->state == IMAGE_PROVISIONAL &&
-                      handle->state == HANDLE_CREATOR &&
-                      (!image->changer || image->changer == handle->number);
-    if (is_creator && !image->removed && error != EROFS && !node_has_links(op->node))
-        remove_file(op, image);
-    else
-        op_answer_errno(op, error);
 }
 
 static void refuse_and_discard(struct fs_op *op, struct handle *handle, int error)
@@ -124,30 +198,39 @@ static void refuse_and_discard(struct fs_op *op, struct handle *handle, int erro
     op->keep.file.handle = handle;
     op->keep.file.error = error;
     refuse(handle, error);
-    if (error == ESTALE)
+    if (error == ESTALE) /* the next close or fsync reports the conflict too */
         handle->unreported = error;
     discard(op, ERR_OK);
 }
 
 void refusal_answer(struct fs_op *op, int error)
 {
+    /* The earlier lines of a log are good without this one, and so are later ones. */
     if (handle_saves_appends(op->keep.file.handle, op->request.flags))
         op_answer_errno(op, error);
     else
         refuse_and_discard(op, op->keep.file.handle, error);
 }
 
+/* Returns true if handle is in the middle of a rewrite or of a new file. */
+static bool is_writing_whole_file(const struct handle *handle)
+{
+    return !handle_saves_appends(handle, handle->flags) &&
+           (image_is_unfinished(handle->image) || is_creating(handle));
+}
+
 void refusal_answer_resize(struct fs_op *op, struct handle *handle, int error)
 {
     bool is_too_large = error == EFBIG || error == ENOSPC || error == EDQUOT;
-    if (is_too_large && handle && !handle_saves_appends(handle, handle->flags) &&
-        (image_is_unfinished(handle->image) ||
-         (handle->state == HANDLE_CREATOR && handle->image->state == IMAGE_PROVISIONAL)))
+    if (is_too_large && handle && is_writing_whole_file(handle))
         refuse_and_discard(op, handle, error);
     else
         op_answer_errno(op, error);
 }
 
+/* ---- a killed writer ---- */
+
+/* Runs again after waiting for a save, which may have finished the rewrite. */
 static void discard_killed(struct fs_op *op, enum err_code code)
 {
     struct image *image = handle_of(op)->image;
@@ -165,15 +248,20 @@ static void discard_killed(struct fs_op *op, enum err_code code)
 void refusal_on_killed(struct fs_op *op, op_step step)
 {
     op->keep.file.next = step;
+    /* The signal that has killed the writer must not also cancel the waits of this request. */
     op->ignores_signals = true;
     op->task.interrupted = false;
     discard_killed(op, ERR_OK);
 }
 
+/* ---- a mount that stops ---- */
+
 bool refusal_on_stop(struct image *image)
 {
-    bool replaces = !image_is_new(image) && image->staging.live.kind == STAGING_REPLACE;
-    if (!image->writers || !(image_is_rewrite(image) || replaces))
+    bool replaces_saved_content =
+        !image_is_new(image) && image->staging.live.kind == STAGING_REPLACE;
+    bool is_being_rewritten = image->writers && (image_is_rewrite(image) || replaces_saved_content);
+    if (!is_being_rewritten)
         return false;
     image->refused = true;
     if (staging_is_live(&image->staging))
