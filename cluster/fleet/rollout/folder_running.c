@@ -1,15 +1,38 @@
-/* Runs an attempt: stores what steps.h decides, unless the change is withdrawn or must wait. */
+/* The leader's work for a folder in the state ROLLOUT_RUNNING (folder.h has all states).
+ *
+ * An *attempt* takes one revision of the folder, the *target*, through the steps of the policy. Its
+ * *change* is the difference between the confirmed files and the target (extent.h). Whatever is
+ * saved meanwhile, the *later changes*, normally waits for the next attempt.
+ *
+ * In each turn of the loop, folder_work_running does this:
+ *
+ *   1. It ends the attempt if later changes have taken its change back (folder_withdrawal.c).
+ *   2. Before the first host is admitted, it may hold the attempt back (enum hold).
+ *   3. Otherwise, steps.h gives a verdict from the reports of the hosts.
+ *   4. It stores what follows from that verdict:
+ *
+ *        CONTINUE       the admitted hosts and the progress. An attempt that has stalled (enum
+ *                       stall) is replaced by one that includes the later changes
+ *        CONFIRM        the target is the new confirmed state
+ *        FAIL           the undo begins (folder_undo.c)
+ *        INCONCLUSIVE   the attempt has failed, but the folder stays as it is
+ *        RESTART        a new attempt begins at the first step
+ *
+ * A turn submits at most one request to the store, and ends with it. work->record is a copy for
+ * this turn, so what is changed there and not written is forgotten.
+ */
 #include <stdio.h>
 
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "cluster/fleet/rollout/losses.h"
 #include "cluster/fleet/rollout/repeats.h"
 
-#define PROGRESS_PAUSE_MS 1000
-#define NEW_FILE_WAIT_MS 60000 /* it may be a log, which is never finished */
+#define PROGRESS_PAUSE_MS 1000 /* between two writes that only update the progress */
+#define NEW_FILE_WAIT_MS 60000 /* for an unfinished new file; it may be a log, which stays so */
 #define REVIEW_PAUSE_MS 1000   /* and 1 ms for each host, since their records are read again */
 
-/* roster is NULL if no view is ready. */
+/* Gathers what the rules of steps.h, census.h and losses.h need. The roster, which lists the hosts
+ * with their reports, is NULL while it is not ready. */
 static struct steps_input input_of(const struct work *work)
 {
     const struct rollout_folder *folder = work->folder;
@@ -22,11 +45,20 @@ static struct steps_input input_of(const struct work *work)
                                 .now = clock_wall_ns(folder->options->clock),
                                 .revision = stored->revision,
                                 .has_safeguards = work->has_safeguards};
-    if (!stored->admitted || !rollout_admitted_decode(stored->admitted->value, &input.admitted) ||
-        input.admitted.target != work->record.target)
+    bool has_admitted_list = stored->admitted &&
+                             rollout_admitted_decode(stored->admitted->value, &input.admitted) &&
+                             input.admitted.target == work->record.target;
+    if (!has_admitted_list)
         input.admitted = (struct rollout_admitted){0};
     return input;
 }
+
+static bool has_admitted_hosts(const struct steps_input *input)
+{
+    return input->admitted.hosts.size != 0;
+}
+
+/* ---- ending an attempt unconfirmed ---- */
 
 bool folder_end_attempt(struct work *work)
 {
@@ -34,22 +66,131 @@ bool folder_end_attempt(struct work *work)
     CHECK(work->record.state == ROLLOUT_RUNNING);
     if (!work->has_safeguards)
         return false;
-    bool may_have_shown = census_may_have_shown(&input); /* it reads the earlier return */
+    /* These two need record.returned as the previous attempt has left it. */
+    bool may_have_shown = census_may_have_shown(&input);
     losses_add(&work->record.losses, &input);
-    if (input.admitted.hosts.size)
+    /* Under this revision, the admitted hosts get the confirmed files back (proto/feed.h). */
+    if (has_admitted_hosts(&input))
         work->record.returned = rollout_reserved_revision(&work->record);
     return may_have_shown || work->folder->clock.has_revoked;
 }
 
+/* Replaces the attempt by one for the folder as it is now. */
 static void restart(struct work *work)
 {
     (void)folder_end_attempt(work);
     folder_start_attempt(work);
 }
 
-/* ---- steps ---- */
+static void end_inconclusive(struct work *work, const struct steps_decision *decision)
+{
+    struct rollout_record *record = &work->record;
+    /* If the same files have harmed hosts before, they may be why no healthy host is left. The
+     * result says so, or an operator would be advised to promote them. */
+    bool repeats_harm = record->repeats.count > 1 && rollout_result_shows_harm(&record->results[0]);
+    memcpy(record->cause, decision->cause, sizeof record->cause);
+    folder_add_result(work, ROLLOUT_FAILED, 0); /* it becomes results[0] */
+    record->results[0].is_inconclusive = true;
+    record->results[0].repeats_harm = repeats_harm;
+    folder_enter_idle(work);
+    folder_write_record(work);
+}
 
-/* A pin serves only hosts that have nothing but the folder, and none of 0.3. */
+static void fail_attempt(struct work *work, const struct steps_input *input,
+                         const struct steps_decision *decision)
+{
+    work->record.departed += decision->departed;
+    bool may_have_shown = folder_end_attempt(work);
+    if (may_have_shown) /* a change that no host has shown may be tried again without a delay */
+        repeats_add_failure(&work->record.repeats, input->extent, input->now);
+    if (decision->verdict == STEPS_FAIL)
+        folder_start_undo(work, decision->cause);
+    else
+        end_inconclusive(work, decision);
+}
+
+/* ---- holding an attempt back ---- */
+
+/* Why the first host is not admitted yet. */
+enum hold {
+    HOLD_NONE,
+    HOLD_NEW_FILE,    /* the target has an unfinished new file; for up to NEW_FILE_WAIT_MS */
+    HOLD_REPLACEMENT, /* an unfinished file replaces a confirmed one; without a limit */
+    HOLD_REPEAT,      /* the same files have failed repeatedly (repeats.h) */
+};
+
+/* A fragment is a file that was saved while its writer may still have had it open. The time counts
+ * from the first attempt on this confirmed state that had one. Otherwise each line of a log would
+ * restart the attempt, and the wait with it. */
+static enum hold find_fragment_hold(const struct work *work, const struct extent *change)
+{
+    struct observed *fragments = &work->folder->fragments;
+    folder_observe(work, fragments, change->fragment ? (uint64_t)work->record.base : 0);
+    if (change->fragment == EXTENT_FRAGMENT_NEW)
+        return folder_age_ms(work, fragments) < NEW_FILE_WAIT_MS ? HOLD_NEW_FILE : HOLD_NONE;
+    return change->fragment == EXTENT_FRAGMENT_REPLACEMENT ? HOLD_REPLACEMENT : HOLD_NONE;
+}
+
+static enum hold find_hold(const struct work *work, const struct steps_input *input)
+{
+    if (has_admitted_hosts(input))
+        return HOLD_NONE;
+    enum hold hold = work->has_safeguards ? find_fragment_hold(work, input->extent) : HOLD_NONE;
+    if (hold == HOLD_NONE && repeats_must_wait(&work->record.repeats, input->extent, input->now))
+        return HOLD_REPEAT;
+    return hold;
+}
+
+/* A hold yields the verdict STEPS_CONTINUE, with what the attempt waits for. */
+static void decide(struct work *work, const struct steps_input *input, struct steps_decision *ret)
+{
+    struct rollout_record *record = &work->record;
+    enum hold hold = find_hold(work, input);
+    record->cause[0] = '\0';
+    switch (hold) {
+    case HOLD_NONE:
+        steps_decide(input, &work->folder->clock, &work->folder->health, ret);
+        break;
+    case HOLD_NEW_FILE:
+    case HOLD_REPLACEMENT:
+        *ret = (struct steps_decision){.progress.wait = hold == HOLD_NEW_FILE
+                                                            ? ROLLOUT_WAIT_NEW_FILE
+                                                            : ROLLOUT_WAIT_REPLACEMENT};
+        (void)snprintf(record->cause, sizeof record->cause, "%.*s",
+                       (int)input->extent->fragment_key.size,
+                       (const char *)input->extent->fragment_key.data);
+        break;
+    case HOLD_REPEAT:
+        *ret = (struct steps_decision){
+            .progress = {.wait = ROLLOUT_WAIT_DELAY, .baked = record->repeats.until}};
+        break;
+    }
+}
+
+/* ---- replacing an attempt that has stalled ---- */
+
+/* Why later changes need not wait for this attempt: it cannot proceed, or would prove nothing. An
+ * *edit* is a change of more than times, swap files and keys with a lease. */
+enum stall {
+    STALL_NONE,
+    STALL_UNTESTED,     /* it affects no connected host, and waits for hosts that have vanished */
+    STALL_TARGET_LOST,  /* after a compaction, members cannot send the target to every host */
+    STALL_NO_HOSTS,     /* no connected host can give the step its success */
+    STALL_ONLY_SCRATCH, /* the change has only swap files and unfinished files */
+    STALL_ONLY_REMAINS, /* it has no edit, as after an undo, and a correction waits behind it */
+    STALL_BLOCKED,      /* by a hold or by lost hosts (losses.h), which other files may end */
+};
+
+/* Returns true if a compacted target can be sent to host from its pin. A pin has only the folder,
+ * which is too little for a wider prefix, and hosts of release 0.3 cannot use it. */
+static bool can_use_pin(const struct roster_host *host, struct bytes folder)
+{
+    const struct report_entry *entry = host->presence.entry;
+    bool is_of_0_3 =
+        entry && bytes_starts_with(bytes_of_text(entry->report.version), BYTES_LITERAL("0.3."));
+    return !is_of_0_3 && host->prefix.size >= folder.size;
+}
+
 static bool is_target_lost(const struct work *work, const struct roster_view *roster)
 {
     struct bytes name = buf_bytes(&work->folder->name);
@@ -57,16 +198,60 @@ static bool is_target_lost(const struct work *work, const struct roster_view *ro
         return false;
     for (size_t i = 0; i < roster->count; i++) {
         const struct roster_host *host = &roster->hosts[i];
-        const struct report_entry *entry = host->presence.entry;
-        bool is_old =
-            entry && bytes_starts_with(bytes_of_text(entry->report.version), BYTES_LITERAL("0.3."));
-        if (host->number && rollout_overlaps(name, host->prefix) &&
-            (is_old || host->prefix.size < name.size))
+        bool is_client = host->number != 0; /* and not the mount of a member */
+        if (is_client && rollout_overlaps(name, host->prefix) && !can_use_pin(host, name))
             return true;
     }
     return !kept_states_find(&work->folder->kept, work->record.target);
 }
 
+/* Returns the first reason that applies, in the order of the enum. */
+static enum stall find_stall(const struct work *work, const struct roster_view *roster)
+{
+    const struct rollout_record *record = &work->record;
+    const struct extent *change = &work->folder->change.extent;
+    const struct extent *later = &work->folder->later.extent;
+    enum rollout_phase phase = rollout_phase_of(record, true);
+    if (phase == ROLLOUT_PHASE_UNTESTED)
+        return STALL_UNTESTED;
+    if (is_target_lost(work, roster))
+        return STALL_TARGET_LOST;
+    if (phase == ROLLOUT_PHASE_NO_HOSTS)
+        return STALL_NO_HOSTS;
+    if (change->kind == EXTENT_SCRATCH)
+        return STALL_ONLY_SCRATCH;
+    bool has_edits = extent_has_edits(change);
+    if (record->step == 0 && !has_edits && later->is_complete && extent_has_edits(later))
+        return STALL_ONLY_REMAINS;
+    bool is_blocked =
+        phase == ROLLOUT_PHASE_BLOCKED || record->progress.wait == ROLLOUT_WAIT_NEW_FILE;
+    /* If edits are what is blocked, only another edit can help. */
+    bool may_be_helped = !has_edits || work->edits.last > record->target;
+    return is_blocked && may_be_helped ? STALL_BLOCKED : STALL_NONE;
+}
+
+/* Restarts a stalled attempt with the later changes, once those are ready. Returns true if it has
+ * ended the turn, by that write or by a comparison. */
+static bool try_later_changes(struct work *work, const struct roster_view *roster)
+{
+    enum stall stall = find_stall(work, roster);
+    if (stall == STALL_NONE) {
+        work->folder->postponed = (struct observed){0}; /* their attempt is not due yet */
+        return false;
+    }
+    enum readiness readiness = folder_examine_waiting(work);
+    /* These attempts may never end, so not even a swap file can wait behind them. */
+    bool may_never_end = stall == STALL_UNTESTED || stall == STALL_TARGET_LOST;
+    bool takes_them =
+        readiness == READINESS_READY || (readiness == READINESS_SCRATCH && may_never_end);
+    if (takes_them)
+        restart(work);
+    return takes_them || readiness == READINESS_UNKNOWN;
+}
+
+/* ---- storing the decision ---- */
+
+/* Returns true if the store already has the record as it is now. */
 static bool is_stored(const struct work *work)
 {
     struct buf value = {0};
@@ -76,6 +261,8 @@ static bool is_stored(const struct work *work)
     return is_equal;
 }
 
+/* Writes new admissions, and a record that has advanced, at once. Other progress is only for
+ * display, and waits for PROGRESS_PAUSE_MS. */
 static void continue_rollout(struct work *work, const struct steps_decision *decision,
                              bool has_advanced)
 {
@@ -87,151 +274,89 @@ static void continue_rollout(struct work *work, const struct steps_decision *dec
                                 &value);
         folder_put(work->folder, ROLLOUT_ADMITTED_PREFIX, &value);
     }
-    if (decision->is_admitted_changed || has_advanced ||
-        (work->turn->now_ms - work->folder->written_ms >= PROGRESS_PAUSE_MS && !is_stored(work)))
+    bool is_urgent = decision->is_admitted_changed || has_advanced;
+    bool is_progress_due = work->turn->now_ms - work->folder->written_ms >= PROGRESS_PAUSE_MS;
+    if (is_urgent || (is_progress_due && !is_stored(work)))
         folder_write_record(work);
     buf_release(&value);
 }
 
-/* Returns true if the attempt cannot proceed, or tells nothing, and later changes may help. */
-static bool wants_later_changes(const struct work *work, const struct roster_view *roster)
-{
-    const struct extent *change = &work->folder->change.extent;
-    enum rollout_phase phase = rollout_phase_of(&work->record, true);
-    /* A correction does not wait for the remains of the change that it corrects. */
-    const struct extent *later = &work->folder->later.extent;
-    if (work->record.step == 0 && !extent_has_edits(change) && later->is_complete &&
-        extent_has_edits(later))
-        return true;
-    bool is_held =
-        phase == ROLLOUT_PHASE_BLOCKED || work->record.progress.wait == ROLLOUT_WAIT_NEW_FILE;
-    if (is_held && (work->edits.last > work->record.target || !extent_has_edits(change)))
-        return true;
-    return phase == ROLLOUT_PHASE_NO_HOSTS || phase == ROLLOUT_PHASE_UNTESTED ||
-           change->kind == EXTENT_SCRATCH || is_target_lost(work, roster);
-}
-
-/* Returns true if it has ended the turn. */
-static bool try_later_changes(struct work *work, const struct roster_view *roster)
-{
-    if (!wants_later_changes(work, roster)) {
-        work->folder->postponed = (struct observed){0};
-        return false;
-    }
-    enum readiness readiness = folder_examine_waiting(work);
-    /* An untested attempt may never end, so nothing can wait behind it. */
-    bool is_untested = work->record.progress.wait == ROLLOUT_WAIT_VANISHED;
-    bool takes = readiness == READINESS_READY ||
-                 (readiness == READINESS_SCRATCH && (is_untested || is_target_lost(work, roster)));
-    if (takes)
-        restart(work);
-    return takes || readiness == READINESS_UNKNOWN;
-}
-
-/* Later changes restart the attempt, but not this wait. */
-static bool must_wait_for_fragment(const struct work *work, const struct extent *change)
-{
-    struct observed *fragments = &work->folder->fragments;
-    folder_observe(work, fragments, change->fragment ? (uint64_t)work->record.base : 0);
-    if (change->fragment == EXTENT_FRAGMENT_NEW)
-        return folder_age_ms(work, fragments) < NEW_FILE_WAIT_MS;
-    return change->fragment == EXTENT_FRAGMENT_REPLACEMENT;
-}
-
-static void decide(struct work *work, const struct steps_input *input, struct steps_decision *ret)
-{
-    struct rollout_record *record = &work->record;
-    const struct extent *change = input->extent;
-    bool may_wait = input->admitted.hosts.size == 0;
-    record->cause[0] = '\0';
-    if (may_wait && work->has_safeguards && must_wait_for_fragment(work, change)) {
-        bool is_new = change->fragment == EXTENT_FRAGMENT_NEW;
-        *ret = (struct steps_decision){.progress.wait = is_new ? ROLLOUT_WAIT_NEW_FILE
-                                                               : ROLLOUT_WAIT_REPLACEMENT};
-        (void)snprintf(record->cause, sizeof record->cause, "%.*s", (int)change->fragment_key.size,
-                       (const char *)change->fragment_key.data);
-    } else if (may_wait && repeats_must_wait(&record->repeats, change, input->now)) {
-        *ret = (struct steps_decision){
-            .progress = {.wait = ROLLOUT_WAIT_DELAY, .baked = record->repeats.until}};
-    } else {
-        steps_decide(input, &work->folder->clock, &work->folder->health, ret);
-    }
-}
-
-/* Once a host tests the change, waits follow its result again. */
+/* Keeps record->untested up to date. It lets "concordfs wait" report a change that no connected
+ * host can test. Once there is such a host, it is cleared, and waits follow that host's result. */
 static void note_untested(struct rollout_record *record, const struct steps_decision *decision)
 {
     const struct rollout_progress *progress = &record->progress;
     bool has_new_host = record->untested.target == record->target && progress->concerned;
+    bool has_result = progress->applied || progress->failed;
     if (progress->wait == ROLLOUT_WAIT_VANISHED) {
         record->untested = rollout_result_so_far(record);
         memcpy(record->untested.cause, decision->cause, sizeof decision->cause);
-    } else if (has_new_host || progress->applied || progress->failed) {
+    } else if (has_new_host || has_result) {
         record->untested = (struct rollout_result){0};
     }
 }
 
-static void fail_attempt(struct work *work, const struct steps_input *input,
-                         const struct steps_decision *decision)
+/* Returns true if storing decision would let further hosts have the target. */
+static bool spreads_target(const struct steps_decision *decision)
 {
-    struct rollout_record *record = &work->record;
-    if (folder_end_attempt(work))
-        repeats_add_failure(&record->repeats, input->extent, input->now);
-    if (decision->verdict == STEPS_FAIL) {
-        folder_start_undo(work, decision->cause);
-        return;
-    }
-    /* These very files may be why no healthy host is left. */
-    bool repeats_harm = record->repeats.count > 1 && rollout_result_shows_harm(&record->results[0]);
-    memcpy(record->cause, decision->cause, sizeof record->cause);
-    folder_add_result(work, ROLLOUT_FAILED, 0);
-    record->results[0].is_inconclusive = true;
-    record->results[0].repeats_harm = repeats_harm;
-    folder_enter_idle(work);
-    folder_write_record(work);
+    bool admits = decision->verdict == STEPS_CONTINUE && decision->is_admitted_changed &&
+                  decision->hosts.size;
+    return admits || decision->verdict == STEPS_CONFIRM;
+}
+
+/* A new attempt takes the later changes too, so it must not begin in the middle of them. */
+static void restart_when_ready(struct work *work, const struct steps_decision *decision)
+{
+    bool has_later_changes = work->stored->changed != NULL;
+    work->record.departed += decision->departed;
+    if (!has_later_changes || folder_examine_waiting(work) >= READINESS_SCRATCH)
+        restart(work);
 }
 
 static void follow_decision(struct work *work, const struct steps_input *input,
                             const struct steps_decision *decision)
 {
     struct rollout_record *record = &work->record;
-    bool has_advanced =
-        decision->step != record->step || (decision->progress.wait == ROLLOUT_WAIT_VANISHED &&
-                                           record->untested.target != record->target);
-    bool admits = decision->verdict == STEPS_CONTINUE && decision->is_admitted_changed &&
-                  decision->hosts.size;
-    bool has_failed = decision->verdict == STEPS_FAIL || decision->verdict == STEPS_INCONCLUSIVE;
-    bool spreads = admits || decision->verdict == STEPS_CONFIRM;
+    bool becomes_untested = decision->progress.wait == ROLLOUT_WAIT_VANISHED &&
+                            record->untested.target != record->target;
+    bool has_advanced = decision->step != record->step || becomes_untested;
     record->progress = decision->progress;
     note_untested(record, decision);
     if (decision->verdict == STEPS_CONTINUE && try_later_changes(work, input->roster))
         return;
-    if (spreads && !folder_exclude_withdrawal(work))
+    /* A change that was just taken back must reach no further host. */
+    if (spreads_target(decision) && !folder_exclude_withdrawal(work))
         return;
     record->step = decision->step;
     record->shutdowns += decision->is_shutdown;
-    if (has_failed || decision->verdict == STEPS_RESTART)
-        record->departed += decision->departed;
-    if (has_failed) {
-        fail_attempt(work, input, decision);
-    } else if (decision->verdict == STEPS_CONFIRM) {
+    switch (decision->verdict) {
+    case STEPS_CONTINUE:
+        continue_rollout(work, decision, has_advanced);
+        break;
+    case STEPS_CONFIRM:
         memcpy(record->cause, decision->cause, sizeof record->cause);
         folder_add_result(work, ROLLOUT_CONFIRMED, 0);
         folder_confirm(work, record->target, false);
-    } else if (decision->verdict == STEPS_RESTART) {
-        if (!work->stored->changed || folder_examine_waiting(work) >= READINESS_SCRATCH)
-            restart(work);
-    } else {
-        continue_rollout(work, decision, has_advanced);
+        break;
+    case STEPS_FAIL:
+    case STEPS_INCONCLUSIVE:
+        fail_attempt(work, input, decision);
+        break;
+    case STEPS_RESTART:
+        restart_when_ready(work, decision);
+        break;
     }
 }
+
+/* ---- a turn ---- */
 
 void folder_work_running(struct work *work)
 {
     struct steps_input input = input_of(work);
     struct steps_decision decision;
-    if (!folder_compare_target(work))
+    if (!folder_compare_target(work)) /* it fills input.extent, one page in each turn */
         return;
+    /* Jobs whose edits have cancelled each other must not prevent the undo of a later job. */
     if (work->are_edits_recorded && !extent_has_edits(input.extent))
         work->record.reverted = work->record.target;
     if (folder_seek_withdrawal(work))
