@@ -10,7 +10,7 @@
  *     the leader      raises the cluster's level once all members, including learners, have
  *                     reported a higher one (cluster/member/upgrade.h)
  *     the entry       that raises the level is a membership change, because the level is stored
- *                     in the membership (cluster/membership/membership.h, M7)
+ *                     in the membership (cluster/membership/membership.h)
  *
  * Invariants
  *   - Applying an entry depends only on the replicated level, never on the levels that the program

@@ -1,5 +1,5 @@
 /* The last step of a scrub: waits until the client mounts have replaced their copies
- * (cluster/mirror/mirror.h, M5), and names those that have not. */
+ * (cluster/mirror/mirror.h), and names those that have not. */
 #ifndef CLUSTER_COMMAND_SCRUB_HOSTS_H
 #define CLUSTER_COMMAND_SCRUB_HOSTS_H
 

@@ -52,7 +52,8 @@ static void end_pauses(struct departures *departures)
         int64_t left_ms = departure->paused_until_ms - now_ms(departures);
         if (left_ms > STANDING_SILENT_MS)
             return;
-        /* For D3, the other members' reports must be fetched before they are needed. */
+        /* The stop is not stored if the host has connected again, perhaps to another member. So
+         * their reports are fetched before the pause ends. */
         if (left_ms > 0 && departure->is_unstored) {
             (void)reports_survey(departures->options->reports, &(struct report_page){0});
             return;

@@ -30,7 +30,8 @@ struct ephemeral {
     bool is_current; /* no record of a host has changed since that began */
     bool is_stopping;
     int64_t ticked_ms, sweep_ms;
-    int64_t serving_since_ms, complete_since_ms; /* E1, E2 */
+    int64_t serving_since_ms;  /* this member has run with a quorum since then, without a gap */
+    int64_t complete_since_ms; /* no member has been silent since then */
     struct kv_request read;
     kv_rev swept;      /* the revision of the last sweep */
     struct buf absent; /* the hosts that are still to be removed */

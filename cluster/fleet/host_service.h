@@ -5,7 +5,7 @@
  *   - No request of a host names a key.
  *   - A message of the feed leaves only after this member has acted on every revocation that is as
  *     old as its content. So a revoked host gets no later change, however far a member is behind.
- *   - A peer has the small limits of rpc.h (R8) until it is admitted.
+ *   - Until a peer is admitted, it has the small limits of an unauthenticated client (rpc.h).
  *   - A key has one stream. A host that sends too much is disconnected.
  *   - If a displaced host returns and displaces another stream, two mounts have its key. Its
  * reports have that problem until the other mount has had time to return.

@@ -4,7 +4,7 @@
  * a forwarded change may be lost. A change is therefore proposed again every 500 ms, and the log
  * may contain several copies, some of them late. Each copy identifies the membership that the
  * change was based on. The first copy to be applied changes that membership and completes the
- * request; every member rejects the others (membership.h, M6).
+ * request; every member rejects the others, because their base is gone (membership.h).
  *
  * A sole member with a mount stops reporting that it is alone (admits_ns) when a change other than
  * an update is requested. It proposes the change only after the cache timeouts that its mount was

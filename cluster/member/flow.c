@@ -51,7 +51,8 @@ static void on_message(struct flow *flow, const struct raft_message *message)
             transfer_marked(flow->transfer, message->snapshot);
         flow_note_entries(flow, message->entries, message->entry_count);
         common_failed(common, logwriter_queue(flow->writer, message));
-        if (!common->is_alone) /* its next start may find no quorum: U1 in kv/startup.h */
+        /* The next start may find no quorum. It then replays only up to the stored commit index. */
+        if (!common->is_alone)
             logwriter_flush_commit_soon(flow->writer);
     } else if (message->to == RAFT_APPLY_THREAD) {
         common_failed(common, applier_queue(flow->applier, message));
@@ -110,7 +111,8 @@ static size_t inline_waiting(const struct flow *flow)
     return is_near || common->speed.is_disk_slow ? NOT_INLINE : proposer_busy(flow->proposer);
 }
 
-/* See S3 in slowness.h. */
+/* Any flush can be slow, and one on the loop thread blocks the member. So in a cluster, only a
+ * follower does that, and only if the leader has a majority without it (slowness.h). */
 static bool may_flush_inline(const struct common *common)
 {
     return common->is_alone || MUTANT(SLOW_LOOP_FLUSHES) ||

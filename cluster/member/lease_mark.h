@@ -1,6 +1,7 @@
-/* Keeps this member's mark as a lease reader (membership.h, M12) in line with its options. A member
- * with reads=lease requests the mark once it has peers. A member that starts without the option
- * requests its removal, so that elections no longer wait for it.
+/* Only members that the membership marks as lease readers get read leases (kv/read_lease.h). This
+ * part keeps the mark of this member in line with its options. A member with reads=lease requests
+ * the mark once it has peers. A member that starts without the option requests its removal, so that
+ * elections no longer wait for it.
  *
  * Loop thread only.
  */

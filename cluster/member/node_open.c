@@ -113,8 +113,8 @@ static enum err_code load_store(struct node *node, bool fetched, struct err *err
     return code == ERR_OK ? node_tell_installed(node, fetched, err) : code;
 }
 
-/* Begins anew with all that was derived from the store (etcd I12). Requests that were decided by
- * entries behind the snapshot were not answered: they are repeated. */
+/* The store has been replaced, so all that was derived from the old one is loaded again. Requests
+ * that were decided by entries behind the snapshot were not answered: they are repeated. */
 static void on_installed(struct transfer *transfer, bool fetched)
 {
     struct node *node = container_of(transfer, struct node, transfer);

@@ -67,7 +67,8 @@ static bool is_applying_slowly(struct slowness *slowness, int64_t now)
     return has_backlog || (batch_ns >= PERIOD_NS && batch_ns < APPLY_MAX_NS);
 }
 
-/* S1 */
+/* Notes when slow work last advanced: a flush, a long frame or a long apply. Requests do not time
+ * out while it does. */
 static void note_progress(struct slowness *slowness, int64_t now)
 {
     struct common *common = slowness->common;
@@ -185,7 +186,8 @@ static int64_t delay_of(int64_t round_trip_ns, int64_t flush_ns)
     return 2 * round_trip_ns + 4 * shorter(flush_ns, FLUSH_MAX_NS);
 }
 
-/* S2, S3. Of the followers that the leader can do without, those with the lowest ids may block. */
+/* Measures what the fastest majority adds to a commit, and decides whether this member's loop may
+ * block in a flush. The followers with the lowest ids may, as many as the leader can spare. */
 static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
 {
     struct common *common = slowness->common;
@@ -234,7 +236,8 @@ static bool find_successor(const struct slowness *slowness, struct peer_status *
     return is_found;
 }
 
-/* S4 */
+/* Hands the leadership to the nearest member if the leader's flush hangs while the others commit
+ * without it. It waits longer if that member is far away, since all saves would become slower. */
 static void hand_over(struct slowness *slowness, int64_t now)
 {
     struct common *common = slowness->common;

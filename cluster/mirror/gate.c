@@ -42,13 +42,13 @@ struct gate {
     struct {
         kv_rev revision;       /* from which shown has its files */
         uint64_t sum;          /* differences_sum from the applied files before them */
-        uint64_t restored_sum; /* that G6 has cancelled with these files, or 0 */
+        uint64_t restored_sum; /* the sum that these files have cancelled by restoring; or 0 */
         uint64_t trial_sum;    /* differences_sum from the files before the trial; not stored */
         bool was_applied;      /* at any time */
         bool is_on_trial;      /* until received changed */
     } files;
     uint64_t step_sum; /* differences_sum from shown to the present state */
-    bool is_restoring; /* that state is accepted by G6 */
+    bool is_restoring; /* that state brings earlier files back, so it needs no check */
 
     /* Not 0: shown equals the state shown_state, of this generation of received. */
     uint64_t shown_generation, shown_state;
@@ -81,7 +81,8 @@ static void enter(struct gate *gate, enum stage stage)
     mirror_wake(gate->shown);
 }
 
-/* Applies G3. */
+/* Returns true if received may be checked: the source confirms it, or it is a return to the
+ * confirmed files. */
 static bool is_received_valid(const struct gate *gate)
 {
     return gate->received->intake.is_confirmed || label_of(gate->received)->source.returned_to;
@@ -120,7 +121,9 @@ static bool may_return(const struct gate *gate)
            (received->current && label_of(received)->source.returned_to);
 }
 
-/* Applies G6, also to the files that shown had before its trial, applied or not. */
+/* Returns true if the present state brings back the files that were last applied, or those that
+ * shown had before its trial, applied or not. They are accepted without a check, which might fail
+ * on what a failed reload has left behind. */
 static bool restores_accepted_files(const struct gate *gate)
 {
     bool is_return = gate->files.is_on_trial || label_of(gate->received)->source.returned_to;
@@ -264,7 +267,8 @@ static void begin_sending(struct gate *gate)
     enter(gate, SENDING);
 }
 
-/* Adds the trial of received, of which its store knows nothing, so that shown applies M6 too. */
+/* Adds the trial of received, of which its store knows nothing, so that shown also stores its
+ * confirmed files before it takes unconfirmed ones (trial.c). */
 static void send_with_trial(struct gate *gate, struct bytes page)
 {
     const struct mirror *received = gate->received;
@@ -407,7 +411,8 @@ static bool may_recheck(const struct gate *gate)
            (gate->verdict == REJECTED || (gate->verdict == SHOWN && has_hook_result(gate)));
 }
 
-/* Applies G7. Returns when it is due next. */
+/* Checks the present state again if the leader has requested a test, or GATE_REPEAT_MS after a
+ * failed check. Returns when it is due next. */
 static int64_t recheck_if_due(struct gate *gate, int64_t now_ns)
 {
     bool has_failed = gate->verdict == REJECTED || gate->test_failure.outcome == HOOK_FAILED;
@@ -473,7 +478,9 @@ static bool is_shown_on_trial(const struct gate *gate)
     return confirmed < shown->point.revision || confirmed >= shown->reserved;
 }
 
-/* Applies G8. Returns when it is due next. */
+/* Returns shown to its own stored files if it is stranded: it has the files of a trial that is
+ * over, and the next state is rejected, or cannot be checked because the source is silent. The
+ * result is the time when this is due next. */
 static int64_t return_if_stranded(struct gate *gate, int64_t now_ns)
 {
     bool awaits_source = gate->verdict == UNDECIDED && !is_received_valid(gate);
@@ -496,7 +503,7 @@ static int64_t return_if_stranded(struct gate *gate, int64_t now_ns)
     return INT64_MAX;
 }
 
-/* A rejection stands until G7 repeats the check, which gives the service time to recover. */
+/* A rejection stands until recheck_if_due repeats the check, so the service has time to recover. */
 static void end_return(struct gate *gate)
 {
     uint64_t old_step_sum = gate->step_sum;
@@ -564,7 +571,8 @@ static void send_progress(struct gate *gate, bool passes_barrier)
 
 /* ---- turns ---- */
 
-/* Applies G5. */
+/* shown may still have data that a scrub has erased. So once the scrub has replaced received, and
+ * that state is accepted, it is passed on as a seed, which replaces shown too. */
 static void follow_scrub(struct gate *gate)
 {
     kv_rev scrubbed = gate->received->intake.scrubbed;

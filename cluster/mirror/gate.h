@@ -16,15 +16,15 @@
  *       stored: after a restart, a state that differs from shown is checked again.
  *   G4  A barrier of shown passes when the source has answered it, and all that came before has a
  *       verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
- *   G5  After a scrub has replaced received (M5), its first accepted state is passed on as a seed.
+ *   G5  After a scrub has replaced received, its first accepted state is passed on as a seed.
  *   G6  The files that were last applied are accepted without a check, which might read what a
  *       failed reload has left behind. This holds after a trial, and whenever the commands
  *       have no success on shown. So are the files from before a trial, until a restart.
  *   G7  A test (host_report.h) checks the present state again, unless the host is admitted.
  *       A failed check is repeated every GATE_REPEAT_MS. Neither takes a state away from shown.
- *   G8  shown has its own fallback (M6), with accepted files. It returns to these if its trial is
- *       over, is not known to be confirmed, and the next state is rejected or has waited for G3
- *       for MIRROR_TRIAL_LATER_MS. This holds after a restart too.
+ *   G8  shown has its own fallback (trial.c), with accepted files. It returns to these if its trial
+ *       is over, is not known to be confirmed, and the next state is rejected or has waited for
+ *       the source for MIRROR_TRIAL_LATER_MS. This holds after a restart too.
  *
  * Loop thread only.
  */

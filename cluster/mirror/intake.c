@@ -288,7 +288,8 @@ static enum err_code take_seed_item(struct mirror *mirror, const struct feed_ite
     return ERR_OK;
 }
 
-/* Ends the stream if a scrub calls for a seed (M5), which the next stream then requests. */
+/* A copy that was seeded before the last scrub may still have erased data. Once it has reached the
+ * revision of the scrub, this ends the stream, and the next one requests a seed. */
 static void follow_scrub(struct mirror *mirror)
 {
     const struct copy_label *label = copy_label(mirror->current);

@@ -100,7 +100,7 @@ struct mirror_state {
     uint64_t change_count;     /* grows whenever the files may have changed */
     bool has_unsaved_change;   /* readers see other files than those of durable */
     bool is_broken;            /* nothing is saved until a seed has replaced the copy */
-    kv_rev fallback;           /* the revision of the files that M6 has stored, or 0 */
+    kv_rev fallback;           /* the revision of the confirmed files kept for a return, or 0 */
     kv_rev scrubbed;           /* as in the last feed_source */
     struct undone_keys undone; /* as in copy_label */
     bool is_seeding;

@@ -1,5 +1,5 @@
 /* What the files of the mirror share: mirror.c (copies, their durability and history), intake.c
- * (the stream), serving.c (the kv), trial.c (M6) and gate.c. */
+ * (the stream), serving.c (the kv), trial.c (the return to confirmed files) and gate.c. */
 #ifndef CLUSTER_MIRROR_MIRROR_INTERNAL_H
 #define CLUSTER_MIRROR_MIRROR_INTERNAL_H
 
@@ -75,7 +75,7 @@ struct mirror {
     unsigned slot;
     bool other_slot_is_used;
     bool has_remains;       /* the other slot could not be opened or erased */
-    bool is_scrubbed;       /* the current copy works, but is to be replaced (M5) */
+    bool is_scrubbed;       /* the current copy works, but a scrub calls for a new one */
     int64_t scrub_retry_ns; /* after that has failed */
     bool is_broken;         /* the current copy can only be read */
     bool adopts_next;       /* mirror_adopt */

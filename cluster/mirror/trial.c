@@ -1,4 +1,6 @@
-/* Applies M6. A copy is on trial while it has unconfirmed files of a rollout:
+/* Lets a host that a change has cut off return to the confirmed files by itself. A copy is on trial
+ * while it has unconfirmed files of a rollout. Before that, it stores the confirmed ones as its
+ * fallback:
  *
  *     revision 10   confirmed
  *     BEGIN 14      has the reserved revision 15, so the files of 10 become the fallback

@@ -73,7 +73,8 @@ bool pacer_begin_probe(struct pacer *pacer, int64_t now_ns)
 bool pacer_count(struct pacer *pacer, uint64_t size, int64_t now_ns)
 {
     pacer->sent += size;
-    bool is_draining = pacer->is_paused && !pacer->probe; /* P4 */
+    /* During a pause, urgent frames add no mark, or the probe would have to wait for that too. */
+    bool is_draining = pacer->is_paused && !pacer->probe;
     return !is_draining &&
            pacer->sent - pacer->marked >= pacer_limit(pacer, now_ns) / MARKS_IN_FLIGHT;
 }

@@ -109,7 +109,7 @@ struct rpc_host {
     void (*ended)(void *context, const struct rpc_method *method, enum grpc_status status,
                   int64_t begun);
     struct rpc_traffic *traffic;  /* the connection adds its messages; may be NULL */
-    bool requires_authentication; /* R8 */
+    bool requires_authentication; /* small limits apply until rpc_authenticate */
 };
 
 /* ---- a connection ---- */
@@ -153,7 +153,7 @@ void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *
 struct budget_share *rpc_share(struct rpc *rpc);
 /* Returns false while the owner must stop reading. Check it after rpc_receive and rpc_take. */
 bool rpc_wants_input(const struct rpc *rpc);
-/* Returns false while the limits of R8 apply. output runs when that changes. */
+/* Returns false while the limits of unauthenticated clients apply. output runs when that ends. */
 bool rpc_is_authenticated(const struct rpc *rpc);
 /* Lets the calls that are open end, takes no new ones (GOAWAY), and is over then. */
 void rpc_shut_down(struct rpc *rpc);
@@ -169,8 +169,8 @@ const char *rpc_peer(const struct rpc_call *call);
 bool rpc_is_trusted(const struct rpc_call *call);
 /* Empty: the client has none. */
 struct bytes rpc_certificate(const struct rpc_call *call);
-/* Lifts the limits of R8 for the call's connection. The client must wait for a response before it
- * sends more than they allow. */
+/* Lifts the limits of unauthenticated clients for the call's connection. The client must wait for a
+ * response before it sends more than they allow. */
 void rpc_authenticate(struct rpc_call *call);
 /* A call that was held begins, unless it was finished; with all that has come meanwhile. */
 void rpc_admit(struct rpc_call *call);

@@ -413,7 +413,8 @@ void hook_set_files(struct hook *hook, kv_rev revision, enum hook_news news)
     hook->files.has_changes |= news != HOOK_FILES_SAME;
     if (news != HOOK_FILES_SAME)
         on_changed(hook, news == HOOK_FILES_REPLACED);
-    /* The first run does not wait for a burst: its standstill also covers a survivor (H2). */
+    /* The first run does not wait for a burst. A command of a killed daemon may still be running,
+     * and the standstill of this run keeps the files unchanged for that one too. */
     if (news != HOOK_FILES_CHANGED && hook->stage == IDLE)
         uv_timer_start(&hook->timer, on_timer, 0, 0);
 }

@@ -1,7 +1,8 @@
 /* Builds the reports of a host (proto/host_report.h), and passes them to its feeder.
  *
- * A report also informs the gate of the hook's result (G6). After a reload on trial, the host
- * connects again before it reports, to test its network (mirror_note_report).
+ * A report also informs the gate of the hook's result, because the gate lets the files that were
+ * last applied come back without a check. After a reload on trial, the host connects again before
+ * it reports, to test its network (mirror_note_report).
  *
  * Loop thread only.
  */

@@ -32,7 +32,7 @@ enum sync_stage {
     /* A stop waits for a barrier, because files on trial may have been confirmed since the source's
      * last message, and must then stay. */
     SYNC_REFRESHING,
-    SYNC_LEAVING,  /* the confirmed files return (E8) */
+    SYNC_LEAVING,  /* before a stop, the confirmed files replace unconfirmed ones */
     SYNC_STOPPING, /* in the next turn, because the feeder or the socket may be calling */
     SYNC_CLOSING,  /* the engine */
     SYNC_STOPPED,

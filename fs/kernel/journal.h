@@ -12,7 +12,7 @@
  *   J2  Only requests that the kernel still waits for are resent, each once. So old content of the
  *       inbox and the slots does no harm.
  *   J3  A long request is resent with zeros in place of its end. Only changes are that long, and a
- *       resent change is never executed (fs/restart/restart.h, T3).
+ *       resent change is never executed (fs/restart/restart.h).
  *
  * Loop thread only.
  */

@@ -119,7 +119,8 @@ static bool is_callers(struct fs_op *op, const struct handle *handle)
            process_has(op->task.fs->handles->processes, handle->opener, op->request.pid);
 }
 
-/* Admits the handles of the calling process, if L5 of table.h allows all of them. */
+/* Admits the handles of the calling process to a database. Each must be at the node through which
+ * the other processes have that file open, or they would not share its pages and image. */
 static bool admit(struct fs_op *op, const struct locked *file)
 {
     struct handle *handle = handle_of(op);
@@ -135,7 +136,9 @@ static bool admit(struct fs_op *op, const struct locked *file)
     return true;
 }
 
-/* Applies L4 and L5, once all handles are on the newest versions. */
+/* Grants or refuses the lock, once all handles are on the newest versions. If another host has
+ * changed the database, its shared memory is stale. The first lock must then be a write lock, whose
+ * owner initializes the memory again. */
 static void answer_for_database(struct fs_op *op, struct locked *file)
 {
     const struct locking *locking = op->locking;
@@ -182,7 +185,8 @@ static void lock_database(struct fs_op *op, enum err_code code)
 
 /* ---- any file ---- */
 
-/* Another host has set up the shared memory while op waited. L4 applies. */
+/* is_shared: another host has set up the shared memory while op waited. The caller would rely on
+ * stale contents, so the lock is reported as busy. */
 static void on_recognized_late(struct fs_op *op, bool is_shared)
 {
     finish(op, is_shared ? errno_busy(op) : 0);

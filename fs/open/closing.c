@@ -177,7 +177,8 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op,
     if (!has_others || handle->image->state == IMAGE_SHARED)
         return;
     if (closer->kind == CLOSER_EXITS && is_cut_short(handle, op, process)) {
-        handle->image->orphans.have_outlived = true; /* orphans.h, O2 */
+        /* What its children still write must not replace a later rewrite (orphans.h). */
+        handle->image->orphans.have_outlived = true;
         return;
     }
     bool has_finished = is_finishing(door, op->request.pid, closer);
@@ -285,8 +286,8 @@ static void update_users(struct handle *handle, const struct fs_op *op, const st
 }
 
 /* Returns true if no descendant of process can have the file without being found. An invisible
- * shell has started none when it moves the new descriptor. For readable files, see D2 in
- * descriptors.h. */
+ * shell has started none when it moves the new descriptor. A descriptor that can read may be
+ * missed, because the search must skip what could be an epoll descriptor (descriptors.h). */
 static bool finds_all_descendants(const struct handle *handle, pid_t process)
 {
     return !handle->readable && (process > 0 || is_unused(&handle->users));

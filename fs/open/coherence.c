@@ -127,7 +127,8 @@ static void finish(struct fs_op *op, enum err_code code)
 static void update_inodes(struct fs_op *op, enum err_code code)
 {
     struct coherence *state = op->coherence;
-    bool must_not_wait = inode_is_page_read(op) && op->node->inode.dropping; /* P1 of pager.h */
+    /* The job that drops the pages waits for this READ, which keeps its page locked. */
+    bool must_not_wait = inode_is_page_read(op) && op->node->inode.dropping;
     if (code != ERR_OK || must_not_wait || state->rounds++ == PAGER_ROUNDS_MAX ||
         !pager_run(op, state->node->open, state->choose, update_inodes))
         finish(op, code);

@@ -35,7 +35,8 @@
 /* Notes that a lock is requested through handle: from now on, its bare truncation yields to any
  * later save, whether or not the lock is granted. */
 void coherence_on_request(struct handle *handle);
-/* Establishes C1 for the file of handle, after a lock was granted to the caller of op. */
+/* Brings the coherent image of the file of handle, and the kernel's size and pages, up to date with
+ * every earlier save. Call it after a lock was granted to the caller of op. */
 void coherence_lock(struct fs_op *op, struct handle *handle, op_step step);
 
 /* ---- unlocking ---- */
@@ -53,11 +54,13 @@ void coherence_unlock(const struct node *node);
 
 /* ---- requests ---- */
 
-/* Establishes C2 before op is dispatched. Returns true if step follows. */
+/* Before op is dispatched, makes sure that it sees what was changed under the lock through other
+ * joined handles. Returns true if step follows. */
 bool coherence_prepare(struct fs_op *op, op_step step);
 /* Notes that op is about to change image, which may become the coherent one. */
 void coherence_on_change(const struct fs_op *op, struct image *image);
-/* Establishes C2 after op has changed image, or has saved it. Returns true if step follows. */
+/* After op has changed image, or has saved it, makes that visible through all joined handles.
+ * Returns true if step follows. */
 bool coherence_publish(struct fs_op *op, const struct image *image, op_step step);
 /* Moves the coherent image past this host's other saves, so that a response to op does not give the
  * inode an earlier size. Returns true if step follows. */

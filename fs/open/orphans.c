@@ -99,8 +99,8 @@ void orphans_on_saved(struct image *image, enum err_code code)
 {
     if (image->orphans.state == ORPHANS_SAVING) {
         enter(image, code == ERR_OK ? ORPHANS_NONE : ORPHANS_FAILED);
-        if (code != ERR_OK)
-            image->merge = MERGE_NEVER; /* O2 */
+        if (code != ERR_OK) /* a retry must not replace a rewrite that is saved meanwhile */
+            image->merge = MERGE_NEVER;
     }
     orphans_update(image);
 }
@@ -133,8 +133,8 @@ bool orphans_await(struct fs_op *op, const struct node *node, op_step step)
         struct image *image = container_of(link, struct image, of_file);
         /* Its caller may be a doubtful writer, whose wait would finish half of the file. */
         bool has_response = op->request.kind == KERNEL_GETATTR && !image_is_dirty(image);
-        if (has_response || !is_waiting(image) ||
-            rewrite_has_relative(image, callers_process(op))) /* O1 */
+        /* A relative (rewrite.h) belongs to the job that writes the file, so it never waits. */
+        if (has_response || !is_waiting(image) || rewrite_has_relative(image, callers_process(op)))
             continue;
         op->step = step;
         op_park(op, &waits->ops, op_cancel_with_eintr);

@@ -42,7 +42,7 @@ enum orphans_state {
 /* The part of an image. */
 struct orphans {
     enum orphans_state state;
-    bool have_outlived; /* the save of the rewrite (O2) */
+    bool have_outlived; /* the rewrite's save or command, so they cannot replace a later one */
     struct fs_timer timer;
 };
 

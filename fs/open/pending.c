@@ -48,7 +48,7 @@ bool handle_save_next(struct fs_op *op, struct node *node, uint64_t *after, op_s
         struct image *image = container_of(link, struct image, of_file);
         bool wanted = save_is_running(&image->save) || node->pending ||
                       (image_is_dirty(image) && !image_is_bare(image));
-        /* The late output of an orphan is no part of a newer version (orphans.h, O2). */
+        /* The late output of an orphan is no part of a newer version (orphans.h). */
         bool is_superseded =
             image->orphans.have_outlived && node->told.mod_revision > image->file.mod_revision;
         if (image->number <= *after || image->removed || !wanted || is_superseded)

@@ -87,15 +87,16 @@ void handle_note_use(struct handle *handle)
 static void validate_handle(const struct handle *handle, const struct image *image)
 {
     const struct users *users = &handle->users;
-    CHECK(handle->image == image && handle->node->open == image->node->open); /* H1 */
+    CHECK(handle->image == image && handle->node->open == image->node->open);
     CHECK(handle_by_id(image->handles, handle->id) == handle);
     CHECK(handle->readable || handle->writable);
     CHECK(handle->writable || (!handle->changed && handle->state != HANDLE_REWRITER));
     CHECK(users->count <= users->capacity);
-    CHECK(users->count == 0 || (handle->writable && !handle->refused)); /* U1 of users.h */
+    CHECK(users->count == 0 || (handle->writable && !handle->refused));
     CHECK(!handle->is_displaced || handle_is_output(handle));
     CHECK(handle->reading < READING_ASKING || handle->asks_since_ms);
-    /* C5 of coherence.h. A bare truncation is joined while its lock request waits for saves. */
+    /* A rewrite with unsaved data has joined handles only if it is the coherent image. But a bare
+     * truncation is joined while its lock request waits for saves. */
     CHECK(!handle->is_joined || !image_is_apart(image) || !image_is_dirty(image) ||
           image_is_bare(image) || save_is_running(&image->save));
 }
@@ -112,7 +113,8 @@ static void validate_handles(const struct image *image)
         writers += handle->writable;
     }
     CHECK(readers == image->readers && writers == image->writers);
-    CHECK(image->references >= count + save_is_running(&image->save)); /* G2 */
+    /* Each handle holds a reference, and so does a running save. */
+    CHECK(image->references >= count + save_is_running(&image->save));
 }
 
 static void validate_image(const struct image *image, const struct open_file *file)
@@ -120,12 +122,14 @@ static void validate_image(const struct image *image, const struct open_file *fi
     const struct staging *staging = &image->staging;
     CHECK(image->node->open == file && image->references > 0);
     CHECK(!image->closed || image->writers == 0);
-    CHECK(!image_is_rewrite(image) || (image != file->shared && !image->node->pending)); /* G4 */
+    /* A rewrite is private, and replaces a file that has been saved. */
+    CHECK(!image_is_rewrite(image) || (image != file->shared && !image->node->pending));
     CHECK(image->truncation < TRUNCATION_REPLACED || image_is_rewrite(image));
     CHECK(image->truncation != TRUNCATION_TAKEN || !staging_has_content(staging));
     CHECK(!staging_has_content(staging) || (staging->begun && image->was_changed));
     CHECK(!staging->is_frozen || save_is_running(&image->save) || image->attempt.is_open);
-    CHECK(file->saver != image || save_is_running(&image->save)); /* H3 */
+    /* saver names the one save of the file that may run, and blocks all others. */
+    CHECK(file->saver != image || save_is_running(&image->save));
     validate_handles(image);
 }
 

@@ -136,7 +136,7 @@ pid_t users_identify(struct handle *handle, const struct fs_op *op)
 struct user *users_add(struct handle *handle, pid_t process, enum user_evidence evidence)
 {
     struct user *user = users_find(&handle->users, process);
-    CHECK(handle->writable && !handle->refused); /* U1 */
+    CHECK(handle->writable && !handle->refused); /* no save waits for any other handle */
     if (!user) {
         enum user_role role =
             users_orphan_above(handle->image, process) ? USER_ORPHAN : USER_SILENT;

@@ -341,7 +341,8 @@ static enum err_code open_gate(struct client_core *self, struct err *err)
     return host_open_gate(&self->host, receiver->slots, receiver_load_unapplied(receiver), err);
 }
 
-/* Applies C1. */
+/* Opens the gate and the feeder. Only a first start fails with them: a host that has a copy goes on
+ * serving it, without updates. */
 static enum err_code open_source(struct client_core *self, struct feeder **ret, struct err *err)
 {
     enum err_code code = open_gate(self, err);

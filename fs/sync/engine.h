@@ -56,8 +56,9 @@ struct engine_options {
 
 /* It cannot fail: what goes wrong is a rejection or a problem. */
 struct engine *engine_open(const struct engine_options *options);
-/* Prepares a clean stop, by E8. Returns false if there is nothing to do. Otherwise go on with
- * engine_turn until engine_has_left, which may take as long as --on-change. No verdict follows. */
+/* Prepares a clean stop: the confirmed files replace unconfirmed ones, which nobody could take back
+ * afterwards. Returns false if there is nothing to do. Otherwise go on with engine_turn until
+ * engine_has_left, which may take as long as --on-change. No verdict follows. */
 bool engine_leave(struct engine *engine);
 bool engine_has_left(const struct engine *engine);
 /* Kills running commands, and lets an installation end. Only the loop and the kvs have to run until
@@ -107,7 +108,7 @@ struct engine_state {
     kv_rev oldest_stored;             /* that of the input, or less */
     bool is_settled;                  /* shown is installed or has a problem, and nothing runs */
     const struct err *problem;        /* why the directory is not as it should be, or NULL */
-    bool is_withheld;                 /* by E8; installed is then the confirmed revision */
+    bool is_withheld;  /* unconfirmed files are; installed is the confirmed revision */
     kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
     char exposure[EXPOSURE_TEXT_SIZE]; /* exposure.warning */

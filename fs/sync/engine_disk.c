@@ -97,7 +97,7 @@ enum err_code engine_disk_open(struct engine_disk *disk, struct err *err)
     accepted_release(&disk->accepted);
     if (!code)
         code = accepted_open(&disk->accepted, disk->folder, err);
-    if (code == ERR_CORRUPT) /* E2 replaces the trees */
+    if (code == ERR_CORRUPT) /* the engine renders and checks the lost trees again */
         add_line(disk, LOG_LEVEL_WARNING, err->text);
     else if (code)
         return code;
@@ -177,7 +177,7 @@ enum err_code engine_disk_close(struct engine_disk *disk, struct err *err)
     return engine_disk_clean(disk, err);
 }
 
-/* Without commands, E2 makes the same tree after a crash, so nothing has to be flushed. */
+/* Without commands, the engine makes the same tree again after a crash, so nothing is flushed. */
 enum err_code engine_disk_accept(struct engine_disk *disk, struct err *err)
 {
     const struct engine_options *options = disk->options;

@@ -26,14 +26,16 @@ struct export_options {
     struct layout layout;      /* prefix, file_mode, directory_mode and owner.opens_guarded count */
     const struct scope *scope; /* only this and its parents are read; NULL: everything */
     struct objects *objects;
-    struct file_set *previous; /* the last result before a restart, for X2; it takes a reference */
+    /* The last result before a restart, whose files stand in for unfinished ones. The export takes
+     * a reference. */
+    struct file_set *previous;
     /* Requests export_work on a thread that may use the objects, and then export_resume. */
     void (*offload)(void *context);
     /* The update has ended; err is NULL if it has succeeded. INVALID: the state has a special file,
      * or an impossible name or link. Others are of the disk or the kv. It may be repeated. */
     void (*updated)(void *context, const struct err *err);
-    /* A read of all keys leaves out path, which may have had a finished version (X2). May be NULL.
-     */
+    /* A read of all keys leaves out the unfinished file at path, which may have had a finished
+     * version. May be NULL. */
     void (*left_out)(void *context, const char *path);
     void *context;
 };

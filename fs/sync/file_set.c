@@ -305,7 +305,8 @@ static struct file_set *merge(const struct file_set *base, struct file_edits *ed
     return set;
 }
 
-/* Checks F2 for entry, which may be NULL. */
+/* Checks that entry, which may be NULL, lies neither outside the root nor below a link: its path is
+ * valid, and its parent is the root or a folder of set. */
 static enum err_code validate_entry(const struct file_set *set, const struct file_entry *entry,
                                     struct err *err)
 {

@@ -70,7 +70,8 @@ struct file_edits {
 void file_edits_put(struct file_edits *edits, const struct file_entry *entry);
 void file_edits_remove(struct file_edits *edits, const char *path);
 void file_edits_release(struct file_edits *edits);
-/* Derives a set from base, and releases edits. INVALID: it would break F2; names the path. */
+/* Derives a set from base, and releases edits. INVALID: a path would be invalid, or its parent
+ * would be no folder of the set; err names the path. */
 enum err_code file_set_edit(struct file_set *base, struct file_edits *edits, struct file_set **ret,
                             struct err *err) MUST_USE;
 

@@ -29,7 +29,8 @@ int install_access_find(struct installer *installer, struct install_step *step,
 /* Reduces that to what the wanted version may keep. */
 void install_access_restrict(struct install_step *step, const struct install_step *parent);
 
-/* Returns true if the action of step would break A4. */
+/* Returns true if the action of step would expose a file that only its private folder protects,
+ * because a substitute or a planted folder stands in the place of that one. */
 bool install_access_would_expose(const struct install_step *step);
 
 #endif

@@ -159,7 +159,8 @@ static dev_t device_in(const struct search *search, const char *info)
     return found;
 }
 
-/* execve(2) closes descriptors when the new program has no arguments yet (D1). */
+/* execve(2) closes descriptors while it holds a lock that parts of /proc need, so reading those
+ * would block the loop. At that point, the new program has no arguments yet. */
 static enum proc_answer is_in_execve(const struct search *search)
 {
     char first;

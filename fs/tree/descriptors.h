@@ -23,7 +23,7 @@
 
 struct process_door;
 
-/* What the examined thread is doing, which limits the search (D1, D2). */
+/* What the examined thread is doing, which decides what can be read without blocking. */
 enum descriptors_holder {
     HOLDER_ANY,     /* unknown */
     HOLDER_CLOSING, /* it waits for a FLUSH, and shares no epoll descriptor with its parent */

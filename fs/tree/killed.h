@@ -8,7 +8,7 @@
  *
  * The exit status needs the right to trace the process. Without it, a fatal signal that cannot be
  * identified counts too. The answer is UNKNOWN if the signal may be the one with which exit(3)
- * ends the other threads. Never waits for the process (descriptors.h, D1). */
+ * ends the other threads. Never waits for a lock that the process holds (descriptors.h). */
 enum proc_answer thread_is_killed(pid_t thread);
 /* Checks whether thread is exiting because of any signal. Without the right to trace it, only a
  * signal that is still pending counts. */

@@ -48,7 +48,7 @@ struct auth_role {
 struct auth_user {
     struct auth_entity entity;
     struct bytes hash;   /* of its password; empty: it has none */
-    uint64_t since;      /* T2 */
+    uint64_t since;      /* revision of its creation or password; older credentials are invalid */
     struct bytes *roles; /* in order */
     size_t role_count;
     bool is_root; /* has the role root */
@@ -64,7 +64,7 @@ struct auth_table {
     atomic_uint references;
     bool is_enabled;
     uint64_t revision;      /* grows with each change; a new store has 1 */
-    uint64_t enabled_since; /* T2 */
+    uint64_t enabled_since; /* revision of the last enabling; older credentials are invalid */
     struct auth_set users, roles;
 };
 

@@ -1,7 +1,7 @@
 /* Reads single rows without making LevelDB merge tables, while large values are written.
  *
  * LevelDB merges a small table with all that it overlaps once a hundred gets have passed through
- * it, and no option prevents that. Each checkpoint of values (values.h, V2) makes such a table,
+ * it, and no option prevents that. Each checkpoint of values (values.h) makes such a table,
  * which overlaps the whole store. LevelDB does not count the seeks of an iterator.
  *
  * But a seek has no filter, and steps over any number of deleted rows. So seeks are paid from a

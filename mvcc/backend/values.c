@@ -1,4 +1,5 @@
-/* The backend with value files: reading through pointers, and writing in an order that keeps V1.
+/* The backend with value files (values.h): reading through pointers, and writing. A value must be
+ * synced before LevelDB can write a table with its pointer, or a crash would leave that dangling.
  *
  * LevelDB writes a table when its log ends. That happens in two ways:
  *

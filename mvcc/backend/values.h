@@ -84,9 +84,9 @@ enum err_code values_verify(struct backend *backend, struct err *err) MUST_USE;
 /* Returns the size of all value files, garbage included; 0 if it is unknown. */
 uint64_t values_disk_size(struct backend *backend);
 
-/* Makes a checkpoint if one is due (V2), and lets the collector react to the free space. May block.
- * Call it regularly while rows are written or the disk is low. A failure is an error of the next
- * write. */
+/* Makes a checkpoint if enough values have been written since the last, and lets the collector
+ * react to the free space. May block. Call it regularly while rows are written or the disk is low.
+ * A failure is an error of the next write. */
 void values_tend(struct backend *backend);
 /* Makes a checkpoint after VALUES_CHECKPOINT_MIN bytes of values, however large the tables are.
  * For times of few writes. May block. A failure is an error of the next write. */

@@ -10,8 +10,8 @@
  *     revision 99   /f = list L'                 the patch had grown too long; c is deleted
  *
  * A patch may have about sqrt(32 * size of the list) bytes. That balances its size in each version
- * against the size of the whole lists in between. The base counts as a chunk of the list, so P1 to
- * P3 of pieces.h cover it, and a version never depends on another version.
+ * against the size of the whole lists in between. The base counts as a chunk of the list, so it is
+ * immutable and stays live as long as the list (pieces.h). A version never depends on another one.
  *
  * Threads: writer only. Both functions can return IO and CORRUPT.
  */

@@ -30,7 +30,8 @@ enum err_code links_value_put(struct txn *txn, const struct kv_put *put, struct 
 /* Follows the record of key; record NULL: it was deleted. */
 enum err_code links_record_changed(struct txn *txn, struct bytes key, const struct bytes *record,
                                    struct err *err) MUST_USE;
-/* Restores K2 and K3 for the files that the txn has touched. */
+/* For each file that the txn has touched, gives all its keys the same value row, record and link
+ * count, and counts the value once in the live bytes. */
 enum err_code links_settle(struct txn *txn, struct err *err) MUST_USE;
 
 /* Finds the first name of a file that begins with prefix; in arena. NOT_FOUND (no text). */
@@ -38,7 +39,8 @@ enum err_code links_find(const struct view *view, uint64_t file_id, struct bytes
                          struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;
 /* Finds out whether any file is listed. */
 enum err_code links_exist(const struct view *view, bool *ret, struct err *err) MUST_USE;
-/* Adds up the bytes that K3 takes off the sum over all live keys. */
+/* Adds up the bytes by which the sum over all live keys is too high, since a shared value counts
+ * once. */
 enum err_code links_shared_bytes(const struct view *view, uint64_t *ret, struct err *err) MUST_USE;
 
 #endif

@@ -234,7 +234,8 @@ enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const 
     return code;
 }
 
-/* By P3 the piece was live at revision, so compaction keeps that version as long as the list. */
+/* Brings back a piece of a list that was live at revision. All pieces of a live list are live, so
+ * compaction keeps that version as long as the list. */
 static enum err_code revive(struct txn *txn, uint64_t id, kv_rev revision, struct err *err)
 {
     struct bytes key = piece_key(id, &txn->arena);

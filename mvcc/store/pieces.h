@@ -46,7 +46,7 @@ enum err_code pieces_settle(struct txn *txn, struct err *err) MUST_USE;
  * pieces are written ahead of their lists, outside any revision (mvcc/mirror/copy.h). */
 enum err_code pieces_forget_unowned(struct txn *txn, struct err *err) MUST_USE;
 
-/* Returns true if key, whose live version is head, must not be deleted (P2). */
+/* Returns true if key, whose live version is head, is a published chunk: none may be deleted. */
 static inline bool pieces_is_published(struct bytes key, const struct head *head)
 {
     return piece_is_key(key) && !head->lease;

@@ -39,8 +39,9 @@ bool census_has_returned(const struct steps_input *input, const struct roster_ho
            entry->report.returned_to && entry->report.revision > input->record->target;
 }
 
-/* A host has the confirmed files at its admission (S6), under a revision up to base or that of the
- * last return. The feed then brings the target under a revision above both. */
+/* A host is admitted only after it has tested the confirmed files. It has them under a revision up
+ * to base, or that of the last return. The feed then brings the target under a revision above both.
+ * So output that last changed at such a revision is still that of the confirmed files. */
 static bool has_confirmed_output(const struct steps_input *input, const struct roster_host *host)
 {
     kv_rev changed = host->presence.entry->report.output_changed;

@@ -1,4 +1,6 @@
-/* Gives each host of a running rollout its role, by rules S3, S4, S6 to S9, S11 and S12 of steps.h.
+/* The census gives each host of a running rollout one role, such as ready, applied, failed or
+ * absent. It is taken anew for each decision, from the roster (roster.h) and the list of admitted
+ * hosts. steps.h has the rules for the roles, and decides from them how the rollout goes on.
  *
  * Pure.
  */
@@ -19,7 +21,7 @@ enum role {
     /* admitted */
     ROLE_PENDING,
     ROLE_APPLIED,
-    ROLE_SILENT, /* it has fallen silent, which only prolongs the bake (S14) */
+    ROLE_SILENT, /* it has fallen silent, which only prolongs the bake */
     ROLE_FAILED,
     ROLE_FAILED_AGAIN, /* as on the confirmed state */
     ROLE_DEPARTED,     /* without a verdict: it has stopped cleanly, or left in an outage */

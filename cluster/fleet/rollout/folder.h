@@ -22,7 +22,7 @@
  *   F5  A rollback is confirmed without an attempt only if it equals the confirmed state.
  *   F6  No host is admitted to a target that replaces a confirmed file by an unfinished one.
  *
- * Jobs, withdrawals, delays, F5 and F6 need LEVEL_SAFEGUARDS.
+ * Jobs, withdrawals, delays, and the last two invariants need LEVEL_SAFEGUARDS.
  *
  * Loop thread only.
  */

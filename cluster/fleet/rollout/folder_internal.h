@@ -155,8 +155,8 @@ void folder_confirm(struct work *work, kv_rev revision, bool is_unset);
 
 /* Examines new edits from time to time. Returns true if that has ended the turn. */
 bool folder_seek_withdrawal(struct work *work);
-/* Lets the next write succeed only if nothing was withdrawn (F4). Returns false if edits have to be
- * examined first, which ends the turn. */
+/* Lets the next write succeed only if no edit has taken the change back, so that it then reaches no
+ * further host. Returns false if edits have to be examined first, which ends the turn. */
 bool folder_exclude_withdrawal(struct work *work);
 void folder_on_commands_read(struct rollout_folder *folder);
 

@@ -106,7 +106,8 @@ static void confirm_undo(struct work *work, kv_rev undo)
     folder_confirm(work, undo, false);
 }
 
-/* What the rollback has left may be the cause of the failure, so it needs an attempt too (F5). */
+/* A rollback leaves swap files and keys with a lease as they are. They may be the cause of the
+ * failure, so the result needs an attempt too, unless it equals the confirmed state. */
 static void end_rolled_back(struct work *work)
 {
     const struct kv_item *changed = work->stored->changed;

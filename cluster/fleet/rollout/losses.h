@@ -4,7 +4,7 @@
  *   L1  An attempt that ends unconfirmed before its last step lists its hosts in a loss. The damage
  *       may show later, so that includes those that look healthy, unless their --check has
  *       rejected the target or they are unaffected. Hosts that have stopped cleanly are listed only
- *       if that has failed the rollout (S8 of steps.h). A host is in at most one loss.
+ *       if repeated stops have failed the rollout (steps.h). A host is in at most one loss.
  *   L2  A host leaves the list when it has recovered or is revoked, but not while it is admitted:
  *       its success with a target counts only after the bake, unless it is unaffected.
  *   L3  A listed host must succeed first if the target contains the whole change of its loss, or if
@@ -24,12 +24,14 @@
 /* Why a lost host must succeed first. */
 enum losses_demand { LOSSES_NO_DEMAND, LOSSES_SAME_CHANGE, LOSSES_TWO_ATTEMPTS };
 
-/* Applies L3, and sets is_lost in the entries of which one must succeed. */
+/* Returns whether a lost host must succeed before others are admitted, and why. Sets is_lost in the
+ * entries of which one must succeed. */
 enum losses_demand losses_mark(struct census *census);
 
 /* Adds the attempt of input, which ends unconfirmed, to losses. input->roster may be NULL. */
 void losses_add(struct rollout_losses *losses, const struct steps_input *input);
-/* Applies L2, and updates the fields for display. input needs no extent and no running attempt. */
+/* Removes the hosts that have recovered or are revoked, and updates the fields for display. input
+ * needs no extent and no running attempt. */
 void losses_review(struct rollout_losses *losses, const struct steps_input *input);
 /* Forgets all hosts, for "rollout retry". */
 void losses_retry(struct rollout_losses *losses);

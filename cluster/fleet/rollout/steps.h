@@ -99,7 +99,7 @@ struct steps_decision {
     enum { STEPS_CONTINUE, STEPS_CONFIRM, STEPS_FAIL, STEPS_INCONCLUSIVE, STEPS_RESTART } verdict;
     uint32_t step;
     struct rollout_progress progress;
-    uint32_t departed; /* admitted hosts that have left without a verdict (S8) */
+    uint32_t departed; /* admitted hosts that have left without a verdict */
     bool is_shutdown;  /* the attempt ends because they have stopped cleanly */
     /* Of a failure; or the silent hosts of CONFIRM, or those of ROLLOUT_WAIT_VANISHED. */
     char cause[ROLLOUT_TEXT_SIZE];

@@ -80,7 +80,8 @@ static inline bool damage_is_known(const struct damage *damage)
 /* Returns true if the affected files are about to be known. */
 bool damage_is_surveying(const struct damage *damage);
 void damage_get_status(const struct damage *damage, struct kv_damage_status *ret);
-/* Describes the damage for the operator. Returns false if the member is healthy (D2). */
+/* Describes the damage for the operator. Returns false if the member is healthy, which it also is
+ * with a damaged value that only history refers to. */
 bool damage_describe(const struct damage *damage, struct err *ret);
 
 #endif

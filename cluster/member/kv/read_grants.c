@@ -26,7 +26,8 @@ static struct read_grant *grant_of(struct read_grants *grants, raft_id id)
     return &grants->grants[grants->count++];
 }
 
-/* R4. The leader need not wait for its own disk: its log has every entry that it commits. */
+/* Tells Raft which members must acknowledge an entry before it is committed: all that may hold a
+ * lease. The leader need not wait for its own disk: its log has every entry that it commits. */
 static void update_required(struct read_grants *grants)
 {
     struct common *common = grants->common;
@@ -42,7 +43,7 @@ static void update_required(struct read_grants *grants)
     common_failed(common, raft_set_required(common->raft, &required));
 }
 
-/* ---- R6: a new leader ---- */
+/* ---- a new leader waits for the leases that its predecessors may have granted ---- */
 
 /* Returns the member that entry marks; RAFT_NOBODY if there is none. */
 static raft_id marked_by(const struct entry *entry)
@@ -98,7 +99,7 @@ void read_grants_follow_role(struct read_grants *grants)
     update_required(grants);
 }
 
-/* ---- R5: members that lag ---- */
+/* ---- members that lag get no lease, because each write would wait for them ---- */
 
 static bool is_lagging(const struct read_grant *grant, int64_t now)
 {
@@ -130,7 +131,7 @@ static void track_lag(struct read_grants *grants, struct read_grant *grant, int6
         exclude(grants, grant, now);
 }
 
-/* ---- R2: grants ---- */
+/* ---- grants ---- */
 
 static bool try_grant(struct read_grants *grants, raft_id id)
 {

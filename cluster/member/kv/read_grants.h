@@ -1,5 +1,6 @@
-/* The leader's side of read leases: rules R2 and R4 to R6 of read_lease.h. This is the only caller
- * of raft_set_required.
+/* The leader's side of read leases (read_lease.h has the protocol). It grants and refuses them, and
+ * commits no entry without the members that may hold one. This is the only caller of
+ * raft_set_required.
  *
  * Invariants
  *   - A member is required from before its ReadIndex is stepped until READ_GRANT_NS later, even if
@@ -36,13 +37,15 @@ struct read_grants {
     raft_term term; /* in which this member leads; 0: it does not lead */
     size_t count;
     struct read_grant grants[RAFT_MEMBERS_MAX]; /* of members that are marked or required */
-    int64_t blocked_until_ns;                   /* R6: nothing is committed; 0: not so */
-    uint64_t exclusions;                        /* since the start */
+    /* A new leader that cannot know who may hold a lease commits nothing until then; or 0. */
+    int64_t blocked_until_ns;
+    uint64_t exclusions; /* since the start */
 };
 
 extern const struct part_ops read_grants_part;
 
-/* Applies R6 if this member has become the leader. Call it before each raft_ready. */
+/* If this member has become the leader, requires every member that may still hold a lease of an
+ * earlier leader. Call it before each raft_ready. */
 void read_grants_follow_role(struct read_grants *grants);
 /* Decides on the context of a ReadIndex of the member from, which is stepped next. Returns a new
  * reference to the context to step: with READ_LEASE_GRANTED, or else the same one. */

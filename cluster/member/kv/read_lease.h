@@ -65,20 +65,20 @@ bool read_context_matches(const struct blob *request, const struct blob *respons
 struct read_lease {
     struct read_lease_term {
         int64_t until_ns;      /* clock_boot_ns */
-        raft_index membership; /* R7: the index of the membership */
-        raft_index index;      /* G */
+        raft_index membership; /* the index of the only membership under which it is valid */
+        raft_index index;      /* of the grant, G above; reads wait until it is applied */
     } held, requested;
     bool is_wanted; /* the next ReadIndex requests a lease */
 
     uint64_t reads, grants, refusals; /* since the start */
 };
 
-/* Returns true if a read that has arrived may be served from the store now (R3), and counts it.
+/* Returns true if a read that has arrived may be served from the store now, and counts it.
  * Sets is_wanted if there is no lease, or if half of it has passed. */
 bool read_lease_admit(struct read_lease *lease, const struct common *common);
 /* Returns true if the lease has not expired. */
 bool read_lease_is_held(const struct read_lease *lease, const struct common *common);
-/* Returns the flag for a ReadIndex that is about to be sent (R1). An earlier request is void. */
+/* Returns the flag for a ReadIndex that is about to be sent. An earlier request is void. */
 enum read_lease_flag read_lease_request(struct read_lease *lease, const struct common *common);
 /* Handles the response to the last ReadIndex. */
 void read_lease_on_response(struct read_lease *lease, const struct common *common,

@@ -8,10 +8,12 @@ enum {
 #define PERIOD_NS (50 * NS_PER_MS)
 #define QUERY_PERIOD_NS (PROPOSAL_PATIENCE_NS / 2)
 #define BULK_GAP_NS (2 * NS_PER_S) /* from the last sign of sending to the first of its entry */
-#define BUSY_PATIENCE_NS (10 * NS_PER_S) /* R5 */
-#define BULK_RATE_MIN (4 * KIB)          /* R5: bytes per second, to the leader and back */
+/* Leaders before version 0.5 send no receipts. So the wait on a busy link also ends after this
+ * time, plus what the open bulk data needs at the lowest rate. */
+#define BUSY_PATIENCE_NS (10 * NS_PER_S)
+#define BULK_RATE_MIN (4 * KIB) /* bytes per second, to the leader and back */
 
-/* ---- receipts (R4) ---- */
+/* ---- receipts: the leader's last index, after it has received our proposals ---- */
 
 /* The query would overtake proposals that still wait for the link. */
 static void request_receipt(struct retries *retries, const struct peer_status *leader,
@@ -84,7 +86,8 @@ void retries_note_loss(struct retries *retries)
     retries->lost_ns = common_now(retries->common);
 }
 
-/* Returns overdue_ns for an idle link (R3), and an earlier time for a busy one (R5). */
+/* Returns the time before which a proposal must have been sent to count as lost. That is overdue_ns
+ * for an idle link. For a busy one it is earlier, because the entry may still be on its way. */
 static int64_t presumed_lost_ns(const struct retries *retries, const struct peer_link *link,
                                 int64_t overdue_ns)
 {

@@ -7,11 +7,11 @@
  *   R1  under a new leader, and after the store was replaced;
  *   R2  when messages to the leader are reported as lost;
  *   R3  after PROPOSAL_PATIENCE_NS plus the cluster's delay, if the link to the leader is idle.
- *   R4  On a busy link, its entry may still be on its way back. The member then requests the
- *       leader's last index, behind its proposals. It repeats those that are still missing when its
- *       own log has reached that index.
- *   R5  Leaders before version 0.5 ignore that request. So the wait on a busy link also ends after
- *       a time that is long enough for the slowest one.
+ *
+ * On a busy link, its entry may still be on its way back. The member then requests a receipt, the
+ * leader's last index, behind its proposals. It repeats those that are still missing when its own
+ * log has reached that index. Leaders before version 0.5 ignore that request. So the wait on a busy
+ * link also ends after a time that is long enough for the slowest one.
  *
  * Loop thread only.
  */
@@ -41,9 +41,9 @@ struct retries {
 
 extern const struct part_ops retries_part;
 
-/* Repeats all open proposals at once (R1). */
+/* Repeats all open proposals at once: under a new leader, or after the store was replaced. */
 void retries_repeat_all(struct retries *retries);
-/* Notes that messages to the leader were lost. Proposals are repeated once it is connected (R2). */
+/* Notes that messages to the leader were lost. Proposals are repeated once it is connected. */
 void retries_note_loss(struct retries *retries);
 
 #endif

@@ -45,12 +45,12 @@ struct common {
     int64_t election_ns;       /* the shortest election timeout; written by ticks.c */
     int64_t phase_ns;          /* when the phase begin or end began; it saves clock reads there */
     struct speed {             /* written by slowness.c, which has the rules */
-        int64_t progress_ns;   /* S1: when slow work advanced last */
+        int64_t progress_ns;   /* when slow work last advanced; that defers timeouts */
         int64_t round_trip_ns; /* to the leader, or to the fastest majority if that is longer */
         int64_t distance_ns;   /* the same without queues */
-        int64_t delay_ns;      /* S2 */
+        int64_t delay_ns;      /* what the fastest majority's disks and links add to a commit */
         bool is_disk_slow;     /* this member's */
-        bool is_dispensable; /* S3: the leader has a majority while this member's loop is blocked */
+        bool is_dispensable;   /* the leader has a majority while this member's loop is blocked */
     } speed;
     struct rand rand;
 

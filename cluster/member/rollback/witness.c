@@ -145,7 +145,8 @@ static struct bytes make_report(struct peers_witness *door, raft_id to)
 }
 
 /* Sends a report if the connection is open. A frame that waited would bring a position to a new
- * connection (W2). */
+ * connection before the disk is confirmed there. A process that never serves could then make the
+ * real one appear rolled back. */
 static void tell(struct witness *witness, raft_id to, uint64_t number)
 {
     uint8_t frame[8 + LINEAGE_REPORT_SIZE_MAX];
@@ -287,8 +288,9 @@ static int right_of(const struct lineage_report *report)
     return 2 * report->is_confirmed + report->is_at_home;
 }
 
-/* Decides between the process that says hello and the one that this member is connected to (W5).
- * The latter may be dead: then the question ends its connection. */
+/* Decides between the process that says hello and the one that this member is connected to. The
+ * newcomer wins only if it takes precedence (right_of). The other one may be dead: then the query
+ * ends its connection. */
 static enum peer_refusal check_rival(struct witness *witness, raft_id id,
                                      const struct witness_peer *peer,
                                      const struct lineage_report *report, struct err *err)

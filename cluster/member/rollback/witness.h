@@ -40,7 +40,7 @@ struct witness_peer {
     uint64_t incoming_start, outgoing_start; /* by the last hello of each direction */
     struct lineage_report report;            /* the last one of outgoing_start */
     uint64_t outlived; /* outgoing_start has answered after this other start had said hello */
-    bool is_released;  /* W1 */
+    bool is_released;  /* our disk is confirmed, so Raft messages may use this connection */
     bool is_older;     /* it has said so */
 };
 

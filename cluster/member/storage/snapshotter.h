@@ -3,8 +3,8 @@
  *
  * The store's tables are the checkpoint. Once LevelDB has deleted its own log file that was current
  * at index A, everything up to A is in synced tables (mvcc/store/checkpoint.c), and the member's
- * log no longer needs it. The order follows etcd I3: tables durable -> mark in the log -> flush ->
- * release of old segments.
+ * log no longer needs it. So that a crash finds every entry in one of the two, the order is:
+ * tables durable -> mark in the log -> flush -> release of old segments.
  *
  * A worker determines A once a second while entries are being applied, and after every 2 MiB of
  * entries. A advances when the write buffer (16 MiB) rolls over, which the job itself causes after

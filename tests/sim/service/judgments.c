@@ -1,4 +1,6 @@
-/* P1, P3 and P4 at the moments when the leader decides. */
+/* Checks each decision of the leader against what has really happened to the simulated services: a
+ * bad change must stop, an undo must remove only what has failed, and a good change must go on.
+ * These are the promises P1, P3 and P4 of README.md, which the messages of failures name. */
 #include "tests/sim/service/observations.h"
 
 /* Returns a bit for each enum harm that the changes of attempt do to machine. */

@@ -23,7 +23,7 @@ struct attempt {
     int64_t began_ms, ended_ms;
     bool is_confirmed, has_failed, has_ended_by_withdrawal, has_ended_by_request;
     bool has_saved_withdrawal, is_withdrawn_only_as_whole;
-    bool is_forgiven;        /* an exception of P1 applies */
+    bool is_forgiven;        /* it may leave hosts broken: last step, confirmed, or retried */
     bool may_have_harmed;    /* it has ended unconfirmed, and not only by clean stops */
     bool updates_stale_host; /* as a last resort: one that had not loaded the confirmed files */
     bool had_no_choice;      /* but to try a host that was broken */

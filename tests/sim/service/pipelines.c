@@ -1,4 +1,5 @@
-/* P6: each publish is awaited with the verdict and the default timeout of "publish --wait". */
+/* Awaits each publish with the verdict and the default timeout of "publish --wait". It checks that
+ * the wait ends, outlasts each bake, and reports the true result (promise P6 of README.md). */
 #include "cluster/fleet/rollout/verdict.h"
 #include "tests/sim/service/observations.h"
 

@@ -33,7 +33,7 @@ static bool was_confirmed(const struct machine *machine, struct files files)
     return false;
 }
 
-/* ---- P1: exposure ---- */
+/* ---- P1: a bad change stops at the step that detects it ---- */
 
 static void check_breaking_attempts(struct site *site)
 {
@@ -75,7 +75,7 @@ static void check_repeat_delay(struct site *site, const struct attempt *attempt)
                      "P1: files that have failed twice are tried again within a minute");
 }
 
-/* ---- P2: return ---- */
+/* ---- P2: hosts get their confirmed files back ---- */
 
 static void check_return(const struct machine *machine)
 {
@@ -92,7 +92,7 @@ static void check_return(const struct machine *machine)
                      "P2: a host keeps the files that have cut it off");
 }
 
-/* ---- P3: no collateral loss ---- */
+/* ---- P3: an undo removes only the job that has failed ---- */
 
 static void check_undo(struct site *site, struct files restored)
 {
@@ -125,7 +125,7 @@ static void check_missing_undo(const struct site *site)
                      "P4: a single job has failed, and stays in the folder");
 }
 
-/* ---- P4: progress ---- */
+/* ---- P4: a good change is confirmed ---- */
 
 static bool is_sound(const struct machine *machine)
 {
@@ -148,7 +148,7 @@ bool promises_may_need_retry(struct site *site)
     return false;
 }
 
-/* ---- P5: withdrawal ---- */
+/* ---- P5: a change that was taken back reaches no further host ---- */
 
 static void note_withdrawal(struct site *site, enum origin origin, unsigned written)
 {
@@ -173,7 +173,7 @@ static void note_withdrawal(struct site *site, enum origin origin, unsigned writ
     attempt->is_withdrawn_only_as_whole = is_whole && !part_counts;
 }
 
-/* ---- P7: restart ---- */
+/* ---- P7: "rollout restart" stops only an attempt behind which an edit waits ---- */
 
 /* The leader has carried the request out, with the write that leads from old to site->record. It
  * may or may not have seen an edit that came after the request. */

@@ -63,7 +63,8 @@ static void take_acknowledgement(struct link *link)
     write_bulk(link);
 }
 
-/* Writes only after an acknowledgement, as P2 allows. Returns the percentage of the rate used. */
+/* Writes only after an acknowledgement. That is enough, because a mark is in flight whenever bulk
+ * data waits. Returns the percentage of the rate used. */
 static uint64_t saturate(struct link *link, int64_t seconds)
 {
     uint64_t before = link->pacer.acknowledged;

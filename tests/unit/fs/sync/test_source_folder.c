@@ -63,7 +63,8 @@ static void read_published(void)
     assert_ok(work_folder_read("published", the.objects, &the.files, NULL));
 }
 
-/* Checks S1, and returns the number of files that were written. */
+/* Prepares the folder, checks that it then has exactly the source, and returns the number of files
+ * that were written. */
 static unsigned prepare(void)
 {
     struct file_set *found;
