@@ -15,12 +15,12 @@
  * change policy and request, and cut texts for a scrub, each guarded by the mod revisions.
  *
  * Invariants
- *   R1  No folder of the list lies in another one.
- *   R2  A folder is in the list if and only if it has a record that is not ENDED.
- *   R3  confirmed never decreases. Under a policy, the folder does not change after it up to base.
- *   R4  While a rollout runs, confirmed <= base < first <= target.
- *   R5  Fields and values marked with a level are stored only from that level on. Older commands
- *       read such a value as the nearest one that they know, and drop such fields when they write.
+ *   - No folder of the list lies in another one.
+ *   - A folder is in the list if and only if it has a record that is not ENDED.
+ *   - confirmed never decreases. Under a policy, the folder does not change after it up to base.
+ *   - While a rollout runs, confirmed <= base < first <= target.
+ *   - Fields and values marked with a level are stored only from that level on. Older commands
+ *     read such a value as the nearest one that they know, and drop such fields when they write.
  *
  * An attempt is one run of the steps for one target.
  *

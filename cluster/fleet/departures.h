@@ -2,10 +2,10 @@
  * they restart. The host's next admission clears that (enrolment.h).
  *
  * Invariants
- *   D1  A member stores at most one stop of a host in DEPARTURES_PAUSE_MS, so that a host which
- *       keeps restarting does not fill the log. The last one is stored after that pause.
- *   D2  A write that fails is repeated after the same pause.
- *   D3  No stop is stored for a host that is known to have connected again.
+ *   - A member stores at most one stop of a host in DEPARTURES_PAUSE_MS, so that a host which
+ *     keeps restarting does not fill the log. The last one is stored after that pause.
+ *   - A write that fails is repeated after the same pause.
+ *   - No stop is stored for a host that is known to have connected again.
  *
  * Loop thread only.
  */

@@ -2,13 +2,13 @@
  * member that feeds hosts does so. It polls the others' reports only while such hosts exist.
  *
  * Invariants
- *   E1  Absence is measured on the monotonic clock, and only while this member runs with a quorum.
- *       It begins again when any member starts, because that one has lost its reports.
- *   E2  Unless the host has stopped cleanly, it also begins again while a member is silent.
- *   E3  A host stays while a rollout has admitted it or lists it as lost. Its removal would let the
- *       change reach another host.
- *   E4  A removal is a withdrawal (enrolment.h) of the record that was examined. So it refunds
- *       once, and never for a revoked host.
+ *   - Absence is measured on the monotonic clock, and only while this member runs with a quorum.
+ *     It begins again when any member starts, because that one has lost its reports.
+ *   - Unless the host has stopped cleanly, it also begins again while a member is silent.
+ *   - A host stays while a rollout has admitted it or lists it as lost. Its removal would let the
+ *     change reach another host.
+ *   - A removal is a withdrawal (enrolment.h) of the record that was examined. So it refunds
+ *     once, and never for a revoked host.
  *
  * Loop thread only.
  */

@@ -5,14 +5,14 @@
  * fast cluster nothing is sent, and timeouts are as configured.
  *
  * Rules
- *   S1  Progress. Requests do not time out while slow work advances: a frame that has been on its
- *       way for long, a slow flush of a voter, or a long apply (cluster/write/deadline.h).
- *   S2  Delay. What the disks and links of the fastest majority add to a commit extends the time of
- *       an election (ticks.h), and the time after which a request is repeated.
- *   S3  Any flush can be slow. So the loop flushes by itself only on a member that the leader
- *       does not need for its majority.
- *   S4  A leader whose flush hangs while the others commit without it hands the leadership to
- *       the nearest of them. It waits longer if that one is far, since all saves would be slower.
+ *   - Progress. Requests do not time out while slow work advances: a frame that has been on its
+ *     way for long, a slow flush of a voter, or a long apply (cluster/write/deadline.h).
+ *   - Delay. What the disks and links of the fastest majority add to a commit extends the time of
+ *     an election (ticks.h), and the time after which a request is repeated.
+ *   - Any flush can be slow. So the loop flushes by itself only on a member that the leader
+ *     does not need for its majority.
+ *   - A leader whose flush hangs while the others commit without it hands the leadership to
+ *     the nearest of them. It waits longer if that one is far, since all saves would be slower.
  *
  * Members below LEVEL_PACING send no reports, and count as fast.
  *

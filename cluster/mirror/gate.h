@@ -9,22 +9,22 @@
  * history for that.
  *
  * Invariants
- *   G1  shown only gets states that were accepted, or that differ from its own in nothing but
- *       times (feed_reduce_value). It never stores any other, so no crash or seed can reveal one.
- *   G2  received does not change from the start of a check until shown has its result.
- *   G3  A check begins only while the source confirms received, or on a return. Verdicts are not
- *       stored: after a restart, a state that differs from shown is checked again.
- *   G4  A barrier of shown passes when the source has answered it, and all that came before has a
- *       verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
- *   G5  After a scrub has replaced received, its first accepted state is passed on as a seed.
- *   G6  The files that were last applied are accepted without a check, which might read what a
- *       failed reload has left behind. This holds after a trial, and whenever the commands
- *       have no success on shown. So are the files from before a trial, until a restart.
- *   G7  A test (host_report.h) checks the present state again, unless the host is admitted.
- *       A failed check is repeated every GATE_REPEAT_MS. Neither takes a state away from shown.
- *   G8  shown has its own fallback (trial.c), with accepted files. It returns to these if its trial
- *       is over, is not known to be confirmed, and the next state is rejected or has waited for
- *       the source for MIRROR_TRIAL_LATER_MS. This holds after a restart too.
+ *   - shown only gets states that were accepted, or that differ from its own in nothing but
+ *     times (feed_reduce_value). It never stores any other, so no crash or seed can reveal one.
+ *   - received does not change from the start of a check until shown has its result.
+ *   - A check begins only while the source confirms received, or on a return. Verdicts are not
+ *     stored: after a restart, a state that differs from shown is checked again.
+ *   - A barrier of shown passes when the source has answered it, and all that came before has a
+ *     verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
+ *   - After a scrub has replaced received, its first accepted state is passed on as a seed.
+ *   - The files that were last applied are accepted without a check, which might read what a
+ *     failed reload has left behind. This holds after a trial, and whenever the commands
+ *     have no success on shown. So are the files from before a trial, until a restart.
+ *   - A test (host_report.h) checks the present state again, unless the host is admitted.
+ *     A failed check is repeated every GATE_REPEAT_MS. Neither takes a state away from shown.
+ *   - shown has its own fallback (trial.c), with accepted files. It returns to these if its trial
+ *     is over, is not known to be confirmed, and the next state is rejected or has waited for
+ *     the source for MIRROR_TRIAL_LATER_MS. This holds after a restart too.
  *
  * Loop thread only.
  */

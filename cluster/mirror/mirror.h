@@ -2,18 +2,18 @@
  * a feeder fills with the feed (proto/feed.h), and which serves the reading part of struct kv.
  *
  * Invariants
- *   M1  Readers see the prefix exactly as it was at one revision of the source, and observers hear
- *       of each change before a reader sees it. Only a return has a higher number than its files.
- *   M2  The revision of an open mirror falls only by adoption.
- *   M3  No error removes the copy. After a failed write it stays readable, and a seed builds a new
- *       one beside it. The two are exchanged when the new one is complete and durable.
- *   M4  After a crash the copy is at mirror_state.durable or later.
- *   M5  A copy that was seeded before the source's last scrub is replaced by a seed, once it has
- *       reached the revision of the scrub. Until then a rollout may hold it on an older state.
- *       If that seed fails, the copy is updated as before, and the seed is repeated later.
- *   M6  Before it takes unconfirmed files of a rollout, it stores the confirmed ones, if there is
- *       space. It returns (feed.h) to these when the source is silent for too long, also after a
- *       restart. The end of the trial erases them, and so does a scrub of their revision.
+ *   - Readers see the prefix exactly as it was at one revision of the source, and observers hear
+ *     of each change before a reader sees it. Only a return has a higher number than its files.
+ *   - The revision of an open mirror falls only by adoption.
+ *   - No error removes the copy. After a failed write it stays readable, and a seed builds a new
+ *     one beside it. The two are exchanged when the new one is complete and durable.
+ *   - After a crash the copy is at mirror_state.durable or later.
+ *   - A copy that was seeded before the source's last scrub is replaced by a seed, once it has
+ *     reached the revision of the scrub. Until then a rollout may hold it on an older state.
+ *     If that seed fails, the copy is updated as before, and the seed is repeated later.
+ *   - Before it takes unconfirmed files of a rollout, it stores the confirmed ones, if there is
+ *     space. It returns (feed.h) to these when the source is silent for too long, also after a
+ *     restart. The end of the trial erases them, and so does a scrub of their revision.
  *
  * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
  * reaches back to the last seed or jump, and at most MIRROR_HISTORY_S. After either, the observer

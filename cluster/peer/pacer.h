@@ -15,10 +15,10 @@
  * costs it little on a link of its own, and most of its part on a shared one.
  *
  * Invariants
- *   P1  acknowledged <= marked <= sent.
- *   P2  While bulk data waits, a mark is in flight. So no timer is needed.
- *   P3  With nothing in flight, PACER_YIELD_BYTES_MIN may be written.
- *   P4  A pause takes two round trips: urgent frames add no mark that its probe would wait for.
+ *   - acknowledged <= marked <= sent.
+ *   - While bulk data waits, a mark is in flight. So no timer is needed.
+ *   - With nothing in flight, PACER_YIELD_BYTES_MIN may be written.
+ *   - A pause takes two round trips: urgent frames add no mark that its probe would wait for.
  *
  * No I/O and no clock. Zeroed memory is a new connection.
  */

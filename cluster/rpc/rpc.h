@@ -9,22 +9,22 @@
  * handles framing, header compression and flow control.
  *
  * Invariants
- *   R1  ended runs exactly once for each call whose begin has run. The call is freed when ended
- *       returns.
- *   R2  No callback runs inside rpc_send or rpc_finish. Callbacks run in rpc_receive, rpc_take,
- *       rpc_tick, rpc_admit, rpc_resume, rpc_free and budget_run.
- *   R3  A method's message callback receives complete messages, in order, each of at most
- *       RPC_MESSAGE_SIZE_MAX.
- *   R4  Memory is bounded by the calls per connection (RPC_CALLS_MAX), by the bytes that a call may
- *       have received but not consumed (its window), and by rpc_unsent, which senders must respect.
- *   R5  A client that requests much data and reads none is served at most RPC_LARGE_MAX large
- *       responses.
- *   R6  A client that floods the connection (settings, pings, resets, continuations, empty frames)
- *       is disconnected.
- *   R7  All requests and unsent responses are charged to the connection's budget (budget.h).
- *   R8  With rpc_host.requires_authentication, until rpc_authenticate: a message is uncompressed
- * and has at most RPC_UNAUTHENTICATED_MESSAGE_MAX. A connection that holds more than
- *       RPC_UNAUTHENTICATED_MEMORY_MAX, or is 30 s old, is closed.
+ *   - ended runs exactly once for each call whose begin has run. The call is freed when ended
+ *     returns.
+ *   - No callback runs inside rpc_send or rpc_finish. Callbacks run in rpc_receive, rpc_take,
+ *     rpc_tick, rpc_admit, rpc_resume, rpc_free and budget_run.
+ *   - A method's message callback receives complete messages, in order, each of at most
+ *     RPC_MESSAGE_SIZE_MAX.
+ *   - Memory is bounded by the calls per connection (RPC_CALLS_MAX), by the bytes that a call may
+ *     have received but not consumed (its window), and by rpc_unsent, which senders must respect.
+ *   - A client that requests much data and reads none is served at most RPC_LARGE_MAX large
+ *     responses.
+ *   - A client that floods the connection (settings, pings, resets, continuations, empty frames)
+ *     is disconnected.
+ *   - All requests and unsent responses are charged to the connection's budget (budget.h).
+ *   - With rpc_host.requires_authentication, until rpc_authenticate: a message is uncompressed and
+ *     has at most RPC_UNAUTHENTICATED_MESSAGE_MAX. A connection that holds more than
+ *     RPC_UNAUTHENTICATED_MEMORY_MAX, or is 30 s old, is closed.
  *
  * Loop thread only.
  */

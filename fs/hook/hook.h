@@ -2,13 +2,13 @@
  * the attributes of a mount's files have changed. Times are no attributes.
  *
  * Invariants
- *   H1  A run begins after the kernel and the watchers have been told of its revision.
- *   H2  Two runs never overlap, even if the daemon was killed during the first.
- *   H3  A changed path is passed to every run until one succeeds. This survives a crash, and does
- *       not depend on the kv's history.
- *   H4  Nothing blocks the loop, so the command may use the mount.
- *   H5  hook_needs_standstill holds from before a run's revision is chosen until --on-change ends.
- *   H6  With a probe, a revision has succeeded only after a probe of its files has passed.
+ *   - A run begins after the kernel and the watchers have been told of its revision.
+ *   - Two runs never overlap, even if the daemon was killed during the first.
+ *   - A changed path is passed to every run until one succeeds. This survives a crash, and does
+ *     not depend on the kv's history.
+ *   - Nothing blocks the loop, so the command may use the mount.
+ *   - hook_needs_standstill holds from before a run's revision is chosen until --on-change ends.
+ *   - With a probe, a revision has succeeded only after a probe of its files has passed.
  *
  * Its files in the data folder have names that begin with "on-change". Loop thread only.
  */

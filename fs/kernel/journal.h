@@ -7,12 +7,12 @@
  *     kernel ──read──▶ inbox ──journal_keep──▶ slot ──journal_drop──▶ free, but not erased
  *
  * Invariants
- *   J1  A request that was read and has no response is in the inbox or in a slot, unless the
- *       journal is void.
- *   J2  Only requests that the kernel still waits for are resent, each once. So old content of the
- *       inbox and the slots does no harm.
- *   J3  A long request is resent with zeros in place of its end. Only changes are that long, and a
- *       resent change is never executed (fs/restart/restart.h).
+ *   - A request that was read and has no response is in the inbox or in a slot, unless the
+ *     journal is void.
+ *   - Only requests that the kernel still waits for are resent, each once. So old content of the
+ *     inbox and the slots does no harm.
+ *   - A long request is resent with zeros in place of its end. Only changes are that long, and a
+ *     resent change is never executed (fs/restart/restart.h).
  *
  * Loop thread only.
  */

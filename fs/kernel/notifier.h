@@ -7,10 +7,10 @@
  *                    +------ undecided <----+       until the next search for watchers has ended
  *
  * Invariants
- *   Q1  A replay runs after all earlier invalidations.
- *   Q2  Invalidations overtake replays, except for an ordered one and those before it.
- *   Q3  No invalidation waits for the search, which has a thread of its own.
- *   Q4  A change is dropped as unwatched only by a search that began after the change.
+ *   - A replay runs after all earlier invalidations.
+ *   - Invalidations overtake replays, except for an ordered one and those before it.
+ *   - No invalidation waits for the search, which has a thread of its own.
+ *   - A change is dropped as unwatched only by a search that began after the change.
  *
  * The functions are for the loop thread.
  */

@@ -12,8 +12,8 @@
  * pages.
  *
  * Invariants
- *   P1  No page WRITE waits for a job, and no page READ waits while its node is being dropped.
- *   P2  A request waits for at most `timeo` after the last page that its job wrote back.
+ *   - No page WRITE waits for a job, and no page READ waits while its node is being dropped.
+ *   - A request waits for at most `timeo` after the last page that its job wrote back.
  *
  * Loop thread only.
  */

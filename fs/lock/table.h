@@ -13,18 +13,18 @@
  * (KV_ADMIT_MS).
  *
  * Invariants
- *   L1  A lock is published before it is granted, and is released locally before other hosts see
- *       the release.
- *   L2  A save to a file with published locks requires that their key exists. If the lease has
- *       expired, the locks are lost: saves and new locks are rejected until the owners have
- *       released the lost locks.
- *   L3  Only one host at a time holds POSIX locks on a shared memory file (shared.h).
- *   L4  After another host has changed such a database, the first lock on its shared memory file
- *       must be a write lock, whose owner reinitializes the memory. The owner of a read lock would
- *       rely on the stale contents.
- *   L5  All processes that use such a database have each of its files open through the same node;
- *       otherwise they would not share pages and image. A process that opened a file before another
- *       host changed it may have an older node, and is rejected.
+ *   - A lock is published before it is granted, and is released locally before other hosts see
+ *     the release.
+ *   - A save to a file with published locks requires that their key exists. If the lease has
+ *     expired, the locks are lost: saves and new locks are rejected until the owners have
+ *     released the lost locks.
+ *   - Only one host at a time holds POSIX locks on a shared memory file (shared.h).
+ *   - After another host has changed such a database, the first lock on its shared memory file
+ *     must be a write lock, whose owner reinitializes the memory. The owner of a read lock would
+ *     rely on the stale contents.
+ *   - All processes that use such a database have each of its files open through the same node;
+ *     otherwise they would not share pages and image. A process that opened a file before another
+ *     host changed it may have an older node, and is rejected.
  *
  * Loop thread only.
  */

@@ -13,14 +13,14 @@
  *   - The end of a write lock saves the coherent image, and the last unlock dissolves it.
  *
  * Invariants
- *   C1  When a lock call returns, the coherent image includes every earlier save, and the kernel
- *       has its size and no page of another version, on each node that shows it.
- *   C2  A change under the lock is visible through all joined handles when its call returns. If
- *       they are on several nodes, only one node at a time has pages that may be written.
- *   C3  Before a lock ends, dirty pages and staged changes are saved. Otherwise the call fails,
- *       and the changes become a conflict: nothing is saved after its lock has ended.
- *   C4  Changes that were made under a lock are merged with those of other hosts.
- *   C5  A rewrite with unsaved data has joined handles only if it is the coherent image.
+ *   - When a lock call returns, the coherent image includes every earlier save, and the kernel
+ *     has its size and no page of another version, on each node that shows it.
+ *   - A change under the lock is visible through all joined handles when its call returns. If
+ *     they are on several nodes, only one node at a time has pages that may be written.
+ *   - Before a lock ends, dirty pages and staged changes are saved. Otherwise the call fails,
+ *     and the changes become a conflict: nothing is saved after its lock has ended.
+ *   - Changes that were made under a lock are merged with those of other hosts.
+ *   - A rewrite with unsaved data has joined handles only if it is the coherent image.
  *
  * fs/lock decides who gets a lock, and calls this module. Steps may run before a call returns.
  * Loop thread only.

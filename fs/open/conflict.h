@@ -14,10 +14,10 @@
  * A conflict for changes that a crash has lost (is_lost) only names the file.
  *
  * Invariants
- *   C1  A conflict with content is listed once it is durable.
- *   C2  Once the mount serves, operations on the folder run one at a time, in order, and never on
- *       the loop thread.
- *   C3  A lost conflict cannot be read or restored: it would pass for an empty file.
+ *   - A conflict with content is listed once it is durable.
+ *   - Once the mount serves, operations on the folder run one at a time, in order, and never on
+ *     the loop thread.
+ *   - A lost conflict cannot be read or restored: it would pass for an empty file.
  *
  * Loop thread only.
  */

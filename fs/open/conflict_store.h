@@ -12,10 +12,10 @@
  *     content
  *
  * Invariants
- *   S1  A record is written as ".new-NUMBER" and gets its final name only when it is complete and
- *       durable. The name is made durable as well. A record of lost content only has to be
- *       complete; conflict_store_sync makes it durable.
- *   S2  The folder has mode 0700, and each file has mode 0600.
+ *   - A record is written as ".new-NUMBER" and gets its final name only when it is complete and
+ *     durable. The name is made durable as well. A record of lost content only has to be
+ *     complete; conflict_store_sync makes it durable.
+ *   - The folder has mode 0700, and each file has mode 0600.
  *
  * The functions block on disk I/O. Any thread, but concurrent calls must not modify the same
  * record.

@@ -3,10 +3,10 @@
  * folder and fs/request/op_file.c.
  *
  * Invariants
- *   H1  A handle is in its image's list and holds a reference to the image until RELEASE.
- *   H2  All handles of a file at the newest version share one image, node->open->shared, except for
- *       those of rewrites.
- *   H3  At most one save of a file runs at a time (node->open->saver).
+ *   - A handle is in its image's list and holds a reference to the image until RELEASE.
+ *   - All handles of a file at the newest version share one image, node->open->shared, except for
+ *     those of rewrites.
+ *   - At most one save of a file runs at a time (node->open->saver).
  *
  * Loop thread only.
  */

@@ -10,12 +10,12 @@
  * states.c has the transitions between the states, and checks the invariants.
  *
  * Invariants
- *   G1  An image holds a reference to its node throughout its lifetime.
- *   G2  An image exists while a handle refers to it or a save of it is running.
- *   G3  node->pinned_revision is the base version of the node's images that are open for reading.
- *       Rewrites, removed files and pending names pin no version. Nor do joined handles between
- *       their locks (coherence.h).
- *   G4  A rewrite is of a saved file, and is not the shared image.
+ *   - An image holds a reference to its node throughout its lifetime.
+ *   - An image exists while a handle refers to it or a save of it is running.
+ *   - node->pinned_revision is the base version of the node's images that are open for reading.
+ *     Rewrites, removed files and pending names pin no version. Nor do joined handles between
+ *     their locks (coherence.h).
+ *   - A rewrite is of a saved file, and is not the shared image.
  *
  * Loop thread only.
  */

@@ -16,9 +16,9 @@
  * Orphans stay users, so their later output makes one further version.
  *
  * Invariants
- *   O1  No request of a relative (rewrite.h) waits for the orphans.
- *   O2  What is saved after the orphans' save never replaces a later rewrite, not even one of this
- *       host. It becomes a conflict. The same holds for children that outlive a terminated command.
+ *   - No request of a relative (rewrite.h) waits for the orphans.
+ *   - What is saved after the orphans' save never replaces a later rewrite, not even one of this
+ *     host. It becomes a conflict. The same holds for children that outlive a terminated command.
  *
  * Loop thread only.
  */
@@ -42,7 +42,9 @@ enum orphans_state {
 /* The part of an image. */
 struct orphans {
     enum orphans_state state;
-    bool have_outlived; /* the rewrite's save or command, so they cannot replace a later one */
+    /* They are still there after the save of the rewrite, or after its command was terminated. What
+     * they write then must not replace a later rewrite. */
+    bool have_outlived;
     struct fs_timer timer;
 };
 

@@ -12,9 +12,9 @@
  * the handle stands for its invisible opener, as process 0. All others are USER_UNKNOWN.
  *
  * Invariants
- *   U1  Only a handle that can write, and has not been refused, has users.
- *   U2  No close finishes a rewrite while one of its handles has a user.
- *   U3  A doubtful user delays no written data (verdict.h).
+ *   - Only a handle that can write, and has not been refused, has users.
+ *   - No close finishes a rewrite while one of its handles has a user.
+ *   - A doubtful user delays no written data (verdict.h).
  *
  * Loop thread only.
  */

@@ -6,8 +6,8 @@
  * release
  *
  * Invariants
- *   C1  With a copy, no failure of the source ends the daemon.
- *   C2  A first start that ends before client_core_commit leaves no copy, and undoes its enrolment.
+ *   - With a copy, no failure of the source ends the daemon.
+ *   - A first start that ends before client_core_commit leaves no copy, and undoes its enrolment.
  *
  * Loop thread only.
  */

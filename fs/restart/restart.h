@@ -5,13 +5,13 @@
  *     next daemon    restart_open, restart_load, fs_attach, restart_attach, restart_serve
  *
  * Invariants
- *   T1  While it is kept, the table has each id before the kernel gets it, and shows a file as
- *       unsaved before a write to it is acknowledged.
- *   T2  A commit is a state between two steps of the loop. It says which renames the nodes have
- *       followed, so none is followed twice, and none is missed while history has it.
- *   T3  A change that a dead daemon has read is never executed.
- *   T4  A crash passes no unsaved data on. Whoever has written or read it gets errors (lost.h). An
- *       upgrade waits until it is saved, or passes it on if its file is deleted (carry.h).
+ *   - While it is kept, the table has each id before the kernel gets it, and shows a file as
+ *     unsaved before a write to it is acknowledged.
+ *   - A commit is a state between two steps of the loop. It says which renames the nodes have
+ *     followed, so none is followed twice, and none is missed while history has it.
+ *   - A change that a dead daemon has read is never executed.
+ *   - A crash passes no unsaved data on. Whoever has written or read it gets errors (lost.h). An
+ *     upgrade waits until it is saved, or passes it on if its file is deleted (carry.h).
  *
  * Loop thread only.
  */

@@ -10,10 +10,10 @@
  * into one extent.
  *
  * Invariants
- *   R1  Extents are contiguous from 0 to size. None is empty, and each holds a reference to its
- *       chunk.
- *   R2  Chunks copied from another rope are sealed, so a write to either rope does not affect the
- *       other.
+ *   - Extents are contiguous from 0 to size. None is empty, and each holds a reference to its
+ *     chunk.
+ *   - Chunks copied from another rope are sealed, so a write to either rope does not affect the
+ *     other.
  *
  * Zeroed memory is an empty rope. Performs no I/O except through drafts. Loop thread only.
  */

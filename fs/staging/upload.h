@@ -3,12 +3,12 @@
  * are deleted when the mount starts again, or UPLOAD_LEASE_S seconds after its daemon dies.
  *
  * Invariants
- *   U1  A chunk keeps its bytes until the store has acknowledged it. After a failure, it is sent
- *       again with a new id.
- *   U2  At most UPLOAD_TXNS_MAX transactions of up to UPLOAD_TXN_BYTES each are in flight; on a
- *       slow link each has one chunk. That bounds the delay for a small save. A member that is
- *       alone has no network to share, and allows twice as many, so that its log and its store
- *       are written at the same time.
+ *   - A chunk keeps its bytes until the store has acknowledged it. After a failure, it is sent
+ *     again with a new id.
+ *   - At most UPLOAD_TXNS_MAX transactions of up to UPLOAD_TXN_BYTES each are in flight; on a
+ *     slow link each has one chunk. That bounds the delay for a small save. A member that is
+ *     alone has no network to share, and allows twice as many, so that its log and its store
+ *     are written at the same time.
  *
  * Loop thread only.
  */

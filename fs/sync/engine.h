@@ -108,7 +108,7 @@ struct engine_state {
     kv_rev oldest_stored;             /* that of the input, or less */
     bool is_settled;                  /* shown is installed or has a problem, and nothing runs */
     const struct err *problem;        /* why the directory is not as it should be, or NULL */
-    bool is_withheld;  /* unconfirmed files are; installed is the confirmed revision */
+    bool is_withheld;  /* the directory has the confirmed revision instead of a newer one */
     kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
     char exposure[EXPOSURE_TEXT_SIZE]; /* exposure.warning */

@@ -1,13 +1,13 @@
 /* Keeps a file set equal to a prefix of a mirror, and stores its contents as objects.
  *
  * Invariants
- *   X1  Names and modes are those of a mount (proto/layout.h), within 0777. Hard links are copies.
- *   X2  Swap files of editors are left out. An unfinished file (proto/meta.h) is left out too, or
- *       the previous file of its path stays.
- *   X3  An update reads only the keys that have changed. The first one reads all, and so does one
- *       after a reset of the kv's observer, which the export is, or a change in a name above
- *       NAME_SIZE_MAX.
- *   X4  It holds a bounded amount of content in memory, and writes only in export_work.
+ *   - Names and modes are those of a mount (proto/layout.h), within 0777. Hard links are copies.
+ *   - Swap files of editors are left out. An unfinished file (proto/meta.h) is left out too, or
+ *     the previous file of its path stays.
+ *   - An update reads only the keys that have changed. The first one reads all, and so does one
+ *     after a reset of the kv's observer, which the export is, or a change in a name above
+ *     NAME_SIZE_MAX.
+ *   - It holds a bounded amount of content in memory, and writes only in export_work.
  *
  * Loop thread only, apart from export_work.
  */

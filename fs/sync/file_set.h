@@ -1,11 +1,11 @@
 /* One state of a tree of files, without the contents (objects.h).
  *
  * Invariants
- *   F1  A set never changes. One that is derived from another shares its unchanged entries, so
- *       deriving and comparing cost little more than a pointer for each file.
- *   F2  Every path is valid, and its parent is the root or a folder of the set. So no entry lies
- *       outside the root or below a link.
- *   F3  Entries are ordered by file_path_compare.
+ *   - A set never changes. One that is derived from another shares its unchanged entries, so
+ *     deriving and comparing cost little more than a pointer for each file.
+ *   - Every path is valid, and its parent is the root or a folder of the set. So no entry lies
+ *     outside the root or below a link.
+ *   - Entries are ordered by file_path_compare.
  *
  * NULL is the empty set. Pure; any thread.
  */

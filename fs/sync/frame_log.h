@@ -2,9 +2,9 @@
  * and is replaced atomically. Its first frame is a whole state, and each further one a change.
  *
  * Invariants
- *   L1  A frame is durable when its write has succeeded. After a crash or a failed write, it is
- *       either whole or absent.
- *   L2  A torn last append is dropped silently. Damage before that is reported.
+ *   - A frame is durable when its write has succeeded. After a crash or a failed write, it is
+ *     either whole or absent.
+ *   - A torn last append is dropped silently. Damage before that is reported.
  *
  * Errors: IO, NO_SPACE. Blocking; one thread at a time.
  */

@@ -1,16 +1,16 @@
 /* Decides whose owner and ACL a path keeps. Strangers (trusted_path.h) may replace whatever their
  * folders allow, so what is found there must not decide who reads a private file.
  *
- *   A1  The manifest has the identity, owner and ACL of each path. Changes of that very file
- *       count. Another file with other attributes is a *substitute*, and gets the recorded ones.
- *       There is none in a folder that no stranger can write: it may be root's copy of the file,
- *       after a chown that has taken access away.
- *   A2  What a stranger owns in a shared folder of someone else is *planted*, unless the installer
- *       has put it there. So is all that lies in a planted folder. A planted file that was taken
- *       over keeps its owner and ACL only while the source lets everybody read it.
- *   A3  A private file in its place, or in a planted folder, inherits neither group nor ACL.
- *   A4  A private folder protects its files, so neither a substitute nor a planted one can stand
- *       for it where a file has no other protection.
+ *   - The manifest has the identity, owner and ACL of each path. Changes of that very file
+ *     count. Another file with other attributes is a *substitute*, and gets the recorded ones.
+ *     There is none in a folder that no stranger can write: it may be root's copy of the file,
+ *     after a chown that has taken access away.
+ *   - What a stranger owns in a shared folder of someone else is *planted*, unless the installer
+ *     has put it there. So is all that lies in a planted folder. A planted file that was taken
+ *     over keeps its owner and ACL only while the source lets everybody read it.
+ *   - A private file in its place, or in a planted folder, inherits neither group nor ACL.
+ *   - A private folder protects its files, so neither a substitute nor a planted one can stand
+ *     for it where a file has no other protection.
  */
 #ifndef FS_SYNC_INSTALL_ACCESS_H
 #define FS_SYNC_INSTALL_ACCESS_H

@@ -1,17 +1,17 @@
 /* Makes a set of files exist in a directory that belongs to others.
  *
  * Invariants
- *   I1  It writes only below the directory and within the given paths, and follows no link there.
- *   I2  It replaces and removes only what its manifest lists. It takes an existing file over only
- *       at the first installation, if that is a given path, or if it has the published content.
- *       Existing folders are not changed. deletes_strays lifts this within the given folders.
- *   I3  A content that was never published is copied aside, durably, before it goes.
- *   I4  Each file is whole at any time, also after a power loss, unless it is a mount point.
- *   I5  No target changes before all new files are written, so a full disk changes nothing.
- *   I6  A path is pending from before its change until installer_clear_pending, also after a crash.
- *   I7  Apart from inspection, recovery and strays, its system calls depend only on what differs.
- *   I8  Other users cannot lead it to another directory (trusted_path.h), or get a private file by
- *       replacing something in it (install_access.h).
+ *   - It writes only below the directory and within the given paths, and follows no link there.
+ *   - It replaces and removes only what its manifest lists. It takes an existing file over only
+ *     at the first installation, if that is a given path, or if it has the published content.
+ *     Existing folders are not changed. deletes_strays lifts this within the given folders.
+ *   - A content that was never published is copied aside, durably, before it goes.
+ *   - Each file is whole at any time, also after a power loss, unless it is a mount point.
+ *   - No target changes before all new files are written, so a full disk changes nothing.
+ *   - A path is pending from before its change until installer_clear_pending, also after a crash.
+ *   - Apart from inspection, recovery and strays, its system calls depend only on what differs.
+ *   - Other users cannot lead it to another directory (trusted_path.h), or get a private file by
+ *     replacing something in it (install_access.h).
  *
  * A missing directory is created. A path that enters the scope has its own first installation; one
  * that leaves it keeps its files. Without privileges, files always get u+r, and folders u+rwx.

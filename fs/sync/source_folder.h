@@ -2,10 +2,10 @@
  * written.
  *
  * Invariants
- *   S1  A run finds exactly its source, whatever an earlier run has done to the folder. Only the
- *       times of files, and their order in a listing, depend on earlier sources.
- *   S2  What a run has written there, such as a decrypted file, stays only until the next call.
- *   S3  Nothing is flushed, so the folder of an earlier process is never used.
+ *   - A run finds exactly its source, whatever an earlier run has done to the folder. Only the
+ *     times of files, and their order in a listing, depend on earlier sources.
+ *   - What a run has written there, such as a decrypted file, stays only until the next call.
+ *   - Nothing is flushed, so the folder of an earlier process is never used.
  *
  * An unchanged file costs a stat, and on a tmpfs a read, in each cleaning. It costs the same in a
  * preparation, unless the folder is watched (folder_watch.h) and nothing has modified it.

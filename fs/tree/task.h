@@ -6,10 +6,10 @@
  * result.
  *
  * Invariants
- *   K1  At most one kv request is in flight. Its response (task->kv) is valid until the next
- *       task_prepare or the end of the task.
- *   K2  Memory in task->arena is valid until task_clear.
- *   K3  After an interrupt, every kv request completes promptly with CANCELED.
+ *   - At most one kv request is in flight. Its response (task->kv) is valid until the next
+ *     task_prepare or the end of the task.
+ *   - Memory in task->arena is valid until task_clear.
+ *   - After an interrupt, every kv request completes promptly with CANCELED.
  *
  * Loop thread only.
  */

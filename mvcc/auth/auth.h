@@ -5,8 +5,8 @@
  *                              and the writer's table
  *
  * Invariants
- *   U1  The writer's table matches the rows after auth_load and after each auth_apply.
- *   U2  Readers see the table only as of a complete batch, as with all other state.
+ *   - The writer's table matches the rows after auth_load and after each auth_apply.
+ *   - Readers see the table only as of a complete batch, as with all other state.
  *
  * This module never handles clocks, plaintext passwords or tokens; see cluster/api/auth for those.
  *

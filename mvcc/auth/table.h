@@ -5,12 +5,12 @@
  *     user --(role names)--> roles --> permissions: a key range, with read or write access
  *
  * Invariants
- *   T1  A table with more than one reference is immutable, as is a user or role that belongs to
- *       more than one table.
- *   T2  Creating a user, setting the password of a user, or enabling authentication invalidates all
- *       credentials for that user that date from an earlier revision.
- *   T3  Only the root role can access keys in the system range. While authentication is disabled,
- *       no client can.
+ *   - A table with more than one reference is immutable, as is a user or role that belongs to
+ *     more than one table.
+ *   - Creating a user, setting the password of a user, or enabling authentication invalidates all
+ *     credentials for that user that date from an earlier revision.
+ *   - Only the root role can access keys in the system range. While authentication is disabled,
+ *     no client can.
  *
  * Threads: any thread that holds a reference may read a table.
  */

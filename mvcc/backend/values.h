@@ -10,24 +10,24 @@
  * no value files.
  *
  * Invariants
- *   V1  Durability. A value and the name of its file are synced before a table with its pointer can
- *       be written. So backend.h's rule holds: when a log is gone, its rows are durable.
- *   V2  Checkpoints. Values do not fill the write buffer. values_tend makes its rows durable after
- *       at most VALUES_CHECKPOINT_MAX bytes of values; otherwise the writer does, at twice as much.
- *   V3  Deletion. A file is deleted only when no row points into it, that state is durable, and all
- *       older snapshots, iterators and gets have ended.
- *   V4  Collection and migration change no row's value. They keep no state on disk, so after a
- *       crash they begin again.
- *   V5  Format. No value file is written before values_enable, so older releases can open or
- *       receive the store until then.
- *   V6  Damage. Each read verifies the checksum in the pointer. A wrong checksum, a bad sector, and
- *       a short or missing file are CORRUPT for the rows concerned, and are noted in findings.h.
- *       Other rows are still served. A repair appends the value again.
- *   V7  Full disk. A failed append or sync fails the write, and each later one, as in backend.h.
- *       forget_logs deletes the values whose pointers were lost with LevelDB's log. The collector
- *       copies nothing unless there is space for it.
- *   V8  Copies. While an iterator is open, the tables of any later MANIFEST and the value files
- *       that are listed after reading it form a store (mvcc/home/home_leveldb_copy.c).
+ *   - Durability. A value and the name of its file are synced before a table with its pointer can
+ *     be written. So backend.h's rule holds: when a log is gone, its rows are durable.
+ *   - Checkpoints. Values do not fill the write buffer. values_tend makes its rows durable after
+ *     at most VALUES_CHECKPOINT_MAX bytes of values; otherwise the writer does, at twice as much.
+ *   - Deletion. A file is deleted only when no row points into it, that state is durable, and all
+ *     older snapshots, iterators and gets have ended.
+ *   - Collection and migration change no row's value. They keep no state on disk, so after a
+ *     crash they begin again.
+ *   - Format. No value file is written before values_enable, so older releases can open or
+ *     receive the store until then.
+ *   - Damage. Each read verifies the checksum in the pointer. A wrong checksum, a bad sector, and
+ *     a short or missing file are CORRUPT for the rows concerned, and are noted in findings.h.
+ *     Other rows are still served. A repair appends the value again.
+ *   - Full disk. A failed append or sync fails the write, and each later one, as in backend.h.
+ *     forget_logs deletes the values whose pointers were lost with LevelDB's log. The collector
+ *     copies nothing unless there is space for it.
+ *   - Copies. While an iterator is open, the tables of any later MANIFEST and the value files
+ *     that are listed after reading it form a store (mvcc/home/home_leveldb_copy.c).
  *
  * Threads: any, beside the writer, unless noted.
  */

@@ -2,11 +2,11 @@
  * versions have the source's revisions and times, so its readers need no special rules.
  *
  * Invariants
- *   C1  Each revision is one batch. Only pieces are written ahead of it, which no reader can reach.
- *       Those of an abandoned revision are removed when the next one begins, also after a restart.
- *   C2  A seed is written in many batches. The copy is complete with the last one.
- *   C3  Memory is bounded by the keys and small values of one revision.
- *   C4  A jump is one batch too. That compacts the copy, so no reader can reach a state in between.
+ *   - Each revision is one batch. Only pieces are written ahead of it, which no reader can reach.
+ *     Those of an abandoned revision are removed when the next one begins, also after a restart.
+ *   - A seed is written in many batches. The copy is complete with the last one.
+ *   - Memory is bounded by the keys and small values of one revision.
+ *   - A jump is one batch too. That compacts the copy, so no reader can reach a state in between.
  *
  * Threads: one writer; readers as in store.h.
  */

@@ -3,12 +3,12 @@
  * propagates the change to the other names at the end of the transaction.
  *
  * Invariants, after each transaction
- *   K1  Column n lists, by file id, exactly the keys whose record has a link count. A file stays
- *       listed when only one name remains, so that a mount that opened it by another name can still
- *       find it.
- *   K2  The keys of a file share one value row and have equivalent records. The link count equals
- *       the number of keys.
- *   K3  The shared value is counted once in the live bytes.
+ *   - Column n lists, by file id, exactly the keys whose record has a link count. A file stays
+ *     listed when only one name remains, so that a mount that opened it by another name can still
+ *     find it.
+ *   - The keys of a file share one value row and have equivalent records. The link count equals
+ *     the number of keys.
+ *   - The shared value is counted once in the live bytes.
  *
  * Threads: writer only, except for functions that take a view. All functions can return IO and
  * CORRUPT.

@@ -9,10 +9,10 @@
  * A chunk is a key, so quota, history, compaction and store copies need no special handling for it.
  *
  * Invariants
- *   P1  Column p counts the live keys whose lists refer to a chunk. A chunk has a lease if and only
- *       if it has no count.
- *   P2  A chunk is immutable, and no request can delete a published chunk.
- *   P3  At every revision, all chunks of every live list are live.
+ *   - Column p counts the live keys whose lists refer to a chunk. A chunk has a lease if and only
+ *     if it has no count.
+ *   - A chunk is immutable, and no request can delete a published chunk.
+ *   - At every revision, all chunks of every live list are live.
  *
  * Threads: writer only. All fallible functions can return IO and CORRUPT.
  */

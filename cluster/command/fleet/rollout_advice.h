@@ -2,10 +2,10 @@
  * the one source of these texts for "rollout status", "publish", "wait" and the web page.
  *
  * Invariants
- *   A1  Each command is complete: a shell on the member runs it as it is. Only without
- *       advice_facts.data, it has the placeholder MOUNT.
- *   A2  No command promotes a change that may have harmed a host.
- *   A3  All texts are escaped for a terminal, and have no line end.
+ *   - Each command is complete: a shell on the member runs it as it is. Only without
+ *     advice_facts.data, it has the placeholder MOUNT.
+ *   - No command promotes a change that may have harmed a host.
+ *   - All texts are escaped for a terminal, and have no line end.
  *
  * tests/script/rollout-advice runs the commands. Pure.
  */

@@ -12,15 +12,15 @@
  * compaction.
  *
  * Invariants
- *   F1  Each write requires the record to be as it was read. One that deletes the mark of changes
- *       requires that too, so no change is confirmed or taken unseen.
- *   F2  A restore requires the folder to be as it was in the target, except for keys with a lease
- *       and swap files. Without an abort, one job must have made all edits that remain.
- *   F3  All else is derived again from what is stored, so any leader can continue at any point.
- *   F4  A write that admits hosts or confirms requires that all edits were examined for a
- *       withdrawal, unless they never pause.
- *   F5  A rollback is confirmed without an attempt only if it equals the confirmed state.
- *   F6  No host is admitted to a target that replaces a confirmed file by an unfinished one.
+ *   - Each write requires the record to be as it was read. One that deletes the mark of changes
+ *     requires that too, so no change is confirmed or taken unseen.
+ *   - A restore requires the folder to be as it was in the target, except for keys with a lease
+ *     and swap files. Without an abort, one job must have made all edits that remain.
+ *   - All else is derived again from what is stored, so any leader can continue at any point.
+ *   - A write that admits hosts or confirms requires that all edits were examined for a
+ *     withdrawal, unless they never pause.
+ *   - A rollback is confirmed without an attempt only if it equals the confirmed state.
+ *   - No host is admitted to a target that replaces a confirmed file by an unfinished one.
  *
  * Jobs, withdrawals, delays, and the last two invariants need LEVEL_SAFEGUARDS.
  *

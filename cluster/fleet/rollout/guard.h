@@ -12,10 +12,10 @@
  * back to the state before both, and not to each other's.
  *
  * Invariants
- *   G1  A rollback needs the guard and deletes it in its revision. So it happens at most once, and
- *       never after the command has reported that there is none.
- *   G2  A rollback removes only guarded publishes, and no other change.
- *   G3  The leader stores nothing. A new one watches again, for the whole timeout.
+ *   - A rollback needs the guard and deletes it in its revision. So it happens at most once, and
+ *     never after the command has reported that there is none.
+ *   - A rollback removes only guarded publishes, and no other change.
+ *   - The leader stores nothing. A new one watches again, for the whole timeout.
  *
  * Loop thread only.
  */

@@ -1,15 +1,15 @@
 /* Remembers which hosts were healthy without a change, so that it cannot pass by breaking those
  * that do not have it yet, for example by taking all connections of their database.
  *
- *   H1  A host is healthy once its probe has passed a test of the confirmed files. Until the change
- *       reaches its first host, only the present result counts.
- *   H2  If a host has succeeded with the change, and more than a tenth of the connected hosts were
- *       healthy and now fail their probe without it, those are its suspected victims. Only their
- *       result with the change can tell: it may as well be their cure.
- *   H3  The memory carries over to an attempt that shares a changed file with the last one and
- *       begins within HEALTH_KEPT_MS. Otherwise the victims would count as failing before. Hosts
- *       that were healthy when they got the change are forgotten; losses.h deals with them.
- *   H4  Attempts without edits (extent.h) are left out, since a heartbeat may precede any repeat.
+ *   - A host is healthy once its probe has passed a test of the confirmed files. Until the change
+ *     reaches its first host, only the present result counts.
+ *   - If a host has succeeded with the change, and more than a tenth of the connected hosts were
+ *     healthy and now fail their probe without it, those are its suspected victims. Only their
+ *     result with the change can tell: it may as well be their cure.
+ *   - The memory carries over to an attempt that shares a changed file with the last one and
+ *     begins within HEALTH_KEPT_MS. Otherwise the victims would count as failing before. Hosts
+ *     that were healthy when they got the change are forgotten; losses.h deals with them.
+ *   - Attempts without edits (extent.h) are left out, since a heartbeat may precede any repeat.
  *
  * Pure.
  */

@@ -1,18 +1,18 @@
 /* Remembers the hosts that failed attempts have left broken, so that a repeated change does not
  * break one more host each time.
  *
- *   L1  An attempt that ends unconfirmed before its last step lists its hosts in a loss. The damage
- *       may show later, so that includes those that look healthy, unless their --check has
- *       rejected the target or they are unaffected. Hosts that have stopped cleanly are listed only
- *       if repeated stops have failed the rollout (steps.h). A host is in at most one loss.
- *   L2  A host leaves the list when it has recovered or is revoked, but not while it is admitted:
- *       its success with a target counts only after the bake, unless it is unaffected.
- *   L3  A listed host must succeed first if the target contains the whole change of its loss, or if
- *       there are two losses since the last confirmation. Only hosts that can be admitted to the
- *       target count for this.
- *   L4  A host that was failing before may only have been starting, so it is listed too. A loss of
- *       such hosts counts only towards those two. So does the loss of an attempt with only times
- *       and swap files, which every target would contain.
+ *   - An attempt that ends unconfirmed before its last step lists its hosts in a loss. The damage
+ *     may show later, so that includes those that look healthy, unless their --check has
+ *     rejected the target or they are unaffected. Hosts that have stopped cleanly are listed only
+ *     if repeated stops have failed the rollout (steps.h). A host is in at most one loss.
+ *   - A host leaves the list when it has recovered or is revoked, but not while it is admitted:
+ *     its success with a target counts only after the bake, unless it is unaffected.
+ *   - A listed host must succeed first if the target contains the whole change of its loss, or if
+ *     there are two losses since the last confirmation. Only hosts that can be admitted to the
+ *     target count for this.
+ *   - A host that was failing before may only have been starting, so it is listed too. A loss of
+ *     such hosts counts only towards those two. So does the loss of an attempt with only times
+ *     and swap files, which every target would contain.
  *
  * Pure.
  */

@@ -3,9 +3,9 @@
  * reports. Those would mislead: a host that never got an undone change has a later revision.
  *
  * Invariants
- *   V1  Each host of the view is unconcerned, ignored, or counted under exactly one standing.
- *   V2  A host whose files have changed again is applied only if its success was seen before that.
- *   V3  For the hosts of a guard, the command and the leader find the same failures in one view.
+ *   - Each host of the view is unconcerned, ignored, or counted under exactly one standing.
+ *   - A host whose files have changed again is applied only if its success was seen before that.
+ *   - For the hosts of a guard, the command and the leader find the same failures in one view.
  *
  * Pure.
  */

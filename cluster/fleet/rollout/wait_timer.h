@@ -1,12 +1,12 @@
 /* The default timeout of a wait for a staged change: WAIT_TIMER_MS without progress.
  *
- *   T1  Progress is a point that the wait has not seen before: a later step, more hosts or results
- *       within a step, the undo, or the result of an earlier rollout. So an attempt that restarts
- *       makes no progress until it passes the ones before it.
- *   T2  A bake postpones the timeout, also after a restart. But after the last progress, it does so
- *       only for the time that WAIT_TIMER_ATTEMPTS whole attempts can bake. So the wait also ends
- *       if restarts never stop, or if no leader updates the record.
- *   T3  The wait for a new file postpones it likewise, by at most its own length.
+ *   - Progress is a point that the wait has not seen before: a later step, more hosts or results
+ *     within a step, the undo, or the result of an earlier rollout. So an attempt that restarts
+ *     makes no progress until it passes the ones before it.
+ *   - A bake postpones the timeout, also after a restart. But after the last progress, it does so
+ *     only for the time that WAIT_TIMER_ATTEMPTS whole attempts can bake. So the wait also ends
+ *     if restarts never stop, or if no leader updates the record.
+ *   - The wait for a new file postpones it likewise, by at most its own length.
  *
  * Pure.
  */

@@ -2,11 +2,11 @@
  * (mvcc/backend/findings.h), keeps it on the disk, and finds out which files it affects.
  *
  * Invariants
- *   D1  Damage ends only when it is known to be gone: the value was read intact or was deleted, the
- *       store was replaced, or a whole check has found nothing. A restart does not end it.
- *   D2  A damaged value that only history refers to does not make the member unhealthy. It is still
- *       repaired, and the store is not sent to others until then.
- *   D3  Rows that contradict each other are not damage. They stop the member.
+ *   - Damage ends only when it is known to be gone: the value was read intact or was deleted, the
+ *     store was replaced, or a whole check has found nothing. A restart does not end it.
+ *   - A damaged value that only history refers to does not make the member unhealthy. It is still
+ *     repaired, and the store is not sent to others until then.
+ *   - Rows that contradict each other are not damage. They stop the member.
  *
  * Loop thread only, except for the run functions of the jobs.
  */

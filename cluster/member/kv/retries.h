@@ -4,9 +4,9 @@
  * while it is at capacity or hands over. Duplicates are harmless (propose.h), but they would flood
  * a slow link. A proposal that is not in this member's log is repeated:
  *
- *   R1  under a new leader, and after the store was replaced;
- *   R2  when messages to the leader are reported as lost;
- *   R3  after PROPOSAL_PATIENCE_NS plus the cluster's delay, if the link to the leader is idle.
+ *   - under a new leader, and after the store was replaced;
+ *   - when messages to the leader are reported as lost;
+ *   - after PROPOSAL_PATIENCE_NS plus the cluster's delay, if the link to the leader is idle.
  *
  * On a busy link, its entry may still be on its way back. The member then requests a receipt, the
  * leader's last index, behind its proposals. It repeats those that are still missing when its own

@@ -6,14 +6,14 @@
  * API calls (cluster/api/guard.h). Status and metrics do not wait.
  *
  * Invariants
- *   U1  The start is not done before the log is replayed up to its commit index. That includes
- *       every entry that was applied before a kill (startup_recover_commit), or more than
- *       COMMIT_FLUSH_NS and a flush before a loss of power (flow.c).
- *   U2  With a quorum, the start is done when the index of one ReadIndex is applied.
- *   U3  A member that cannot catch up gives that up after a while. As long as it knows a leader, it
- *       does so only if it has applied all the log that it started with.
- *   U4  STARTUP_DONE is final, because the applied index of a running member never falls
- *       (storage/reopen.h, storage/transfer.h).
+ *   - The start is not done before the log is replayed up to its commit index. That includes
+ *     every entry that was applied before a kill (startup_recover_commit), or more than
+ *     COMMIT_FLUSH_NS and a flush before a loss of power (flow.c).
+ *   - With a quorum, the start is done when the index of one ReadIndex is applied.
+ *   - A member that cannot catch up gives that up after a while. As long as it knows a leader, it
+ *     does so only if it has applied all the log that it started with.
+ *   - STARTUP_DONE is final, because the applied index of a running member never falls
+ *     (storage/reopen.h, storage/transfer.h).
  *
  * Loop thread only.
  */

@@ -21,14 +21,14 @@
  * first contact if the copy is in use, otherwise after they had MEETING_NS to respond.
  *
  * Invariants
- *   R1  Only the copy decides. Queries and responses change nothing, so they can be lost or
- *       repeated.
- *   R2  The verdict is durable before it takes effect, and never changes. So one side stops,
- *       whichever member restarts.
- *   R3  The copy checks its saves and fails in the same turn, so it never stops with an
- *       acknowledged save.
- *   R4  An old member checks its saves again when it stops. A save after its response is kept in
- *       its folder, and reported.
+ *   - Only the copy decides. Queries and responses change nothing, so they can be lost or
+ *     repeated.
+ *   - The verdict is durable before it takes effect, and never changes. So one side stops,
+ *     whichever member restarts.
+ *   - The copy checks its saves and fails in the same turn, so it never stops with an
+ *     acknowledged save.
+ *   - An old member checks its saves again when it stops. A save after its response is kept in
+ *     its folder, and reported.
  *
  * If the copy's original still runs, the old members reject the copy as a clone and do not stop.
  *

@@ -7,17 +7,17 @@
  * other members, and exits. No later start serves from that folder.
  *
  * Invariants
- *   W1  No Raft message is sent on a new connection until the disk is confirmed (witness_gate.c).
- *   W2  A position is reported only when it is durable, and only on a confirmed connection. A
- *       process that never served therefore leaves no trace, and cannot make another process appear
- *       rolled back.
- *   W3  A member validates only itself. A delayed report is still within its start history, so no
- *       delay can retire a healthy member.
- *   W4  Positions seen of peers are written with the next flush: immediately for a new start,
- *       otherwise within WITNESS_KEEP_NS.
- *   W5  While a connection to one process of a member is open, another process is accepted only if
- *       it takes precedence: by being confirmed or, failing that, by running at the address
- *       recorded in the membership.
+ *   - No Raft message is sent on a new connection until the disk is confirmed (witness_gate.c).
+ *   - A position is reported only when it is durable, and only on a confirmed connection. A
+ *     process that never served therefore leaves no trace, and cannot make another process appear
+ *     rolled back.
+ *   - A member validates only itself. A delayed report is still within its start history, so no
+ *     delay can retire a healthy member.
+ *   - Positions seen of peers are written with the next flush: immediately for a new start,
+ *     otherwise within WITNESS_KEEP_NS.
+ *   - While a connection to one process of a member is open, another process is accepted only if
+ *     it takes precedence: by being confirmed or, failing that, by running at the address
+ *     recorded in the membership.
  *
  * Members of the first release send no reports. They confirm every disk, and nothing is known about
  * their own.
