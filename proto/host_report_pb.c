@@ -1,3 +1,5 @@
+/* Encodes and decodes what a host reports about its files and hooks, and puts failures into words
+ * (host_report.h). */
 #include "proto/host_report.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Appends bytes as a JSON string (json_text.h). */
 #include "proto/json_text.h"
 
 #include <ctype.h>

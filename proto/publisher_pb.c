@@ -1,3 +1,5 @@
+/* The stored form of publishing credentials and of the receipts of their changes, and which keys a
+ * credential covers (publisher.h). */
 #include "proto/publisher.h"
 
 #include <inttypes.h>

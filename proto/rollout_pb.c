@@ -1,3 +1,5 @@
+/* Encodes and decodes the stored record of a rollout, and its list of admitted hosts. rollout.h
+ * explains the fields, and proto/schema/rollout.proto numbers them. */
 #include "proto/rollout.h"
 
 #include "proto/base/wire.h"

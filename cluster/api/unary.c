@@ -1,3 +1,6 @@
+/* The common path of the etcd calls that have one request and one response, such as Range and Put
+ * (unary.h). It authenticates the client, submits the kv request that the service has filled in,
+ * and has the service send the response. */
 #include "cluster/api/unary.h"
 
 #include <stdlib.h>
@@ -46,7 +49,8 @@ static void on_settled(struct settle_wait *wait)
     finish(container_of(wait, struct unary, settle));
 }
 
-/* Leases take keys along. */
+/* Delays the response to a write until the mount of this host shows it. Revoking a lease counts,
+ * because that deletes its keys. Returns true if on_settled follows. */
 static bool wait_for_invalidation(struct unary *unary)
 {
     struct api *api = unary->api;

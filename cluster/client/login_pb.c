@@ -1,3 +1,4 @@
+/* Encodes a login to an etcd API server, and decodes the token in its response (login.h). */
 #include "cluster/client/login.h"
 
 #include "proto/base/check.h"

@@ -1,3 +1,5 @@
+/* "concordfs snapshot save": downloads a backup, makes it durable under its name, and prunes older
+ * ones. backup_save.h has the order of these steps. */
 #include "cluster/command/backup_save.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Downloads a backup from an etcd API server to a file (download.h). */
 #include "cluster/command/download.h"
 
 #include <openssl/evp.h>

@@ -1,3 +1,4 @@
+/* The helpers with which commands build and print their --json output (pack.h). */
 #include "cluster/command/pack.h"
 
 #include <inttypes.h>

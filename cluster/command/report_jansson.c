@@ -1,3 +1,4 @@
+/* Prints "status --json" and "member list --json" (report.h), with the helpers of pack.h. */
 #include "cluster/command/report.h"
 
 #include <inttypes.h>

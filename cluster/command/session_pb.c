@@ -1,3 +1,4 @@
+/* Keeps the lease of a lock or an election alive, through the etcd API (session.h). */
 #include "cluster/command/session.h"
 
 #include "cluster/client/patience.h"

@@ -1,3 +1,7 @@
+/* Finds out, for commands such as "host list" and "wait", which hosts exist and how far each is
+ * with the last change of its prefix (survey.h). survey_open reads the hosts' records and the
+ * history of their prefixes once. Each poll then fetches the new reports, and has verdict.h judge
+ * them. */
 #include "cluster/command/survey.h"
 
 #include <inttypes.h>
@@ -18,6 +22,8 @@ static_assert(REPORT_ADDRESS_SIZE == FLEET_ADDRESS_SIZE, "and their addresses");
 
 /* ---- prefixes ---- */
 
+/* Finds the last changes of prefix that its hosts are expected to have. If history has none, its
+ * oldest revision is a lower bound for what they need. */
 static enum err_code find_changes(struct survey *survey, struct survey_prefix *prefix,
                                   struct err *err)
 {
@@ -82,6 +88,7 @@ static bool is_in_group(const struct survey *survey, const char *group)
     return !survey->options.group || strcmp(survey->options.group, group) == 0;
 }
 
+/* Returns true if the options folder and only_changed select the hosts of prefix. */
 static bool is_concerned(const struct survey *survey, const struct survey_prefix *prefix)
 {
     const struct history_scope *folder = survey->options.folder;
@@ -93,6 +100,7 @@ static bool is_concerned(const struct survey *survey, const struct survey_prefix
            prefix->judged.wanted.revision == survey->options.revision;
 }
 
+/* Returns true if a rollout has already answered for the hosts of prefix (options.settled). */
 static bool is_settled(const struct survey *survey, const struct survey_prefix *prefix)
 {
     const struct survey_settled *settled = survey->options.settled;
@@ -235,6 +243,7 @@ static const struct fleet_mount *find_mount_record(const struct survey *survey, 
     return NULL;
 }
 
+/* A member's own mount counts as a host too, if it reports the results of --on-change. */
 static enum err_code add_mount(struct survey *survey, const struct report_source *member,
                                struct roster_host *ret, struct err *err)
 {
@@ -254,6 +263,7 @@ static enum err_code add_mount(struct survey *survey, const struct report_source
     return ERR_OK;
 }
 
+/* Joins the hosts with their newest reports. Members' mounts come and go, so it lists them anew. */
 static enum err_code fill_view(struct survey *survey, struct err *err)
 {
     enum err_code code = ERR_OK;

@@ -1,3 +1,4 @@
+/* Encodes and decodes the messages between a client host and a member (host_protocol.h). */
 #include "cluster/fleet/host_protocol.h"
 
 #include "proto/base/wire.h"

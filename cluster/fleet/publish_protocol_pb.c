@@ -1,3 +1,5 @@
+/* Encodes and decodes the messages between a member and a machine that publishes with a credential
+ * (publish_protocol.h). */
 #include "cluster/fleet/publish_protocol.h"
 
 #include "proto/base/limits.h"

@@ -1,3 +1,5 @@
+/* The keys and the encoding of what a cluster stores about its client hosts and their invitations.
+ * records.h lists the keys, and proto/schema/fleet.proto has the values. */
 #include "cluster/fleet/records.h"
 
 #include <inttypes.h>

@@ -1,3 +1,5 @@
+/* The table of the hosts' latest reports, and the encoding of the pages that copy its changes to
+ * other members and to commands (report_table.h). */
 #include "cluster/fleet/report_table.h"
 
 #include "proto/base/hash.h"

@@ -1,3 +1,4 @@
+/* Copies the users, roles and permissions of a running etcd into the new cluster (accounts.h). */
 #include "cluster/import/accounts.h"
 
 #include "cluster/import/source_pb.h"

@@ -1,4 +1,5 @@
-/* The table of parts, and the turn. */
+/* A member consists of parts, such as its leases or its log. This file lists them, and runs a turn:
+ * one iteration of the event loop, which calls each part in each phase (part/part.h). */
 #include <stddef.h>
 
 #include "cluster/member/node_internal.h"

@@ -1,3 +1,6 @@
+/* The connection of a host that gets its files from etcd (etcd_link.h). grpc_link.h keeps it open,
+ * and calls back to choose an endpoint, and with each response. This file adds the login: after
+ * connecting, and when a token is rejected, after which it sends the same request again. */
 #include "cluster/mirror/etcd_link.h"
 
 #include <errno.h>
@@ -83,6 +86,7 @@ static void log_in(struct etcd_link *link)
     buf_release(&password);
 }
 
+/* An etcd without authentication refuses the login. The link then goes on without a token. */
 static void on_logged_in(struct etcd_link *link, struct bytes response, const struct err *err)
 {
     static const struct err malformed = {ERR_NO_LEADER, "the response to the login is malformed"};
@@ -104,6 +108,7 @@ static void on_logged_in(struct etcd_link *link, struct bytes response, const st
 
 /* ---- receiving ---- */
 
+/* Turns etcd's status into an error. NO_LEADER stands for all that another attempt may cure. */
 static void describe_status(enum grpc_status status, struct bytes text, struct err *ret)
 {
     char *message = bytes_to_text(text);
@@ -165,6 +170,7 @@ static void on_connected(void *context, const struct member_key *key)
     link->path = NULL;
     link->login_count = 0;
     link->is_logging_in = false;
+    /* With this header, an etcd member without a leader fails our calls, and we try the next. */
     grpc_link_set_header(link->grpc, "hasleader", BYTES_LITERAL("true"));
     if (link->options->user)
         log_in(link);
@@ -172,6 +178,8 @@ static void on_connected(void *context, const struct member_key *key)
         link->events->connected(link);
 }
 
+/* Goes on to the next endpoint. When all have failed, it reports one failure of that round, and
+ * prefers a specific one, such as a refused login, to an endpoint that is merely unavailable. */
 static void on_lost(void *context, struct grpc_loss *loss)
 {
     struct etcd_link *link = context;

@@ -1,3 +1,5 @@
+/* Encodes and decodes the ranges and watches with which a host gets its files from etcd
+ * (etcd_messages.h). */
 #include "cluster/mirror/etcd_messages.h"
 
 #include <stdlib.h>

@@ -1,3 +1,5 @@
+/* A host's gRPC connection to its source, which reconnects by itself, on libuv. grpc_link.h has its
+ * states. */
 #include "cluster/mirror/grpc_link.h"
 
 #include <stdlib.h>

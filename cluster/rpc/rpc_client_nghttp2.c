@@ -1,3 +1,4 @@
+/* The client side of a gRPC connection, on nghttp2 and without I/O (rpc_client.h). */
 #include "cluster/rpc/rpc_client.h"
 
 #include <nghttp2/nghttp2.h>

@@ -1,3 +1,5 @@
+/* Opens and runs a member's servers for etcd clients, for metrics and for client hosts
+ * (clients.h). */
 #include "cluster/serve/clients.h"
 
 #include <stdio.h>

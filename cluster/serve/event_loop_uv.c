@@ -1,3 +1,4 @@
+/* The event loop of a daemon and its worker threads, on libuv (event_loop.h). */
 #include "cluster/serve/event_loop.h"
 
 #include <pthread.h>

@@ -1,3 +1,6 @@
+/* The ledger remembers which files have changed since --on-change last succeeded, so that the next
+ * run is told of them, even after a crash. It has one entry for each key, with a fingerprint of its
+ * state. ledger.h has the format of its file. */
 #include "fs/hook/ledger.h"
 
 #include <stdio.h>
@@ -16,7 +19,8 @@ enum frame_flag { FLAG_DUE = 1 << 0, FLAG_CLEARS_PENDING = 1 << 1 };
 struct entry {
     struct hash_link by_key;
     struct list pending, unsaved; /* each points at itself if it is not in that list */
-    uint64_t fingerprint, scan;
+    uint64_t fingerprint;         /* 0: the key is deleted; the entry stays while that is pending */
+    uint64_t scan;                /* the last one that has seen the key */
     size_t size;
     uint8_t key[];
 };
@@ -70,6 +74,7 @@ static void change(struct ledger *ledger, struct entry *entry, uint64_t fingerpr
     entry->fingerprint = fingerprint;
 }
 
+/* After a successful run. The entries of deleted keys are no longer needed. */
 static void clear_pending(struct ledger *ledger)
 {
     for (struct list *link; (link = list_pop_front(&ledger->pending));) {
@@ -172,6 +177,7 @@ static void append_escaped(struct buf *ret, struct bytes path)
     }
 }
 
+/* Returns the line of the command's input for key: its path, with control characters escaped. */
 static char *line_of(const struct ledger *ledger, struct bytes key)
 {
     struct buf path = {0}, line = {0};

@@ -8,8 +8,8 @@
  *
  *     frame   = size (le64), crc32c (le32), payload
  *     payload = format, flags, outcome, exit status (a byte each), setup, revision (le64 each),
- *               message (varint size, bytes), { pending (byte), fingerprint (le64), key (as
- * message) }
+ *               message (varint size, bytes), { entry }
+ *     entry   = pending (byte), fingerprint (le64), key (varint size, bytes)
  *
  * No I/O.
  */

@@ -1,5 +1,6 @@
-/* The output of one run: logs its first and last lines, and keeps the cause for the report.
- * Memory and log are bounded, whatever the command prints. No I/O. */
+/* Takes the output of one run of a hook, such as --on-change. It logs the first and last lines, and
+ * keeps the line that names the cause of a failure, for the host's report. Memory and log are
+ * bounded, whatever the command prints. No I/O. */
 #ifndef FS_HOOK_TRANSCRIPT_H
 #define FS_HOOK_TRANSCRIPT_H
 

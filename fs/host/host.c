@@ -1,3 +1,6 @@
+/* Connects the parts of a client mount or sync client, and gives each its turn. host.h has a
+ * picture of them. The *owner* is the program or simulator that runs this loop, and the *output*
+ * presents the files: as a mount, or in a directory (output.h). */
 #include "fs/host/host.h"
 
 #include <stdlib.h>
@@ -82,6 +85,7 @@ void host_note_source(struct host *host)
         host->options.owner->observe(host->options.context, &state);
 }
 
+/* Any failure is an outage. One that no retry can end is also a refusal, which is logged once. */
 void host_note_outage(struct host *host, const struct err *why)
 {
     host->outage = *why;
@@ -149,6 +153,8 @@ static int64_t turn_gate(struct host *host, bool may_check)
     return due_ns;
 }
 
+/* The output is called between the parts, so that it can keep the shown files still, and keep the
+ * gate from running or from beginning a check. */
 int64_t host_turn(struct host *host)
 {
     struct host_output *output = host->options.output;

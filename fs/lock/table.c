@@ -1,3 +1,6 @@
+/* The flock and fcntl locks of one mount, by file (struct locked). This file queues requests, and
+ * follows the mount's lease and the lock keys of other hosts. A *round* (round.c) then decides the
+ * requests of a file, and publishes its locks. table.h has the protocol. */
 #include "fs/lock/table.h"
 
 #include <errno.h>
@@ -153,6 +156,8 @@ bool table_is_local(struct fs_locks_table *table)
     return table->fs->options.locks == FS_LOCKS_LOCAL || fs_status(table->fs)->alone;
 }
 
+/* A member that is alone does not publish its locks. It must do so before another member is
+ * admitted, so this timer keeps looking while there are locks. */
 static void on_alone(struct fs_timer *timer)
 {
     struct fs_locks_table *table = container_of(timer, struct fs_locks_table, alone);
@@ -210,6 +215,7 @@ void lock_table_release(struct fs_op *op)
     bool is_held = lock_set_meets(&file->held, &locking->lock);
     table->count -= file->held.count;
     lock_set_cut(&file->held, &locking->lock);
+    /* If a grant is taken back, its owner gets back the locks that it had replaced. */
     for (size_t i = 0; is_held && i < locking->replaced_count; i++)
         if (!lock_set_blocker(&file->held, &locking->replaced[i]))
             lock_set_grant(&file->held, &locking->replaced[i]);
@@ -243,6 +249,7 @@ static void on_changed(struct fs *fs, struct bytes key)
         wake(file);
 }
 
+/* The lease of the file's key has expired, so other hosts may have taken its locks. */
 static void lose(struct locked *file)
 {
     record_touch(&file->record);

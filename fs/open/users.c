@@ -1,3 +1,5 @@
+/* Maintains the set of processes that have a handle open for writing, so that the last close can be
+ * told from earlier ones. users.h explains why, and orphans.h what an orphan is. */
 #include "fs/open/users.h"
 
 #include <stdlib.h>
@@ -181,16 +183,18 @@ void users_on_change(struct handle *handle, const struct fs_op *op)
         handle->image->replacement = REPLACEMENT_RUNNING;
     handle->image->written_handles +=
         request->kind == KERNEL_WRITE && users->writers == WRITERS_NONE;
-    if (request->is_page) {
+    if (request->is_page) { /* the kernel writes back a map, and does not say whose */
         users->writers = WRITERS_SEVERAL;
         return;
     }
+    /* A thread that writes again is a user already. */
     bool adds_nobody = request->pid > 0 ? request->pid == users->changer
                                         : !request->has_lock_owner && users->count > 0;
     if (handle->refused || adds_nobody)
         return;
     pid_t process = users_identify(handle, op);
     users_add(handle, process, EVIDENCE_CERTAIN)->role = USER_WRITER;
+    /* An orphan whose descendant writes was no leftover, but a part of the job. */
     for (struct user *orphan; (orphan = users_orphan_above(handle->image, process)) != NULL;) {
         orphan->role = USER_WRITER;
         if (orphan == users_find(users, orphan->process)) /* it has passed this handle on */

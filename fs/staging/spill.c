@@ -1,3 +1,5 @@
+/* Keeps unsaved content that would take too much memory in the slots of an unnamed file
+ * (spill.h). */
 #include "fs/staging/spill.h"
 
 #include <errno.h>

@@ -1,16 +1,20 @@
+/* The manifest is a sync client's memory of its directory: for each path, whether it has put a file
+ * there, which version, and whether a change of it was under way. This file keeps those records in
+ * a hash table, and stores them in a frame log (frame_log.h). install_manifest.h has the rules. */
 #include "fs/sync/install_manifest.h"
 
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
 
+/* The flags of a stored record. Most say which optional fields follow. */
 enum {
-    FLAG_UNSETTLED = 1,
-    FLAG_PENDING = 2,
+    FLAG_UNSETTLED = 1, /* a change was under way; the intended version follows */
+    FLAG_PENDING = 2,   /* the path awaits a reload */
     FLAG_IGNORES_MODE = 4,
     FLAG_LOCAL_OWNER = 8,
     FLAG_ACCESS = 16,
-    FLAG_PLANTED = 32,
-    FLAG_EXCEPTIONS = 64,
+    FLAG_PLANTED = 32,    /* another user has put it there (install_access.h) */
+    FLAG_EXCEPTIONS = 64, /* loan, former mode and tolerated follow */
     FLAGS_ALL = 127
 };
 
@@ -170,7 +174,7 @@ bool manifest_record_matches(const struct manifest_record *record, const struct 
            (!mode_matters || record->installed.mode == found->mode);
 }
 
-/* ---- the scope ---- */
+/* ---- the scope: the paths to which an installation was limited; none means all ---- */
 
 static void append_text(struct buf *to, const char *text)
 {
@@ -384,6 +388,7 @@ static bool decode_header(struct sync_manifest *manifest, struct cursor *from)
     return !from->failed;
 }
 
+/* Returns true if record says no more than its absence would, so that it can be dropped. */
 static bool is_empty(const struct manifest_record *record)
 {
     return record->ownership == OWNERSHIP_NONE && record->progress == PROGRESS_SETTLED &&

@@ -35,7 +35,8 @@ enum loan {
     LOAN_RETURNED,    /* it is foreign again */
 };
 
-/* All but the first are stored as unknown. */
+/* How far the change of a path has come. SETTLED: none is under way. All others are stored as
+ * unknown. */
 enum progress { PROGRESS_SETTLED, PROGRESS_UNKNOWN, PROGRESS_UNTOUCHED, PROGRESS_DONE };
 
 struct manifest_intent {

@@ -1,4 +1,5 @@
-/* What values.c and values_collect.c share. */
+/* The state of the backend that keeps large values in files, and only pointers to them in LevelDB's
+ * tables (values.h). values.c reads and writes them, and values_collect.c reclaims their space. */
 #ifndef MVCC_VALUES_INTERNAL_H
 #define MVCC_VALUES_INTERNAL_H
 

@@ -1,3 +1,9 @@
+/* Compares two revisions of a tree (compare.h). A name has up to three stored keys, its *parts*:
+ * the value, the record with a file's attributes, and the record of a folder (proto/meta.h). They
+ * are read at both revisions, the two *sides*, and condensed into what a user would see.
+ *
+ * compare_trees has two ways to find the names. If few changes lie between the revisions, it reads
+ * only the keys that those have touched. Otherwise it walks all parts of both trees in step. */
 #include "mvcc/history/compare.h"
 
 #include <stdlib.h>
@@ -40,6 +46,9 @@ static bool record_decode(const struct history_source *source, const struct stor
            meta_decode(stored->parts[part].bytes, source->arena, &ret->state.meta) == ERR_OK;
 }
 
+/* A record *counts* only for the life of the key that it was written for, and its times only for
+ * one version (proto/meta.h). Otherwise the defaults apply. FIFOs, sockets and devices have no
+ * value. */
 static struct tree_side file_describe(const struct history_source *source, struct bytes key,
                                       const struct stored *stored)
 {

@@ -1,3 +1,4 @@
+/* The places on disk in which a mirror keeps its stores, each a LevelDB (slots.h). */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

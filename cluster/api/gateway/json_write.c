@@ -1,3 +1,4 @@
+/* Protobuf into JSON, the writing half of json.h. It walks an encoded message by its schema. */
 #include <ctype.h>
 #include <inttypes.h>
 

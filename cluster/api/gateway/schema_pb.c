@@ -1,3 +1,4 @@
+/* Looks up the fields and enum values of etcd's messages in protobuf-c's descriptors (schema.h). */
 #include "cluster/api/gateway/schema.h"
 
 #include <ctype.h>

@@ -1,3 +1,5 @@
+/* Builds the JSON output for hosts, rollouts and waits (fleet_json.h), with the helpers of
+ * pack.h. */
 #include "cluster/command/fleet/fleet_json.h"
 
 #include <inttypes.h>

@@ -1,3 +1,5 @@
+/* Builds the JSON output for revisions, changes, pins and undos (history_json.h), with the helpers
+ * of pack.h. */
 #include "cluster/command/history/history_json.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* Responds with JSON to the requests of the page of "concordfs web". api.h lists them. */
 #include <stdlib.h>
 #include <time.h>
 

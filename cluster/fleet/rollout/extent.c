@@ -1,3 +1,7 @@
+/* Condenses the differences between two states of a folder into an extent (extent.h). It keeps
+ * hashes instead of names and contents: of each changed file, and of each folder above one.
+ * Rollouts use it to find the hosts that a change concerns, and to recognize a change that is
+ * repeated or taken back. */
 #include "cluster/fleet/rollout/extent.h"
 
 #include <stdlib.h>
@@ -26,6 +30,7 @@ static size_t count_of(const struct buf *list)
 
 /* ---- building ---- */
 
+/* Returns a hash of the content and attributes in the later state, or 0 if the file is gone. */
 static uint64_t hash_of_result(const struct history_difference *difference)
 {
     const struct meta *meta = &difference->after.meta;
@@ -87,6 +92,7 @@ static void add_prefix(struct extent *extent, struct bytes prefix)
     buf_append(&extent->prefixes, bytes_of(&hash, sizeof hash));
 }
 
+/* Differences arrive in order, so the folders above the previous one are known already. */
 static void add_difference(struct extent *extent, struct bytes folder,
                            const struct history_difference *difference)
 {
@@ -218,6 +224,7 @@ bool extent_contains(const struct extent *extent, const struct rollout_change *c
     return true;
 }
 
+/* file and now are differences from the same state. now is NULL if the file no longer differs. */
 static bool is_taken_back(const struct file *file, const struct file *now)
 {
     unsigned decisive =

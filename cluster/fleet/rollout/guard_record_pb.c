@@ -1,3 +1,5 @@
+/* The record with which the leader can finish a "publish --rollback" whose command is gone: its
+ * encoding, and what it remembers of each host (guard_record.h). */
 #include "cluster/fleet/rollout/guard_record.h"
 
 #include <stdlib.h>

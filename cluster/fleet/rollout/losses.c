@@ -1,10 +1,14 @@
+/* A *loss* is an attempt that has ended unconfirmed, with those of its hosts that have not yet
+ * shown that they work again. Losses are stored in the record of the rollout. This file adds them,
+ * lets them hold back the next attempt, and removes the hosts that recover. The rules are in
+ * losses.h. */
 #include "cluster/fleet/rollout/losses.h"
 
 #include <stdlib.h>
 
 #include "proto/base/mutant.h"
 
-#define BLOCKING_LOSSES 2
+#define BLOCKING_LOSSES 2 /* so many since the last confirmation hold back any change */
 
 /* ---- lists ---- */
 
@@ -109,12 +113,13 @@ enum losses_demand losses_mark(struct census *census)
 
 /* ---- the end of an attempt ---- */
 
+/* What the attempt has done to a host that it admitted. */
 enum condition {
-    CONDITION_UNAFFECTED,
-    CONDITION_REJECTED,
-    CONDITION_HARMED,
-    CONDITION_UNCERTAIN,
-    CONDITION_STOPPED,
+    CONDITION_UNAFFECTED, /* the target has left its output unchanged */
+    CONDITION_REJECTED,   /* it has refused the target before showing it */
+    CONDITION_HARMED,     /* it has failed, returned to the confirmed files, or is unreachable */
+    CONDITION_UNCERTAIN,  /* it looks healthy or is unknown; damage may show later */
+    CONDITION_STOPPED,    /* cleanly */
     CONDITION_COUNT
 };
 
@@ -153,6 +158,7 @@ void losses_add(struct rollout_losses *losses, const struct steps_input *input)
 {
     const struct rollout_record *record = input->record;
     struct bytes admitted = input->admitted.hosts;
+    /* last_resorts were failing before they were admitted, so they tell nothing of the change. */
     struct rollout_hosts hosts[CONDITION_COUNT] = {0}, last_resorts = {0};
     CHECK(input->has_safeguards && rollout_has_target(record));
     for (size_t at = 0; at < admitted.size; at += ROLLOUT_ADMISSION_SIZE) {
@@ -200,6 +206,7 @@ void losses_confirm(struct rollout_losses *losses)
 
 /* ---- recovery ---- */
 
+/* How a host of a loss is doing now. PENDING: its reports do not tell yet. */
 enum recovery { RECOVERY_PENDING, RECOVERY_DONE, RECOVERY_FAILING, RECOVERY_UNREACHABLE };
 
 static bool has_answered(const struct steps_input *input, const struct host_report *report)
@@ -207,7 +214,8 @@ static bool has_answered(const struct steps_input *input, const struct host_repo
     return report->tested && report->tested == input->admitted.test;
 }
 
-/* A host that the target has cut off looks connected for a while, with an earlier report. */
+/* Returns true if report was certainly made after the host had dealt with the target of loss. A
+ * host that the target has cut off looks connected for a while, with an earlier report. */
 static bool is_past_target(const struct steps_input *input, const struct rollout_loss *loss,
                            const struct host_report *report)
 {

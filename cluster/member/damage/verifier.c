@@ -1,3 +1,6 @@
+/* "concordfs verify" on a member; verifier.h has the protocol. The member that the command polls
+ * sends VERIFY to its peers. Each checks its store (store_check.h), and responds with a REPORT. The
+ * token is a number that identifies one run of the command. */
 #include "cluster/member/damage/verifier.h"
 
 #include <inttypes.h>
@@ -10,9 +13,9 @@
 
 enum { KIND_VERIFY = PEER_KIND_OWN + 130, KIND_REPORT };
 
-#define TELL_NS NS_PER_S
-#define DAMAGE_MEMORY_NS (4 * TELL_NS)
-#define CONNECT_NS (3 * NS_PER_S) /* a member that has just started may not be connected yet */
+#define TELL_NS NS_PER_S               /* between the unrequested reports of a damaged member */
+#define DAMAGE_MEMORY_NS (4 * TELL_NS) /* then a peer's report of damage no longer counts */
+#define CONNECT_NS (3 * NS_PER_S)      /* a member that has just started may not be connected yet */
 
 static struct verifier_member *find(const struct verifier *verifier, raft_id id)
 {
@@ -55,6 +58,8 @@ static void describe_intact(const struct damage *damage, const struct verifier_m
                  values == 1 ? "value was" : "values were");
 }
 
+/* Returns how far this member has come since requester first sent its token: it checks, repairs
+ * what it has found, and ends as intact or damaged. */
 static struct verify_report own_report(const struct verifier *verifier,
                                        const struct verifier_member *requester)
 {
@@ -90,6 +95,7 @@ static struct verify_report own_report(const struct verifier *verifier,
     return report;
 }
 
+/* Responds to a poll. A new token starts a check, and retries a repair. */
 static struct verify_report serve(struct verifier *verifier, raft_id from, uint64_t token)
 {
     struct verifier_member *requester = find_or_add(verifier, from);
@@ -161,6 +167,7 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
 
 /* ---- the command ---- */
 
+/* Polls the peer again, and returns its last response without waiting for the next. */
 static struct verify_report poll_peer(struct verifier *verifier, raft_id id)
 {
     struct common *common = verifier->common;
@@ -182,6 +189,8 @@ static struct verify_report poll_peer(struct verifier *verifier, raft_id id)
     return (struct verify_report){.state = may_connect ? VERIFY_CHECKING : VERIFY_ABSENT};
 }
 
+/* Concurrent commands share the check of the newest. Earlier tokens are remembered, or their polls
+ * would restart it for ever. */
 static void note_token(struct verifier *verifier, uint64_t token)
 {
     for (size_t i = 0; i < VERIFIER_TOKENS; i++)
@@ -226,6 +235,8 @@ static int64_t next_wake_ns(const void *part)
     return common->repair.is_needed && !common->is_alone ? verifier->tell_ns : INT64_MAX;
 }
 
+/* At the end of a turn: tells all peers when this member's damage begins or ends, and every TELL_NS
+ * in between. */
 static bool end(void *part)
 {
     struct verifier *verifier = part;

@@ -1,3 +1,5 @@
+/* Decides when a member that has just started may serve its local state, which after a crash is at
+ * first that of its last checkpoint. startup.h has the rules. */
 #include "cluster/member/kv/startup.h"
 
 #include <inttypes.h>

@@ -1,3 +1,5 @@
+// Generates the random requests that both clusters get.
+
 package main
 
 import (

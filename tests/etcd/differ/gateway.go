@@ -1,3 +1,5 @@
+// Sends requests and watches through the JSON gateway instead of gRPC, for -gateway.
+
 package main
 
 import (

@@ -1,3 +1,5 @@
+// Allows for a known difference from etcd 3.7, in the responses to ranges with keys_only.
+
 package main
 
 import pb "go.etcd.io/etcd/api/v3/etcdserverpb"

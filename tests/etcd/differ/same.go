@@ -1,3 +1,5 @@
+// Compares the responses of the two clusters, and names the first field that differs.
+
 package main
 
 import (

@@ -1,3 +1,5 @@
+// Connects to the members of one cluster, as each user, and sends it a request.
+
 package main
 
 import (

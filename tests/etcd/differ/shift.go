@@ -1,3 +1,5 @@
+// Translates revisions, which differ between the two clusters, to and from those of a round.
+
 package main
 
 import "reflect"

@@ -1,3 +1,5 @@
+// Reads a range with the RangeStream call, and makes one comparable response of its chunks.
+
 package main
 
 import (

@@ -1,3 +1,5 @@
+// Opens the same watch on both clusters, and compares what they send.
+
 package main
 
 import (

@@ -1,3 +1,5 @@
+// The jobs that a client does while the cluster loses its leaders. Each checks its own results.
+
 package main
 
 import (

@@ -1,3 +1,5 @@
+/* A fault of the simulator: some disks are short of space for a while, without being full
+ * (squeeze.h). */
 #include "tests/sim/fault/squeeze.h"
 
 #include "cluster/member/node_internal.h"

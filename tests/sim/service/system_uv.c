@@ -1,3 +1,5 @@
+/* Stand-ins for libuv's timers and work queue, and for the hook's runner and state file. They are
+ * linked instead of the real ones, so that the hook and the engine run in simulated time. */
 #include "tests/sim/service/system.h"
 
 #include <stdlib.h>

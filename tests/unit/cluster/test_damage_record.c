@@ -1,3 +1,4 @@
+/* The record in which a member lists the damage of its store (cluster/member/damage/record.h). */
 #include "cluster/member/damage/record.h"
 #include "tests/test.h"
 

@@ -1,3 +1,5 @@
+/* A scrub rewrites the store's tables, so that compacted data is no longer on the disk
+ * (mvcc/store/scrub.h). */
 #include <dirent.h>
 
 #include "mvcc/store/scrub.h"

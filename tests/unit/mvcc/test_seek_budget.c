@@ -1,3 +1,4 @@
+/* The seek budget keeps gets from making LevelDB merge its tables (mvcc/backend/seek_budget.h). */
 #include <time.h>
 
 #include "mvcc/backend/seek_budget.h"

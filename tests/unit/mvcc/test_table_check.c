@@ -1,3 +1,5 @@
+/* Damages the files of a LevelDB store. A check must find the damage (mvcc/home/table_check.h), and
+ * a read must not miss a row because of it (mvcc/backend/table_fault.h). */
 #include <fcntl.h>
 #include <glob.h>
 #include <unistd.h>

@@ -1,3 +1,5 @@
+/* The backend that keeps large values in files beside LevelDB (mvcc/backend/values.h): durability,
+ * collection, migration, copies and damage. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -1,3 +1,4 @@
+/* Base64 in both alphabets, and which spellings the decoders accept (proto/base/base64.h). */
 #include "proto/base/base64.h"
 #include "proto/base/check.h"
 #include "tests/test.h"

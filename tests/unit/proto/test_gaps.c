@@ -1,3 +1,5 @@
+/* Gaps are the revisions in which a file is missing or incomplete because a program is replacing
+ * it. These tests feed changes to proto/gaps.h, which has to find them. */
 #include "proto/base/check.h"
 #include "proto/gaps.h"
 #include "proto/meta.h"

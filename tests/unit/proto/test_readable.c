@@ -1,3 +1,4 @@
+/* Sizes, durations and times as they are printed for people (proto/base/readable.h). */
 #include "proto/base/readable.h"
 #include "tests/test.h"
 

@@ -1,3 +1,4 @@
+/* Which names "did you mean" offers for a mistyped word (proto/base/suggestion.h). */
 #include "proto/base/check.h"
 #include "proto/base/suggestion.h"
 #include "tests/test.h"

@@ -1,3 +1,4 @@
+/* The bounded list of the keys that an undo or restore may have deleted (proto/undone_keys.h). */
 #include "proto/base/hash.h"
 #include "proto/undone_keys.h"
 #include "tests/test.h"

@@ -1,3 +1,4 @@
+/* Erasing old entries from the log's files, for a scrub, also with crashes and a full disk. */
 #include "tests/unit/wal/wal_fixture.h"
 
 #include "wal/disk.h"
