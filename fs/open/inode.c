@@ -164,7 +164,8 @@ static bool has_new_access(const struct node *node)
            fs_now_ms() - node->told.changed_ms < ACCESS_CHANGE_MS;
 }
 
-/* Applies N1. Returns true if the response has to be discarded. */
+/* Keeps a response with another size than the owner's from changing the inode, since a smaller size
+ * would discard dirty pages. Returns true if the kernel has to discard the response. */
 static bool protect_owner(struct fs_op *op, struct node *node, struct stat *attr)
 {
     const struct image *owner = inode_owner(node);
@@ -187,8 +188,9 @@ static bool protect_owner(struct fs_op *op, struct node *node, struct stat *attr
     return false;
 }
 
-/* The same for R2 of readers.h. Dirty pages and file positions that come from the inode's size take
- * precedence: they decide what is written. */
+/* The same for the size that the inode's readers have, whom another one would cut off or give zeros
+ * (readers.h). Dirty pages and file positions that come from the inode's size take precedence: they
+ * decide what is written. */
 static bool protect_readers(const struct fs_op *op, const struct node *node, struct stat *attr)
 {
     const struct image *owner = inode_owner(node);

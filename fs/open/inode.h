@@ -11,11 +11,11 @@
  * of another version than its readers have (op->hides_size): their maps would be cut off.
  *
  * Invariants
- *   N1  A response with another size than the owner's does not change the inode: a smaller size
- *       would discard dirty pages.
- *   N2  Pages of another image never join pages that may be dirty. The page READ fails instead.
- *   N3  A page WRITE never extends the file. If another host may have changed other bytes of the
- *       page, only the bytes that differ from the page's twin count as written.
+ *   - A response with another size than the owner's does not change the inode: a smaller size
+ *     would discard dirty pages.
+ *   - Pages of another image never join pages that may be dirty. The page READ fails instead.
+ *   - A page WRITE never extends the file. If another host may have changed other bytes of the
+ *     page, only the bytes that differ from the page's twin count as written.
  *
  * Loop thread only.
  */

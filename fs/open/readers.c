@@ -21,7 +21,7 @@ static bool is_unlocked_live(const struct node *node)
     return node->kind == NODE_LIVE && !node->open->coherent;
 }
 
-/* ---- R1 ---- */
+/* ---- OPEN: a reader needs an inode with the size and pages of its own version ---- */
 
 /* Returns true for the OPEN of a reader that shares no pages with a writer. */
 static bool opens_saved_version(const struct fs_op *op)
@@ -86,7 +86,7 @@ bool readers_need_own_node(const struct fs_op *op)
            (has_other_content(op) || has_doubtful_size(op));
 }
 
-/* ---- R2 ---- */
+/* ---- responses: the inode keeps the size that its readers have ---- */
 
 static bool has_reader_at(const struct image *image, const struct node *node)
 {
@@ -118,12 +118,13 @@ uint64_t readers_limit_size(const struct node *node, uint64_t size, bool may_gro
     uint64_t wanted;
     if (!is_unlocked_live(node) || size == node->inode.size || !find_size(node, &wanted))
         return size;
+    /* The last page has zeros where the new bytes belong, so readers_refresh must drop it first. */
     if (!may_grow && inode_is_outdated(node) && wanted > node->inode.size)
-        return node->inode.size; /* R5 */
+        return node->inode.size;
     return size < wanted || (size > node->inode.size && !may_grow) ? wanted : size;
 }
 
-/* ---- R3 ---- */
+/* ---- WRITE: it always extends the inode, so a rewrite waits for busy readers ---- */
 
 struct wait {
     struct fs_timer timer;
@@ -175,7 +176,7 @@ bool readers_await(struct fs_op *op, const struct image *image, uint64_t end, op
     return true;
 }
 
-/* ---- R4 ---- */
+/* ---- shrinking: the kernel zeroes the rest of a page that may still be in a socket ---- */
 
 /* Such a READ keeps its page locked, so the loop would wait for itself. The kernel may still use
  * handles that were lost in a crash (fs/restart/lost.h). */
@@ -195,7 +196,7 @@ void readers_protect_sent_page(struct fs *fs, const struct node *node, uint64_t 
     (void)fs->kernel->ops->note(fs->kernel, &note);
 }
 
-/* ---- R5 ---- */
+/* ---- growing: outdated pages are dropped before the inode grows ---- */
 
 static bool has_to_grow(const struct node *node, uint64_t *ret_size)
 {

@@ -4,15 +4,15 @@
  * falls, the kernel also zeroes the rest of the last page, even if a socket or pipe refers to it.
  *
  * Rules
- *   R1  A reader does not open at a node that has another size or version, or an unsaved rewrite.
- *       It is sent back, and gets a node of its own.
- *   R2  No response takes the size of an inode away from that of its readers.
- *   R3  A WRITE extends the inode whatever the response is. So a rewrite waits, for a limited time,
- *       before it passes the end of a reader that is busy. After that, the reader's short READ
- *       corrects the size, unless it races with another request.
- *   R4  A page that closed readers have left is dropped before a response cuts it.
- *   R5  When the readers' content grows, their pages are dropped before the inode grows: the last
- *       one has zeros where the new bytes belong.
+ *   - A reader does not open at a node that has another size or version, or an unsaved rewrite.
+ *     It is sent back, and gets a node of its own.
+ *   - No response takes the size of an inode away from that of its readers.
+ *   - A WRITE extends the inode whatever the response is. So a rewrite waits, for a limited time,
+ *     before it passes the end of a reader that is busy. After that, the reader's short READ
+ *     corrects the size, unless it races with another request.
+ *   - A page that closed readers have left is dropped before a response cuts it.
+ *   - When the readers' content grows, their pages are dropped before the inode grows: the last
+ *     one has zeros where the new bytes belong.
  *
  * The inodes of a locked file follow coherence.h instead. Loop thread only.
  */
@@ -21,22 +21,25 @@
 
 #include "fs/open/handles.h"
 
-/* R1, for an OPEN that has looked up its file. Makes sure that the inode has the size that was last
+/* For an OPEN that has looked up its file. Makes sure that the inode has the size that was last
  * reported. Returns true if step follows. */
 bool readers_confirm_size(struct fs_op *op, op_step step);
-/* Returns true if that OPEN needs a node of its own. */
+/* Returns true if that OPEN needs a node of its own, because its node has another size or version,
+ * or an unsaved rewrite. */
 bool readers_need_own_node(const struct fs_op *op);
-/* R2. Returns the size that the inode of node may take from a response with size. may_grow: a
- * writer needs a larger one. */
+/* Returns the size that the inode of node may take from a response with size, without cutting off
+ * its readers or adding zeros for them. may_grow: a writer needs a larger one. */
 uint64_t readers_limit_size(const struct node *node, uint64_t size, bool may_grow);
-/* R3. op is about to write to image up to end. Returns true if step follows, which must then call
- * this again. */
+/* op is about to write to image up to end. Delays it if that would extend the inode beyond the end
+ * of a busy reader. Returns true if step follows, which must then call this again. */
 bool readers_await(struct fs_op *op, const struct image *image, uint64_t end, op_step step);
 /* Notes the READ op through handle. */
 void readers_on_read(const struct fs_op *op, struct handle *handle);
-/* R4. Precedes a response that gives size to the inode of node. */
+/* Precedes a response that gives size to the inode of node. Drops the page that this would cut,
+ * because a socket or pipe may still refer to it, and would get zeros. */
 void readers_protect_sent_page(struct fs *fs, const struct node *node, uint64_t size);
-/* R5, for a GETATTR. Returns true if step follows. */
+/* For a GETATTR. If the readers' content has grown, drops their outdated pages, and then lets the
+ * inode grow. Returns true if step follows. */
 bool readers_refresh(struct fs_op *op, op_step step);
 
 #endif
