@@ -52,6 +52,9 @@ AM_CONDITIONAL([HAVE_CMOCKA], [test "x$have_cmocka" = xyes])
 
 AC_CHECK_HEADER([leveldb/c.h], [],
                 [AC_MSG_ERROR([leveldb/c.h was not found: install libleveldb-dev])])
+# LevelDB's C header has no version number, but this function is new in 1.21.
+AC_CHECK_DECL([leveldb_options_set_max_file_size], [],
+              [AC_MSG_ERROR([LevelDB is too old: install version 1.21 or later])], [[#include <leveldb/c.h>]])
 AC_SUBST([LEVELDB_LIBS], [-lleveldb])
 
 # Switches. Sanitizers and coverage change how everything is compiled; fuzzing needs clang.
