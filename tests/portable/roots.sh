@@ -20,6 +20,7 @@ if [ -z "${ROOTS_ARCHIVE-}" ]; then
         die "make static: $(cat "$work/link")"
     }
     ! grep -i warning "$work/link" || die "the linker warns"
+    CONCORDFS=$BUILDDIR/concordfs-static "$here/overrides" || die "the static program lacks an override"
     archive=$(cd "$BUILDDIR" && "$SRCDIR/contrib/static/pack" 1.0 "$work") || die "cannot pack the archive"
     [ $# -gt 0 ] || set -- empty bullseye trixie
     for system in "$@"; do
@@ -36,21 +37,14 @@ fi
 
 # shellcheck source=tests/script/lib.sh
 . "$here/../script/lib.sh"
-root=$work/root holder=''
-inside() { timeout "$WAIT_S" nsenter --mount --target "$holder" env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin HOME=/root "$@"; }
-output_of() { inside "$@" 2>&1; }
-write() { install -D -m 644 /dev/stdin "$root$1"; }
+# shellcheck source=tests/portable/root.sh
+. "$here/root.sh"
 has_text() { [ "$(inside cat "$1")" = "$2" ]; }
 daemon_pid() { inside cat /var/lib/web/lock; }
 
-add_busybox() { # program
-    install -D "$1" "$root/bin/busybox"
-    ldd "$1" 2>/dev/null | grep -o '/[^ ]*' | xargs -r cp -L --parents -t "$root"
-    chroot "$root" /bin/busybox --install -s /bin
-}
-
 create_root() { # system
-    mkdir -p "$root"/{dev,proc,old,root,run,tmp,mnt/{web,own,fstab,user},var/lib}
+    create_folders
+    mkdir -p "$root"/mnt/{web,own,fstab,user}
     case $1 in
     busybox) add_busybox "$(command -v busybox)" ;;
     empty) add_busybox "$BUILDDIR/portable/root-empty/usr/bin/busybox" ;;
@@ -59,7 +53,6 @@ create_root() { # system
         for folder in bin lib lib64 sbin; do [ -e "$root/$folder" ] || ln -s usr/$folder "$root/$folder"; done
         ;;
     esac
-    mkdir -p "$root/etc"
     cp "$ROOTS_ARCHIVE" "$ROOTS_ARCHIVE.sha256" "$root/root"
     # These would make glibc and OpenSSL load modules, and ignore the files.
     printf '%s: compat extrausers sss\n' passwd group | write /etc/nsswitch.conf
@@ -70,15 +63,6 @@ create_root() { # system
     printf '%s\n' root:x:0: staff:x:2345: | write /etc/group
     printf '%s\n' 'nameserver 127.0.0.1' 'search fleet.test' | write /etc/resolv.conf
     echo '127.0.0.1 listed.test' | write /etc/hosts
-}
-
-# The root is that of a mount namespace, as in a container. With chroot, --check could not make its own.
-enter_root() {
-    unshare --mount sh -ec 'mount --bind "$0" "$0"; cd "$0"; mount -t proc proc proc; mount -t tmpfs -o mode=755 dev dev
-        cp -a /dev/null /dev/zero /dev/urandom /dev/fuse dev; chmod 666 dev/fuse
-        pivot_root . old; /bin/umount -l /old; : >/run/entered; exec /bin/sleep 900' "$root" &
-    holder=$!
-    until_true "the root is entered" test -e "$root/run/entered" || exit 1
 }
 
 check_client_mount() {

@@ -1,0 +1,37 @@
+# shellcheck shell=sh
+# Downloads Debian's packages with an apt of its own, which neither reads nor changes the packages of this host.
+# Source contrib/lib.sh first, and set $state, an absolute folder for the lists and packages, and $architecture.
+#
+#   update_lists            reads lines "MIRROR SUITE", and downloads their lists of packages
+#   with_depends PACKAGE..  prints these packages and all that they depend on. A PACKAGE may be a pattern of apt
+#   download PACKAGE..      downloads those that $state/packages lacks, and prints the names of all their files
+#   extract FOLDER FILE     unpacks one of these files, without running its scripts, and prints its paths
+: "${state:?}" "${architecture:?}"
+
+private_apt() {
+    apt-get -qq -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=/dev/null \
+        -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts=/dev/null \
+        -o Dir::State="$state" -o Dir::State::status="$state/status" -o Dir::Cache="$state" \
+        -o APT::Architecture="$architecture" -o APT::Architectures="$architecture" -o APT::Sandbox::User="$(id -un)" \
+        -o APT::Install-Recommends=false -o Acquire::Languages=none -o Acquire::Retries=3 "$@"
+}
+
+update_lists() {
+    mkdir -p "$state/lists/partial" "$state/archives/partial" "$state/packages"
+    : >"$state/status"
+    sed 's|.*|deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg target=Packages] & main|' >"$state/sources.list"
+    private_apt --error-on=any update
+}
+
+with_depends() {
+    plan=$(private_apt --simulate install "$@") || return 1
+    printf '%s\n' "$plan" | awk '$1 == "Inst" { print $2 }'
+}
+
+download() {
+    (cd "$state/packages" && private_apt download "$@" >&2) || return 1
+    # apt lists only the files that the current folder lacks.
+    (cd "$state/archives/partial" && private_apt --print-uris download "$@" | cut -d ' ' -f 2)
+}
+
+extract() { dpkg-deb --fsys-tarfile "$state/packages/$2" | tar -xv --keep-directory-symlink -C "$1"; }
