@@ -6,7 +6,7 @@ install_archive() { inside sh -c '/root/concordfs-*/install'; }
 installed=/usr/local/bin/concordfs
 
 say "the archive does not mix with the package"
-fails_with "the package concordfs is installed" install_archive
+fails_with "the package concordfs or concordfs-static is installed" install_archive
 must dpkg --purge concordfs
 ends 0 install_archive
 
