@@ -10,7 +10,7 @@ make_system() {
     (cd "$BUILDDIR" && "$SRCDIR/contrib/debian/build" 1.0 "${work:?}" >/dev/null) || exit 1
     package=$(echo "$work"/concordfs_1.0_*.deb) archive=$BUILDDIR/systemd-services.tar
     "$tools/make-root" "$base" "$package" || exit 1
-    "$tools/extend-root" "$base" "$archive" nginx curl openssh-server nftables iproute2 procps make sudo || exit 1
+    "$tools/extend-root" "$base" "$archive" nginx curl openssh-server nftables iproute2 procps make sudo rpm || exit 1
 }
 
 write() { install -D -m 644 /dev/stdin "${root:?}$1"; }
