@@ -5,6 +5,8 @@
 #   console, shell-session   run as root on the host of the prompt, with their output checked
 #   any other                begins with "# PATH; ... on HOST, HOST and HOST", and is appended to that file
 #
+# Between the two pages, the loop of install.md sends the archive to the new hosts. tests/release runs that page's other commands.
+#
 # The text is run unchanged. Only downloading and compiling are left out: apt, dpkg-query and autoreconf are stubs, and the
 # checkout's Makefile finds the program and the archive built. Its "install" is that of the real Makefile.
 # shellcheck source=tests/systemd/hosts.sh
@@ -74,6 +76,7 @@ say "the pages"
 run_page README.md
 ends 0 on checkout 'echo mine >/mnt/cfg/by-alice'
 until_true "nginx serves the published site" on web1 'curl -s localhost:8080 | grep -x hello'
+ends 0 on checkout "cd build && $(grep '^for host in ' "$SRCDIR/contrib/doc/install.md" || echo false)"
 run_page contrib/doc/deploy.md
 
 say "after a reboot, the laptop has the first file by itself, and so have all members"
