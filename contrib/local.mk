@@ -71,10 +71,11 @@ fuzz:
 clean-local:
 	rm -rf asan ubsan tsan lint cover cover-raft mutants mutate fuzz portable variant-source
 
-dist_doc_DATA = contrib/doc/hosts.png contrib/doc/architecture.md contrib/doc/deploy.md contrib/doc/distribute.md contrib/doc/etcd.md contrib/doc/history.md contrib/doc/import.md \
-	contrib/doc/concepts.md contrib/doc/faq.md contrib/doc/kubernetes.md contrib/doc/maintenance.md contrib/doc/monitoring.md contrib/doc/services.md \
-	contrib/doc/pipelines.md contrib/doc/rollouts.md contrib/doc/upgrading.md \
-	contrib/doc/performance.md contrib/doc/recovery.md contrib/doc/security.md contrib/doc/sync.md contrib/doc/tour.md
+EXTRA_DIST += contrib/doc contrib/install-guides
+install-data-local:
+	$(srcdir)/contrib/install-guides '$(DESTDIR)$(docdir)'
+uninstall-local:
+	$(srcdir)/contrib/install-guides --remove '$(DESTDIR)$(docdir)'
 
 completiondir = $(datarootdir)/bash-completion/completions
 dist_completion_DATA = contrib/completion/concordfs
