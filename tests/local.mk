@@ -135,7 +135,7 @@ LONG_TESTS = \
 	tests/script/trust tests/mount/69-disks.sh tests/soak/check.sh tests/mount/63-like-ext4.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \
 	tests/mount/44-listing.sh tests/script/publish tests/mount/92-client-faults.sh \
-	tests/script/hosts tests/mount/72-founding.sh tests/script/guide-recovery tests/mount/15-rename-folder.sh \
+	tests/script/hosts tests/mount/72-founding.sh tests/script/guide-recovery tests/script/guide-backup tests/mount/15-rename-folder.sh \
 	tests/mount/53-full-disk.sh tests/script/guide-deploy tests/script/health tests/script/frozen \
 	tests/script/restore tests/script/publish-wait tests/lossy/test_values.sh tests/mount/98-upgrade.sh \
 	tests/mount/60-backup.sh tests/script/reconnect tests/mount/10-cp.sh tests/script/addresses \

@@ -1,5 +1,5 @@
 #!/bin/sh
-# close keeps the times that fstat has shown the writer, unless its host's clock is far off. recovery.md's backup with cp
+# close keeps the times that fstat has shown the writer, unless its host's clock is far off. backup.md's backup with cp
 # works with any clock.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -57,7 +57,7 @@ for revisions in 2 1; do
 done
 
 say "the recipe for a backup with cp"
-awk '/^#!/ { inside = 1 } /^```/ { inside = 0 } inside' "$SRCDIR/contrib/doc/recovery.md" >"$work/copy-snapshot"
+sed -n '\,^# /usr/local/bin/copy-snapshot,,/^mv /p' "$SRCDIR/contrib/doc/backup.md" >"$work/copy-snapshot"
 count=21
 [ -z "${FULL-}" ] || count=21000
 mkdir "$work/backups" "$work/third" "$(at a)/many"
