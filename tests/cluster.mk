@@ -231,10 +231,10 @@ tests_unit_cluster_test_commands_LDADD = $(CLUSTER_LDADD)
 # The commands of README.md and of the guides in contrib/doc
 GUIDE_TESTS = tests/script/tour tests/script/tour-fleet tests/script/guide-maintenance tests/script/guide-deploy \
 	tests/script/guide-recovery tests/script/guide-security tests/script/guide-etcd tests/script/guide-monitoring \
-	tests/script/guide-import
+	tests/script/guide-import tests/script/guide-backup tests/script/guide-pages
 dist_check_SCRIPTS += $(GUIDE_TESTS)
 TESTS += $(GUIDE_TESTS)
-EXTRA_DIST += tests/script/guide.sh tests/script/page.sh tests/script/guide-values.sed
+EXTRA_DIST += tests/script/guide.sh tests/script/page.sh tests/script/guide-values.sed tests/script/check_links.py
 
 # etcd's API, over a kv without raft; rpc.h is played by the fixture
 noinst_HEADERS += tests/unit/api/api_fixture.h tests/unit/api/fake_rpc.h

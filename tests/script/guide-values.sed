@@ -27,3 +27,16 @@ s/(\b|_)(revision|term|index)(:? |":"?)[0-9]+/\1\2\3<n>/g
 s/Z_r[0-9]+/Z_r<n>/g
 s/(concordfs (undo|wait|restore)) [0-9]+/\1 <n>/g
 s/(--session) [0-9]+\.\.[0-9]+ [0-9]+/\1 <n>..<n> <n>/g
+
+# nginx's log.
+s|[0-9]{4}/[0-9]{2}/[0-9]{2} <time> (\[[a-z]+\]) [0-9]+#[0-9]+|<date> <time> \1 <pid>|
+
+# Hosts that the cluster chooses, or lists in the order of their ids.
+s/web[0-9](: --probe failed)/<host>\1/
+s/missing: c, (heard <duration> ago); b,/missing: b, \1; c,/
+s/^member: [abc] 10\.0\.0\.[123]:2380( \(this one\))?$/member: <member>/
+s/ (leader|voter ) +serves / <voter> serves /
+
+# Reports of progress, whose number depends on the speed.
+/^scrubbing: /d
+/^concordfs import: keys (copied|verified): /d

@@ -9,9 +9,10 @@
 #   finish_page COUNT        ends the test; fails if fewer commands ran, or if a mount is left outside the hosts
 #
 # Only "console" fences are run. A line that begins with a prompt is a command, continued after a trailing "\". The
-# lines up to the next command are its complete output, in which "..." matches any text. A command that has no
-# output on the page must also exit with 0. Values that vary from run to run, which guide-values.sed lists, match any
-# value of their form, except in a file that "cat" prints. A page shows the user as root, with the home folder /root.
+# lines up to the next command are its complete output, in which "..." matches any text; only man pages use that. A
+# command that has no output on the page must also exit with 0. Values that vary from run to run, which guide-values.sed
+# lists, match any value of their form, except in a file that "cat" prints. A page shows the user as root, with the home
+# folder /root.
 #
 # Commands after "$ " run in the shell of the test, in a new home folder. A command after "a$ " runs in a new shell on
 # host a. The Nth host has the addresses 10.0.0.N, 10.1.0.N and 10.2.0.N, and its own name, home folder, /mnt and

@@ -1,8 +1,9 @@
 # shellcheck shell=bash
 # run_page, as guide.sh describes it, for any fixture that has $work and "on HOST COMMAND".
 : "${work:?}"
-guide_user=$(id -un) guide_values=$SRCDIR/tests/script/guide-values.sed
+guide_user=$(id -un) guide_values=(-f "$SRCDIR/tests/script/guide-values.sed")
 command_count=0
+declare -A guide_variables=()
 
 # These commands depend on a state that is reached asynchronously, and are safe to repeat. They are repeated until
 # their output is that of the page.
@@ -26,13 +27,26 @@ text_matches() { # EXPECTED ACTUAL
     [[ $2 == $pattern ]]
 }
 mask_values() {
-    sed -E -e "s|$work(/hosts/[^/]+/home)?|/root|g; s/\b$guide_user@/root@/g" -f "$guide_values" <<<"$1"
+    sed -E -e "s|$work(/hosts/[^/]+/home)?|/root|g; s/\b$guide_user@/root@/g" "${guide_values[@]}" <<<"$1"
+}
+# Which steps of a rollout "--wait" reports depends on when it polls.
+drop_progress() { # COMMAND
+    if [[ $1 == *' --wait'* ]]; then grep -v '^revision <n>: step [0-9]* of '; else cat; fi
 }
 output_matches() { # COMMAND EXPECTED
     local actual
     actual=$(<"$work/out")
     text_matches "$2" "$actual" && return
-    [[ $1 != 'cat '* || $1 == *.fs/* ]] && text_matches "$(mask_values "$2")" "$(mask_values "$actual")"
+    [[ $1 != 'cat '* || $1 == *.fs/* ]] &&
+        text_matches "$(mask_values "$2" | drop_progress "$1")" "$(mask_values "$actual" | drop_progress "$1")"
+}
+# Each command has a new shell on its host. So one that only sets a variable is recorded, for the commands after it.
+run_on_host() { # HOST COMMAND
+    if [[ $2 =~ ^([a-z]+)=\$\([^\)]*\)$ ]]; then
+        guide_variables[$1]+=$(on "$1" "$2 && declare -p ${BASH_REMATCH[1]}")$'\n'
+    else
+        on "$1" "${guide_variables[$1]-}$2"
+    fi
 }
 # The variables have a prefix because the commands of the page run in this shell and set their own.
 run_command() { # HOST COMMAND EXPECTED
@@ -43,7 +57,7 @@ run_command() { # HOST COMMAND EXPECTED
     while :; do
         # A new file: a background process of an earlier command may still write to the old one.
         rm -f "$work/out"
-        if [ -n "$1" ]; then on "$1" "$2"; else eval "$2"; fi >"$work/out" 2>&1 </dev/null 3<&-
+        if [ -n "$1" ]; then run_on_host "$1" "$2"; else eval "$2"; fi >"$work/out" 2>&1 </dev/null 3<&-
         guide_status=$?
         if output_matches "$2" "$guide_expected" && [[ -n $guide_expected || $guide_status = 0 ]]; then return; fi
         if ! is_repeatable "$2" || [ "$SECONDS" -ge "$guide_deadline" ]; then break; fi
