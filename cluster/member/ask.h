@@ -39,7 +39,8 @@ struct asks {
     struct list works;    /* of a leader: struct ask_work */
     size_t work_count;
     struct list joins; /* struct join_work: joiners that asked this member */
-    /* of the last ask; begins by the clock, so that none is taken for one of the process before */
+    /* The number of the last request. It starts from the clock, so that a response to an earlier
+     * process is not mistaken for one to this process. */
     uint64_t number;
     raft_term term; /* of the last applied entry */
 };

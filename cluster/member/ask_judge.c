@@ -1,5 +1,11 @@
-/* Decides, on the leader, what is asked of the membership: by the membership as applied, and by
- * which members it reaches and how far they are (change_check.h). */
+/* Validates membership requests on the leader (ask.h). It decides by the applied membership, and
+ * by which members it reaches and how much of the log they have (change_check.h).
+ *
+ * Each judge_* function refuses the request, or describes a change in the verdict with want().
+ * Success without a change means that the request is fulfilled already, as when it is repeated.
+ *
+ * A "place" is a member that an operator has added before its host has joined. Its generation is
+ * MEMBER_RESERVED, and that of a real data folder is higher (place.h). */
 #include "cluster/member/ask.h"
 
 #include <inttypes.h>
@@ -9,7 +15,8 @@
 #include "cluster/membership/place.h"
 #include "proto/level.h"
 
-/* A folder that joins has a program behind it; a place that is reserved has none yet. */
+/* Refuses a joining host whose program does not support the cluster's feature level. The
+ * reservation of a place passes, because no program runs there yet. */
 static enum err_code judge_level(const struct common *common, const struct ask_frame *ask,
                                  struct err *err)
 {
@@ -63,6 +70,8 @@ static const struct membership_member *same_name(const struct membership *member
     return NULL;
 }
 
+/* Handles both the reservation of a place and a joining host. A host that has joined before gets
+ * its id again. One that matches a place takes it. In all other cases, a learner is added. */
 static enum err_code judge_add(const struct asks *asks, const struct ask_frame *ask,
                                struct ask_verdict *ret, struct err *err)
 {
@@ -112,6 +121,7 @@ static enum err_code judge_remove(const struct common *common, const struct chan
     if (membership_was_removed(&common->membership, id))
         return ERR_OK;
     enum err_code code = change_check_remove(view, id, err);
+    /* --force overrides the refusal that protects the quorum, but never removes the last voter. */
     bool is_only_voter = voters->count == 1 && raft_id_set_contains(voters, id);
     if (code == ERR_READ_ONLY && ask->force && !is_only_voter)
         code = ERR_OK;
@@ -166,8 +176,9 @@ static bool is_proved(const struct common *common, raft_id id, const char *addre
     return common_hears(common, id, &peer) && strcmp(peer.address, address) == 0;
 }
 
-/* Returns true if the member of ask may take its address from other: it has proved itself there, or
- * an operator says so. */
+/* Returns true if the member of ask may take the address that other has, which then gets the
+ * member's old one. Other must not be connected there. And the member must be connected there,
+ * or be this leader, unless the operator forces the change. */
 static bool may_swap(const struct common *common, const struct ask_frame *ask,
                      const struct membership_member *other)
 {

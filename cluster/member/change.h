@@ -24,8 +24,9 @@ struct changes {
 
     struct list waiting;  /* struct node_change, oldest first */
     struct list finished; /* those whose done is to be called */
-    uint64_t count;       /* tokens are never used again */
-    int64_t admits_ns;    /* then an alone member may admit another; 0: none is to be admitted */
+    uint64_t count;       /* of changes so far; makes the token that identifies each one unique */
+    /* From this time on, a member that was alone may add another; 0: none is to be added. */
+    int64_t admits_ns;
 };
 
 extern const struct part_ops changes_part;

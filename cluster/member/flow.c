@@ -36,7 +36,8 @@ static void on_soft_state(struct flow *flow, const struct raft_soft_state *state
         common->leader_lost_ns = 0;
     else if (common->leader_lost_ns == 0) /* a failed election changes the role once more */
         common->leader_lost_ns = common_now(common);
-    /* A leader that was only silent for a while still gets what is on its way. */
+    /* Open proposals are repeated only for the leader of a new term. One that was only silent
+     * for a while still receives what is on its way to it. */
     if (state->leader == RAFT_NOBODY || term == flow->led_term)
         return;
     flow->led_term = term;
@@ -87,6 +88,8 @@ static void hand_out(struct flow *flow)
         if (common_failed(common, raft_ready(common->raft, &ready)) != ERR_OK)
             return;
         trace_ready(common, &ready);
+        /* The leader has changed. Large messages that still wait for a slow link are useless
+         * now, and those of the old leader would delay the election, so they are dropped. */
         if (ready.has_soft_state && ready.soft_state.leader != common->leader && common->peers)
             peers_drop_backlog(common->peers);
         for (size_t i = 0; i < ready.message_count; i++)
@@ -100,10 +103,14 @@ static void hand_out(struct flow *flow)
 
 /* ---- turns ---- */
 
+/* Work is "inline" if the loop thread does it by itself instead of waking a worker.
+ * logwriter_turn and applier_turn take the number of requests that want the loop, and work
+ * inline only if that is at most 1 (token_may_inline). NOT_INLINE is not a real count: it is
+ * passed in place of one to forbid inline work. */
 #define NOT_INLINE 2
 
-/* Returns how many requests want the loop: with two or more it does not flush or apply by itself.
- * Nor does it on a slow disk, or among other members when one of raft's timers is near. */
+/* Returns the number of requests that want the loop. Returns NOT_INLINE instead if the disk is
+ * slow, or if this member has peers and inline work could delay the next tick of Raft. */
 static size_t inline_waiting(const struct flow *flow)
 {
     struct common *common = flow->common;
@@ -153,6 +160,7 @@ static bool work(void *part)
     hand_out(flow);
     if (common_now(flow->common) >= next_proof_ns(flow))
         logwriter_want_flush(flow->writer);
+    /* The messages leave first, because an inline flush or apply blocks the loop. */
     transport_flush(flow->transport);
     transport_tell_removed(flow->transport);
     size_t waiting = inline_waiting(flow);

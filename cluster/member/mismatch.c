@@ -11,6 +11,8 @@
 
 /* ---- messages ---- */
 
+/* Returns true if the process at the peer's address is not that peer, as opposed to the right
+ * peer with which the connection is refused. */
 static bool is_stranger(const struct peer_mismatch *mismatch)
 {
     switch (mismatch->why) {
@@ -26,6 +28,8 @@ static bool is_stranger(const struct peer_mismatch *mismatch)
     }
 }
 
+/* Returns the advice, which the caller frees. A member that has seen no election yet may be
+ * forming a new cluster from a wrong list. */
 static char *advise_on_stranger(const struct common *common, const char *name)
 {
     if (raft_current_term(common->raft) <= 1)

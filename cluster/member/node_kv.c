@@ -12,6 +12,8 @@ static struct node *node_of(struct kv *kv)
 static void submit(struct kv *kv, struct kv_request *request)
 {
     struct node *node = node_of(kv);
+    /* A mount that is alone keeps its file locks to itself. For a while after this request, the
+     * status no longer says "alone", so that the mount publishes them. */
     if (request->kind == KV_LEASE_GRANT && request->lease.publishes_locks)
         node->shared_until_ns =
             common_now(&node->common) + SOCKET_LEASE_LOCKS_S * (int64_t)NS_PER_S;
@@ -59,6 +61,7 @@ static void member_status(const struct node *node, const struct membership_membe
     if (ret->is_self)
         ret->match_index = raftlog_last(&common->raftlog);
     else if (common->peers && peers_find(common->peers, member->id, &peer) && peer.last_contact_ns)
+        /* The 1 keeps the result from being 0, which means "never". */
         ret->last_contact_ns = common_now(common) - peer.last_contact_ns + 1;
 }
 
@@ -169,6 +172,7 @@ static void status(struct kv *kv, struct kv_status *ret)
         .disk_total = node->snapshotter.disk_total,
         .disk_free = node->snapshotter.disk_free,
         .is_disk_low = node->space.is_low,
+        /* Not while a member is about to be added (change.h), or locks are wanted (submit). */
         .alone = common->is_alone && node->changes.admits_ns == 0 &&
                  (!node->shared_until_ns || common_now(common) >= node->shared_until_ns),
         .has_quorum = raft_leader(common->raft) != RAFT_NOBODY,

@@ -2,6 +2,7 @@
 
 #include "cluster/member/node_internal.h"
 
+/* An empty store has revision 1. Until the first compaction, the history begins with this one. */
 #define FIRST_WRITE_REVISION 2
 
 const struct peers *node_peers(const struct node *node)

@@ -85,7 +85,10 @@ static enum err_code load_membership(struct common *common, struct err *err)
     return code;
 }
 
-/* Brings the core, and the entries that it still hands out, in step with the store. */
+/* Brings the core, and the entries that it still hands out, in step with a new store. fetched:
+ * this member has requested the store by itself. The core has then restored no snapshot and
+ * keeps its log, so it is given the store's configuration, and the entries that the store
+ * contains are skipped. */
 static enum err_code join_core(struct node *node, bool fetched, struct err *err)
 {
     struct common *common = &node->common;
@@ -315,7 +318,7 @@ static void wire_damage_parts(struct node *node)
         .common = common, .checker = &node->store_check, .repair = &node->store_repair};
 }
 
-/* The stations of a write, once there is a core. */
+/* Connects the log writer and the applier, which need the Raft core. */
 static void wire_stations(struct node *node, const struct node_options *options)
 {
     struct common *common = &node->common;
@@ -396,6 +399,8 @@ void node_free(struct node *node)
 
 /* ---- opening ---- */
 
+/* Checks that the log continues the store: the applied index must lie between the log's mark and
+ * its last entry. */
 static enum err_code check_fit(const struct store *store_const, const struct wal_recovery *recovery,
                                struct err *err)
 {
@@ -481,6 +486,8 @@ static enum err_code open_core(struct node *node, const struct node_options *opt
     node->proposer.level = common->membership.level;
     raftlog_init(&common->raftlog, recovery->mark.index, recovery->mark.term, &hard_state,
                  &common->membership.configuration);
+    /* The log may still have entries at or below its mark. They are kept in memory, so that a
+     * follower that is a little behind needs no snapshot. */
     if (recovery->covered_count) { /* the first only gives the term that precedes the others */
         raftlog_reset(&common->raftlog, recovery->covered->index, recovery->covered->term);
         raftlog_append(&common->raftlog, recovery->covered + 1, recovery->covered_count - 1);

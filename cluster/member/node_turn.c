@@ -114,6 +114,7 @@ bool node_deliver(struct node *node)
     return run(&node->deliver) || any;
 }
 
+/* Runs the last phase. Returns true if work is left, so that another turn must follow at once. */
 static bool end(struct node *node, int64_t now)
 {
     node->common.phase_ns = common_now(&node->common);
@@ -127,6 +128,8 @@ static bool is_over(const struct node *node)
            (node->common.stopping && flow_is_done(&node->flow));
 }
 
+/* Runs begin once, then rounds of work, answer and deliver while they make progress, and then
+ * end. A failed member only ends its open requests and delivers their callbacks. */
 bool node_turn(struct node *node)
 {
     const enum err_code *fault = &node->common.fault_code;

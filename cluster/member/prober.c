@@ -211,7 +211,8 @@ static bool end(void *part)
     common_tell(common, KIND_HERE, common->leader_lost_ns ? BYTES_LITERAL("?") : BYTES_EMPTY);
     if (now >= prober->next_ping_ns)
         ping(prober, now);
-    /* before that, forming and joining tell */
+    /* Before the first election, the code that forms or joins the cluster reports who is
+     * missing. */
     if (raft_current_term(common->raft) > 1 && !common_is_ending(common))
         say_changes(prober, now);
     return false;

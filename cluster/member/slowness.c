@@ -17,6 +17,8 @@ enum { KIND_REPORT = PEER_KIND_OWN + 120, REPORT_SIZE = 13 };
 #define HAND_OVER_PAUSE_NS (10 * NS_PER_S)
 #define APPLY_MAX_NS (60 * NS_PER_S) /* a batch that takes longer hangs */
 
+/* The limits beyond which a disk or link is "named": reported as slow in the log and the status.
+ * The rate is in bytes per second, and NAMED_AFTER_NS is how long a change must last. */
 #define NAMED_FLUSHES_NS (200 * NS_PER_MS) /* two in a row */
 #define NAMED_FLUSH_NS NS_PER_S            /* a single one */
 #define NAMED_ROUND_TRIP_NS (150 * NS_PER_MS)
@@ -55,6 +57,8 @@ static uint64_t slow_rate(const struct peer_link *link, int64_t now)
     return link->rate < NAMED_RATE && now - link->rate_ns < MEASURE_LIFE_NS ? link->rate : 0;
 }
 
+/* Returns true if the applier is working off a backlog, or is in a long batch that does not
+ * count as hung yet. Records the state for the next call. */
 static bool is_applying_slowly(struct slowness *slowness, int64_t now)
 {
     const struct applier *applier = slowness->applier;
@@ -180,7 +184,8 @@ static int64_t time_of(int64_t *times, size_t count, size_t needed)
     return times[(needed < count ? needed : count) - 1];
 }
 
-/* Each side may have to finish another flush first. */
+/* Returns what a peer adds to a commit: two round trips, and a flush on each side. Each side may
+ * have to finish another flush first, which makes four. */
 static int64_t delay_of(int64_t round_trip_ns, int64_t flush_ns)
 {
     return 2 * round_trip_ns + 4 * shorter(flush_ns, FLUSH_MAX_NS);
@@ -206,9 +211,12 @@ static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
         delays[heard++] = delay_of(peer.link.round_trip_ns,
                                    later(own_flush_ns, report_of(slowness, peer.id).flush_ns));
         leader_trip = peer.id == common->leader ? peer.link.round_trip_ns : leader_trip;
+        /* Counts the voters that are left to the leader if this follower and all with lower ids
+         * block in a flush. */
         steady += peer.id == common->leader || peer.id > self;
     }
     struct speed *speed = &common->speed;
+    /* Together with this member, half of the voters, rounded down, are a majority. */
     speed->round_trip_ns = later(leader_trip, time_of(trips, heard, voters->count / 2));
     speed->distance_ns = later(leader_distance, time_of(distances, heard, voters->count / 2));
     speed->delay_ns = later(delay_of(speed->round_trip_ns, own_flush_ns),

@@ -46,7 +46,8 @@ static void count_elections(struct ticks *ticks)
     ticks->term = raft_current_term(raft);
 }
 
-/* Returns what is added to the election timeout in the member's present state. */
+/* Returns what is added to the election timeout in the member's present state. The cases are
+ * those of the table in ticks.h: leader, saw a new term, follower, and last candidate or voter. */
 static int64_t extension_ns(const struct ticks *ticks)
 {
     const struct common *common = ticks->common;
@@ -110,6 +111,7 @@ static void tick(struct ticks *ticks, int64_t now)
         return;
     int64_t period = set_timeouts(ticks);
     note_signs_of_life(ticks, now);
+    /* The loop has stalled for longer than an election takes, so a leader steps down (ticks.h). */
     if (now - ticks->next_ns > 2 * common->election_ns)
         common_failed(common, raft_step_down(common->raft));
     for (int i = 0; i < TICKS_AT_ONCE_MAX && ticks->next_ns <= now; i++) {

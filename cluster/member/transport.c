@@ -70,6 +70,7 @@ static enum err_code step_proposal(struct transport *transport, const struct raf
     return code;
 }
 
+/* Steps a ReadIndex request, after recording in its context whether it is granted a read lease. */
 static enum err_code step_read(struct transport *transport, const struct raft_message *message)
 {
     struct raft_message decided = *message;
@@ -81,7 +82,8 @@ static enum err_code step_read(struct transport *transport, const struct raft_me
     return code;
 }
 
-/* The core ignores an append that begins below its commit index, as etcd's does. On a narrow link,
+/* Steps an append without the entries that are committed here already. The core would ignore the
+ * whole of an append that begins below its commit index, as etcd's does, and on a narrow link,
  * sending its new entries again would take seconds. */
 static enum err_code step_append(struct raft *raft, const struct raft_message *message)
 {
@@ -118,6 +120,8 @@ static void step(struct transport *transport, const struct raft_message *message
         code = step_read(transport, message);
     else
         code = raft_step(common->raft, message);
+    /* The heartbeat commits entries that this member has acknowledged and no longer has, so its
+     * disk was rolled back. */
     if (code == ERR_CORRUPT && message->type == RAFT_MSG_HEARTBEAT)
         witness_fail_as_older(transport->witness, message->from);
     common_failed(common, code);
@@ -199,6 +203,8 @@ static void refuse_other_user(struct transport *transport, const struct join_req
                       reason);
 }
 
+/* Responds to a host that is a member already, and only wants to know whether its invitation is
+ * for another cluster (join_frame.h). Both responses are refusals; they differ in their reason. */
 static void answer_inquiry(const struct common *common, const struct join_request *request)
 {
     uint8_t hash[INVITATION_HASH_SIZE];
@@ -251,6 +257,7 @@ static void on_connection_lost(void *context, raft_id id, enum peer_channel chan
         return;
     TRACE(common->trace, "leader=%" PRIu64 " reset its connection", id);
     common_failed(common, raft_forget_leader(common->raft));
+    /* The delay is random, so that the followers do not all campaign at once. */
     ticks_campaign(transport->ticks,
                    common_now(common) + 1 + (int64_t)rand_below(&common->rand, RESET_CAMPAIGN_NS));
     common_wake(common);

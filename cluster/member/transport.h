@@ -37,7 +37,7 @@ struct transport {
     struct proposer *proposer; /* stamps */
     const struct pending *pending;
     struct logwriter *writer;
-    struct transfer *transfer; /* these hear what peers say of their business */
+    struct transfer *transfer; /* this part and the following get the peers' events for them */
     struct asks *asks;
     struct forming *forming;
     struct read_grants *read_grants;

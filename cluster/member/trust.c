@@ -65,7 +65,8 @@ static enum encryption encryption_of(const struct trust *trust)
     return trust->is_founder || !membership->count ? ENCRYPTION_PREFER : ENCRYPTION_UNDECIDED;
 }
 
-/* Its file was lost, or is that of another folder: the others refuse this member. */
+/* Warns if this member cannot prove the key that is recorded for it, because its key file was
+ * lost or is that of another folder. The others refuse it then. */
 static void check_own_key(const struct trust *trust, const struct membership_member *self)
 {
     const struct common *common = trust->common;
@@ -109,6 +110,8 @@ static void say_encryption(struct trust *trust)
                    "--help\" to enable encryption");
 }
 
+/* Returns true if a leader has nothing left to record, so that it need not look at the
+ * connections again until the membership changes. */
 static bool is_settled(const struct trust *trust)
 {
     const struct common *common = trust->common;
@@ -254,6 +257,8 @@ static void write_down(struct trust *trust, int64_t now)
 
 /* ---- who there is ---- */
 
+/* Returns true if this member has no leader, and may be refusing it for an unknown key. It then
+ * requests the current membership from its peers (trust.h). */
 static bool is_lost(const struct trust *trust)
 {
     const struct common *common = trust->common;
@@ -413,6 +418,9 @@ static enum err_code admit_to_place(const struct trust *trust, const struct ask_
                    reserved.host, ask->origin);
 }
 
+/* The first rule that applies decides. A member that repeats its join with its recorded key is
+ * admitted. An invitation must be valid. Without one, any host is admitted unless encryption is
+ * required. Otherwise the host needs a key, and must be local or have a reserved place. */
 enum err_code trust_admits(const struct trust *trust, const struct ask_frame *ask, struct err *err)
 {
     const struct membership *membership = &trust->common->membership;

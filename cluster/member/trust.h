@@ -43,7 +43,7 @@ struct trust {
     bool is_settled;                /* nothing is left to be written down */
     int64_t again_ns;               /* then it is looked at again, or proposed again */
     enum encryption said; /* what the operator knows to hold; ENCRYPTION_COUNT: nothing yet */
-    int64_t asked_ns;     /* the others were asked who there is */
+    int64_t asked_ns;     /* when the membership was last requested from the others */
     struct stranger {
         char host[64];
         int64_t said_ns; /* 0: free */

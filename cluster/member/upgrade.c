@@ -88,6 +88,8 @@ static void done(struct worker_job *job)
     common_wake(common);
 }
 
+/* Returns true if the cluster's level has risen, and a checkpoint can now make it durable in
+ * this member's tables. The proposer uses the new level only after that. */
 static bool is_to_keep(const struct upgrade *upgrade)
 {
     const struct common *common = upgrade->common;
@@ -106,6 +108,8 @@ static void keep_level(struct upgrade *upgrade)
     worker_submit(upgrade->common->worker, WORKER_APPLY, &upgrade->job);
 }
 
+/* Makes linearizable reads wait while a new cluster, which has no writes yet, is about to leave
+ * the first level. */
 static void begin(void *part)
 {
     struct upgrade *upgrade = part;

@@ -112,7 +112,9 @@ static void write_row(struct archive_writer *writer, struct bytes key, struct by
         writer->values_left -= value.size;
 }
 
-/* The snapshot keeps the damaged copy. A value row never changes, so the current one will do. */
+/* Writes the row whose value was damaged, and moves the iterator behind it. The backup's
+ * snapshot still has the damaged copy, so the value is read from the current store. That is
+ * correct because a value row never changes. */
 static enum err_code write_repaired(struct archive_writer *writer, struct buf *ret, struct err *err)
 {
     struct backend *backend = writer->view.backend;
@@ -155,6 +157,7 @@ static enum err_code write_rows(struct archive_writer *writer, size_t until, str
     return code ? code : view_iterator_status(writer->rows, err);
 }
 
+/* Returns 0 only after the last row. ARCHIVE_BLOCK_SIZE keeps every other estimate above that. */
 static uint64_t estimate_left(const struct archive_writer *writer)
 {
     struct backend *backend = writer->view.backend;
@@ -228,6 +231,8 @@ static enum err_code read_hashed(struct reader *reader, uint8_t *to, size_t size
 /* Reads the rest of the file, whatever its format. Returns true if it ends with its checksum. */
 static bool has_checksum(struct reader *reader)
 {
+    /* The last ARCHIVE_DIGEST_SIZE bytes are always held back at the start of block, unhashed,
+     * because they may be the checksum. */
     uint8_t block[ARCHIVE_DIGEST_SIZE + 16 * ARCHIVE_BLOCK_SIZE], digest[ARCHIVE_DIGEST_SIZE];
     size_t got = fread(block, 1, ARCHIVE_DIGEST_SIZE, reader->file);
     while (got) {
@@ -274,8 +279,9 @@ static const char *find_wrapper(struct bytes head)
     return NULL;
 }
 
-/* Refuses a file that does not begin with MAGIC. If its whole header is lost, a backup is still
- * recognised by its size. A device may have no end. */
+/* Refuses a file that does not begin with MAGIC. It counts as a damaged backup if most of MAGIC
+ * is there, or if it has the size of one and its checksum is wrong. A character device is not
+ * read to its end, because it may have none. */
 static enum err_code refuse_magic(struct reader *reader, struct bytes head)
 {
     struct stat status;
@@ -313,6 +319,7 @@ static enum err_code read_head(struct reader *reader, struct restore_summary *re
     ret->level = (unsigned)level;
     if (is_known && level <= LEVEL_KNOWN)
         return ERR_OK;
+    /* The format or level is unknown. The checksum tells a later version from a damaged header. */
     if (!has_checksum(reader))
         return refuse_head(reader);
     return err_set(reader->err, ERR_OUTDATED,

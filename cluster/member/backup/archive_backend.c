@@ -235,6 +235,8 @@ static void iterator_seek(struct backend_iterator *iterator, struct bytes key)
         iterator_next(iterator);
     if (!iterator_valid(iterator))
         return;
+    /* The result is in doubt if this row is unverified, or if the wanted key may have been among
+     * the rows that were lost just before it. */
     enum row_trust trust = block_at(self->archive, self->block)->trust;
     if (trust >= ROW_REBUILT || (trust == ROW_AFTER_DAMAGE && !bytes_equal(self->row.key, key)))
         self->archive->doubts++;
@@ -359,7 +361,8 @@ static bool is_in_doubt(struct backend *backend, struct bytes key)
     return is_past_end || archive_backend_doubts(backend) != doubts;
 }
 
-/* A name that is verified as absent stays so: its deletion may be what was lost. */
+/* Adds those of the rebuilt rows whose place in the file is damaged. A row that is verified as
+ * absent stays absent, because the deletion of its key may be what was lost. */
 static enum err_code add_rebuilt(struct backend *backend, const struct backend_op *rows,
                                  size_t count, struct err *err)
 {
@@ -384,6 +387,8 @@ enum err_code archive_backend_rebuild(struct backend *backend, const struct rest
                                       struct err *err)
 {
     const struct backend_ops *reading = backend->ops;
+    /* restore_rebuild_rows delivers its rows by writing them, so writes are redirected
+     * meanwhile. */
     struct backend_ops rebuilding = *reading;
     rebuilding.write = add_rebuilt;
     backend->ops = &rebuilding;
@@ -395,6 +400,7 @@ enum err_code archive_backend_rebuild(struct backend *backend, const struct rest
 enum err_code archive_open_backend(FILE *file, struct backend **ret,
                                    struct archive_summary *ret_summary, struct err *err)
 {
+    /* archive_read verifies the file and writes each row to the backend, which only indexes it. */
     static const struct backend_ops indexing = {.write = index_rows};
     struct backend *backend = archive_backend_new(file);
     const struct backend_ops *reading = backend->ops;

@@ -35,7 +35,8 @@ struct bytes archive_sums_finish(struct archive_sums *sums)
     return buf_bytes(&sums->list);
 }
 
-/* end: the offset of footer in the file. */
+/* Reads the list if footer, which is at the offset end of the file, is an intact one. The sizes
+ * of the segments must add up to the place of the list, or it is the list of another backup. */
 static bool read_list(int fd, const uint8_t *footer, uint64_t end, struct buf *ret)
 {
     uint64_t size = (uint64_t)get_le32(footer) * ARCHIVE_SUM_SIZE;
@@ -49,6 +50,7 @@ static bool read_list(int fd, const uint8_t *footer, uint64_t end, struct buf *r
     return offset == end - size;
 }
 
+/* The padding behind the footer has an unknown size, so each offset is tried, from the end. */
 void archive_sums_read(int fd, uint64_t file_size, struct buf *ret)
 {
     uint8_t tail[TAIL_SIZE + ARCHIVE_DIGEST_SIZE];

@@ -29,6 +29,7 @@ struct backup {
     int64_t busy_until_ns;
     char *client;
     int64_t waits_ns; /* since then the receiver has requested nothing */
+    /* What the receiver has taken since it last needed SLOW_NS for a chunk. */
     uint64_t quick_bytes;
     enum concern concern;
     int64_t retry_ns; /* when the requested chunk is read, after damage; 0: none waits */
@@ -104,6 +105,8 @@ static void chunk_read(struct worker_job *job)
         archive_write(backup->writer, backup->size, &backup->chunk, &backup->left, &backup->err);
 }
 
+/* Returns true if the failed read is to be repeated: it has met damage that peers may repair. A
+ * repetition that has read nothing, although no repair was pending, ends the backup. */
 static bool awaits_repair(const struct backup *backup)
 {
     const struct common *common = backup->common;

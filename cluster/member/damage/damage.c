@@ -1,3 +1,7 @@
+/* Keeps the record of this member's damage (damage.h), and runs two jobs on it. Saving writes
+ * the record to the store's note, a file in its folder. A survey reads the damaged values again,
+ * and walks all keys to find the files that they belong to, and the values that only history
+ * refers to. */
 #include "cluster/member/damage/damage.h"
 
 #include <stdlib.h>
@@ -13,6 +17,7 @@
 
 /* ---- the state ---- */
 
+/* Returns true if any damage is known other than that of values which only history refers to. */
 static bool is_unhealthy(const struct damage *damage)
 {
     return damage_needs_store(damage) || damage->applier->is_damaged ||
@@ -162,7 +167,8 @@ static void take_findings(struct damage *damage)
     buf_release(&report.values);
 }
 
-/* Whoever replaces or reopens the backend holds the store and the apply token. */
+/* Does nothing while a job may be replacing or reopening the backend. Such a job holds both the
+ * store and the apply token. */
 void damage_collect(struct damage *damage)
 {
     struct common *common = damage->common;
@@ -200,6 +206,7 @@ void damage_check_advanced(struct damage *damage, const struct check_progress *p
     damage->saving.is_due = true;
 }
 
+/* The check has read everything, so damage of tables that it has not met again is gone. */
 void damage_check_ended(struct damage *damage)
 {
     struct damage_record *record = &damage->record;
@@ -222,8 +229,9 @@ static bool has_damage(struct bytes note)
     return has;
 }
 
-/* An empty note fits on a full disk. Like a note with damage, it makes the next start check the
- * store. */
+/* Records on a full disk that there is damage. An empty note needs no space, and like a note
+ * with damage, it makes the next start check the store. An old note that has that effect is
+ * kept. */
 static void save_suspicion(struct home *home)
 {
     struct buf old = {0};

@@ -10,6 +10,7 @@
 
 /* ---- steps ---- */
 
+/* Returns at least 1, because the result is a divisor, and 0 means "not known yet". */
 static uint64_t estimate_bytes(struct backend *backend)
 {
     uint64_t bytes = 1 + values_disk_size(backend);
@@ -45,6 +46,8 @@ static uint64_t bytes_read(const struct check_progress *progress)
     return progress->tables.bytes + progress->values.bytes;
 }
 
+/* Returns the pause after a step. A paced check reads at most CHECK_BYTES_PER_S, and works for
+ * at most a tenth of the time. */
 static int64_t pause_ns(const struct store_check *checker, int64_t now)
 {
     uint64_t bytes = bytes_read(&checker->progress) - bytes_read(&checker->damage->record.check);
@@ -184,6 +187,7 @@ static int64_t next_wake_ns(const void *part)
     return is_wanted ? checker->next_ns : INT64_MAX;
 }
 
+/* Each row of the new store was read when it arrived, so all requested checks count as done. */
 static enum err_code on_installed(void *part, bool fetched, struct err *err)
 {
     struct store_check *checker = part;

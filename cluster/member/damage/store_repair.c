@@ -25,6 +25,8 @@ static bool hears_any_peer(const struct common *common)
     return false;
 }
 
+/* Returns true if no repair is in sight: there is no peer to ask, or the repair has made no
+ * progress for a time that grows with the size of the store. */
 static bool is_stuck(const struct store_repair *repair, int64_t now)
 {
     const struct common *common = repair->common;
@@ -38,7 +40,9 @@ static bool is_stuck(const struct store_repair *repair, int64_t now)
                       (int64_t)(used / SOURCE_BYTES_PER_S) * NS_PER_S;
 }
 
-/* An arrival that fails again and again is no progress. */
+/* Notes when the repair last advanced, and backs off after a store has arrived in vain. Only
+ * bytes beyond those of earlier tries count, so a transfer that fails again and again is no
+ * progress. */
 static void note_progress(struct store_repair *repair, int64_t now)
 {
     struct common *common = repair->common;
@@ -110,6 +114,8 @@ static raft_id find_source(struct store_repair *repair)
     return RAFT_NOBODY;
 }
 
+/* Returns true if a whole store is needed. For damaged values, that is only after fetching them
+ * singly has made no progress, or if no reachable peer can send them. The decision then stays. */
 static bool wants_store(const struct store_repair *repair, int64_t now)
 {
     const struct common *common = repair->common;
@@ -141,6 +147,8 @@ static void request_store(struct store_repair *repair, int64_t now)
 
 /* ---- the part ---- */
 
+/* Reopens the store, so that a writer that damage has stalled tries again. It does so after a
+ * repair, or, if none is in sight, once more without the responses of the stalled batch. */
 static void resume_writer(struct store_repair *repair)
 {
     const struct common *common = repair->common;

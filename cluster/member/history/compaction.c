@@ -1,3 +1,6 @@
+/* Runs the steps of compactions (compaction.h). A "walk" is the scan that deletes the rows of
+ * one compaction. Afterwards the store "owes" the freed bytes to the quota, until the leader's
+ * ENTRY_COMPACTED has "credited" them. */
 #include "cluster/member/history/compaction.h"
 
 #define COMPACTED_REPEAT_NS NS_PER_S        /* far longer than an entry takes to be applied */
@@ -132,7 +135,8 @@ static void answer_without_quorum(struct compaction *compaction)
     }
 }
 
-/* Returns true if the next step goes before the next batch of entries (see the header). */
+/* Returns true if the next step goes before the next batch of entries: nothing was applied since
+ * the last step, or enough entries were, or as much time has passed as that step took. */
 static bool is_due(const struct compaction *compaction)
 {
     struct common *common = compaction->common;
@@ -199,12 +203,13 @@ static bool end(void *part)
         tell_owed(compaction);
         answer_credited(compaction);
         bool goes_on = is_due(compaction) && observer_consents(compaction);
+        /* If the applier is busy, the reservation keeps it from starting another batch. */
         if (goes_on && token->held)
             token->is_reserved = true;
         else if (goes_on)
             step_start(compaction);
     }
-    /* Entries that waited for a step that is not due any more. */
+    /* Another turn is needed if entries have waited for a step that is no longer due. */
     return was_reserved && !token->held;
 }
 

@@ -20,6 +20,7 @@ static void begin_if_wanted(struct disk_round *round, const struct shortage *sho
 {
     uint64_t bytes = retention_history_bytes(history), wanted = shortage_wanted(shortage, bytes);
     bool was_in_vain = round->state == DISK_ROUND_WAITING && is_about(wanted, round->wanted);
+    /* Disks that are only tight must want a small history for a while (IDLE in disk_round.h). */
     bool may_be_passing =
         bytes < SPACE_LOW && !shortage->space->is_low && !shortage->space->low_count;
     CHECK(wanted <= bytes);
@@ -50,6 +51,7 @@ uint64_t disk_round_step(struct disk_round *round, const struct shortage *shorta
     bool is_wanted = shortage_wanted(shortage, round->history_bytes) > 0;
     uint64_t bytes = retention_history_bytes(history), kept = round->history_bytes - round->wanted;
     uint64_t above = is_wanted && bytes > kept ? bytes - kept : 0;
+    /* Deleting ends when enough is freed, or when all history from before the round is gone. */
     if (round->state == DISK_ROUND_DELETING && (!above || history->floor >= round->revision)) {
         round->state = DISK_ROUND_WAITING;
         round->ended_ns = now;

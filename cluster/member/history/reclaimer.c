@@ -25,7 +25,8 @@ static void done(struct worker_job *job)
     common_wake(reclaimer->common);
 }
 
-/* A merge needs space before it frees some. */
+/* Returns true if there is space to reclaim. A short disk makes that due sooner, unless it is
+ * too full for a merge, which needs space before it frees some. */
 static bool is_due(struct reclaimer *reclaimer)
 {
     struct store *store = reclaimer->common->store;

@@ -7,6 +7,8 @@
 
 /* ---- the age of the history ---- */
 
+/* Sets doubted to the revision of the setting "history" if that is short, was typed without a
+ * unit, and is still in its grace period. */
 static enum err_code find_doubted(struct retainer *retainer)
 {
     struct store *store = retainer->common->store;
@@ -33,6 +35,8 @@ static enum err_code find_older(struct retainer *retainer, uint64_t age_s, kv_re
                              RETENTION_STEP_MAX, ret, &retainer->err);
 }
 
+/* The job, called a "look": finds the newest revision that has expired, and the newest that is
+ * older than a day. */
 static void look(struct worker_job *job)
 {
     struct retainer *retainer = container_of(job, struct retainer, job);
@@ -132,6 +136,8 @@ static void shorten(struct retainer *retainer, const struct store_history *histo
 
 /* ---- requests that wait for room ---- */
 
+/* Proposes the requests that wait for space in the quota again: when the refused one fits, when
+ * no history is left to delete, or else every RETAINER_PATIENCE_NS. */
 static void crowd_turn(struct retainer *retainer, const struct store_history *history,
                        bool is_compacting, int64_t now)
 {
@@ -178,6 +184,7 @@ static void retain(struct retainer *retainer, int64_t now)
     }
     bool compacts = is_compacting(retainer, &history, now);
     crowd_turn(retainer, &history, compacts, now);
+    /* If the leader has not compacted for this member's waiting requests, it does so itself. */
     bool is_ignored = retainer->crowded_ns && now >= retainer->crowded_ns + RETAINER_PATIENCE_NS;
     if (!compacts && leads)
         look_turn(retainer, now);
@@ -220,7 +227,7 @@ static bool uses_store(const void *part)
     return !is_idle(part);
 }
 
-/* The revisions of another store are others' too. */
+/* Forgets the revisions and sizes that were found in the previous store. */
 static enum err_code on_installed(void *part, bool fetched, struct err *err)
 {
     struct retainer *retainer = part;

@@ -29,7 +29,7 @@
 #include "cluster/write/propose.h"
 
 #define RETAINER_PATIENCE_NS (1 * NS_PER_S)
-/* of the time that history is kept, between two looks at its age, */
+/* The age of the history is examined this many times within the time for which it is kept, */
 #define RETAINER_LOOK_PARTS 64
 #define RETAINER_LOOK_MIN_NS (1 * NS_PER_S) /* within these bounds */
 #define RETAINER_LOOK_MAX_NS (600 * NS_PER_S)

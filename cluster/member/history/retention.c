@@ -45,6 +45,8 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
     return smaller(span, (wanted > least ? wanted : least) + 1);
 }
 
+/* Splits the bytes that were written since the last observation into growth of the live data,
+ * and the rest, which has become history. Raises the level of demand by them (retention.h). */
 static void count_changes(struct retention_demand *demand, const struct store_history *history)
 {
     uint64_t added = history->used > demand->used ? history->used - demand->used : 0;
@@ -77,6 +79,9 @@ void retention_observe(struct retention_demand *demand, const struct store_histo
     demand->live = history->live;
 }
 
+/* Expired history goes first. Otherwise the step is sized for the largest need: that of a
+ * refused write, of history above its share, or of the disks. The overdraft of locks counts if
+ * the first two need nothing. A "gap" is a run of revisions that a restore has skipped. */
 struct retention_step retention_decide(const struct store_history *history,
                                        const struct retention_demand *demand,
                                        struct retention_ages ages, uint64_t for_disks)

@@ -159,6 +159,9 @@ static bool is_own(const struct common *common, const struct scrub_completion *c
            MUTANT(SCRUB_OF_SENDER);
 }
 
+/* Begins the requested scrub, unless this member has completed it. If the store came from a
+ * member that had completed it, the tables are clean, and only this member's other files are
+ * left. */
 static void begin(struct scrubber *scrubber)
 {
     struct store_scrub scrub = store_scrub_get(scrubber->common->store);

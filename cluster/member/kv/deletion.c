@@ -54,7 +54,7 @@ static void deletion_end(struct deletion *deletion, enum err_code code)
     free(deletion);
 }
 
-/* Reads the keys of the next delete, as far as they matter. */
+/* Reads the keys of the next delete, up to one more than the limit still allows. */
 static void deletion_read(struct deletion *deletion)
 {
     const struct kv_delete *del = deletion->deletes[deletion->next++];

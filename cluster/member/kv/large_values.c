@@ -85,6 +85,8 @@ static void read_next(struct completion *completion)
         return;
     }
     const struct kv_item *item = completion->lacking.items[completion->lacking.count - 1];
+    /* If the value's own revision is compacted, it is read at the oldest one that is left.
+     * on_read checks that it is still the same version. */
     kv_rev floor = store_compact_revision(requests->common->store);
     completion->range.range =
         (struct kv_range){.key = item->key,

@@ -7,7 +7,8 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
-#define NO_MEMBER RAFT_APPEND_THREAD /* never acknowledges an entry */
+/* an id that never acknowledges: requiring it blocks all commits */
+#define NO_MEMBER RAFT_APPEND_THREAD
 
 static int64_t now_ns(const struct read_grants *grants)
 {
@@ -206,6 +207,7 @@ static int64_t next_wake_ns(const void *part)
         if (until_ns && until_ns < next)
             next = until_ns;
     }
+    /* The grants use the boot clock, and the loop the monotonic one. */
     return next == INT64_MAX ? next : common_now(grants->common) + (next - now_ns(grants));
 }
 

@@ -123,6 +123,7 @@ static void read_run(struct worker_job *base)
 static void read_end(struct reads *reads, struct kv_request *request, enum err_code code)
 {
     struct common *common = reads->common;
+    /* The read has met damage that peers may repair, so it waits for that. */
     if (code && !common->is_alone && !common->repair.is_stuck &&
         findings_explain(store_backend(common->store)->findings, code)) {
         request->stage = STAGE_READ;
@@ -143,8 +144,8 @@ static void read_end(struct reads *reads, struct kv_request *request, enum err_c
     proposer_done(reads->proposer, request, code);
 }
 
-/* Lets a read wait for its turn among the long ones. The store may be opened again until then, with
- * less in it. */
+/* Queues a read among the long ones, which run one at a time. The store may be reopened at an
+ * earlier index while it waits, so it runs only when the present index is applied. */
 static void read_is_lengthy(struct reads *reads, struct kv_request *request)
 {
     raft_index applied = store_applied(reads->common->store);
@@ -161,7 +162,7 @@ static void read_done(struct worker_job *base)
     reads->jobs--;
     reads->ended_bytes += job->size;
     if (job->code == ERR_CORRUPT && job->repairs < reads->repairs)
-        reads->repairs = job->repairs; /* the repair may have overtaken it */
+        reads->repairs = job->repairs; /* a repair has ended meanwhile: makes follow_repair retry */
     if (!job->steps)
         reads->has_lengthy = false;
     if (job->code == ERR_BUSY)
@@ -235,6 +236,7 @@ static void serve(struct reads *reads, struct kv_request *request)
     struct common *common = reads->common;
     int64_t now = request->kind == KV_CURRENT ? 0 : common_now(common);
     kv_time wall = request->kind == KV_LEASE_TIME_TO_LIVE ? clock_wall_ns(common->clock) : 0;
+    /* A read of one key is tried on the loop even after a slow read. */
     bool point =
         request->kind != KV_LIST && !(request->kind == KV_RANGE && request->range.range_end.size);
     if (is_long(common->store, request) || (!point && now < reads->slow_until_ns)) {
@@ -401,6 +403,8 @@ static void follow_startup(struct reads *reads)
         submit_local(reads, request_of(link));
 }
 
+/* Moves the reads through the states in reads.h: serves those whose index is applied, gives up a
+ * round that is lost, and begins the next round if anything needs one. */
 static bool answer(void *part)
 {
     struct reads *reads = part;
@@ -445,6 +449,9 @@ static bool answer(void *part)
     return served;
 }
 
+/* Ends the reads in list that have timed out, and returns the next deadline. Unless a timeout is
+ * fixed, it is extended by the progress of what the read waits for: the cluster, a repair, or
+ * the start. */
 static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_ns)
 {
     int64_t next = INT64_MAX;

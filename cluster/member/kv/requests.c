@@ -25,6 +25,9 @@ static bool needs_room(const struct kv_request *request)
                                    : request->kind == KV_LEASE_GRANT;
 }
 
+/* Returns true for the transactions of file locks, and for the grant of a lease that has an
+ * owner, such as a mount. They pass the space alarm, because programs lock before they read or
+ * delete. */
 static bool passes_alarm(const struct requests *requests, const struct kv_request *request)
 {
     return requests->proposer->level >= LEVEL_MOUNTS &&
@@ -176,6 +179,7 @@ static enum err_code check_history_change(const struct requests *requests,
     return code ? code : check_level(requests, history_change_level(change), &request->err);
 }
 
+/* Returns the error with which the request ends before it is proposed or read, or ERR_OK. */
 static enum err_code refuse(struct requests *requests, struct kv_request *request)
 {
     enum err_code code = ERR_OK;
@@ -261,7 +265,9 @@ void requests_submit(struct requests *requests, struct kv *kv, struct kv_request
     await_turn(requests, request);
 }
 
-/* A read must not show a write before the writer's callback has run. */
+/* Submits the read, and returns true if it has ended without a callback. A read must not show a
+ * write before the writer's callback has run. So no proposal may be open, no callback may be
+ * running, and the read must be the first of the answered requests. */
 bool requests_read_at_once(struct requests *requests, struct kv *kv, struct kv_request *request)
 {
     struct list *answered = &requests->proposer->answered;
@@ -307,7 +313,8 @@ static bool continue_final_time(struct requests *requests, struct kv_request *re
         const struct history_result *result = request->history;
         kv_time latest = clock_wall_ns(requests->common->clock) + CLOCK_TOLERANCE_MS * NS_PER_MS;
         bool is_ahead = query->times[0] > latest;
-        /* Stamps stay ahead of the clocks after one was wrong. */
+        /* A final result is delivered. For a time in the future, that also needs a later
+         * revision: after a clock was wrong, the stamps stay ahead of the clocks. */
         if (result->points[0].is_final &&
             (!is_ahead || result->points[0].revision < result->newest))
             return false;
@@ -372,7 +379,9 @@ static bool work(void *part)
     requests->may_propose =
         !is_behind(requests) && !common->stopping && !common_store_is_held(common);
     bool limits_bulk = !common->is_alone && !MUTANT(SLOW_BULK_UNLIMITED);
-    /* The queues that large requests cause must not admit more of them. */
+    /* The limit for large requests grows with the cluster's delay. The time in queues is taken
+     * out of that delay, which has two round trips, or the queues that large requests cause
+     * would admit more of them. */
     int64_t queues_ns = common->speed.round_trip_ns - common->speed.distance_ns;
     int64_t delay_ns = common->speed.delay_ns - 2 * (queues_ns > 0 ? queues_ns : 0);
     requests->proposer->bulk_half_life_ns = limits_bulk ? BULK_QUEUE_NS + delay_ns : 0;

@@ -27,7 +27,7 @@ struct requests {
     const struct space *space;
 
     int64_t delete_keys_max; /* DELETE_KEYS_MAX; tests have less */
-    raft_index replay_end;   /* of the log at the start */
+    raft_index replay_end;   /* the last index of the log at the start */
     size_t deletions;        /* txns whose keys are being counted */
     bool is_over;            /* nothing is proposed any more */
     bool is_delivering;      /* callbacks are running */

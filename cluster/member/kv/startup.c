@@ -87,6 +87,8 @@ static void note_progress(struct startup *startup, int64_t now_ns)
     startup->give_up_ns = startup->progress_ns + patience_ns(startup);
 }
 
+/* The start is done when the log is replayed and a ReadIndex is applied. After give_up_ns, the
+ * replay alone is enough, unless a known leader could still decide on the rest of the log. */
 static enum startup_state decide(const struct startup *startup, int64_t now_ns)
 {
     const struct common *common = startup->common;

@@ -85,6 +85,8 @@ void common_update_membership(struct common *common, raft_id id, struct membersh
 {
     struct raft_conf_change change = {.changes = {{RAFT_CHANGE_UPDATE, id}}, .count = 1};
     struct buf encoded = {0};
+    /* The token must not be zeros. They mark a change of the core itself, for which decided_on
+     * is not checked. */
     context->token[0] = common->identity.member_id;
     context->token[1] = rand_u64(&common->rand) | 1;
     context->decided_on = common->membership.index;

@@ -24,6 +24,8 @@ void lineage_advance(struct lineage *lineage, uint64_t start, uint64_t position)
     starts[lineage->start_count - 1] = (struct point){.start = start, .position = position};
 }
 
+/* seen is of the running process, of a start that is remembered, or of an unknown start. An
+ * unknown one is accepted only if it is old enough to have been forgotten. */
 bool lineage_contains(const struct lineage *lineage, const struct point *own,
                       const struct point *seen)
 {

@@ -28,7 +28,7 @@
 #define LINEAGE_STARTS 4
 
 struct point {
-    uint64_t start;    /* drawn by chance; 0: none */
+    uint64_t start;    /* a random number for one run of the process; 0: none */
     uint64_t position; /* 0: not told */
     uint64_t beat;
 };

@@ -118,6 +118,8 @@ static struct survey make_survey(const struct recovery_notifier *notifier, int64
     return survey;
 }
 
+/* Returns true if the copy has no other members, and no saves since the recovery. The recovery
+ * itself has raised its revision by RESTORE_REVISION_GAP. */
 static bool is_unused(const struct recovery_notifier *notifier)
 {
     struct recovery_point start = notifier->former->point;
@@ -151,6 +153,10 @@ static bool is_refused_as(const struct recovery_notifier *notifier, enum peer_re
     return false;
 }
 
+/* Applies the rules of recovery_notifier.h. An unused copy stops at once if the old cluster
+ * works and has newer saves. Otherwise it waits until the meeting, the time in which the old
+ * members may respond, is over. A copy in use waits only while an old member suspects it of
+ * being a clone. */
 static enum former_verdict judge(const struct recovery_notifier *notifier, int64_t now,
                                  raft_id *ret_by)
 {

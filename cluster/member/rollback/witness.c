@@ -1,3 +1,9 @@
+/* Exchanges the reports of rollback detection, checks them, and keeps the results in the log.
+ * witness.h has the rules, and lineage.h explains starts, positions, beats and sightings.
+ *
+ * The "note" is the record of the log that holds struct lineage. Raft messages wait on a new
+ * connection until a "round" of queries has confirmed the disk (witness_gate.c). The connection
+ * is then "released". */
 #include <inttypes.h>
 
 #include "cluster/member/rollback/newer_saves.h"
@@ -79,6 +85,8 @@ static void owe_note(struct witness *witness, int64_t delay_ns)
         common_wake(witness->common);
 }
 
+/* Adds the note to the log. has_promises: the flush has a vote or entries that peers will rely
+ * on. The position advances only then, and with the first note of a confirmed start. */
 static void append_note(struct witness *witness, bool has_promises)
 {
     struct common *common = witness->common;
@@ -228,6 +236,7 @@ static void judge(struct witness *witness, raft_id from, struct witness_peer *pe
     }
 }
 
+/* Updates the sighting of a peer. A new start is written at once, and a higher position soon. */
 static void remember(struct witness *witness, struct sighting *sighting, const struct point *point)
 {
     bool is_new = point->start != sighting->point.start;
@@ -253,9 +262,11 @@ static void take_report(struct witness *witness, raft_id from, uint64_t number, 
         remember(witness, sighting_of(witness, peer), &report.own);
         peer->is_older = false; /* that was a copy of it */
     }
+    /* The peer has seen the current beat, so a round trip is complete. */
     if (peer->is_released && report.seen.start == witness->own.start &&
         report.seen.beat == witness->own.beat)
         witness->own.beat++;
+    /* number is that of the round, or the start of a rival of this peer (check_rival). */
     if (number && number == witness->round.number)
         witness->round.is_answered |= peer->is_released;
     else if (number && report.own.start == peer->outgoing_start)
@@ -283,14 +294,17 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
 
 /* ---- hellos ---- */
 
+/* Returns the precedence of a process. Being confirmed counts more than being at the recorded
+ * address. */
 static int right_of(const struct lineage_report *report)
 {
     return 2 * report->is_confirmed + report->is_at_home;
 }
 
 /* Decides between the process that says hello and the one that this member is connected to. The
- * newcomer wins only if it takes precedence (right_of). The other one may be dead: then the query
- * ends its connection. */
+ * newcomer wins only if it takes precedence (right_of). The other one may be dead: then the
+ * query ends its connection. If it responds to the query instead, and is confirmed, the newcomer
+ * is a clone. Until either happens, the newcomer is refused with DOUBT. */
 static enum peer_refusal check_rival(struct witness *witness, raft_id id,
                                      const struct witness_peer *peer,
                                      const struct lineage_report *report, struct err *err)
@@ -334,6 +348,7 @@ static enum peer_refusal on_hello(struct peers_witness *door, raft_id from, bool
     struct witness_peer *peer = meet(witness, from);
     enum peer_refusal why =
         peer && !is_outgoing ? check_rival(witness, from, peer, &report, err) : 0;
+    /* This hello is the query of a recovered copy. It gets a response, but no connection. */
     if (!is_outgoing && report.recovery.is_known && !report.retirement) {
         *ret_report = respond(witness, &report.recovery);
         if (why)
@@ -469,6 +484,7 @@ enum err_code witness_open(struct witness *witness, const char *address, struct 
         lineage->retirement = RETIRED_NOT;
     witness->door = (struct peers_witness){
         .report = make_report, .hello = on_hello, .refused = on_refused, .heard = on_heard};
+    /* The lowest bit is set because 0 means "no start". */
     witness->own.start = rand_u64(&common->rand) | 1;
     witness->is_at_home =
         !self || !self->address[0] || !address || strcmp(self->address, address) == 0;

@@ -60,7 +60,7 @@ struct witness {
     int64_t keep_ns; /* a flush is asked for then; 0: no note is owed */
     int64_t tell_ns;
     struct witness_round {
-        uint64_t number; /* drawn by chance; 0: no connection waits */
+        uint64_t number; /* random; 0: no connection waits */
         int64_t began_ns, connected_ns;
         bool is_asked, is_answered;
         bool lacks_majority; /* all voters were tried */

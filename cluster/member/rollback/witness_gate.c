@@ -43,7 +43,8 @@ static bool is_overdue(const struct witness *witness, const struct peer_status *
            link->receiving_ns[PEER_RAFT] < limit_ns;
 }
 
-/* Asks a voter, and counts it. */
+/* Counts a voter as confirming if its connection is new, or if it sends no reports. Otherwise
+ * queries it over its old connection, or connects to it, and notes whether it is still awaited. */
 static void poll_voter(struct witness *witness, const struct peer_status *peer, int64_t now,
                        struct tally *tally)
 {

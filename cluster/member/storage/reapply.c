@@ -9,6 +9,7 @@ struct store_replay reapply_gather(const struct snapshotter *snapshotter)
     struct common *common = snapshotter->common;
     raft_index first = raftlog_first(&common->raftlog), applied = store_applied(common->store);
     size_t count = applied >= first ? (size_t)(applied - first + 1) : 0;
+    /* One more element avoids an allocation of size 0. */
     struct entry *entries = mem_xalloc((count + 1) * sizeof *entries);
     struct bytes *configurations = mem_xzalloc((count + 1) * sizeof *configurations);
     for (size_t i = 0; i < count; i++) {

@@ -33,6 +33,9 @@ static void run(struct worker_job *job)
         reopen->code = store_reattach(common->store, &options, &reopen->replay, &reopen->err);
 }
 
+/* Handles the result of a reopening. Success resumes a stalled applier, and a full disk is tried
+ * again later. Damage stalls the applier, or, if the store no longer opens, makes the member
+ * wait for that of a peer (REOPEN_LOST). Any other error ends the member. */
 static void done(struct worker_job *job)
 {
     struct reopen *reopen = container_of(job, struct reopen, job);

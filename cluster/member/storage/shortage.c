@@ -108,7 +108,8 @@ static bool is_absent(const struct shortage *shortage, raft_id id)
     return common_now(common) - heard_ns >= SHORTAGE_ABSENT_NS;
 }
 
-/* Returns the least number of bytes that satisfies a majority of voters. */
+/* Returns the least number of bytes that satisfies a majority of voters: the middle one of their
+ * sorted needs. */
 static uint64_t wanted_by_majority(const struct shortage *shortage,
                                    const struct raft_id_set *voters, uint64_t history_bytes)
 {

@@ -1,3 +1,6 @@
+/* Writes the marks of checkpoints, and releases the log (snapshotter.h). A "look" is one run of
+ * the job that finds the durable index and measures the disk. While the store is held, a job
+ * only measures the disk. */
 #include "cluster/member/storage/snapshotter.h"
 
 #include <inttypes.h>
@@ -305,6 +308,7 @@ void snapshotter_look_soon(struct snapshotter *snapshotter)
     snapshotter->due_ns = 0;
 }
 
+/* Resetting checked_applied makes it seem that entries were applied since the last look. */
 void snapshotter_mark_soon(struct snapshotter *snapshotter)
 {
     snapshotter->checked_applied = 0;

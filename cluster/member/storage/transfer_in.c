@@ -123,6 +123,9 @@ static bool say_ask(struct transfer *transfer, struct home_position at, uint32_t
     return said;
 }
 
+/* Requests further chunks, while the window and the queue of unwritten chunks have space.
+ * in->written <= in->expected <= in->asked are the positions up to which chunks are on the disk,
+ * have arrived, and were requested. */
 static void ask(struct transfer *transfer)
 {
     struct transfer_in *in = &transfer->in;
@@ -310,6 +313,7 @@ static void working_turn(struct transfer *transfer)
         return;
     TRACE(common->trace, "arrival is still at work");
     in->asked_ns = now;
+    /* A request for no bytes is the sign of life. */
     (void)!say_ask(transfer, in->written, 0);
 }
 
@@ -363,7 +367,7 @@ bool transfer_in_turn(struct transfer *transfer)
         in->state = IN_STEPPED;
         common_failed(common, raft_step(common->raft, in->message));
         return true;
-    case IN_STEPPED: /* its ready came, and did not ask for it */
+    case IN_STEPPED: /* the core has ignored the snapshot if no output is left */
         if (!raft_has_ready(common->raft))
             transfer_in_discard(transfer);
         return false;

@@ -81,6 +81,8 @@ bool transfer_is_restoring(const struct transfer *transfer)
     return transfer->in.state == IN_MARKED && !transfer->in.is_fetched;
 }
 
+/* Applies to the fetched store the entries that this member has applied beyond it, so that the
+ * applied index does not fall when it is installed. */
 static enum err_code catch_up(struct transfer *transfer, struct err *err)
 {
     struct common *common = transfer->common;
@@ -92,6 +94,7 @@ static enum err_code catch_up(struct transfer *transfer, struct err *err)
     return code;
 }
 
+/* Replaces the store. After a full disk this runs again, and skips the steps that are done. */
 static void install_run(struct worker_job *job)
 {
     struct transfer *transfer = transfer_of_in(job);
@@ -120,6 +123,8 @@ static void install_done(struct worker_job *job)
     in->work.in_flight = false;
     token_give(&transfer->applier->token);
     reapply_release(&in->replay);
+    /* The job clears is_behind after the catch-up. So that has failed, and the old store is
+     * still in place. */
     if (in->is_behind) {
         common_notice(common, KV_NOTICE_TRANSFER, "the store of %s cannot be used: %s",
                       transfer_sender_name(transfer), in->work.err.text);

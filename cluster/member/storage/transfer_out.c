@@ -91,13 +91,14 @@ static void copy_run(struct worker_job *job)
         findings_add_table(backend->findings, &out->work.err);
 }
 
-/* Waits longer after each failure, up to 1.6 s, and tells of the first, second, fourth and so
- * on. */
+/* Waits longer after each failure, up to 1.6 s, and reports some of them. */
 static void back_off(struct transfer *transfer, const char *whom, struct bytes why)
 {
     struct transfer_out *out = &transfer->out;
     out->again_ns =
         common_now(transfer->common) + backoff_pause(50, 1600, out->failures) * NS_PER_MS;
+    /* This is failure number failures + 1. It is reported if that is a power of two, or a
+     * multiple of 256. */
     if (!(out->failures & (out->failures + 1)) || out->failures % 256 == 255)
         common_notice(transfer->common, KV_NOTICE_TRANSFER, "the store cannot be sent to %s: %.*s",
                       whom, (int)why.size, (const char *)why.data);
@@ -175,6 +176,8 @@ static void hand_over(struct transfer *transfer)
     common_failed(common, raft_transfer_leader(common->raft, to));
 }
 
+/* Handles a request for the store while it is damaged: a leader hands over to a member that can
+ * send its own. */
 static void refuse_damaged(struct transfer *transfer)
 {
     struct transfer_out *out = &transfer->out;
@@ -211,6 +214,8 @@ static void begin_copy(struct transfer *transfer)
     transfer_job_start(transfer, &transfer->out.work, WORKER_WORK, copy_run, copy_done);
 }
 
+/* Tries a checkpoint without the apply token, so that writes continue. If that fails,
+ * checkpoint_run makes one with the token. */
 static void beside_run(struct worker_job *job)
 {
     struct transfer *transfer = of_out(job);

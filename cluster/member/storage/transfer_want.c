@@ -76,6 +76,9 @@ void transfer_request_store(struct transfer *transfer, raft_id from)
     ask_for_store(transfer, from);
 }
 
+/* A fetched store may be older than this member's own, and is then brought up to date from the
+ * log. So the log is kept while a store is requested or arrives, up to a limit, and until it is
+ * installed. */
 bool transfer_needs_log(const struct transfer *transfer)
 {
     const struct common *common = transfer->common;
@@ -137,6 +140,9 @@ void transfer_want_turn(struct transfer *transfer)
         ask_for_store(transfer, next_member(transfer));
 }
 
+/* Decides on a fetched store that has arrived. It is discarded if it is no longer needed, if the
+ * log cannot continue it, or if its last entry is not the log's. It is installed only when a
+ * restart would know that entry as committed. */
 void transfer_fetched_turn(struct transfer *transfer)
 {
     struct common *common = transfer->common;
