@@ -98,6 +98,8 @@ void invitations_apply(struct invitations *invitations, const struct invitation_
 
 /* ---- the wire form ---- */
 
+/* Encodes an invitation or a change of one, which share a form. state is is_used for the first,
+ * and act for the second. */
 static void put(struct buf *ret, uint32_t number, const uint8_t *hash, const char *name,
                 uint64_t time_ns, uint64_t state)
 {

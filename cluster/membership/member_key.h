@@ -43,6 +43,7 @@ static inline void hex_format(struct bytes from, char *to)
 /* Reads exactly size bytes. Returns false if the text is anything else. */
 static inline bool hex_parse(const char *text, uint8_t *to, size_t size)
 {
+    /* In both halves, a digit's place modulo 16 is its value. */
     static const char digits[] = "0123456789abcdef0123456789ABCDEF";
     if (strlen(text) != 2 * size)
         return false;

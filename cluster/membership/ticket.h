@@ -17,6 +17,7 @@
 #define TICKET_DOORS_MAX 3 /* members that a joiner may ask; one that answers is enough */
 #define TICKET_TEXT_MAX 2048
 
+/* A parsed invitation. A "door" is a member that the joining host may contact. */
 struct ticket {
     char name[MEMBER_NAME_SIZE]; /* "": any */
     uint8_t secret[TICKET_SECRET_SIZE];
