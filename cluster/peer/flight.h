@@ -29,6 +29,8 @@ static inline uint64_t flight_allowance(const struct flight *flight, int64_t hal
     int64_t age_ns = now_ns > flight->delivered_ns ? now_ns - flight->delivered_ns : 0;
     if (age_ns / half_life_ns >= 64)
         return 0;
+    /* Each whole half-life halves the bytes. Within the last one they fall linearly, by up to
+     * 512/1024. */
     uint64_t bytes = flight->recent_bytes >> (uint64_t)(age_ns / half_life_ns);
     return bytes - bytes * (uint64_t)(age_ns % half_life_ns * 512 / half_life_ns) / 1024;
 }

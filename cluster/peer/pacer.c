@@ -33,7 +33,9 @@ uint64_t pacer_limit(const struct pacer *pacer, int64_t now_ns)
     uint64_t allowance = flight_allowance(&pacer->flight, half_life, now_ns);
     if (!pacer->is_yielding)
         return PACER_BYTES_MIN + allowance;
-    /* The queue of a narrow link may hold only a few packets. */
+    /* A yielding connection gets a small minimum, because the queue of a narrow link may hold
+     * only a few packets. Of the allowance, it keeps the part that its distance needs:
+     * distance_ns / half_life, computed in 1024ths. */
     uint64_t least = PACER_YIELD_BYTES_MIN + allowance / 8;
     return (least < PACER_BYTES_MIN / 2 ? least : PACER_BYTES_MIN / 2) +
            allowance * (uint64_t)(pacer->distance_ns * 1024 / half_life) / 1024;
@@ -92,8 +94,12 @@ bool pacer_rest(struct pacer *pacer, bool is_waiting, int64_t now_ns)
         pacer->waits_since_ns = 0;
         return false;
     }
+    /* The lowest bit is set because 0 means that nothing waits. */
     if (!pacer->waits_since_ns)
         pacer->waits_since_ns = now_ns | 1;
+    /* Bulk data pauses for a probe in three cases: a new period has begun, at the same time for
+     * all connections; data has waited on a link that seems near, and was not probed since; or
+     * the last round trip was much longer than the one before. */
     int64_t period_ns = PROBE_BUSY_NS * (1 + pacer->distance_ns / PROBE_FAR_NS);
     bool is_new_period = now_ns / period_ns != pacer->probed_ns / period_ns;
     bool is_due = is_new_period && now_ns - pacer->probed_ns >= PROBE_IDLE_NS;
@@ -106,6 +112,8 @@ bool pacer_rest(struct pacer *pacer, bool is_waiting, int64_t now_ns)
     return pauses || pacer->acknowledged == pacer->marked;
 }
 
+/* Records the round trip of the probe. The distance follows a shorter one at once. It approaches
+ * a longer one in small steps, because that may include a queue, unless the link was clear. */
 static void end_probe(struct pacer *pacer, int64_t now_ns)
 {
     int64_t took_ns = now_ns > pacer->probed_ns ? now_ns - pacer->probed_ns : 1;

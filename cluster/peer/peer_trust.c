@@ -31,6 +31,9 @@ struct member_key peers_key_to_record(const struct net_keys *keys, unsigned leve
     return is_lasting ? keys->lasting : keys->handshake;
 }
 
+/* Returns the key under which a joining host is recorded. One that has joined before gets its
+ * recorded key again. A match of the handshake's key does not count, because hosts may share a
+ * certificate. */
 struct member_key trust_key_of_joiner(const struct peers *peers, const struct net_keys *proved)
 {
     for (size_t i = 0; i < peers->count; i++) {
@@ -65,6 +68,7 @@ enum peer_refusal trust_check(const struct connection *connection, raft_id from,
     }
     bool is_known =
         peer && (member_key_is_set(&peer->key) || member_key_is_set(&peer->proved.handshake));
+    /* A peer whose key is known must prove it. Another passes unless encryption is required. */
     if (is_known ? is_same_peer(peer, &proved) : !is_required)
         return 0;
     (void)err_set(err, ERR_DENIED, "the key does not belong to a known member");

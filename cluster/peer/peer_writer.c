@@ -121,7 +121,9 @@ static bool take_part(struct writer *writer, uint64_t space, struct buf *ret)
     return true;
 }
 
-/* Takes the next frame of the member or of messages, or its first part. */
+/* Takes the next frame of the member (an "own" frame) or of Raft messages, or its first part.
+ * The two kinds take turns. A frame that does not fit space waits if it is at most half the
+ * limit, and is otherwise split into parts. */
 static bool take_bulk(struct writer *writer, uint64_t space, struct buf *ret)
 {
     struct connection *connection = writer->connection;
@@ -142,6 +144,9 @@ static bool take_bulk(struct writer *writer, uint64_t space, struct buf *ret)
     return fits || take_part(writer, space, ret);
 }
 
+/* Chooses the next frame by the rules at the top. Returns false if nothing may be written now. A
+ * small frame of the member does not overtake one of the member's that is being written in
+ * parts. */
 static bool take_frame(struct writer *writer, struct buf *ret)
 {
     const struct connection *connection = writer->connection;
@@ -229,6 +234,8 @@ static size_t backlog_bytes(const struct peer *peer)
     return peer->messages.bytes + connection->parted.size - connection->parted_offset;
 }
 
+/* Returns true if the Raft connection to another peer is behind, has a longer backlog, and may
+ * share the bottleneck with this one. */
 static bool must_yield(const struct writer *writer)
 {
     for (size_t i = 0; writer->connection->channel == PEER_RAFT && i < writer->peers->count; i++) {
@@ -308,6 +315,7 @@ void peers_drop_backlog(struct peers *peers)
             !writer.connection->pacer.waits_since_ns)
             continue;
         peer->snapshot_lost |= peer_queue_drop_bulk(&peer->messages);
+        /* An empty part makes the receiver discard the parts that it has of the dropped frame. */
         if (writer.connection->parted.size && writer.connection->last_bulk == BULK_MESSAGES) {
             struct buf frame = {0};
             writer.now_ns = peers_now(peers);
