@@ -37,8 +37,8 @@ enum err_code client_folder_open(struct datadir *dir, const char *path, enum cli
 char *client_folder_synced(const char *path);
 bool client_folder_is_of_sync(const char *path);
 
-/* Has the next starts of the client accept any state of its source, until one of them has done so
- * and calls client_folder_end_adoption. Needs no lock. IO, NO_SPACE. */
+/* Requests an adoption: the next starts of the client accept any state of its source, until one
+ * of them has done so and calls client_folder_end_adoption. Needs no lock. Errors: IO, NO_SPACE. */
 enum err_code client_folder_request_adoption(const char *path, struct err *err) MUST_USE;
 bool client_folder_wants_adoption(const struct datadir *dir);
 enum err_code client_folder_end_adoption(const struct datadir *dir, struct err *err) MUST_USE;

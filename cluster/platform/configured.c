@@ -76,6 +76,7 @@ static char *take_unquoted(const char **text, const char *ends)
 {
     const char *from = *text + strspn(*text, " \t");
     char *copy = mem_xalloc(strlen(from) + 1), quote = 0;
+    /* kept is the size without the unquoted blanks at the end. */
     size_t size = 0, kept = 0;
     for (; *from && (quote || !strchr(ends, *from)); from++) {
         bool is_escape = *from == '\\' && from[1] && quote != '\'';

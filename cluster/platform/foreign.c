@@ -14,7 +14,8 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
-/* Extended regular expressions for paths relative to the data folder. */
+/* Extended regular expressions for paths relative to the data folder. CLAIMED matches all that a
+ * first start may remove or overwrite. */
 #define STORES "store|store-[0-9]+|discarded|trial"
 #define TEXTS "(identity|key|options|joining|generations|current|arrival|verdict)(\\.new)?"
 #define LOCKS "lock|lock\\.link"
@@ -95,7 +96,9 @@ static bool begins_like(const struct search *search, const char *name, const cha
     return memcmp(head, zeros, size) == 0 || matches(head, expression);
 }
 
-/* The file OWNER is created first, and tells our store from another program's LevelDB. */
+/* Returns true if the type, name or content of the file shows that concordfs did not write it.
+ * In "store", the file OWNER is created first, and tells our store from another program's
+ * LevelDB. */
 static bool is_foreign(const struct search *search, const char *name, const struct stat *file)
 {
     if (!S_ISREG(file->st_mode))
@@ -127,7 +130,8 @@ enum err_code foreign_check_files(const char *path, struct err *err)
     return ERR_INVALID;
 }
 
-/* LevelDB replaces its LOG without reading it. */
+/* Returns true if the file is another user's, cannot be read, and a start needs to read it.
+ * LevelDB replaces its LOG without reading it. */
 static bool is_locked_away(const struct search *search, const char *name, const struct stat *file)
 {
     return file->st_uid != geteuid() && (S_ISREG(file->st_mode) || S_ISDIR(file->st_mode)) &&

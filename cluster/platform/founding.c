@@ -127,7 +127,8 @@ static enum err_code check_mountpoint(const char *mountpoint, const char *data, 
     configured_read(&configured);
     const struct configured_member *owner = find_other_owner(&configured, mountpoint, data);
     enum err_code code = ERR_OK;
-    /* A line of fstab is known to be a client's only after its first start. */
+    /* A line of fstab with join= and no data= is listed with a member's default folder until its
+     * first start shows that it is a client's. So it may be the line of this client. */
     bool may_be_own =
         is_client && owner && owner->has_peers && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
     if (owner && !may_be_own) {
@@ -232,8 +233,11 @@ static bool exists_without(const struct datadir *folder, const char *name, const
     return is_without;
 }
 
-/* A failed first start also leaves a founder's key, options and the generations of a cluster that
- * has not formed. But it is repeated with its addresses, and makes no reserve before its log. */
+/* Returns true if the files show that the folder was a member's among others. A formed cluster,
+ * or a key that is not a founder's, proves it.
+ *
+ * Stored addresses or generations do not, because a failed first start leaves them too. But such
+ * a start is repeated with its --cluster or --listen, and makes no reserve before its log. */
 static bool had_peers(const struct datadir *folder, const struct founding *founding)
 {
     if (exists_without(folder, "generations", "\nformed no\n") ||

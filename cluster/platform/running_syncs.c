@@ -16,6 +16,8 @@ void running_syncs_enter(const struct anchor *data)
     (void)!fchdir(data->fd);
 }
 
+/* Returns true if the first argument of process is "sync". Two bytes of words stay zero, so that
+ * both the program's name and that argument end. */
 static bool runs_sync_command(pid_t process)
 {
     char words[PATH_MAX] = "";

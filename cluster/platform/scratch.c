@@ -80,7 +80,9 @@ void scratch_sweep(const char *place)
 
 /* ---- the cleaner ---- */
 
-/* Keeps no other descriptor: the reader of a pipe must see its end when the owner has ended. */
+/* Waits for the end of the pipe alive_fd, and then removes the folder. It moves the pipe and the
+ * folder to the descriptors 0 and 1, and closes all others: a reader of the owner's output must
+ * see its end when the owner has ended. */
 static _Noreturn void run_cleaner(const struct scratch_folder *folder, int alive_fd)
 {
     char byte;

@@ -15,6 +15,7 @@ enum { LOCAL = 1, REMOTE = 2, STATE = 3, UID = 7, COLUMN_COUNT };
 /* Writes address as the table of IPv4 or IPv6 sockets does. Returns false if it cannot be there. */
 static bool format_endpoint(const union net_sockaddr *address, bool is_v6, char ret[ENDPOINT_SIZE])
 {
+    /* An IPv4 address appears in the IPv6 table as ::ffff:ADDRESS. */
     uint32_t words[4] = {0, 0, htonl(0xffff), address->v4.sin_addr.s_addr};
     bool has_v6 = address->any.sa_family == AF_INET6;
     unsigned port = ntohs(has_v6 ? address->v6.sin6_port : address->v4.sin_port);
