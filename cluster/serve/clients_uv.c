@@ -42,7 +42,8 @@ static void on_second(uv_timer_t *timer)
         port_want_flush(&clients->main);
 }
 
-/* Nobody wakes a member each second that no client has asked for anything. */
+/* Starts the periodic timer. That happens only when a port listens or a local client has
+ * connected, so that a member without clients is not woken each second. */
 static void start_seconds(struct clients *clients)
 {
     uint64_t progress_ms = (uint64_t)clients->api.progress_ms;
@@ -51,6 +52,8 @@ static void start_seconds(struct clients *clients)
         CHECK(uv_timer_start(&clients->seconds, on_second, period_ms, period_ms) == 0);
 }
 
+/* Delays the response to a client's change until programs on this host see it. Returns false if
+ * they do already. */
 static bool settle(void *context, struct settle_wait *wait)
 {
     struct clients *clients = context;

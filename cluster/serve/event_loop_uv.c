@@ -15,11 +15,16 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-/* Spinning before sleep: a caller that was answered asks again within this, mostly, and waking an
- * idle core would cost it more. Given up while it does not pay, tried again now and then. A yield
- * that takes as long as a spin has met somebody who computes: asleep, the loop would be woken
- * before him. Somebody who keeps the core for a whole slice may do so for long, and each such yield
- * holds up every request: no spinning for a while, and for longer if that recurs soon. */
+/* After an event, the loop "spins": it keeps polling for SPIN_NS before it sleeps. A caller that
+ * has got its response mostly sends the next request within that time, and waking an idle core
+ * would cost it more.
+ *   - After SPIN_MISSES_MAX spins in a row without an event, only every SPIN_RETRY-th event
+ *     starts one.
+ *   - The loop yields the core between polls. If a yield takes as long as a spin, another thread
+ *     computes there, and spinning is given up as after those misses: a sleeping loop would be
+ *     woken ahead of that thread.
+ *   - If a yield takes a whole time slice, each further one may hold up every request. Spinning
+ *     then pauses, and for longer if that recurs soon. */
 #define SPIN_NS 50000
 #define SPIN_SLICE_NS NS_PER_MS
 #define SPIN_PAUSE_MIN_NS (20 * NS_PER_MS)
@@ -189,7 +194,7 @@ static void on_async(uv_async_t *async)
 {
     struct event_loop *loop = container_of(async, struct event_loop, async);
     spin_hit(loop);
-    if (loop->workers) /* gone first where a start was refused: a wake may be under way */
+    if (loop->workers) /* after a refused start, a wake-up may arrive when they have ended */
         worker_threads_complete(loop->workers);
 }
 

@@ -82,7 +82,7 @@ enum err_code hosts_open(struct hosts **ret, struct ports *ports, const struct s
                                                         .wake = wake,
                                                         .context = hosts});
     free(addresses);
-    key_draw(hosts->key.bytes, sizeof hosts->key.bytes); /* which no host accepts */
+    key_draw(hosts->key.bytes, sizeof hosts->key.bytes); /* a placeholder until set_key */
     struct net_tls_options tls = {.below = hosts->port.net,
                                   .member = &(struct tls_member){.secret = &hosts->key},
                                   .say = port_warn,
