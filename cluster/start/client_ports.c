@@ -83,6 +83,8 @@ static enum err_code add_address(struct address_list *list, const char *word, si
     return code;
 }
 
+/* Validates the addresses in typed, and puts them into stored, separated by commas. If typed is
+ * NULL, the stored list stays, and "none" empties it. */
 static enum err_code take_list(struct start *start, struct address_list *list, const char *typed,
                                char stored[START_LIST_SIZE], struct err *err)
 {

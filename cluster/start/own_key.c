@@ -106,8 +106,10 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start,
     enum err_code code = own_key_require_algorithms(start, err);
     if (code == ERR_OK)
         code = read_key(ret, folder, err);
+    /* A failed first start may have left a key with the wrong "founder" line. Its secret is then
+     * kept, and the file is written again. */
     if (code == ERR_OK && (!is_first || ret->is_founder == is_founder))
-        return code; /* else an earlier first start of this folder came to nothing */
+        return code;
     if (code != ERR_OK && code != ERR_NOT_FOUND)
         return code;
     if (code == ERR_NOT_FOUND)

@@ -4,6 +4,10 @@
  *               before the cluster started; "lasting SECRET FINGERPRINT CERTIFICATE RANK" for each
  *               entry of the keyring; a checksum last. Readable only by its owner.
  *
+ * The keyring has the member's lasting keys, by which the others still know it after its
+ * certificate is renewed (cluster/net/tls_identity.h). A higher RANK marks a key that the
+ * membership has recorded more recently.
+ *
  * This module never transmits the key. Stateless.
  */
 #ifndef CLUSTER_OWN_KEY_H

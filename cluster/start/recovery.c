@@ -32,6 +32,8 @@ static void survivor_free(struct survivor *survivor)
     free(survivor);
 }
 
+/* Creates a Raft core that is never ticked, and only validates membership changes. So its log is
+ * empty, and its timeouts and limits are arbitrary. */
 static enum err_code open_core(struct survivor *survivor, raft_id id, struct err *err)
 {
     struct buf encoded = {0};
@@ -145,8 +147,8 @@ enum err_code recovery_look(struct opening *opening, struct home *home,
     return code;
 }
 
-/* Finds out whether step 3 was done. Before it the store is another member's, which store_open
- * calls CORRUPT. */
+/* Finds out whether the store has the new ids already (step 3 in recovery.h). It is opened with
+ * them, which fails with CORRUPT while it has the old ones. */
 static enum err_code find_turned(struct store_options options, struct home *home, bool *ret,
                                  struct err *err)
 {
@@ -165,7 +167,7 @@ static enum err_code keep_point(struct former *former, struct store *store, stru
     return former_write(former, err);
 }
 
-/* Does steps 2 and 3. */
+/* Applies the whole log, and gives the store the new ids: steps 2 and 3 in recovery.h. */
 static enum err_code turn_store(struct opening *opening, struct home *home, struct err *err)
 {
     struct store_options options = opening_store_options(opening, &opening->former.successor);
