@@ -117,8 +117,10 @@ static bool has_setting(const struct kv_op *ops, size_t count)
     return false;
 }
 
-/* Returns the value to store. The line that echo writes stays as it is, except for a short
- * history, which ends in unit_mark if and only if it has a unit. */
+/* Returns the value to store: the number without a unit. A decimal number with a newline, as
+ * echo writes it, stays as it is. The exception is a short history, which ends in unit_mark if
+ * and only if it was typed with a unit. The proposer marks it with a newline, and a command with
+ * "s", so that the member still sees a unit. */
 static struct bytes decimal(const struct kv_put *put, const char *unit_mark, struct arena *arena)
 {
     char line[24];
