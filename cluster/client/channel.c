@@ -103,7 +103,8 @@ static int dial_one(const struct addrinfo *at, int64_t until_ms)
     return -1;
 }
 
-/* A server that has gone without a word is noticed, also by who only listens. */
+/* Sets timeouts and keep-alives, so that a vanished server is noticed even by a caller that only
+ * receives. */
 static void set_options(int fd)
 {
     static const int values[][2] = {{TCP_NODELAY, 1},
@@ -258,7 +259,8 @@ static enum err_code receive_some(struct channel *channel, struct buf *ret, bool
     return SSL_is_init_finished(channel->ssl) ? decrypt(channel, ret, err) : ERR_OK;
 }
 
-/* What a server has sent behind its last word of the handshake. */
+/* Returns true if data has arrived together with the end of the handshake. It waits in OpenSSL's
+ * buffer, where a poll of the socket would not find it. */
 static bool has_early(const struct channel *channel)
 {
     return channel->ssl && SSL_is_init_finished(channel->ssl) &&

@@ -1,6 +1,7 @@
-/* The requests of the local socket, asked of a server of etcd's API. Both have etcd's messages
- * inside, so ranges, txns and compactions are taken out of one envelope and put into the other. The
- * rest is told from what etcd has. */
+/* Serves the requests of the local socket (client.h) from a server of etcd's API, for
+ * --endpoints. The socket's messages contain etcd's, so ranges, transactions and compactions are
+ * only unwrapped, and their responses wrapped. Status and membership requests are composed from
+ * etcd's calls. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +22,8 @@
 enum { ENVELOPE_REQUEST_SCAN = 7, ENVELOPE_SCAN_RANGE = 1 };
 enum { ENVELOPE_KIND = 1, ENVELOPE_HEADER = 4, ENVELOPE_RANGE = 5, ENVELOPE_TXN = 6 };
 
-/* Etcd's message out of the socket's: the only field, or for a scan the first one of that. */
+/* Returns etcd's message in a request of the socket: the only field, or for a scan the first one
+ * of that. The 4 bytes before the request are its size. */
 static struct bytes unwrap(const struct buf *framed)
 {
     struct cursor cursor = cursor_of(bytes_skip(buf_bytes(framed), 4));

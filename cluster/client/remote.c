@@ -15,7 +15,7 @@
  * is only one early ping for a request. */
 #define PING_AFTER_MS 6000
 #define EARLY_PING_AFTER_MS 1000
-#define DATA_BYTES 512         /* more at once are no frames of control */
+#define DATA_BYTES 512         /* a larger read is part of a response, not only pings or settings */
 #define LARGE_BYTES (32 * KIB) /* a request above it may need long to reach a majority */
 
 struct remote {
@@ -153,12 +153,14 @@ static enum err_code connect_to(struct remote *remote, int64_t until_ms, struct 
 
 static enum err_code log_in(struct remote *remote, int64_t until_ms, struct err *err);
 
-/* Another endpoint may do better. */
+/* Returns true if code means that the endpoint cannot serve now, so that another may do better. */
 static bool is_absent(enum err_code code)
 {
     return code == ERR_NO_LEADER || code == ERR_TIMEOUT || code == ERR_CLOSING || code == ERR_IO;
 }
 
+/* Notes that the server is frozen, and returns TIMEOUT. With several endpoints, reconnect
+ * reports a passing error until frozen_until_ms, because another one may return. */
 static enum err_code give_up_frozen(struct remote *remote, struct err *err)
 {
     if (!remote->has_met_frozen)
@@ -205,7 +207,8 @@ static enum err_code reconnect(struct remote *remote, int64_t until_ms, struct e
                                                                                 : ERR_NO_LEADER;
 }
 
-/* A server begins with its settings: a frame of type 4. */
+/* Returns true if first can be the start of a server's SETTINGS frame, which has the type 4
+ * after three bytes of length. */
 static bool is_http2(struct bytes first)
 {
     return first.size < 4 || first.data[3] == 4;
@@ -274,6 +277,8 @@ static void end_with_connection(struct remote_stream *stream, const struct err *
                 why->text);
 }
 
+/* Ends stream with the server's error. A rejected token becomes BUSY, so that the call is
+ * repeated after a login, at most LOGIN_RETRIES_MAX times in a row. */
 static void end_with_error(struct remote_stream *stream, enum grpc_status status, struct bytes text)
 {
     struct remote *remote = stream->remote;
@@ -471,6 +476,8 @@ static enum err_code ask_once(struct remote *remote, const struct request *reque
     return code;
 }
 
+/* After NO_LEADER, the request has had no effect, so any may be sent again. After TIMEOUT it may
+ * have had one, so only a repeatable request may. */
 static bool may_repeat(enum err_code code, enum remote_repeat repeat)
 {
     return (code == ERR_NO_LEADER && repeat != REMOTE_NO_FAILOVER) ||
