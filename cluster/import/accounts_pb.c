@@ -120,6 +120,8 @@ static enum err_code copy_user(struct copy *copy, struct bytes name, struct err 
     return code;
 }
 
+/* Calls copy_one for each user or role that list_path lists. Both lists have the same wire form
+ * as the roles in a response to UserGet, so that type decodes them. */
 static enum err_code copy_all(struct copy *copy, const char *list_path,
                               enum err_code (*copy_one)(struct copy *, struct bytes, struct err *),
                               size_t *ret_count, struct err *err)

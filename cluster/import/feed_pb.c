@@ -111,7 +111,8 @@ static enum err_code hand_out_event(struct feed *feed, const Kv__Event *event, s
                                     event->type == KV__EVENT__EVENT_TYPE__DELETE, err);
 }
 
-/* Keeps the response if it goes beyond limit. */
+/* Passes the events of the response up to the revision limit to the consumer, and keeps the
+ * response if it goes beyond. One without events is a progress notification. */
 static enum err_code hand_out_response(struct feed *feed, kv_rev limit, struct err *err)
 {
     const Kv__WatchResponse *response = feed->response;

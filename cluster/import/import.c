@@ -174,6 +174,7 @@ static void note_skipped(struct import *import, const struct kv_item *item, cons
         say(import, "skipped: %s", warning.text);
 }
 
+/* Compares page with the same range of the copy, which lacks the unsupported keys. */
 static enum err_code verify_page(struct import *import, const struct kv_range *range,
                                  const struct source_page *page, struct err *err)
 {
@@ -182,6 +183,8 @@ static enum err_code verify_page(struct import *import, const struct kv_range *r
     struct kv_range_result ours;
     size_t next = 0;
     same.any_total = true;
+    /* If the source has no more keys in the range, one more is read to find a surplus in the
+     * copy. */
     same.limit = (int64_t)theirs->count + !theirs->more;
     enum err_code code = load_read(import->load, &same, &import->arena, &ours, err);
     if (code)
@@ -252,6 +255,7 @@ static enum err_code copy_leases(struct import *import, struct err *err)
         show_progress(import, "leases copied", i, all.id_count);
         code = copy_lease(import, all.ids[i], false, err);
     }
+    /* Keys may be attached to leases that have ended since, and that the list therefore lacks. */
     while (!code && !(code = load_next_missing_lease(import->load, &id, err)) && id)
         code = copy_lease(import, id, true, err);
     return code ? err_wrap(err, code, "cannot copy leases") : ERR_OK;
@@ -259,6 +263,8 @@ static enum err_code copy_leases(struct import *import, struct err *err)
 
 /* ---- the whole ---- */
 
+/* Makes the imported keys private in mounts, and completes the store. It sets a quota only if
+ * twice the imported bytes exceed the default. */
 static enum err_code finish(struct import *import, struct err *err)
 {
     struct import_summary *summary = import->summary;

@@ -33,6 +33,8 @@ struct kv_range pager_range(const struct pager *pager)
         .key = buf_bytes(&pager->from), .range_end = buf_bytes(&pager->end), .limit = pager->limit};
 }
 
+/* Sets the limit to the number of keys like those of page that fit BYTES_WANTED. It at most
+ * doubles. */
 static void adjust_limit(struct pager *pager, const struct source_page *page)
 {
     int64_t fitting = BYTES_WANTED * (int64_t)page->range.count / (int64_t)(page->size + 1);
@@ -40,6 +42,8 @@ static void adjust_limit(struct pager *pager, const struct source_page *page)
     pager->limit = fitting < 1 ? 1 : fitting < most ? fitting : most;
 }
 
+/* Ends the next range with the common prefix of first and last, if that is longer than the
+ * present one. */
 static void narrow(struct pager *pager, struct bytes first, struct bytes last)
 {
     size_t common = 0;
@@ -51,7 +55,8 @@ static void narrow(struct pager *pager, struct bytes first, struct bytes last)
     kv_prefix_end(&pager->end, buf_bytes(&pager->prefix));
 }
 
-/* Long prefixes lead through many empty ranges, so the step doubles with each. */
+/* Continues behind a range that is used up, with a shorter prefix. Long prefixes lead through
+ * many empty ranges, so the step doubles with each. */
 static void widen(struct pager *pager)
 {
     struct buf last = {0};

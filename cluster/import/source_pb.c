@@ -11,6 +11,7 @@
 bool source_retries(struct source *source, enum err_code code, int attempt)
 {
     bool is_passing = code == ERR_TIMEOUT || code == ERR_IO || err_kind(code) == ERR_KIND_RETRY;
+    /* A first DENIED may come from an expired token, which the new connection's login replaces. */
     bool may_be_expired = code == ERR_DENIED && attempt == 1;
     if (attempt >= SOURCE_ATTEMPTS || !(is_passing || may_be_expired))
         return false;
