@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <strings.h>
 
+/* How likely a line is the cause. The bits are combined, and the highest number wins. */
 enum rank { RANK_LOCATION = 1, RANK_FAILURE = 2, RANK_EXCEPTION = 4 };
 
 /* The beginnings of words; each list ends with NULL. */
@@ -54,6 +55,7 @@ static unsigned rank_of(const char *line)
 void cause_append(char *to, size_t size, const char *text)
 {
     size_t used = strlen(to), count = strlen(text);
+    /* A cut moves back over UTF-8 continuation bytes (10xxxxxx), to the start of a character. */
     if (used + count >= size)
         for (count = size - used - 1; count && ((uint8_t)text[count] & 0xc0U) == 0x80;)
             count--;

@@ -59,8 +59,8 @@ enum hook_news {
     HOOK_FILES_CHANGED,
     HOOK_FILES_REPLACED, /* earlier revisions have lost their meaning */
 };
-/* Says that the files are those of revision. 0, as at first: they are incomplete, so no command
- * begins. Only without a kv. hook may be NULL. */
+/* Reports that the files are those of revision. 0, as at first, means that they are incomplete, so
+ * that no command begins. Only for a hook without a kv. hook may be NULL. */
 void hook_set_files(struct hook *hook, kv_rev revision, enum hook_news news);
 
 /* hook may be NULL: HOOK_NONE. If the kv is ahead of ret->last and no file has changed, changed

@@ -19,7 +19,7 @@
 #define QUIET_MS 50       /* without a change, which ends a burst */
 #define BURST_MAX_MS 1000 /* a longer one is not waited for */
 #define RETRY_MS 100      /* after a failed update */
-#define CONFIRM_MS 1000
+#define CONFIRM_MS 1000   /* between two idle checks for a newer revision or a due probe */
 #define HURRIED_TIMEOUT_MS 3000
 #define PROBE_TIMEOUT_DEFAULT_MS 10000
 
@@ -55,7 +55,7 @@ struct hook {
 
     uv_work_t save;
     struct buf frame;
-    bool replaces;
+    bool replaces; /* frame replaces the state file, and is not appended to it */
     int save_error;
 
     bool is_winding_down, is_closing;
@@ -116,6 +116,8 @@ static bool is_paused(const struct hook *hook)
     return !hook->tracker && !hook->files.revision;
 }
 
+/* Enters IDLE, and sets the timer: to the end of the burst if there is work, and otherwise to the
+ * next idle check. It waits at least least_ms. */
 static void schedule(struct hook *hook, int64_t least_ms)
 {
     int64_t quiet_ms = hook->last_change_ms + QUIET_MS;
@@ -155,6 +157,7 @@ static void start_run(struct hook *hook, enum hook_command kind, struct buf *inp
     hook->is_hurried = false;
 }
 
+/* Returns true if the probe applies: there is one, and --on-change has not failed. */
 static bool has_probe(const struct hook *hook)
 {
     return hook->options.probe && !hook->is_winding_down &&
@@ -213,7 +216,8 @@ static void on_changed(void *context, bool is_lost)
 
 /* ---- a run ---- */
 
-/* The results of the last run and the last probe hold at hook->revision. */
+/* Publishes the results of the last run and the last probe as valid up to hook->revision. A failed
+ * probe takes the place of the successful run. */
 static void confirm(struct hook *hook)
 {
     const struct hook_status *probed = &hook->probes.result;
@@ -428,6 +432,7 @@ void hook_status_get(struct hook *hook, struct hook_status *ret)
 
 bool hook_needs_standstill(const struct hook *hook)
 {
+    /* An update that only confirms the ledger leads to no run, so the files may change. */
     return hook && hook->options.command && hook->stage >= UPDATING && hook->stage <= RUNNING &&
            (!hook->only_confirms || hook->stage != UPDATING);
 }
@@ -488,6 +493,8 @@ bool hook_has_run_pending(const struct hook *hook)
            (has_work(hook) || (hook->stage != IDLE && hook->stage != PROBING));
 }
 
+/* Reads the ledger. Its setup is a hash of the prefix, the mount point and the command, so a change
+ * of any of them causes a run for all paths. */
 static void load(struct hook *hook)
 {
     const struct hook_options *options = &hook->options;
@@ -540,7 +547,7 @@ struct hook *hook_open(const struct hook_options *options)
                                             .context = hook});
     hook->timer.data = hook->save.data = hook;
     CHECK(uv_timer_init(options->loop, &hook->timer) == 0);
-    hook->open_count = 2;
+    hook->open_count = 2; /* the timer and the runner */
     schedule(hook, 0);
     return hook;
 }

@@ -189,6 +189,8 @@ static void describe_files(int input, int output, int gate, int overlay,
 static int spawn(const struct launch *launch, int input, int output, int gate, pid_t *ret)
 {
     const char *script = launch->is_private ? GATE_SCRIPT("077") : GATE_SCRIPT("022");
+    /* With an overlay, this program runs first and then executes the shell (overlay.h). Without
+     * one, the three arguments before SHELL are skipped. */
     const char *arguments[] = {OVERLAY_PROGRAM,
                                overlay_kind_name(launch->overlay_kind),
                                launch->mountpoint,

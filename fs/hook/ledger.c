@@ -144,6 +144,7 @@ void ledger_end_scan(struct ledger *ledger)
 
 void ledger_end_run(struct ledger *ledger, const struct hook_status *result)
 {
+    /* The stored output of a failure may quote a secret, so the next save replaces the file. */
     if (ledger->has_stored_output)
         ledger->file_bytes = 0;
     ledger->result = *result;
@@ -155,7 +156,8 @@ void ledger_end_run(struct ledger *ledger, const struct hook_status *result)
 
 /* ---- paths ---- */
 
-/* Returns the key of the file or folder that a stored key belongs to; false: of the root. */
+/* Sets *ret to the key of the file or folder that a stored key belongs to. Returns false if that is
+ * the root of the mount. */
 static bool user_key_of(struct bytes prefix, struct bytes key, struct bytes *ret)
 {
     struct bytes records = BYTES_LITERAL(KV_META_PREFIX), folders = BYTES_LITERAL(KV_DIR_PREFIX);

@@ -27,7 +27,8 @@ static bool is_visible(const struct mount_table *table, const struct mount_entry
     return mount_table_find(table, entry->mountpoint) == entry;
 }
 
-/* Returns true if entry is the visible mount on a name in the mount outer. */
+/* Returns true if entry is visible and is mounted within outer, either directly or on top of other
+ * mounts at the same path. */
 static bool is_inner(const struct mount_table *table, const struct mount_entry *entry,
                      const struct mount_entry *outer)
 {
@@ -37,8 +38,8 @@ static bool is_inner(const struct mount_table *table, const struct mount_entry *
     return base == outer && entry != outer && is_visible(table, entry);
 }
 
-/* Puts tree over the mount live, and the mounts in that onto tree. One whose folder is gone is left
- * out, as it would be after the change. Takes tree. */
+/* Mounts tree over the mount live, which may be NULL, and repeats the inner mounts of live on tree.
+ * One whose folder is gone is left out, as it would be after the change. Takes tree. */
 static bool cover(const struct mount_table *table, const struct mount_entry *live,
                   const char *mountpoint, int tree)
 {
@@ -77,6 +78,7 @@ static void cover_binds(const struct mount_table *table, const char *folder)
         const struct mount_entry *entry = &table->entries[i];
         if (entry == live || entry->device != live->device || !is_visible(table, entry))
             continue;
+        /* part is set if entry binds folder or something in it, and rest if it binds a parent. */
         const char *part = path_below(entry->root, root), *rest = path_below(root, entry->root);
         if (!part && !rest)
             continue;

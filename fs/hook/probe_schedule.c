@@ -21,6 +21,7 @@ void probe_schedule_init(struct probe_schedule *schedule, int64_t grace_ms, int6
 
 void probe_schedule_restart(struct probe_schedule *schedule, int64_t now_ms)
 {
+    /* The files are those of a rollout, or replace such files, so the longer grace applies. */
     bool has_policy = schedule->rollout || schedule->test || schedule->shows_target;
     *schedule = (struct probe_schedule){.rollout = schedule->rollout,
                                         .test = schedule->test,
@@ -86,6 +87,7 @@ void probe_schedule_record(struct probe_schedule *schedule, const struct hook_st
     schedule->grace_end_ms = 0;
     schedule->result = *result;
     schedule->tested = schedule->begun_test;
+    /* Only a failure with the files of the rollout counts against it, not one with older files. */
     schedule->failed_rollout =
         has_failed && result->first >= schedule->rollout ? schedule->rollout : 0;
 }

@@ -40,10 +40,12 @@ struct probe_schedule {
 
     /* private */
     int64_t grace_ms, first_ms;
-    int64_t grace_end_ms;       /* 0: there is no grace period */
-    int64_t ended_ms, pause_ms; /* pause_ms 0: it has not run for these files */
-    kv_rev failed_rollout;      /* during which the result has failed */
-    uint64_t begun_test, tested;
+    int64_t grace_end_ms;        /* 0: there is no grace period */
+    int64_t ended_ms, pause_ms;  /* pause_ms 0: it has not run for these files */
+    kv_rev failed_rollout;       /* during which the result has failed */
+    uint64_t begun_test, tested; /* the test at the start of the last probe; of the last result */
+    /* shows_target: the files have arrived during a rollout. has_used_grace: this attempt has had
+     * its grace period for a failure. */
     bool shows_target, has_used_grace;
 };
 

@@ -21,9 +21,9 @@
 #define ABANDON_AFTER_MS 3000 /* at a stop; a process may wait for the mount that has stopped */
 #define OUTPUTS_MAX 16        /* pipes that background processes hold */
 #define READ_SIZE (16 * KIB)
-#define FINAL_READS_MAX 64 /* more than a pipe holds */
-#define EXIT_TIME_LIMIT 124
-#define EXIT_SIGNAL 128
+#define FINAL_READS_MAX 64  /* more than a pipe holds */
+#define EXIT_TIME_LIMIT 124 /* as from timeout(1) */
+#define EXIT_SIGNAL 128     /* plus the number of the signal, as in a shell */
 
 struct output {
     uv_poll_t poll;
@@ -259,7 +259,8 @@ static void on_timer(uv_timer_t *timer)
     if (runner->process.pid)
         enforce_limit(runner);
     if (runner->process.pid) {
-        /* Most commands close their output as they exit, which wakes this timer. */
+        /* Most commands close their output as they exit, which wakes this timer. So it polls
+         * quickly after that, and slows down if the shell stays. */
         int64_t delay_ms = runner->output
                                ? POLL_MAX_MS
                                : POLL_MIN_MS + (now_ms(runner) - runner->output_ended_ms) / 8;

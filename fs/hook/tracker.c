@@ -1,3 +1,10 @@
+/* An update passes through these stages:
+ *
+ *     [BARRIER] -> PROGRESS -> SCAN or READ -> IDLE
+ *
+ * BARRIER waits until the kv is current. PROGRESS asks the watches up to which revision they have
+ * reported. At that revision, SCAN reads all keys in pages, and READ only the changed ones, one by
+ * one. Both pass each key to take_key, which enters it in the ledger. */
 #include "fs/hook/tracker.h"
 
 #include "proto/base/hash.h"
@@ -6,7 +13,9 @@
 
 #define SCAN_PAGE_KEYS 32 /* with values of up to REQUEST_SIZE_MAX */
 
-/* The records of files, the files, and the records of folders. A record is read before its file. */
+/* The three ranges of keys that are watched: the records (attributes) of files, the contents of
+ * files, and the records of folders. A record is read before its file, because it says whether the
+ * content is unfinished, and so whether that may enter the ledger. */
 enum { SPAN_RECORDS, SPAN_FILES, SPAN_FOLDERS, SPAN_COUNT };
 
 struct span {
@@ -23,7 +32,7 @@ struct change {
     kv_rev revision;      /* the newest */
     uint64_t fingerprint; /* of its first event */
     bool has_varied;      /* a later event had another one */
-    bool may_be_read;     /* by a command */
+    bool may_be_read;     /* a command has ended since the change, and may have read it */
     size_t size;
     uint8_t key[];
 };
@@ -33,8 +42,8 @@ struct withheld {
     struct list link;
     struct buf record_key;
     uint64_t record_fingerprint;
-    kv_rev value;     /* the revision that the mark counts for */
-    bool may_be_read; /* by a command */
+    kv_rev value;     /* the mod revision of the unfinished content; 0: the mark is gone */
+    bool may_be_read; /* a command may have read the unfinished content */
 };
 
 enum stage { STAGE_IDLE, STAGE_BARRIER, STAGE_PROGRESS, STAGE_SCAN, STAGE_READ };
@@ -106,7 +115,8 @@ static struct bytes key_of(const struct change *change)
     return bytes_of(change->key, change->size);
 }
 
-/* Returns 0 if the key might as well not exist. */
+/* Returns 0 if the key might as well not exist. The lowest bit is set for any other key, so that no
+ * hash is mistaken for that 0. */
 static uint64_t fingerprint_of(const struct kv_item *item)
 {
     struct buf room = {0};
@@ -160,6 +170,7 @@ static void queue_change(struct tracker *tracker, struct change *change)
     list_push_back(&tracker->unread, &change->link);
 }
 
+/* Makes this update read all noted changes, with the records before the contents. */
 static void queue_noted(struct tracker *tracker)
 {
     LIST_FOR_EACH_SAFE(link, &tracker->noted)
@@ -173,6 +184,9 @@ static void pass_change(struct tracker *tracker, kv_rev revision)
 {
     struct list *link = list_pop_front(&tracker->unread);
     struct change *change = container_of(link, struct change, link);
+    /* A key that has gone from A to B and back to A has its old fingerprint, but a command may have
+     * read B, so the key is forced to be pending. If all its events had the same fingerprint, the
+     * ledger finds any difference by itself. For a withheld file, release_file decides later. */
     struct withheld *file = find_withheld(tracker, key_of(change));
     if (file)
         file->may_be_read |= change->may_be_read;
@@ -237,6 +251,7 @@ void tracker_free(struct tracker *tracker)
     free_if_idle(tracker);
 }
 
+/* Sets the range of a span to the keys that begin with head and the prefix. */
 static void span_init(struct tracker *tracker, size_t index, const char *head)
 {
     struct span *span = &tracker->spans[index];
@@ -276,6 +291,9 @@ static void end_update(struct tracker *tracker, kv_rev revision)
     tracker->options.updated(tracker->options.context, revision);
 }
 
+/* Requests the range from tracker->key to end, or that one key if end is empty. any_total saves
+ * counting the keys beyond the page. With want_lists, a large file arrives as its list of chunks,
+ * so that its content need not be read. */
 static void submit(struct tracker *tracker, enum kv_kind kind, struct bytes end)
 {
     kv_request_release(&tracker->request);
@@ -291,7 +309,9 @@ static void submit(struct tracker *tracker, enum kv_kind kind, struct bytes end)
     kv_submit(tracker->options.kv, &tracker->request);
 }
 
-/* The ledgers of release 0.3 have fingerprints of the revision and the whole value. */
+/* Enters an existing key in the ledger. Release 0.3 has computed fingerprints from the revision and
+ * the whole value. Such a one is converted first, so that an upgrade does not look like a
+ * change. */
 static void record(struct tracker *tracker, const struct kv_item *item)
 {
     uint64_t fingerprint = fingerprint_of(item);
@@ -300,15 +320,21 @@ static void record(struct tracker *tracker, const struct kv_item *item)
     ledger_set(tracker->options.ledger, item->key, fingerprint);
 }
 
+/* Keeps the record of a withheld file aside. item is NULL if the record was deleted. */
 static void withhold_record(struct tracker *tracker, struct withheld *file,
                             const struct kv_item *item)
 {
     file->value = item ? meta_unfinished_value(item->value, item->mod_revision) : 0;
     file->record_fingerprint = item ? fingerprint_of(item) : 0;
-    if (tracker->stage == STAGE_READ) /* the file may be finished without a new value */
+    /* Finishing a file may change only its record, so the content is read too. A scan reaches the
+     * content anyway. */
+    if (tracker->stage == STAGE_READ)
         queue_change(tracker, change_of(tracker, file_of(buf_bytes(&file->record_key))));
 }
 
+/* Ends the withholding of file, and enters its record. If a command has run meanwhile, it may have
+ * read unfinished content that the ledger has never seen. So the file becomes pending even if its
+ * fingerprint is as before. */
 static void release_file(struct tracker *tracker, struct withheld *file)
 {
     struct bytes record_key = buf_bytes(&file->record_key);
@@ -318,13 +344,20 @@ static void release_file(struct tracker *tracker, struct withheld *file)
     drop_withheld(file);
 }
 
-/* Enters key in the ledger, unless its file is unfinished. item is NULL if key does not exist. */
+/* Enters key in the ledger, unless its file is unfinished. item is NULL if key does not exist.
+ *   - A record with the mark of an unfinished file begins the withholding of that file.
+ *   - The record of a withheld file is kept aside until its content has been read.
+ *   - Content that still has the marked revision is unfinished, and stays withheld.
+ *   - Any other content of a withheld file, or its deletion, releases the file with its record.
+ *   - The key of any other file or folder is entered at once. */
 static void take_key(struct tracker *tracker, struct bytes key, const struct kv_item *item)
 {
     struct withheld *file = find_withheld(tracker, key);
     if (!file && item && is_record(key) && meta_unfinished_value(item->value, item->mod_revision))
         file = add_withheld(tracker, key);
-    if (file) /* it may replace a finished one, which has not been removed */
+    /* The ledger may have an earlier, finished version of the file. Without ledger_keep, the end of
+     * a scan would take the key for deleted. */
+    if (file)
         ledger_keep(tracker->options.ledger, key);
     if (file && is_record(key)) {
         withhold_record(tracker, file, item);
@@ -482,6 +515,9 @@ static void request_progress(struct tracker *tracker)
 
 /* ---- updates ---- */
 
+/* The update fails if a watch has ended meanwhile, if the kv is closing, or if a request has
+ * failed. As an exception, a mount without strict reads continues after a failed barrier, with the
+ * state that it has locally. */
 static void on_response(struct kv_request *request, enum err_code code)
 {
     struct tracker *tracker = container_of(request, struct tracker, request);

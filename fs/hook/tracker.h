@@ -1,6 +1,9 @@
-/* Keeps a ledger equal to the kv. Watches note which keys have changed, and an update reads those
- * at one revision. At first, and whenever the watches have missed something, an update reads all
- * keys. An unfinished file (proto/meta.h) is left out until it is finished.
+/* Finds the keys for which --on-change has to run, by keeping a ledger equal to the kv. The ledger
+ * (ledger.h) has a fingerprint of each key, and makes a key pending when that changes.
+ *
+ * Watches note which keys have changed, and an update reads those at one revision. At first, and
+ * whenever the watches have missed something, an update scans all keys. An unfinished file
+ * (proto/meta.h), which its writer may still have open, is left out until it is finished.
  *
  * Loop thread only.
  */

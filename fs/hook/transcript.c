@@ -74,6 +74,8 @@ void transcript_end(struct transcript *transcript, const char *reason,
     transcript_add(transcript, bytes_of_text(reason ? reason : ""));
     end_line(transcript);
     log_tail(transcript);
+    /* The result is "first; last". first is the cause if that begins before the last line, and last
+     * is left out if the cause includes it. */
     uint64_t count = transcript->count;
     const char *first = count > 1 ? line_at(transcript, count - 2) : "";
     const char *last = count ? line_at(transcript, count - 1) : "";
@@ -82,6 +84,8 @@ void transcript_end(struct transcript *transcript, const char *reason,
         last = cause.last + 1 < count ? last : "";
     }
     size_t tail_size = strlen(SEPARATOR) + strlen(last);
+    /* If both do not fit, only the cause stays, or without one only the last line. With a reason,
+     * which is the last line, first is cut instead. */
     if (!reason && strlen(first) + tail_size >= HOST_REPORT_TEXT_SIZE)
         *(first == cause.text ? &last : &first) = "";
     CHECK(!reason || tail_size < HOST_REPORT_TEXT_SIZE);
