@@ -226,7 +226,9 @@ enum err_code host_open_gate(struct host *host, struct mirror_slots *slots, uint
                                         .prefix = get_prefix,
                                         .check = begin_check,
                                         .context = host});
-    if (options->has_on_change || options->has_probe) /* they have no result yet */
+    /* Tells the gate that there are commands. This status covers no revision, so no files count as
+     * applied before the first real result. */
+    if (options->has_on_change || options->has_probe)
         gate_note_hook(host->gate, &(struct hook_status){.outcome = HOOK_SUCCEEDED});
     return ERR_OK;
 }

@@ -26,7 +26,8 @@ struct host_owner {
     void (*wake)(void *context); /* requests host_turn */
     void (*say)(void *context, enum log_level level, const char *line);
     struct bytes (*prefix)(void *context); /* as in gate_options */
-    /* Keeps gate_state.unapplied for the next host_open_gate. Its loss costs only a check. */
+    /* Stores gate_state.unapplied for the next host_open_gate. With that hash, the gate recognises
+     * the last applied files when they come back. Its loss costs only a check. */
     void (*store_unapplied)(void *context, uint64_t unapplied);
 
     /* The rest may be NULL. */

@@ -41,7 +41,9 @@ int64_t one_shot_turn(struct one_shot *shot, const struct host *host, struct eng
         shot->seed_bytes = gate.mirror.seed_bytes;
     }
     const char *obstacle = find_obstacle(host, &gate.mirror, now_ns >= shot->stall_ns);
-    mirror_state_get(host->shown, &shown); /* the gate confirms it only after a verdict */
+    /* The gate marks shown as connected only after it has accepted the present state of the source,
+     * so that is the sign of success. */
+    mirror_state_get(host->shown, &shown);
     if (gate.rejection.outcome == HOOK_FAILED)
         describe_failure(&gate.rejection, &shot->failure);
     else if (obstacle && !shown.is_connected && !gate.is_checking)

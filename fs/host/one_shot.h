@@ -14,13 +14,13 @@
 
 /* Zero it first. */
 struct one_shot {
-    bool has_verdict; /* so no check may begin */
+    bool has_verdict; /* the state is accepted or has failed, so no further check may begin */
 
     /* private */
     struct err failure; /* why the accepted files are not the newest */
-    int64_t stall_ns;
+    int64_t stall_ns;   /* when the source counts as stalled, unless there is progress */
     uint64_t seed_bytes;
-    bool has_run_hook;
+    bool has_run_hook; /* in this process; otherwise a stored failure is repeated once */
 };
 
 /* Call it before each turn of the gate, once shown has a copy. Returns as mirror_turn does. */

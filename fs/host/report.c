@@ -86,6 +86,7 @@ static bool is_same_rejection(const struct hook_status *left, const struct hook_
            strcmp(left->message, right->message) == 0;
 }
 
+/* Returns true if a report is due although the revision is the same. */
 static bool has_new_status(const struct report_state *self, const struct gate_state *gate,
                            const struct output_position *position)
 {

@@ -16,8 +16,8 @@ struct host;
 struct report_state {
     struct host_report built, sent;  /* only the second has the output's problem */
     struct hook_status test_failure; /* of the gate, when it was built */
-    bool is_stale;
-    bool is_settling; /* the output holds it back */
+    bool is_stale;                   /* report_invalidate was called since the last build */
+    bool is_settling;                /* the output holds it back */
 };
 
 /* Sends the first report, which has no revision. */

@@ -2,7 +2,7 @@
 
 /* For the return at a stop. Kubernetes kills after 30 s, and systemd after 90 s. */
 #define LEAVE_TIMEOUT_MS 15000
-/* For the source's response before that. */
+/* How long a stop waits to hear whether files on trial have been confirmed (SYNC_REFRESHING). */
 #define REFRESH_TIMEOUT_MS 2000
 
 static struct sync_output *self_of(struct host_output *output)
@@ -148,7 +148,8 @@ static void turn_engine(struct sync_output *self)
     const struct host *host = self->host;
     const struct gate_state gate = host_gate_state(host);
     const struct mirror_state shown = gate.mirror;
-    struct mirror_state own; /* without the side of received */
+    /* gate.mirror combines shown with the connection of received. This is shown by itself. */
+    struct mirror_state own;
     mirror_state_get(host->shown, &own);
     bool awaits_source = host->feeder && !own.is_connected && !host->outage.code;
     bool is_wanted = own.is_connected && gate.rejection.outcome != HOOK_FAILED;
@@ -298,6 +299,8 @@ static void locate(struct host_output *output, struct output_position *position)
     position->returned_to = state.installed.returned_to;
     position->oldest_stored = state.oldest_stored;
     position->output_changed = state.output_changed;
+    /* Files that were taken back because of a full disk are reported as rejected, so that their
+     * rollout fails. A rejection by the gate takes precedence. */
     if (!state.overflowed || position->rejection.outcome == HOOK_FAILED)
         return;
     position->rejected_cluster_id = state.installed.cluster_id;

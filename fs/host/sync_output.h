@@ -23,18 +23,18 @@ struct sync_owner {
     void (*stop)(void *context); /* has to call host_stop, with a goodbye */
 };
 
-/* The order matters. */
+/* The stages are compared, so their order matters. */
 enum sync_stage {
-    SYNC_FETCHING,
-    SYNC_INSTALLING_FIRST,
-    SYNC_INSTALLING,
+    SYNC_FETCHING,         /* shown has no copy yet */
+    SYNC_INSTALLING_FIRST, /* at a first start, which a problem ends */
+    SYNC_INSTALLING,       /* at a later start, which becomes ready even with a problem */
     SYNC_READY,
     /* A stop waits for a barrier, because files on trial may have been confirmed since the source's
      * last message, and must then stay. */
     SYNC_REFRESHING,
     SYNC_LEAVING,  /* before a stop, the confirmed files replace unconfirmed ones */
-    SYNC_STOPPING, /* in the next turn, because the feeder or the socket may be calling */
-    SYNC_CLOSING,  /* the engine */
+    SYNC_STOPPING, /* the next turn closes the parts; the feeder or socket may be calling now */
+    SYNC_CLOSING,  /* waits until the engine has closed */
     SYNC_STOPPED,
 };
 
