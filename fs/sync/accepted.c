@@ -137,7 +137,8 @@ void accepted_propose(struct accepted *self, const struct accepted_tree *tree)
     assign(self, TREE_CANDIDATE, tree);
 }
 
-/* A new fallback has the files from before the change that has just arrived. */
+/* Gives the installed tree its later roles, before another one replaces it. If the mirror has a new
+ * fallback, a trial has just begun, so the installed tree is the confirmed one. */
 static void retire_installed(struct accepted *self, const struct tree_installation *how)
 {
     const struct accepted_tree *installed = &self->trees[TREE_INSTALLED];

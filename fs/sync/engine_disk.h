@@ -38,6 +38,7 @@ struct engine_disk {
     bool is_complete;   /* the last installation since the start has succeeded */
     struct buf pending; /* installer_list_pending after it */
 
+    /* The inputs and results of the present task. */
     struct engine_pass {
         enum engine_side side;
         struct file_set *source; /* borrowed from the exporter */

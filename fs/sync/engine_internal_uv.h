@@ -37,7 +37,7 @@ struct engine {
     struct reload reload;
     struct runner *runner;
     uv_timer_t timer;
-    uint64_t setup;
+    uint64_t setup; /* engine_hash_setup of the options */
 
     struct engine_input input;
     char *name, *group; /* they change only between tasks */
@@ -47,10 +47,10 @@ struct engine {
     bool is_current;         /* those files are installed */
     bool wants_refresh;
     int64_t inspect_ms, collect_ms, scrub_ms; /* when each is due */
-    int64_t pause_ms;
+    int64_t pause_ms;                         /* before the next problem is repeated */
     /* After a start, making a tree waits until then for the source, which may have newer files. */
     int64_t patience_ms; /* 0: that wait has ended */
-    bool is_postponed;   /* the last FOLLOWING has ended early for it */
+    bool is_postponed;   /* the last FOLLOWING has ended early, to wait for the source */
     bool is_leaving;
 
     struct {
@@ -58,7 +58,7 @@ struct engine {
         kv_rev overflowed;      /* as in engine_state */
         kv_rev return_revision; /* these two are those of disk.accepted, after the last step */
         bool is_withheld;
-        bool was_withholding; /* the last FOLLOWING */
+        bool was_withholding; /* the last FOLLOWING has chosen the confirmed tree */
         bool has_returned;    /* the last installation was of the confirmed tree */
     } trial;
 
@@ -66,7 +66,11 @@ struct engine {
         enum task kind;
         struct engine_position position;
         bool is_repeat; /* so its commands are not logged */
+        /* is_test: it checks the installed files again, and stores no tree. inspects: it looks for
+         * local edits. refreshes: it renders and checks the installed source again. */
         bool is_test, inspects, refreshes;
+        /* has_met_damage: it has begun again after a damaged object. leaves_garbage: a collection
+         * of unused objects has to follow. */
         bool has_met_damage, leaves_garbage;
         struct hook_status result;
         enum err_code code; /* of a failed result */

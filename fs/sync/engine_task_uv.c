@@ -40,6 +40,8 @@ static void on_job_done(uv_work_t *work, int status)
     bool is_same_setup = accepted->trees[TREE_INSTALLED].origin.setup == engine->setup;
     engine->trial.return_revision = is_same_setup ? accepted_return_revision(accepted) : 0;
     engine->trial.is_withheld = accepted->is_withheld;
+    /* A closing engine ends its chain here, with two exceptions: an export must run to its end
+     * (on_exported), and the final step, at an open_count of 0, continues with freeing it. */
     if (engine->closed && engine->open_count && engine->job.step != engine_disk_export)
         engine_unref(engine);
     else if (engine->job.code)
@@ -96,7 +98,8 @@ static bool find_tree(struct engine *engine)
     return tree != NULL;
 }
 
-/* A bare directory, as on a tmpfs at boot, has no edit that a failure should preserve. */
+/* After a failure the directory stays as it is, to preserve local edits. A bare one has none of its
+ * files, as on a tmpfs at boot, and so gets the accepted tree if there is one. */
 void engine_on_run_ended(void *context, const struct hook_status *result)
 {
     struct engine *engine = context;
@@ -147,7 +150,9 @@ static void run_check(struct engine *engine)
     start_command(engine, &run, accept_tree);
 }
 
-/* The gate sees no undo if other keys have changed meanwhile, but the output shows it. */
+/* Returns true if --check must run on files. Except in a test or a repair, it is skipped for the
+ * installed files, and for the last applied ones while the hook has not succeeded on their
+ * successors. The gate misses such an undo if other keys have changed meanwhile. */
 static bool needs_check(const struct engine *engine, const struct file_set *files)
 {
     const struct engine_disk *disk = &engine->disk;
@@ -239,6 +244,8 @@ void engine_await_hook(struct engine *engine)
     struct engine_disk *disk = &engine->disk;
     disk->pass.installation.follows_success = engine->reload.has_succeeded;
     bool withholds = engine->trial.was_withholding;
+    /* If the directory has this tree already, that is only recorded. Otherwise a running
+     * --on-change and the review of its effects come first. */
     if (disk->is_complete && !disk->edited && !withholds && !disk->accepted.is_withheld &&
         accepted_has_files(&disk->accepted, TREE_INSTALLED, disk->pass.tree.files)) {
         engine_start_step(engine, engine_disk_note_installed, engine_end_task);
@@ -338,7 +345,8 @@ static uint64_t hash_text(uint64_t seed, const char *text)
     return hash_bytes(seed, text ? bytes_of(text, strlen(text) + 1) : BYTES_EMPTY);
 }
 
-/* The order of the paths does not count. */
+/* The hashes of the paths are added, so that their order does not count. The lowest bit is set,
+ * because a setup of 0 means that there is no tree. */
 uint64_t engine_hash_setup(const struct engine_options *options)
 {
     uint64_t hash = hash_text(hash_text(0, options->directory), options->render);

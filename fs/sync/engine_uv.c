@@ -32,6 +32,8 @@ static void wake(const struct engine *engine)
 /* Files on trial are withheld when the mirrors could not take them back after a failed rollout:
  * while the daemon is stopped, and on a full disk. The directory then has the confirmed tree. */
 
+/* Returns true if shown is on trial, and the tree of its fallback is stored and differs from the
+ * installed one. */
 static bool can_withhold(const struct engine *engine)
 {
     return engine->trial.fallback && engine->trial.fallback == engine->trial.return_revision;
@@ -39,6 +41,7 @@ static bool can_withhold(const struct engine *engine)
 
 bool engine_must_withhold(const struct engine *engine)
 {
+    /* Files that are withheld already, as after a start, stay so until the source confirms them. */
     bool awaits_source = engine->trial.is_withheld && !engine->input.is_wanted;
     bool will_stop =
         engine->is_leaving || (engine->options.is_once && !engine->input.awaits_source);
@@ -105,6 +108,7 @@ static void set_position(struct engine *engine, const struct engine_position *po
 static void end_following(struct engine *engine)
 {
     struct err why;
+    /* A refresh that was postponed or has failed is still wanted. */
     engine->wants_refresh |= engine->task.refreshes && (engine->is_postponed || engine->task.code);
     if (engine->is_postponed)
         return;
@@ -201,6 +205,8 @@ static void begin_following(struct engine *engine)
     begin_task(engine, FOLLOWING);
     engine->task.is_repeat = engine->problem.code && !is_change;
     engine->task.refreshes = engine->wants_refresh;
+    /* Looking for local edits costs a stat of each file. Only a plain change of complete,
+     * unrendered files skips it. */
     engine->task.inspects = !is_change || engine->trial.is_withheld || !engine->disk.is_complete ||
                             engine->options.render;
     engine->task.leaves_garbage = is_change;
@@ -254,6 +260,8 @@ static bool is_confirmation_due(const struct engine *engine)
     return engine->state.files.awaits_confirmation && shows_installed && !input->is_on_trial;
 }
 
+/* Begins the most urgent task, or sets the timer. While the engine is leaving, only the return to
+ * the confirmed files may begin. */
 static void begin_due_task(struct engine *engine)
 {
     const struct engine_input *input = &engine->input;
@@ -262,6 +270,8 @@ static void begin_due_task(struct engine *engine)
     bool may_follow = input->has_copy && (is_durable || engine_must_withhold(engine));
     int64_t repeat_ms = engine->is_postponed ? engine->patience_ms : engine->inspect_ms;
     int64_t follow_ms = !may_follow ? NEVER : has_goal_changed(engine) ? now : repeat_ms;
+    /* The cluster has scrubbed data that the engine may still have, and the mirrors have erased
+     * it. */
     bool needs_scrub =
         engine->state.oldest_stored < input->scrubbed && input->scrubbed <= input->oldest_stored;
     if (engine->is_leaving) {
@@ -393,7 +403,7 @@ struct engine *engine_open(const struct engine_options *options)
     engine->setup = engine_hash_setup(options);
     engine->name = mem_xstrdup("");
     engine->group = mem_xstrdup("");
-    engine->followed_count = UINT64_MAX;
+    engine->followed_count = UINT64_MAX; /* so that the first turn sees a change */
     engine->collect_ms = NEVER;
     engine->pause_ms = PAUSE_MIN_MS;
     engine->patience_ms = now_ms(engine) + ENGINE_PATIENCE_MS;
@@ -440,6 +450,7 @@ void engine_close(struct engine *engine, void (*closed)(void *context), void *co
     CHECK(closed && !engine->closed);
     engine->closed = closed;
     engine->closed_context = context;
+    /* The hook, the runner and the timer, and a step or export that is under way. */
     engine->open_count = 3 + (engine->awaited == AWAITS_STEP || engine->awaited == AWAITS_EXPORT);
     hook_close(engine->reload.hook, engine_unref, engine);
     engine->reload.hook = NULL;

@@ -25,8 +25,8 @@ struct changed_name {
 };
 
 enum step_kind {
-    STEP_YIELD,
-    STEP_TOP, /* the folder of the prefix itself */
+    STEP_YIELD, /* reads nothing; it keeps callbacks out of an export_update without changes */
+    STEP_TOP,   /* the folder of the prefix itself */
     STEP_LOOKUP,
     STEP_LIST,
     STEP_LIST_MORE,
@@ -370,6 +370,7 @@ static void on_response(struct kv_request *request, enum err_code code)
         err_set(&self->err, code, "cannot read the local copy: %s", request->err.text);
     else if (!code && !self->is_overtaken)
         take_response(self, step);
+    /* seek_piece pushes the step again if its file has another piece. */
     if (step != self->steps)
         free_step(step);
     kv_request_release(request);
@@ -468,6 +469,8 @@ static void finish(struct exporter *self)
     self->options.updated(self->options.context, err.code ? &err : NULL);
 }
 
+/* Drops the work of an update that has failed or was overtaken. Then it makes the next read, has a
+ * full or last batch stored, begins again, or ends the update. */
 static void advance(struct exporter *self)
 {
     if (self->is_overtaken || self->err.code) {

@@ -52,6 +52,7 @@ bool file_path_is_valid(struct bytes path)
     return true;
 }
 
+/* Sorts the end of a path first, and '/' before all other bytes, so that "a/b" precedes "a.b". */
 static int rank_of(char byte)
 {
     return byte == '\0' ? -1 : byte == '/' ? 0 : (uint8_t)byte;
@@ -289,6 +290,7 @@ static struct file_set *merge(const struct file_set *base, struct file_edits *ed
     for (size_t i = 0; i < count; i++) {
         const struct edit *edit = edit_at(edits, i);
         const char *path = edit->shared->path;
+        /* Of several edits of one path, only the last counts. */
         if (i + 1 < count && strcmp(path, edit[1].shared->path) == 0)
             continue;
         for (size_t end = file_set_seek(base, path); next < end; next++)
@@ -362,6 +364,7 @@ enum err_code file_set_edit(struct file_set *base, struct file_edits *edits, str
             code = validate_entry(set, entry_or_null(set, diff.to_index), err);
     }
     file_edits_release(edits);
+    /* The new set is dropped if it equals base, or if it is empty, which NULL stands for. */
     if (!code && differs && set->count) {
         *ret = set;
         return ERR_OK;

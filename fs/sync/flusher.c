@@ -18,6 +18,8 @@ static int flush_single(int fd)
 static bool supports_syncfs(int fd)
 {
     struct statfs about;
+    /* A filter of system calls would return another error than EBADF for this invalid
+     * descriptor. */
     bool is_permitted = syncfs(-1) != 0 && errno == EBADF;
     return is_permitted && fstatfs(fd, &about) == 0 && about.f_type != FILESYSTEM_FUSE;
 }

@@ -4,7 +4,8 @@
 
 #include "fs/sync/trusted_path.h"
 
-/* An inode number alone is reused at once. */
+/* Returns true if found is the very file of record. An identity that is not unique is only an inode
+ * number, which is reused at once, so the content and mode must then match too. */
 static bool is_same_file(const struct manifest_record *record, const struct file_version *version,
                          const struct file_access *found)
 {
@@ -53,12 +54,15 @@ bool install_access_follow(struct installer *installer, struct manifest_record *
     return is_own;
 }
 
+/* Returns true if a stranger may have created or replaced the names in folder. */
 static bool admits_strangers(const struct install_step *folder)
 {
     return folder_is_shared(folder->found.version.mode) || user_is_stranger(folder->found.uid) ||
            folder->access.is_planted || folder->is_substitute;
 }
 
+/* Returns true if the parent is planted, or if it is shared and what was found belongs to a
+ * stranger who is neither the owner of the parent nor that of -o owner=. */
 static bool looks_planted(const struct installer *installer, const struct install_step *step,
                           const struct install_step *parent)
 {
@@ -102,6 +106,11 @@ static void choose_unrecorded(struct installer *installer, struct install_step *
         !(installed->kind == TARGET_FOLDER && has_all_secrets(installer, record));
 }
 
+/* Sets is_substitute and access.is_planted for what was found. The cases are, in this order:
+ *   - no stranger can have put it there, so it is as trustworthy as its parent;
+ *   - the manifest does not know it, so only its owner gives a hint;
+ *   - the manifest knows it, but not its identity;
+ *   - it can be compared with the recorded identity, owner and ACL. */
 static void choose_for_found(struct installer *installer, struct install_step *step,
                              const struct install_step *parent,
                              const struct manifest_record *record)
@@ -148,18 +157,21 @@ int install_access_find(struct installer *installer, struct install_step *step,
         step->identity = step->access.identity;
         choose_for_found(installer, step, parent, record);
     }
-    /* It is recorded as a foreign folder, and must not be trusted from then on. */
+    /* A substitute for an owned, private folder becomes a foreign folder below. Marking it as
+     * planted keeps later installations from trusting it. */
     step->access.is_planted |= is_folder && step->is_substitute && step->origin != ORIGIN_FOREIGN &&
                                file_entry_is_private(step->entry);
     if (is_folder && step->origin == ORIGIN_FOREIGN)
         step->is_substitute = may_be_moved_in(step, parent);
     if (is_folder && step->is_substitute)
         step->origin = ORIGIN_FOREIGN;
+    /* A missing file, or a substitute, gets the access that the manifest has recorded. */
     if (!is_folder && (!is_found || step->is_substitute)) {
         file_access_release(&step->access);
         if (record && !(record->access.is_folder && record->access.is_planted))
             file_access_assign(&step->access, &record->access);
-        /* Its content is about to count as installed, and must then prove nothing. */
+        /* The content of the substitute is about to count as installed. Without an identity,
+         * choose_unrecorded would later take that as proof that its owner may read it. */
         if (record && step->is_substitute && !step->access.identity)
             step->access = (struct file_access){
                 .identity = IDENTITY_NEW, .owner = record->local_owner, .acl = step->access.acl};

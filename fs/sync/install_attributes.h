@@ -24,7 +24,8 @@ static inline bool file_owner_equal(struct file_owner left, struct file_owner ri
     return left.uid == right.uid && left.gid == right.gid;
 }
 
-/* Bits of an identity. */
+/* An identity is a hash that tells a file from another one at the same path; 0 means unknown. Its
+ * two lowest bits are flags. */
 #define IDENTITY_NEW 1U       /* set in each; alone, it stands for a file that is yet to be made */
 #define IDENTITY_IS_UNIQUE 2U /* no later file with that inode number has the same one */
 
@@ -35,7 +36,7 @@ struct file_access {
     struct buf acl;   /* of a regular file; empty: it has none */
     uint32_t granted; /* the bits of the mode that its mask adds to the published ones */
     bool is_folder;
-    bool is_planted; /* install_access.h */
+    bool is_planted; /* a stranger may have prepared it (install_access.h) */
 };
 
 /* Leaves it unknown. */

@@ -58,7 +58,9 @@ static int link_old(const struct commit *commit, struct install_step *step)
     return verify(commit->target, step->path, &step->found);
 }
 
-/* Uses the best way that the filesystem has. Only the last one leaves a gap for a race. */
+/* Moves a staged entry into place, or fails with EEXIST if the name is taken. It tries
+ * RENAME_NOREPLACE, then a hard link, and then a check before a plain rename, as the filesystem
+ * allows. Only the last way leaves a gap for a race. */
 static int rename_exclusively(const struct ends *ends)
 {
     struct stat about;
@@ -155,6 +157,7 @@ static int remove_verified(struct target *target, const char *path, struct targe
     return error;
 }
 
+/* If the path is converted, its new entry is still to come, so its change is not done yet. */
 static int remove_old(const struct commit *commit, struct install_step *step)
 {
     int error = remove_verified(commit->target, step->path, &step->found);
@@ -187,6 +190,8 @@ static void undo(const struct commit *commit, enum install_action action)
     }
 }
 
+/* Each phase runs for all steps with one of its actions, before the next phase begins. After a
+ * failure in a reversible phase, the additions and replacements so far are undone. */
 static const struct phase {
     uint64_t actions; /* a bit for each */
     int (*run)(const struct commit *commit, struct install_step *step);

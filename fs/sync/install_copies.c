@@ -166,6 +166,8 @@ void copies_measure_deleted(struct installer *installer)
 
 /* ---- saving ---- */
 
+/* Returns which copy the found file needs before step. None is needed if the file is left alone, or
+ * has the installed content, or is owned and has the new content already. */
 static enum copy_kind needed_copy(const struct installer *installer,
                                   const struct install_step *step)
 {
@@ -249,7 +251,8 @@ static int save_step(struct installer *installer, const struct install_step *ste
             "is published and now belongs to sync, so deleting it in the cluster deletes it here",
         [COPY_EDIT] = "was edited locally",
         [COPY_STRAY] = "is not published, and will be deleted"};
-    /* At a first sync, all files may be equal. */
+    /* At a first sync, all files may equal the published ones, so only a later adoption is
+     * logged. */
     if (!error && (kind != COPY_ADOPTED || step->is_borrowed)) {
         char *text = mem_xformat("%s; a copy is in \"%s\"", reasons[kind], anchor_show(path).text);
         installer_log(installer, kind == COPY_ORIGINAL ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,

@@ -8,6 +8,8 @@
 #include "fs/sync/install_copies.h"
 #include "proto/layout.h"
 
+/* Why a borrowed path has left the set: it was deleted on purpose, or its publication was possibly
+ * or certainly undone. These are the rows of the table in install_loans.h. */
 enum removal { REMOVAL_DELETES, REMOVAL_MAY_TAKE_BACK, REMOVAL_TAKES_BACK };
 
 /* A link differs from a file with the same digest. */
@@ -37,7 +39,7 @@ static bool may_borrow(const struct install_step *step, const struct manifest_re
     return is_equal || (record && record->loan && content_of(found) == record->lent_content);
 }
 
-/* A rendered file may come from any key. */
+/* A rendered file may come from any key, so it is looked up with the empty one. */
 static enum removal classify_removal(const struct installer *installer,
                                      const struct manifest_record *record)
 {

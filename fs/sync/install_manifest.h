@@ -64,7 +64,7 @@ struct manifest_record {
     uint32_t lent_mode;    /* of that file, like the next */
     struct file_owner lent_owner;
     uint32_t former_mode; /* before a renderer took read access away, or 0 */
-    uint64_t tolerated;   /* install_review.h; 0: nothing */
+    uint64_t tolerated;   /* a hash of what --on-change has set (install_review.h), or 0 */
     /* Not stored: */
     uint64_t stamp; /* of the file when it was seen to have the installed content, or 0 */
     char path[];
@@ -72,9 +72,9 @@ struct manifest_record {
 
 struct sync_manifest {
     char *directory;
-    uint64_t directory_id; /* target_open */
+    uint64_t directory_id; /* target.id when it was last opened; 0: never */
     uid_t directory_owner; /* the last stranger that has owned it, or 0 */
-    uint64_t token;        /* names the hidden folders */
+    uint64_t token;        /* a random number in the names of the hidden folders */
     uint64_t local_edits;
     bool has_installed;
     struct buf installed_scope; /* of the last installation: paths, each with a NUL */

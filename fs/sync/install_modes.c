@@ -36,7 +36,9 @@ uint32_t modes_choose_limit(const struct install_step *step, const struct manife
     return has_consent ? limit | found->mode : limit;
 }
 
-/* The bits of the group show the mask. */
+/* Returns the bits that setfacl has added to the published mode. In a file with an ACL, the bits of
+ * the group show its mask. So if a local edit has changed only those, the added ones count as
+ * granted, and the removed ones no longer do. */
 uint32_t modes_find_granted(const struct install_step *step, const struct manifest_record *record)
 {
     const struct file_version *found = &step->found.version;
@@ -62,6 +64,8 @@ static char *describe_loss(const struct installer *installer, unsigned before, u
         return mem_xformat("loses read access: its mode was %o, and is published as %o; if a "
                            "service needs it, publish another mode, or run chown or setfacl on it",
                            before, after);
+    /* The mode for a secret differs from the present one only in u+w: any change ends the
+     * warning. */
     return mem_xformat("loses read access: its mode was %o, and --render makes it %o; let the "
                        "renderer run \"chmod %o\" on it, or \"chmod %o\" if it is a secret",
                        before, after, before, after ^ S_IWUSR);
@@ -118,6 +122,7 @@ void modes_log_limited(const struct installer *installer, const struct file_set 
             continue;
         const struct manifest_record *record =
             sync_manifest_find(&installer->manifest, entry->path);
+        /* Only a published bit that is missing because of the limit is worth a line. */
         if (!record || !(entry->mode & ~record->installed.mode & ~record->mode_limit))
             continue;
         char *text = mem_xformat("has mode %o, since the file that was taken over allowed no more; "

@@ -1,3 +1,7 @@
+/* A plan has a step for each path that may change, and for the folders above it. It is made in two
+ * passes. The first goes from parents to children: it looks at what is there, finds out whose that
+ * is, and chooses the action (plan_step). The second goes from children to parents: it checks that
+ * removed folders will be empty, and that this process has the permissions. */
 #include "fs/sync/install_plan.h"
 
 #include <errno.h>
@@ -121,6 +125,9 @@ static enum install_origin origin_of(const struct manifest_record *record,
     return manifest_record_matches(record, version) ? ORIGIN_INSTALLED : ORIGIN_EDITED;
 }
 
+/* Returns true if a foreign file at the path of step may be replaced or removed. Apart from
+ * --delete, that requires a published file whose path was owned before, is new in the scope or was
+ * given as a PATH, or that another client has written (install_peers.h). */
 static bool may_take_over(struct installer *installer, const struct install_step *step,
                           const struct manifest_record *record)
 {
@@ -135,6 +142,7 @@ static bool may_take_over(struct installer *installer, const struct install_step
            scope_names(installer->options.scope, step->path) || peers_have_written(installer, step);
 }
 
+/* Returns true if what was found can stay as it is. */
 static bool is_as_wanted(const struct install_step *step, const struct manifest_record *record)
 {
     if (step->is_substitute || step->is_withheld ||
@@ -249,6 +257,8 @@ static int classify(struct installer *installer, struct install_step *step,
 {
     bool owns_content = record && file_version_has_content(&record->installed);
     step->may_take_over = owns_content || may_take_over(installer, step, record);
+    /* A foreign file that may not be taken over is read only if it could be borrowed: it has the
+     * published size, or was lent before. */
     bool may_be_known =
         step->entry && (step->entry->size == step->found.size || (record && record->loan));
     step->is_read = step->may_take_over || may_be_known;
@@ -353,6 +363,9 @@ static bool can_set_owner(const struct installer *installer, int folder, struct 
            file_owner_matches(owner, geteuid(), find_default_group(folder));
 }
 
+/* Sets step->owner. -o owner= takes precedence, and otherwise the path keeps its previous owner and
+ * group. If this process cannot set those, a foreign file is refused, and any other gets the
+ * default ones. */
 static enum err_code choose_owner(const struct installer *installer, struct install_step *step,
                                   int folder, struct err *err)
 {

@@ -8,20 +8,21 @@
 
 enum install_action {
     /* These change only the manifest. */
-    INSTALL_ADOPT, /* what is there */
-    INSTALL_SHARE, /* an existing folder */
-    INSTALL_FORGET,
+    INSTALL_ADOPT,  /* owns what is there, without writing it */
+    INSTALL_SHARE,  /* uses an existing folder, which stays foreign */
+    INSTALL_FORGET, /* gives the path up, and leaves whatever is there */
     /* These change the directory. */
     INSTALL_ADD,
     INSTALL_REPLACE,
-    INSTALL_OVERWRITE, /* a mount point */
+    INSTALL_OVERWRITE, /* writes in place, because a mount point cannot be replaced */
     INSTALL_ADJUST,    /* the attributes of a folder */
     INSTALL_REMOVE,
     INSTALL_CONVERT,   /* a file into a folder, or the reverse */
     INSTALL_ADD_LATER, /* below a converted path */
 };
 
-/* Of what was found at a path. */
+/* Whose file was found at a path: a foreign one, the installed one, or an owned one that was
+ * changed or removed locally. */
 enum install_origin { ORIGIN_FOREIGN, ORIGIN_INSTALLED, ORIGIN_EDITED };
 
 struct install_step {
@@ -32,15 +33,15 @@ struct install_step {
     enum install_origin origin;
     struct target_file found;
     bool is_read;                 /* found has its digest */
-    bool keeps_access;            /* for the return of a removed path */
-    bool may_take_over;           /* a foreign file */
-    bool is_stray;                /* install_strays.h */
-    bool is_tolerated;            /* install_review.h */
-    bool is_borrowed;             /* a loan begins, or entry is the lent content, or it stays */
-    bool loses_owner;             /* or group, for lack of privileges */
+    bool keeps_access;            /* the access is recorded, in case the removed path comes back */
+    bool may_take_over;           /* a foreign file at the path is no conflict */
+    bool is_stray;                /* it is not published, and --delete removes it */
+    bool is_tolerated;            /* it has the mode and owner that --on-change has left */
+    bool is_borrowed;             /* a loan begins, entry is the lent content, or the file stays */
+    bool loses_owner;             /* privileges are lacking to keep its owner or group */
     uint64_t identity;            /* of what was found, or 0 */
-    bool is_substitute;           /* this and the next two: install_access.h */
-    bool is_withheld;             /* from whoever has planted it or its folder */
+    bool is_substitute;           /* it may stand in for the installed one (install_access.h) */
+    bool is_withheld;             /* it is private, and does not keep a planted owner or ACL */
     const char *untrusted_folder; /* at or above it, in the place of a private one; or NULL */
     struct file_access access;    /* that the path keeps; unknown: that of any new file there */
     struct file_version wanted;

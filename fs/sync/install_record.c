@@ -51,6 +51,7 @@ static bool record_ownership(struct installer *installer, const struct install_s
     bool has_access = record && (ownership == OWNERSHIP_NONE ||
                                  (record->access.identity == step->access.identity &&
                                   file_access_equal(&record->access, &step->access)));
+    /* The record says all of this already. */
     if (has_access && record->ownership == ownership && record->mode_limit == step->mode_limit &&
         file_owner_equal(record->local_owner, step->local_owner) &&
         manifest_record_matches(record, &found))
@@ -109,7 +110,8 @@ struct manifest_record **install_record_intents(struct installer *installer,
         if (step->origin == ORIGIN_EDITED)
             record_edit(installer, step);
     }
-    /* Apart from the records, the memory of the intents can return to the system. */
+    /* The short-lived intents are allocated in a second loop. They then do not lie between the
+     * records, and their memory can return to the system. */
     for (size_t i = 0; i < plan->count; i++) {
         struct install_step *step = &plan->steps[i];
         if (step->record) {

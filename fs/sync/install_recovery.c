@@ -91,6 +91,7 @@ static int find_outcome(struct installer *installer, struct manifest_record *rec
     if (error)
         return error == EACCES ? 0 : error; /* the installer can read what it has written */
     bool was_owned = record->ownership == OWNERSHIP_OWNED;
+    /* Folders have no content to compare, so only the mode shows whether this is the staged one. */
     bool is_foreign_folder = found.version.kind == TARGET_FOLDER && !was_owned &&
                              found.version.mode != record->intent->version.mode;
     if (file_version_same_content(&found.version, &record->intent->version) && !is_foreign_folder) {
@@ -150,6 +151,7 @@ static bool needs_repair(struct installer *installer, struct manifest_record *re
     if (is_tolerated || (is_read && manifest_record_matches(record, &found.version))) {
         if (!install_access_follow(installer, record, &found) && !is_tolerated)
             return true;
+        /* A further edit of a recent file might leave its stamp as it is, so it is read again. */
         record->stamp = found.is_recent ? 0 : found.stamp;
         return is_owned && !is_tolerated &&
                !file_owner_matches(installer->owner, found.uid, found.gid);

@@ -4,7 +4,8 @@
 #include "fs/sync/install_strays.h"
 #include "proto/base/hash.h"
 
-/* A new -o owner= ends the tolerance. */
+/* Returns the value for manifest_record.tolerated, which is never 0. It includes -o owner=, so that
+ * a new one ends the tolerance. */
 static uint64_t hash_attributes(const struct installer *installer, const struct target_file *found)
 {
     const uint32_t facts[] = {found->version.mode, found->uid, found->gid, installer->owner.uid,
@@ -43,6 +44,7 @@ void install_review(struct installer *installer, const char *path)
     if (ownership == OWNERSHIP_OWNED) {
         review_owned(installer, record, &found);
     } else if (ownership == OWNERSHIP_NONE && strays_cover(installer, path)) {
+        /* For a stray file, any value but 0 spares it. */
         sync_manifest_edit(&installer->manifest, path)->tolerated = 1;
         installer_log(installer, LOG_LEVEL_NOTICE, path,
                       "is not published, but stays: it has come back during --on-change");

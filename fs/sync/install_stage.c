@@ -30,6 +30,8 @@ static enum err_code check_write(const struct staged *staged, int error, struct 
     return target_error(&staged->installer->target, error, "write", staged->step->path, err);
 }
 
+/* Gives a staged file or folder its label, ACL, owner and mode, notes its identity for the
+ * manifest, and has it flushed. */
 static int finish_file(const struct staged *staged, int fd)
 {
     const struct install_step *step = staged->step;

@@ -19,7 +19,8 @@ struct installer {
     struct buf unreviewed;        /* the paths that await installer_review */
     struct scope spared;          /* by installer_spare */
     struct hash_table met_strays; /* since the last change of the set (install_strays.h) */
-    uint64_t deleted_size, logged_deleted_size; /* install_copies.h */
+    /* The size of the copies of stray files: now, and at the last warning (install_copies.h). */
+    uint64_t deleted_size, logged_deleted_size;
 };
 
 /* For lists of paths, each with a NUL. An iteration begins and ends with NULL. */

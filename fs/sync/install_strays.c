@@ -70,7 +70,9 @@ static bool is_internal(const char *path)
            bytes_starts_with(name, BYTES_LITERAL(".fuse_hidden"));
 }
 
-/* Older kernels do not report mount points. A volume can be mounted in two places. */
+/* Returns true if found is a mount point or the data folder. Older kernels do not report mount
+ * points, so devices are compared too. The data folder is recognised by its inode, because its
+ * volume can be mounted in two places. */
 static bool is_boundary(const struct search *search, const struct target_file *folder,
                         const struct target_file *found)
 {
@@ -121,6 +123,7 @@ static bool search_path(struct search *search, const char *path, const struct ta
     bool is_emptied = found.version.kind != TARGET_FOLDER || search_folder(search, path, &found);
     if (is_published)
         return false;
+    /* The size of the copy that precedes the removal. An intact installed file needs none. */
     uint64_t size = found.version.kind == TARGET_REGULAR && !is_intact_file ? found.size : 0;
     if (size > search->space || !can_remove(installer, path, folder, &found)) {
         if (!was_met(installer, path))

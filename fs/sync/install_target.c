@@ -19,7 +19,7 @@
 #endif
 
 #define FOLDER_FLAGS (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-#define TIMESTAMP_STEP_MAX_S 2
+#define TIMESTAMP_STEP_MAX_S 2 /* the coarsest resolution of file times, as on FAT */
 
 bool file_version_has_content(const struct file_version *version)
 {
@@ -57,6 +57,8 @@ bool target_is_empty(const struct target *target)
     return folder_visit(target->root, ".", refuse_entry, NULL) == 0;
 }
 
+/* Creates and opens the missing directory. Its mode is set explicitly, because the umask of the
+ * daemon is 077. */
 static int create_root(struct target *target, const struct trusted_path *path, bool has_existed)
 {
     const char *name = target_path_name(path->resolved);
@@ -66,11 +68,17 @@ static int create_root(struct target *target, const struct trusted_path *path, b
     int fd = target->root = openat(path->fd, name, O_RDONLY | FOLDER_FLAGS);
     if (fd < 0)
         return errno;
-    if (!is_created || (path->is_exposed && !target_is_empty(target))) /* replaced already */
+    /* Only a folder that this call has made is changed. At an exposed path, a stranger may have
+     * swapped it for another one since mkdirat, and mode 0755 could reveal the files in that. */
+    if (!is_created || (path->is_exposed && !target_is_empty(target)))
         return 0;
+    /* At the first creation, the directory inherits ACLs like any new folder. If it has vanished
+     * later, a stranger may have arranged that, to pass on a default ACL that opens private
+     * files. */
     int error = path->is_exposed && has_existed ? attributes_set_acl(fd, BYTES_EMPTY) : 0;
     if (!error)
         error = fchmod(fd, 0755) != 0 ? errno : flusher_add_folder(NULL, fd, ".");
+    /* Without a flusher, a folder is flushed at once. That of the parent makes the name durable. */
     return error ? error : flusher_add_folder(NULL, fd, "..");
 }
 
@@ -153,6 +161,7 @@ static bool is_open(const struct open_folder *folder, struct bytes path)
     return folder->fd >= 0 && bytes_equal(buf_bytes(&folder->path), path);
 }
 
+/* Opens path below root into folder, one name at a time, so that no link is followed. */
 static int walk(int root, struct bytes path, struct open_folder *folder)
 {
     char *names = bytes_to_text(path.size ? path : BYTES_LITERAL("."));
@@ -279,6 +288,9 @@ int target_remove_hidden(struct target *target, struct bytes folder)
 
 /* ---- files ---- */
 
+/* Published modes are within 0777. A file keeps its set-ID and sticky bits here, so that setting
+ * one counts as a local edit. A folder does not, because it may inherit the set-group-ID bit of its
+ * parent (attributes_set), which is no edit. */
 static struct file_version version_of(mode_t mode)
 {
     switch (mode & S_IFMT) {
@@ -312,6 +324,7 @@ int target_stat(struct target *target, const char *path, struct target_file *ret
     ret->device = about.st_dev;
     ret->inode = about.st_ino;
     ret->size = (uint64_t)about.st_size;
+    /* The lowest bit is set, because a stamp of 0 means that there is none. */
     ret->stamp = hash_bytes(0, bytes_of(facts, sizeof facts)) | 1;
     ret->is_recent = about.st_ctim.tv_sec >= time(NULL) - TIMESTAMP_STEP_MAX_S;
     /* On older kernels, only the rename finds these. */

@@ -50,9 +50,12 @@ struct target_file {
 struct target {
     const char *directory;
     int root;
-    uint64_t id;     /* changes if the directory is replaced, or a filesystem is mounted on it */
-    bool is_exposed; /* trusted_path.h */
-    struct hash_table known_folders;
+    uint64_t id; /* changes if the directory is replaced, or a filesystem is mounted on it */
+    /* A stranger, which is any user but root and that of this process, could replace the directory
+     * or a folder above it (trusted_path.h). */
+    bool is_exposed;
+    struct hash_table known_folders; /* the identity that the folder at a path must keep */
+    /* The name of the private subfolders in which new files are staged. */
     char hidden_name[sizeof FILE_RESERVED_PREFIX + 17];
     struct open_folder {
         struct buf path;
@@ -60,8 +63,10 @@ struct target {
     } folder, hidden; /* the last ones used */
 };
 
-/* Opens directory, and creates it if it is missing. If it has_existed, it then inherits no ACL from
- * a stranger. Call target_close also after an error. */
+/* Opens directory, and creates it if it is missing. token is the random number of the manifest,
+ * which makes hidden_name differ from that of other clients. has_existed says that an earlier call
+ * has found or created the directory; if it has to be created again, it then inherits no ACL from a
+ * stranger. Call target_close also after an error. */
 enum err_code target_open(struct target *target, const char *directory, uint64_t token,
                           bool has_existed, struct err *err) MUST_USE;
 bool target_is_empty(const struct target *target);

@@ -90,6 +90,8 @@ static void set_installed(struct installer *installer, struct file_set *files)
     file_set_unref(previous);
 }
 
+/* Settles the changes that were under way, and compares all records with the directory. *ret_edited
+ * is the number of paths that need a repair. */
 static enum err_code recover(struct installer *installer, uint64_t directory_id, size_t *ret_edited,
                              struct err *err)
 {
@@ -289,6 +291,7 @@ static enum err_code execute(struct installer *installer, const struct install_p
         strays_note_removed(installer, plan);
     }
     installer->needs_recovery = code != ERR_OK;
+    /* If the manifest has paths that files lacks, the next plan must compare all records. */
     bool owns_more = keeps_obsolete_folder(plan) || loans_need_second_pass(plan);
     set_installed(installer, code || owns_more ? NULL : files);
     return code;

@@ -342,7 +342,8 @@ static int compare_name_with_digest(const void *name, const void *digest)
     return strcmp(name, name_of(digest).text);
 }
 
-/* Returns the sorted digests that the sets use. */
+/* Returns the sorted digests that the sets use. The sets are similar, so each adds only the entries
+ * in which it differs from the one before. */
 static struct buf list_used(struct file_set *const *sets, size_t count)
 {
     struct buf used = {0};

@@ -2,7 +2,9 @@
 
 #include "fs/hook/ledger.h"
 
-#define EXISTS 1 /* as a fingerprint. Only the installer knows whether a file has changed */
+/* The fingerprint of every file in the ledger. Only the installer knows whether a file has changed,
+ * so record forces those paths to be pending. */
+#define EXISTS 1
 
 static void enter_files(struct reload *self, struct ledger *ledger)
 {

@@ -10,7 +10,9 @@
 
 struct reload {
     struct hook *hook; /* NULL: there is no command */
-    /* Of the installer's pending paths. The owner clears RECORDED ones, and sets NONE. */
+    /* How far the installer's pending paths have come: NEW ones are not in the ledger yet, ENTERED
+     * ones are there in memory, and RECORDED ones durably. The owner then clears them in the
+     * installer, and sets NONE. */
     enum { PENDING_NONE, PENDING_NEW, PENDING_ENTERED, PENDING_RECORDED } stage;
     bool has_succeeded; /* on the installed files, at any time */
 

@@ -104,6 +104,7 @@ static int64_t ctime_ns(const struct stat *status)
     return (int64_t)status->st_ctim.tv_sec * NS_PER_S + status->st_ctim.tv_nsec;
 }
 
+/* Never returns 0, which stands for a missing entry. */
 static uint64_t identity_of(const struct stat *status)
 {
     const uint64_t fields[] = {status->st_dev, status->st_ino, status->st_mode, status->st_uid,

@@ -103,6 +103,8 @@ enum err_code stored_sets_open(struct stored_sets *sets, const char *folder, str
 
 /* ---- saving ---- */
 
+/* Returns the index of the base from which files differs in the fewest entries; 0 is the empty
+ * set. */
 static uint8_t closest_base(const struct bases *bases, const struct file_set *files)
 {
     size_t fewest = file_set_count(files);

@@ -60,7 +60,8 @@ static int follow(struct walk *walk, int link)
     return readlinkat(link, "", target, PATH_MAX) < 0 ? errno : insert(walk, target);
 }
 
-/* entry is NULL if the name is free. */
+/* Returns true if a stranger could put something else at a name in folder. In a sticky folder such
+ * as /tmp, only its owner and that of the entry can. entry is NULL if the name is free. */
 static bool is_replaceable(const struct stat *folder, const struct stat *entry)
 {
     bool is_protected = folder->st_mode & S_ISVTX && entry && !user_is_stranger(entry->st_uid);
