@@ -156,7 +156,8 @@ static void keep_enrolment(const struct client_core *self)
         self->host.feeder->keep_enrolment(self->host.feeder);
 }
 
-/* A service manager tries again, and no user sees the error. So the cluster has to show it. */
+/* Ends a first start whose only state was rejected. A service manager tries again, and no user sees
+ * the error. So the host then stays enrolled, and its last report lets the cluster show it. */
 static void fail_without_accepted_copy(struct client_core *self, const struct gate_state *gate)
 {
     const struct hook_status *rejection = &gate->rejection;
@@ -371,7 +372,9 @@ static enum err_code complete_options(struct client_core *self, struct err *err)
 {
     struct mount_options *options = self->options;
     bool names_source = self->invitation.size || options->endpoints;
-    /* A sync client that lost its prefix or owner would rewrite its files. */
+    /* A mount that names its source is taken as a complete command line, and does not get the
+     * remembered view. A sync client does, since without its prefix or owner it would rewrite its
+     * files. */
     bool is_whole_mount =
         !options->is_of_sync_client && (self->arguments->start.join || options->endpoints);
     bool is_complete = is_whole_mount || options->forgets_commands;
@@ -471,6 +474,8 @@ int client_core_conclude(struct client_core *self)
 {
     if (self->failure.code)
         say(self, LOG_LEVEL_ERROR, self->failure.text);
+    /* After a failed first start, client_core_close tells the waiting command, once the copy has
+     * been discarded. */
     if (!self->is_first)
         tell_end(self);
     return exit_status(self);

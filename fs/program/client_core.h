@@ -2,8 +2,8 @@
  * options, the feeder, the socket, the first copy, and the event loop that runs their host
  * (fs/host/host.h).
  *
- *     init ─▶ try_folder ─▶ (fork) ─▶ open ─▶ start ─▶ commit ─▶ stop ─▶ conclude ─▶ close ─▶
- * release
+ *     init ─▶ try_folder ─▶ (fork) ─▶ open ─▶ start ─▶ commit ─▶ stop
+ *          ─▶ conclude ─▶ close ─▶ release
  *
  * Invariants
  *   - With a copy, no failure of the source ends the daemon.
@@ -69,7 +69,8 @@ enum err_code client_core_check_rights(const struct mount_options *options,
                                        struct err *err) MUST_USE;
 
 void client_core_init(struct client_core *self);
-/* Refuses a data folder while the user still listens, and keeps it in daemon.data. */
+/* Checks the data folder before the fork, while errors still reach the terminal, and keeps it open
+ * in daemon.data. */
 enum err_code client_core_try_folder(struct client_core *self, const char *path,
                                      struct err *err) MUST_USE;
 /* Creates the loop, locks the folder, completes the options and opens shown. After a failure, set

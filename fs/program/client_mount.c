@@ -135,8 +135,8 @@ static bool delays_mounting(struct client_mount *self)
            host_awaits_trial_result(&self->core.host);
 }
 
-/* The first check precedes the mount, and so does that of a return from a rollout that has ended
- * while the host was off. Later ones wait for --on-change. */
+/* Returns true if a check may begin. The first check precedes the mount, and so does that of a
+ * return from a rollout that has ended while the host was off. Later ones wait for --on-change. */
 static bool prepare_check(struct client_mount *self)
 {
     struct mirror_state shown, received;

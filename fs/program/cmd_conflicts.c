@@ -315,6 +315,7 @@ static enum err_code restore_key(const struct place *place, bool force,
 {
     struct client client = {0};
     kv_rev version = 0;
+    /* One KiB is left for the rest of the transaction. */
     if (content.size + record->key.size + KIB > REQUEST_SIZE_MAX)
         return err_set(
             err, ERR_TOO_BIG,

@@ -77,6 +77,8 @@ static enum err_code reconnect(struct client *client, const char *data, struct e
     return code;
 }
 
+/* Repeats the request until the new daemon confirms it, or the upgrade fails. The random token
+ * identifies this upgrade to both daemons, and must not be 0. */
 static enum err_code await_upgrade(struct client *client, const char *data, const char *program,
                                    struct err *err)
 {
@@ -89,6 +91,7 @@ static enum err_code await_upgrade(struct client *client, const char *data, cons
         if (!code && bytes_equal(response.status, BYTES_LITERAL(SOCKET_UPGRADED)))
             return ERR_OK;
         (void)poll(NULL, 0, POLL_MS);
+        /* The connection has broken, or the daemon is stopping: the next one is taking over. */
         if ((code == ERR_IO && !response.code) || code == ERR_CLOSING)
             code = reconnect(client, data, err);
         if (code)

@@ -15,6 +15,7 @@
 #include "proto/base/mem.h"
 
 #define VARIABLE "CONCORDFS_HANDOVER"
+/* VARIABLE has five numbers (version, role, level, is_client, peer), and then the descriptors. */
 #define NUMBER_COUNT (5 + HANDOVER_FD_COUNT)
 #define NUMBER_COUNT_MIN (5 + HANDOVER_JOURNAL) /* of version 1 */
 #define VARIABLE_COUNT 4

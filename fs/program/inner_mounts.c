@@ -6,6 +6,8 @@
 #include "proto/base/mount_table.h"
 #include "proto/layout.h"
 
+/* ENDANGERED: its folder was removed or replaced, so the kernel may detach it. If it then vanishes
+ * from the mount table, it is LOST. A MOUNTED one that vanishes was UNMOUNTED on purpose. */
 enum state { MOUNTED = 1 << 0, ENDANGERED = 1 << 1, LOST = 1 << 2, UNMOUNTED = 1 << 3 };
 
 struct inner_mount {

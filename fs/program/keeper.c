@@ -1,3 +1,7 @@
+/* The keeper sleeps in run, and reacts to three things: messages of the daemon (receive), the end
+ * of the link to it (on_link_ended), and a periodic check for a daemon that is stuck (look). Its
+ * copy of the /dev/fuse descriptor keeps the mount alive between two daemons. Once it has released
+ * that, no daemon follows. */
 #include "fs/program/keeper.h"
 
 #include <errno.h>
@@ -39,7 +43,7 @@ struct keeper {
     /* the daemon */
     bool has_ended, was_stuck, is_ending, lacks_space;
     int status;          /* of waitpid */
-    int64_t deadline_ms; /* it has yet to serve; 0: it does, or it is the first */
+    int64_t deadline_ms; /* for the progress of a successor; 0: it serves, or is the first */
     int stop_signal;     /* that it was sent; 0: none */
 };
 
@@ -161,7 +165,8 @@ static void give_up(struct keeper *keeper, char *why)
     await_end(keeper, MOUNT_NOTE_WAIT_MS);
 }
 
-/* The disk of the data folder can be unmounted as soon as the daemon has ended. */
+/* The daemon ends on purpose. The keeper releases the mount, and closes all its files in the data
+ * folder, so that the disk can be unmounted as soon as the daemon has ended. */
 static void on_ending(struct keeper *keeper)
 {
     release_mount(keeper, keeper->deadline_ms != 0);
@@ -174,6 +179,7 @@ static void on_ending(struct keeper *keeper)
         (void)dup2(STDOUT_FILENO, STDERR_FILENO);
 }
 
+/* Returns the exit status of the daemon, or dies of the same signal, without a core dump. */
 static int end_like_daemon(const struct keeper *keeper)
 {
     if (!WIFSIGNALED(keeper->status))
@@ -234,7 +240,8 @@ static bool await_space(struct keeper *keeper)
     return holds_mount(keeper);
 }
 
-/* The full disk may have lost the first line. */
+/* Logs the end of a wait for space, because the full disk may have lost the line about its
+ * start. */
 static void end_waiting(struct keeper *keeper)
 {
     if (keeper->full_ms)
@@ -246,6 +253,8 @@ static void end_waiting(struct keeper *keeper)
 
 /* ---- events ---- */
 
+/* A daemon has begun to serve. fds are the descriptors of the mount, or -1 if it has sent none.
+ * After an upgrade, the keeper now executes the new program too. */
 static void on_serving(struct keeper *keeper, const int *fds)
 {
     struct handover *handover = keeper->handover;

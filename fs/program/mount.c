@@ -266,6 +266,7 @@ static void follow_table(struct mount *mount)
 static void settle_for_hook(void *context, void (*settled)(void *argument), void *argument)
 {
     struct mount *mount = context;
+    /* mount_problem also brings is_detached up to date. */
     if (!mount_problem(mount) || !mount->is_detached) {
         mount_settle(mount, settled, argument);
         return;
@@ -339,6 +340,7 @@ enum err_code mount_act(void *context, const struct socket_mount *request, struc
     if (request->action == SOCKET_MOUNT_REMOUNT)
         return mount_remount(mount, request, ret, err);
     enum err_code code = retry(mount, err);
+    /* In a retry, the token stands for --force. */
     if (request->token)
         code = hook_force(mount->hook, err);
     if (!code)
@@ -384,6 +386,9 @@ static bool is_idle(const struct mount *mount)
     return fs_is_idle(mount->fs) && restart_is_idle(mount->fs);
 }
 
+/* Returns true while the stop has to wait: for the hook to close, or until stop_by_ms for the
+ * filesystem to become idle. Before an upgrade, a leader also gets the first RESIGN_WAIT_MS of the
+ * stop to hand its leadership over. */
 static bool is_busy(struct mount *mount)
 {
     if (!mount->fs)
@@ -490,6 +495,8 @@ void mount_close(struct mount *mount)
 
 /* ---- starting ---- */
 
+/* Serves the requests of the kernel, for as long as new ones arrive and the loop can spare the
+ * time. */
 static void on_readable(struct event_poll *poll)
 {
     struct mount *mount = container_of(poll, struct mount, poll);

@@ -38,7 +38,7 @@ struct mount_owner {
     bool (*resigns)(struct mount *mount);
     /* Repeats a failed --check, or returns false. May be NULL. */
     bool (*retry)(struct mount *mount);
-    bool always_reports; /* also without --on-change */
+    bool always_reports; /* mount_problem is followed even without --on-change */
     bool is_backup;
 };
 
@@ -56,13 +56,17 @@ struct mount {
     struct hook *hook; /* NULL: there is no command, or not at present */
     bool is_serving, is_stopping;
 
-    int (*run)(void *context);
+    int (*run)(void *context); /* these two are the arguments of mount_run */
     void *run_context;
     struct mount_upgrade upgrade;
     struct event_poll keeper_poll;
-    bool has_new_keeper; /* which does not hold the mount before this daemon serves */
-    bool is_catching_up, is_asked_to_serve; /* mount_serve waits for the first to end */
-    const char *remark;
+    /* This daemon has forked its keeper, and must send it the descriptors of the mount when it
+     * begins to serve. */
+    bool has_new_keeper;
+    /* is_catching_up: a successor is still restoring the state of the previous daemon. If
+     * mount_serve is called meanwhile, it sets is_asked_to_serve, and is repeated afterwards. */
+    bool is_catching_up, is_asked_to_serve;
+    const char *remark; /* of that call */
     struct kernel *kernel;
     struct fs_loop loop;
     struct event_poll poll;
@@ -70,17 +74,19 @@ struct mount {
     unsigned device; /* minor number of the mount */
     FILE *table;     /* the mount table, to poll for changes; NULL: it is not followed */
     struct event_alarm table_alarm;
-    bool is_detached; /* from the mount point, while files are still open */
+    bool is_detached; /* it has left its mount point, as by "umount -l", but files are open */
     struct inner_mounts inner;
-    struct buf stored_inner;          /* their list in the data folder */
-    uint64_t problem_digest;          /* of the last mount_problem that was announced; 0: none */
-    void (*held_run)(void *argument); /* of --on-change, meanwhile */
+    struct buf stored_inner; /* their list in the data folder */
+    uint64_t problem_digest; /* of the last mount_problem that was announced; 0: none */
+    /* A run of --on-change that waits while the mount is detached, because the command would not
+     * find the files. Calling it lets the run continue. NULL: none waits. */
+    void (*held_run)(void *argument);
     void *held_argument;
     bool is_disconnected, is_closing_hook;
-    bool unmounts;     /* the stop was requested; otherwise a dead mount stays */
-    bool fs_has_ended; /* the results of jobs are dropped */
-    int64_t stop_by_ms;
-    uint32_t saves; /* that were running when stop_by_ms was set */
+    bool unmounts;      /* the stop was requested; otherwise a dead mount stays */
+    bool fs_has_ended;  /* the results of jobs are dropped */
+    int64_t stop_by_ms; /* when a stop no longer waits; each save that ends extends it */
+    uint32_t saves;     /* that were running when stop_by_ms was set */
 };
 
 /* Returns true if this daemon takes over the mount of another one. */
@@ -134,10 +140,13 @@ enum err_code mount_act(void *context, const struct socket_mount *request, struc
 void mount_write_status(void *context, const struct status_writer *to);
 /* The same, as far as that user may know it. */
 void mount_write_status_for(const struct mount *mount, uid_t uid, const struct status_writer *to);
-/* Notes that a successor has come nearer to serving. */
+/* Notes that a successor has come nearer to serving, which gives it another HANDOVER_PATIENCE_S.
+ * After that long without progress it is ended, so that the programs that use the mount get errors
+ * and do not hang. Does nothing in a first daemon, or once the mount serves or stops. */
 void mount_progress(void *context);
-/* Call it with the result of a start. If a restart has failed for lack of space, this ends the
- * process like a crash, and the keeper tries again. */
+/* Call it with the result of a start. If a successor has failed for lack of space, it yields to the
+ * next one: it exits here without ending the mount, and its keeper starts another daemon later. In
+ * all other cases, also without a keeper, this returns and does nothing. */
 void mount_restart_yield(struct mount *mount, enum err_code code);
 
 #endif

@@ -140,6 +140,7 @@ static enum err_code apply(struct mount *mount, const struct mount_options *next
     return ERR_OK;
 }
 
+/* request->program has the options. Without request->token, they are only checked. */
 enum err_code mount_remount(struct mount *mount, const struct socket_mount *request,
                             struct buf *ret, struct err *err)
 {

@@ -233,6 +233,7 @@ static const char *why_no_restart(const struct mount *mount)
     return NULL;
 }
 
+/* Shows mask only if it has bit, and so keeps other users out. */
 static void write_mask(const struct status_writer *to, const char *name, mode_t mask, mode_t bit)
 {
     char text[8];

@@ -169,6 +169,9 @@ static enum err_code begin(struct mount_upgrade *upgrade, const char *path)
     return ERR_OK;
 }
 
+/* The command polls with one token. A new token begins an upgrade, and OK without a text means "ask
+ * again". The token passes to the next daemon in the table, so that one responds with
+ * SOCKET_UPGRADED. */
 enum err_code mount_upgrade(struct mount *mount, const struct socket_mount *request,
                             struct buf *ret, struct err *err)
 {

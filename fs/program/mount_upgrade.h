@@ -20,11 +20,11 @@ struct mount;
 /* Zeroed memory is no upgrade. */
 struct mount_upgrade {
     enum { UPGRADE_NONE, UPGRADE_CHECKING, UPGRADE_PAUSING } phase;
-    uint64_t token;
-    struct err failure; /* of that token */
-    int program, output;
+    uint64_t token;      /* the random number with which the command repeats its request */
+    struct err failure;  /* of that token */
+    int program, output; /* descriptors: of the new program; of what its check prints */
     pid_t checker;
-    int64_t until_ms, asked_ms;
+    int64_t until_ms, asked_ms; /* the time limit; when the command has last repeated its request */
     struct event_alarm alarm;
 };
 

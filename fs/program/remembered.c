@@ -134,6 +134,7 @@ enum err_code remembered_recall(const struct datadir *folder, const struct daemo
         return ERR_OK;
     }
     struct mount_options trial = *options;
+    /* A file that others can write is harmless if the command line repeats all that it has. */
     if (code == ERR_DENIED && mount_options_has_commands(options) &&
         !merge(NULL, &stored, &trial)) {
         announce(daemon, mem_xformat("warning: %s, so only the given commands run", err->text));

@@ -190,7 +190,8 @@ static bool is_of_other_user(const char *path)
     return stat(path, &found) == 0 && S_ISDIR(found.st_mode) && found.st_uid != geteuid();
 }
 
-/* Its owner decides what is installed, so the folder has to be this user's. */
+/* The owner of the data folder decides what is installed, so it has to be this user. In an unused
+ * folder of another user, such as a volume, the client therefore uses a subfolder. */
 static enum err_code choose_data_path(struct sync_target *target, const char *named,
                                       struct err *err)
 {
@@ -224,6 +225,7 @@ enum err_code sync_target_init(struct sync_target *target, const struct command_
         code = take_paths(target, line, err);
     if (code)
         return code;
+    /* Remembered PATHs are checked in sync_target_prepare, when the data folder is locked. */
     bool may_recall = !target->has_given_paths && datadir_is_of_client(target->data_path);
     return may_recall ? check_outside_mounts(target->directory, err) : check_roots(target, err);
 }
