@@ -1,3 +1,14 @@
+/* The member lists the revisions that changed the scope in pages, newest first. Each such point
+ * becomes an entry in read_entry:
+ *
+ *   1. read_changes compares the revision with the one before. A rename appears as a deletion and
+ *      a creation.
+ *   2. note_rename joins these two for each rename in the revision's note.
+ *   3. note_save recognises the steps of a save that moves the old file away.
+ *   4. If the scope itself was renamed, follow_rename continues the log with its earlier name.
+ *
+ * Because the log runs backwards, it meets the end of a save first. It then remembers the save's
+ * temporary file, and hides that file's changes in the earlier revisions. */
 #include "cluster/command/history/change_log.h"
 
 #include <stdlib.h>
@@ -26,7 +37,7 @@ struct name {
 struct change_log {
     struct client *client;
     struct history_scope scope; /* with its name at the current position */
-    const struct name *name;    /* of scope */
+    const struct name *name;    /* the current one; the list leads to the later ones */
     struct arena names;
     kv_rev named_at; /* later renames are not followed */
     kv_rev since, until;
@@ -44,7 +55,8 @@ struct change_log {
 
     struct log_step step;
     struct log_entry entry;
-    unsigned absent_traits;     /* of entry */
+    /* what the member knows that entry does not do (enum history_trait) */
+    unsigned absent_traits;
     struct change_list changes; /* its arena also has the notes */
     struct buf earlier_key;     /* of the scope before entry, if was_renamed */
     bool was_renamed;
@@ -148,6 +160,7 @@ static bool is_named_after(struct bytes key, struct bytes file)
            (name.size && name.data[name.size - 1] == '~');
 }
 
+/* Returns true if key is named like a temporary file from which a program saves file. */
 static bool has_temporary_name(struct bytes key, struct bytes file)
 {
     struct bytes name = last_component(key);
@@ -159,6 +172,8 @@ static bool has_temporary_name(struct bytes key, struct bytes file)
 
 /* ---- the changes of the entry ---- */
 
+/* Returns the change of key, or NULL. A key that has changed between file and folder has two; then
+ * it returns the one that exists afterwards. */
 static struct file_change *find_change(const struct change_log *log, struct bytes key)
 {
     struct file_change *found = NULL;
@@ -223,6 +238,7 @@ static enum err_code compare_file(struct change_log *log, struct bytes key, kv_r
     return code;
 }
 
+/* Returns true if time, which precedes the entry, is close enough to belong to the same save. */
 static bool is_same_save(const struct change_log *log, kv_time time)
 {
     return time > log->entry.time - SAVE_NS;
@@ -259,7 +275,9 @@ static enum err_code read_key(struct change_log *log, const char *area, struct b
 
 /* ---- renames ---- */
 
-/* Handles a file that was moved over an existing one. */
+/* Handles a file that was moved over an existing one. If the source is new and has a temporary
+ * name, this is a save, and the source is hidden. Otherwise the modification names its source,
+ * whose deletion is then not listed separately. */
 static enum err_code note_replacement(struct change_log *log, const struct note_rename *rename,
                                       struct err *err)
 {
@@ -371,7 +389,9 @@ static const struct note_rename *backup_of(const struct log_entry *step)
     return is_backup ? rename : NULL;
 }
 
-/* Handles a file that has appeared at key, after step has removed an earlier one. */
+/* Handles a file that has appeared at key, after step has removed an earlier one. If step has
+ * renamed that to a backup ("mv f f~"), the entry becomes a modification relative to the state
+ * before step, and the log stays with the name key. */
 static enum err_code note_rewrite(struct change_log *log, struct bytes key,
                                   const struct log_entry *step, struct err *err)
 {
@@ -399,8 +419,8 @@ static enum err_code note_rewrite(struct change_log *log, struct bytes key,
     return code;
 }
 
-/* Handles the deletion of key, which is part of a save if the file that it backs up exists again.
- */
+/* Handles the deletion of key. It is the last step of a save, and is hidden, if step has made key
+ * as a backup without overwriting a file, and the file that it backs up exists again. */
 static enum err_code note_cleanup(struct change_log *log, struct bytes key,
                                   const struct log_entry *step, struct err *err)
 {
@@ -422,6 +442,8 @@ static enum err_code note_cleanup(struct change_log *log, struct bytes key,
     return ERR_OK;
 }
 
+/* Checks whether the entry is a later step of a save. Only a revision in which one file appears or
+ * disappears can be one, and not that of a restore, undo or publish (note.action). */
 static enum err_code note_save(struct change_log *log, struct err *err)
 {
     if (log->changes.count != 1 || log->entry.note.action || log->entry.revision - 1 <= log->floor)
@@ -531,6 +553,8 @@ static void begin_entry(struct change_log *log, const struct history_point *poin
         entry->note = (struct note){0};
 }
 
+/* Fills in the changes of the entry. A revision after until is not reported, but its renames are
+ * still followed, to find the name that the scope had at until. */
 static enum err_code read_entry(struct change_log *log, struct err *err)
 {
     struct log_entry *entry = &log->entry;
@@ -559,6 +583,8 @@ static enum err_code follow_folder(struct change_log *log, struct bytes folder, 
 {
     struct kv_item record, stored;
     struct note note;
+    /* Look at the folder as it was before the last entry, but not later than named_at. Before the
+     * first entry, position is 0, which reads the newest revision. */
     kv_rev position = log->entry.revision ? log->entry.revision - 1 : 0;
     if (position ? position > log->named_at : log->named_at < INT64_MAX)
         position = log->named_at;
@@ -579,6 +605,8 @@ static enum err_code follow_folder(struct change_log *log, struct bytes folder, 
     return ERR_OK;
 }
 
+/* Runs when the current name has no earlier revisions. The scope may still have some below an
+ * earlier name of a folder above it, so this tries those folders, the nearest first. */
 static enum err_code follow_folders(struct change_log *log, struct err *err)
 {
     enum err_code code = ERR_OK;
@@ -635,6 +663,8 @@ static bool is_onto_scope(const struct log_step *step, const struct note_rename 
     return step->scope.kind != HISTORY_EVERYTHING && bytes_equal(rename->to, step->scope.key);
 }
 
+/* Makes a step of the entry. Its changes are read only if a rename leads onto the scope, because
+ * they decide whether the log follows that rename or it is a save. */
 static enum err_code read_step(struct change_log *log, struct err *err)
 {
     const struct log_entry *entry = &log->entry;
@@ -658,6 +688,8 @@ static enum err_code read_step(struct change_log *log, struct err *err)
     enum err_code code = may_follow ? read_entry(log, err) : ERR_OK;
     if (log->name != name)
         step->earlier_name = log->name->key;
+    /* Keep only the moves: no links, no exchanges, and no rename onto the scope that the log has
+     * not followed, as that of a save. */
     step->note.renames = renames;
     step->note.rename_count = 0;
     for (size_t i = 0; i < count; i++)

@@ -55,8 +55,8 @@ struct log_filter {
 /* Reports the revisions above since, up to and including until. scope has the current name. */
 struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
                                   kv_rev until);
-/* Makes it quick: it begins at until, which this member has, so it needs no quorum and follows no
- * later rename. Of a revision without renames, it reads only one page of changes. */
+/* Makes the log cheaper. It begins at until, which this member must have, so it needs no quorum and
+ * follows no later rename. Of a revision without renames, it reads only one page of changes. */
 void change_log_skim(struct change_log *log);
 /* Says that the scope has the name that it had at revision, so later renames are not followed. */
 void change_log_name_is_of(struct change_log *log, kv_rev revision);
@@ -82,8 +82,9 @@ struct bytes change_log_name(const struct change_log *log);
 struct bytes change_log_name_at(const struct change_log *log, kv_rev revision);
 /* Returns the revision that gave the scope its current name, if the log has passed it; or 0. */
 kv_rev change_log_renamed(const struct change_log *log);
-/* If the log has followed that rename, and scope had something else before it, sets *ret_until to
- * the revision that ended this. Otherwise, and after an error, it is 0. */
+/* Finds the history that the log omits because it has followed that rename. If another file or
+ * folder had the name of scope before, sets *ret_until to the revision that removed or replaced it.
+ * Otherwise, and after an error, *ret_until is 0. */
 enum err_code change_log_find_omitted(const struct change_log *log, struct history_scope scope,
                                       kv_rev *ret_until, struct err *err) MUST_USE;
 

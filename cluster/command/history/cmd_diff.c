@@ -151,6 +151,7 @@ static enum err_code compare(struct diff_command *command, struct patch_writer *
 
 /* ---- the last change ---- */
 
+/* Returns true if entry has a rename, or changes more than times and link counts. */
 static bool has_patch(const struct log_entry *entry)
 {
     for (size_t i = 0; i < entry->change_count; i++)

@@ -73,6 +73,7 @@ static bool awaits_value(const struct option_list *list, const char *word)
     return row && row->value && !row->is_value_optional;
 }
 
+/* Rewrites "-3" as "-n3" before parsing, unless it is the value of an option. */
 static int log_parse(void *state, struct command_line *line, int argc, char **argv)
 {
     struct log_command *command = state;

@@ -32,7 +32,7 @@ static const char help[] =
 struct pin_command {
     struct invocation invocation;
     bool lists, deletes, has_letter_d;
-    const char *after_letter_d; /* the next argument; may be NULL */
+    const char *after_letter_d; /* the argument after -d; may be NULL */
 };
 
 static const struct option_row options[] = {
@@ -165,6 +165,7 @@ static enum err_code find_pin(struct invocation *invocation, struct history_pin 
     return ERR_OK;
 }
 
+/* For the pin of a rollout: fails while the folder still has a rollout policy. */
 static enum err_code check_unused(struct invocation *invocation, struct err *err)
 {
     struct rollout_view view;
@@ -179,7 +180,8 @@ static enum err_code check_unused(struct invocation *invocation, struct err *err
     return code;
 }
 
-/* Returns true if the line also reads as "pin NAME --data DIR". */
+/* In other commands, -d is --data. Returns true if the line also reads as "pin NAME --data DIR", so
+ * that the user may not have meant to delete anything. */
 static bool may_mean_data(const struct pin_command *command)
 {
     struct stat status;
@@ -295,6 +297,7 @@ static int run(struct pin_command *command)
     return command->deletes ? delete_pin(command) : create_pin(invocation);
 }
 
+/* Notes whether the letter -d was typed, which the parser does not distinguish from --delete. */
 static int parse(void *state, struct command_line *line, int argc, char **argv)
 {
     struct pin_command *command = state;

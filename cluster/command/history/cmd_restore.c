@@ -55,7 +55,8 @@ static const struct option_row options[] = {
 
 /* ---- the command that undoes it ---- */
 
-/* Below LEVEL_UNDO, only a restore can do it, which also reverts the later changes of others. */
+/* Builds the command line that undoes the restore. Below LEVEL_UNDO, it has to be another restore,
+ * which also reverts the later changes of others. */
 static void format_undo(struct restore_command *command, bool needs_force)
 {
     struct invocation *invocation = &command->invocation;
@@ -112,7 +113,8 @@ static enum err_code check(struct restore_command *command, struct err *err)
                  : ERR_OK;
 }
 
-/* Below LEVEL_UNDO, apply does not skip the keys with a lease, so the request must name them. */
+/* Appends the keys with a lease to ret, as paths that the restore must leave as they are. From
+ * LEVEL_UNDO on, the store skips them by itself, and ret stays empty. */
 static enum err_code list_kept(struct restore_command *command, struct buf *ret, struct err *err)
 {
     unsigned level = LEVEL_UNDO;
@@ -302,7 +304,8 @@ static int complete(struct restore_command *command)
     return CMD_OK;
 }
 
-/* A mistake in the last path must not leave the first ones restored. */
+/* Checks all paths before it restores any, so that a mistake in the last path does not leave the
+ * first ones restored. */
 static int restore_paths(struct restore_command *command, char **paths, int count)
 {
     struct revision_argument *whens = mem_xalloc((size_t)count * sizeof(*whens));

@@ -52,6 +52,7 @@ static int run(struct invocation *invocation)
                                              : invocation_open_anywhere(invocation);
     if (status == CMD_OK)
         status = invocation_resolve(invocation, invocation->words[0], REVISION_NUMBER, &when);
+    /* A number, or a form such as "r812", was resolved without a request, so it is checked here. */
     struct when typed = revision_argument_parse(invocation->words[0]);
     if (status == CMD_OK && (revision_argument_is_number(invocation->words[0], &when.revision) ||
                              (typed.kind == WHEN_REVISION && !when.time)))

@@ -95,6 +95,7 @@ static int read_revisions(struct undo_command *command, int *ret_count)
     for (int size; at < end && (size = parse_revisions(words + at, end - at, runs)); at += size) {
         if (runs->first > runs->last)
             return cmd_usage("undo", "a range of revisions must begin with the lower one");
+        /* Without "--", a word that is also a file is ambiguous, except as the first of several. */
         if (dash < 0 && !invocation->data && (at || size == end) && lstat(words[at], &ignored) == 0)
             return cmd_usage("undo",
                              "\"%s\" is both a revision and a file; write \"--\" after a revision, "
@@ -106,6 +107,7 @@ static int read_revisions(struct undo_command *command, int *ret_count)
     *ret_count = at;
     bool is_time = !at && end && revision_argument_parse(words[0]).kind == WHEN_TIME &&
                    !operands_is_known_path(invocation, words[0]);
+    /* Everything before "--" must be a revision. */
     if (at < dash || is_time)
         return cmd_usage("undo",
                          "\"%s\" is not the number of a revision, which \"concordfs log\" shows; "
@@ -265,6 +267,7 @@ static void print_result(struct undo_command *command)
         print_text(command, buf_bytes(&again));
     buf_release(&again);
     fflush(stdout);
+    /* The job is offered only after the undo of a single command. */
     if (!undo->overlap_count && undo->wanted_count <= 1 &&
         (!undo->wanted_count || undo->wanted->first == undo->wanted->last))
         advise_of_job(&command->advice);

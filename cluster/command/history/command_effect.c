@@ -6,6 +6,7 @@
 
 #include "cluster/command/history/command_rule.h"
 
+/* The revisions of the command in which a scope had one name. */
 struct effect_part {
     struct effect_part *next;
     struct history_scope scope;
@@ -108,6 +109,7 @@ static enum err_code read_part(const struct effect_part *part, struct client *cl
                                           left < HISTORY_PAGE_MAX ? left : HISTORY_PAGE_MAX};
         if (has_batches && left > 1)
             code = read_batch(client, query, ret, &count, err);
+        /* A member of release 0.3 rejects HISTORY_EFFECT as INVALID. */
         has_batches &= code != ERR_INVALID;
         if (count == 0 && (code == ERR_OK || code == ERR_INVALID)) {
             code = reader_compare(client, part->scope, *revisions - 1, *revisions, ret, err);
@@ -136,7 +138,8 @@ int file_change_compare(const void *one, const void *other)
                        (left->before_revision < right->before_revision);
 }
 
-/* Contents are not read, so those of a file that was written twice count as different. */
+/* Extends change by a later change of the same key. Contents are not read, so those of a file that
+ * was written twice count as different. */
 static void join(struct file_change *change, const struct file_change *later)
 {
     struct history_difference *difference = &change->difference;
@@ -204,6 +207,7 @@ static bool is_in_scopes(const struct command_effect *effect, struct bytes key)
     return false;
 }
 
+/* Returns true if change is of this kind, is not dropped, and comes from revision alone. */
 static bool is_only_of(const struct file_change *change, enum change_kind kind, kv_rev revision)
 {
     return change->kind == kind && change->difference.aspects &&
@@ -237,8 +241,9 @@ static void drop_span(struct change_list *list, struct span span)
         list->items[i].difference.aspects = 0;
 }
 
-/* Changes that are dropped get no aspects. The list stays sorted, so the new change waits in
- * renamed. */
+/* Replaces the deletions and creations that move has caused by one rename. It drops a change by
+ * clearing its aspects. The rename is appended to renamed, because list must stay sorted for
+ * find_span. */
 static void explain(const struct command_effect *effect, const struct effect_move *move,
                     struct change_list *list, struct buf *renamed)
 {
@@ -267,6 +272,7 @@ static void explain(const struct command_effect *effect, const struct effect_mov
 
 /* ---- all together ---- */
 
+/* Hides dropped changes, and the swap files of editors unless a scope names one itself. */
 static bool is_shown(const struct command_effect *effect, const struct note *note,
                      const struct history_difference *difference)
 {

@@ -16,19 +16,21 @@
 
 #define BUCKET_COUNT 1024
 
+/* A command whose steps are being collected, from its last revision backwards. */
 struct gathered {
     struct list link;        /* in queue or unwanted */
-    struct list bucket_link; /* while it may get more steps */
+    struct list bucket_link; /* in its bucket, as long as it may get more steps */
     struct arena arena;
     struct log_entry last;        /* without changes */
     struct note earliest_note;    /* of earliest */
-    struct command_step earliest; /* so far */
+    struct command_step earliest; /* the earliest step that was found so far */
     size_t start;                 /* the log's step_count at its last revision */
     bool is_partial, may_delete;
     struct buf revisions; /* of kv_rev, descending */
     struct command_effect effect;
 };
 
+/* The log of one scope, and its newest step that no command has got yet. */
 struct source {
     struct change_log *log;
     const struct log_step *step; /* NULL at the end */
@@ -44,8 +46,10 @@ struct command_log {
     struct source *sources;
     size_t step_count;
     kv_rev position;
-    struct list queue;                 /* by last revision, descending */
-    struct list unwanted;              /* they ended after ended_by */
+    struct list queue; /* by last revision, descending */
+    /* Commands that the query excludes. They still take their steps, which would otherwise begin
+     * commands of their own. */
+    struct list unwanted;
     struct list buckets[BUCKET_COUNT]; /* by process */
 
     struct gathered *current; /* of entry */
@@ -174,6 +178,8 @@ static struct list *bucket_of(struct command_log *log, const struct log_step *st
     return &log->buckets[step->note.author.process % BUCKET_COUNT];
 }
 
+/* Returns the command to which step belongs, or NULL. Commands that neither step nor any earlier
+ * one can join are removed from the bucket on the way. */
 static struct gathered *find_command(struct command_log *log, const struct log_step *step)
 {
     struct command_step earlier = rule_step(step);
@@ -215,7 +221,9 @@ static struct gathered *begin_command(struct command_log *log, const struct log_
     return command;
 }
 
-/* Returns the command of step; NULL if it has another author than the query. */
+/* Adds step to its command, or begins a new one, and returns that; NULL if step has another author
+ * than the query. A command that spans too many steps is split, and both parts are marked as
+ * partial. */
 static struct gathered *assign(struct command_log *log, const struct log_step *step)
 {
     struct gathered *command = find_command(log, step);
@@ -297,8 +305,9 @@ static enum err_code complete(struct command_log *log, struct gathered *command,
 
 /* ---- beginning ---- */
 
-/* Reads the first steps. Unless named_at is 0, they are the newest up to until, which the member
- * has. */
+/* Starts the logs of all scopes anew, and reads their first steps. If named_at is not 0, the scopes
+ * have the names of that revision, and the logs begin directly at until, which the member must
+ * have. */
 static enum err_code start(struct command_log *log, kv_rev until, kv_rev named_at, struct err *err)
 {
     enum err_code code = ERR_OK;
@@ -336,6 +345,8 @@ static enum err_code start_containing(struct command_log *log, kv_rev newest, st
             code = take_step(log, &command, err);
         if (code != ERR_OK || (command && command->earliest.revision != revision))
             command = NULL;
+        /* The command cannot have a step after until if a whole pause of COMMAND_GAP_MAX revisions
+         * follows its last one. */
         if (!command || command->is_partial || until == newest ||
             until - command->last.revision >= COMMAND_GAP_MAX)
             break;
@@ -357,6 +368,7 @@ static enum err_code begin(struct command_log *log, struct err *err)
     const struct command_query *query = &log->query;
     if (!query->ended_by && !query->containing)
         return start(log, query->until, query->is_local ? query->until : 0, err);
+    /* The time is arbitrary: only the floor and the newest revision of the result are needed. */
     struct history_result range;
     struct history_query any = {.kind = HISTORY_TIMES,
                                 .serializable = query->is_local,
@@ -428,6 +440,8 @@ enum err_code command_log_next(struct command_log *log, const struct command_ent
         log->state = LOG_READING;
         code = begin(log, err);
     }
+    /* Continue until a command has visible changes. The deadline counts only once the position has
+     * advanced, so that each call makes progress. */
     log->entry.net.change_count = 0;
     while (code == ERR_OK && log->state == LOG_READING && log->entry.net.change_count == 0 &&
            (log->position == position || deadline_left_ms(log->deadline_ms) != 0)) {

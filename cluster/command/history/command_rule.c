@@ -10,6 +10,7 @@
 #define PROGRAM_SPAN_MAX 50000
 #define UNKNOWN_SPAN_MAX 10000
 
+/* Returns true for a program that ends with its work, and so may pause longer (command_rule.h). */
 static bool is_tool(const struct note *note)
 {
     static const char *const tools[] = {

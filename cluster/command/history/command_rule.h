@@ -39,7 +39,8 @@ size_t command_span_max(const struct note *note);
 /* Returns true for a program that keeps swap files. Its revisions that change nothing else are in
  * no command, so they do not join two saves. */
 bool command_is_editor(const struct note *note);
-/* Returns true if key is a swap or lock file of an editor, and not the object of a tool. */
+/* Returns true if key is a swap or lock file that an editor keeps for itself. If a tool such as rm,
+ * a shell or a restore has changed such a file, the user meant it, and this returns false. */
 bool command_is_swap_file(const struct note *note, struct bytes key);
 
 #endif

@@ -162,8 +162,9 @@ void describe_change(const struct location *location, const struct file_change *
 {
     const struct history_difference *difference = &change->difference;
     unsigned aspects = difference->aspects & ~(unsigned)(HISTORY_EXISTENCE | HISTORY_CONTENT);
+    /* The time changes with everything else, so it is named only if it is the sole difference. */
     if (aspects != difference->aspects || aspects != HISTORY_MTIME)
-        aspects &= ~(unsigned)HISTORY_MTIME; /* it changes with everything else */
+        aspects &= ~(unsigned)HISTORY_MTIME;
     if (change->kind == CHANGE_RENAMED || change->kind == CHANGE_EXCHANGED) {
         describe_path(location, change->from, difference->is_directory, ret);
         buf_append(ret, bytes_of_text(change->kind == CHANGE_RENAMED ? " -> " : " <-> "));

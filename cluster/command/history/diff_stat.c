@@ -17,6 +17,8 @@ struct diff_stat_row {
     bool is_directory;
 };
 
+/* Counts only within hunks, because the header has lines with "+++" and "---" too. A hunk begins
+ * with "@@", and the next header with "diff". */
 static void count_lines(struct bytes patch, struct diff_stat_row *row)
 {
     bool is_in_hunk = false;
@@ -49,6 +51,7 @@ void diff_stat_add(struct diff_stat *stat, const struct location *location,
     buf_release(&escaped);
 }
 
+/* Counts the characters of UTF-8, by skipping continuation bytes. */
 static int width_of(struct bytes name)
 {
     int width = 0;
@@ -57,7 +60,8 @@ static int width_of(struct bytes name)
     return width < NAME_WIDTH_MAX ? width : NAME_WIDTH_MAX;
 }
 
-/* most: the lines of the largest row. */
+/* most is the number of lines in the largest row. A scaled bar is rounded up, so that no change
+ * disappears. */
 static void print_bar(const struct invocation *invocation, const char *color, char sign,
                       size_t lines, size_t most)
 {

@@ -30,6 +30,7 @@ bool finishing_follows(struct client *client, struct bytes key, kv_rev revision)
                                   .serializable = true,
                                   .limit = HISTORY_PAGE_MAX,
                                   .want_notes = true};
+    /* The log is newest first, so the last assignment is that of the next change after revision. */
     bool follows = false;
     do {
         if (client_query_history(client, &query, &result, &(struct err){0}) != ERR_OK)

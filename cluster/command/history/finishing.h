@@ -1,8 +1,8 @@
-/* Relates the two revisions of a save whose close was in doubt (fs/open/mark.h). The first has the
- * content, marked as unfinished, and logs show only that one. The second removes the mark.
+/* A file that is saved while its writer may still have it open is marked as unfinished
+ * (fs/open/mark.h). If no more writes follow, a second revision only removes that mark. Logs show
+ * only the first revision, which has the content. This module relates the two.
  *
- * Neither function needs a quorum. After an error, they report no such pair.
- */
+ * Neither function needs a quorum. After an error, they report no such pair. */
 #ifndef CLUSTER_COMMAND_HISTORY_FINISHING_H
 #define CLUSTER_COMMAND_HISTORY_FINISHING_H
 

@@ -72,6 +72,7 @@ static enum err_code run_diff(int before_fd, int after_fd, int output_fd, struct
     posix_spawn_file_actions_destroy(&actions);
     if (error)
         return err_set(err, ERR_IO, "cannot run \"diff\" (package diffutils): %s", strerror(error));
+    /* diff exits with 1 if the files differ. */
     if (waitpid(child, &status, 0) != child || !WIFEXITED(status) || WEXITSTATUS(status) > 1)
         return err_set(err, ERR_IO, "\"diff\" has failed");
     return ERR_OK;
@@ -89,6 +90,7 @@ static enum err_code append_output(int fd, struct buf *ret, struct err *err)
     enum err_code code =
         got < 0 ? err_set(err, ERR_IO, "cannot read the output of \"diff\": %s", strerror(errno))
                 : ERR_OK;
+    /* The first two lines have the names of the files in memory. */
     struct bytes hunks = buf_bytes(&output);
     take_line(&hunks);
     take_line(&hunks);

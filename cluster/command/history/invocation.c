@@ -51,7 +51,8 @@ int invocation_parse(void *state, struct command_line *line, int argc, char **ar
     int end = 1;
     for (; end < argc && strcmp(argv[end], "--") != 0; end++)
         if (argv[end][0] == '-' && revision_argument_parse(argv[end]).kind == WHEN_TIME)
-            argv[end]++; /* "-15m" is no option */
+            /* drop the dash of a time such as "-15m", so that it is not read as an option */
+            argv[end]++;
     int status = options_parse(state, line, end, argv);
     if (end < argc) {
         invocation->dash_index = line->count;
@@ -108,7 +109,7 @@ static bool try_path(struct invocation *invocation, const char *path)
     return place && client_open(&invocation->client, place, &ignored) == ERR_OK;
 }
 
-/* Also true if the member cannot tell. */
+/* Returns true if the history knows the open path, and also if the member cannot tell. */
 static bool has_existed(struct invocation *invocation)
 {
     struct err ignored;
@@ -229,6 +230,7 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
     char time[LOCAL_TIME_SIZE];
     struct err explained = *err, ignored;
     struct history_result result;
+    /* The time is arbitrary: only the floor and the newest revision of the result are needed. */
     struct history_query query = {
         .kind = HISTORY_TIMES, .serializable = true, .times = &(kv_time){1}, .time_count = 1};
     if (code == ERR_TOO_WIDE)

@@ -10,7 +10,9 @@
 struct search {
     const struct undo *undo;
     struct found_job found;
-    struct command_step later; /* the step of the session that was read last; revision 0: none */
+    /* The step of the session that was read last, and so follows the current one in time. Its
+     * revision is 0 before the first. */
+    struct command_step later;
     struct note later_note;
 };
 
@@ -19,7 +21,9 @@ struct source {
     const struct log_step *step; /* NULL at the end */
 };
 
-/* Adds step to extent, unless that is complete. is_joined: no pause follows step. */
+/* Adds step to extent. is_joined says that no pause lies between step and the later one. After the
+ * command, a pause discards the extent and begins a new one. Before the command, a pause ends the
+ * extent for good. */
 static void extend(const struct search *search, const struct log_step *step, bool is_joined,
                    struct job_extent *extent)
 {
@@ -42,6 +46,8 @@ static bool take_step(struct search *search, const struct log_step *step)
     struct command_step earlier = {step->revision, step->time, &step->note};
     bool is_near = later->revision && later->revision - step->revision <= COMMAND_GAP_MAX;
     kv_time pause_ns = later->time - step->time;
+    /* Steps of other sessions are skipped. Before the command, they end the search once they are
+     * too far back for any earlier step to join the job. */
     if (!job_has_same_session(&search->undo->note, &step->note))
         return step->revision >= search->undo->first ||
                (is_near && (pause_ns <= JOB_PAUSE_NS || command_may_reach(later, &earlier)));
@@ -94,6 +100,8 @@ static enum err_code search_from(const struct undo *undo, kv_rev until, struct f
     return code;
 }
 
+/* The job may continue long after the command. The search is repeated from further ahead until it
+ * begins at the newest revision, or at least COMMAND_GAP_MAX revisions after the end of the job. */
 enum err_code job_search(const struct undo *undo, struct found_job *ret, struct err *err)
 {
     CHECK(undo->command_count == 1);

@@ -9,7 +9,7 @@
 struct source {
     struct change_log *log;
     const struct log_entry *entry; /* NULL at the end */
-    bool is_used;                  /* the next entry is needed */
+    bool is_used;                  /* entry was consumed, so the next one must be read */
 };
 
 struct merged_log {

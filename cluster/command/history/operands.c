@@ -155,10 +155,12 @@ int operands_reduce_paths(struct invocation *invocation, char **paths, int *coun
     return status;
 }
 
+/* A revision that is already resolved holds for all paths. The exceptions are a pin, which belongs
+ * to a folder, and a time with seconds, for which the command names the changes of each path within
+ * that second. */
 int operands_resolve(struct invocation *invocation, const char *text,
                      struct revision_argument *when)
 {
-    /* For a time with seconds, the command names the changes of each path within that second. */
     if (when->revision && !kv_is_pin(when->revision) && !revision_argument_parse(text).end)
         return CMD_OK;
     return invocation_resolve(invocation, text, REVISION_TO_READ, when);

@@ -17,8 +17,8 @@ bool operands_is_path(struct invocation *invocation, const char *word);
 /* Finds whether the second word is a revision, in "FIRST [WHEN] [--] [PATH..]". Without "--", a
  * last word that is both a revision and an existing file is an error. It changes what is open. */
 int operands_find_when(struct invocation *invocation, bool *ret_has_when);
-/* Refuses a time whose words are not quoted, at the word first: "2 days ago" would be revision 2
- * and two paths. */
+/* Refuses a time whose words are not quoted: "2 days ago" would be revision 2 and two paths. It
+ * looks for a time of at least least_words words that begins at the index first. */
 int operands_check_quoted(struct invocation *invocation, int first, int least_words);
 
 /* Checks that all paths belong to one member, and removes those that another one contains. */

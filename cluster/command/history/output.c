@@ -48,7 +48,8 @@ void output_change(const struct invocation *invocation, const char *indent,
     buf_release(&line);
 }
 
-/* In a header, "---" and "+++" begin names; in a hunk, they are changed lines. */
+/* In a header, "---" and "+++" begin names; in a hunk, they are changed lines. "@@" begins a hunk,
+ * and "diff" or a comment ends it. */
 static const char *color_of_line(uint8_t first, bool *is_in_hunk)
 {
     if (first == '@' || first == 'd' || first == '#')

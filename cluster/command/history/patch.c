@@ -31,6 +31,7 @@ void patch_writer_release(struct patch_writer *writer)
 static size_t plain_size(struct bytes text)
 {
     uint8_t first = text.data[0];
+    /* The C1 control characters, U+0080 to U+009F, in UTF-8. */
     bool is_c1 = first == 0xc2 && text.size > 1 && text.data[1] < 0xa0;
     if (first < ' ' || first == 0x7f || is_c1 || first == '"' || first == '\\')
         return 0;
@@ -247,6 +248,8 @@ static bool is_obstructed(struct patch_writer *writer, const struct file_change 
     struct change_list *retyped = &writer->retyped;
     const struct history_difference *difference = &changes[index].difference;
     struct bytes key = difference->key;
+    /* A key with two changes, one of them a deletion, has changed between file and folder. retyped
+     * is a stack of such keys, which may still have changes below them. */
     if (index + 1 < count && bytes_equal(key, changes[index + 1].difference.key) &&
         (changes[index].kind == CHANGE_DELETED || changes[index + 1].kind == CHANGE_DELETED))
         change_list_add(retyped, &(struct history_difference){.key = key}, 0, 0);
@@ -315,6 +318,7 @@ enum err_code patch_append(struct patch_writer *writer, const struct file_change
         code = read_contents(writer, change, &before, &after, &reason, err);
     if (code != ERR_OK)
         return code;
+    /* The header of a diff has the mode. Without a diff, the comment must name it. */
     comment_attributes(writer, change, reason || !after.state ? aspects | HISTORY_MODE : aspects,
                        ret);
     if (change->kind == CHANGE_CREATED)

@@ -26,6 +26,8 @@ static struct bytes find_odd_folder(struct bytes key)
     for (size_t start = 0, end = 0; end <= key.size; end++) {
         if (end < key.size && key.data[end] != '/')
             continue;
+        /* The prefixes of ".." are "", "." and "..". The empty name before a leading '/' is
+         * normal. */
         if (end && bytes_starts_with(BYTES_LITERAL(".."), bytes_of(key.data + start, end - start)))
             folder = bytes_of(key.data, end);
         start = end + 1;

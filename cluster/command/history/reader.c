@@ -182,6 +182,8 @@ static enum err_code has_key(struct client *client, const char *area, struct byt
     return code;
 }
 
+/* A file or folder can exist as a key, as a folder's record or as a file's record (proto/meta.h),
+ * or only through such keys below it. So each of the three areas is searched twice. */
 enum err_code reader_exists(struct client *client, struct history_scope scope, kv_rev revision,
                             bool *ret, struct err *err)
 {
@@ -200,6 +202,7 @@ enum err_code reader_has_existed(struct client *client, struct history_scope sco
     struct history_query query = {
         .kind = HISTORY_LOG, .scope = scope, .serializable = is_local, .limit = 1};
     enum err_code code = client_query_history(client, &query, &result, err);
+    /* The member's search is bounded. If it has stopped early (next), a change may still exist. */
     *ret = code == ERR_OK && (result.count || result.next);
     return code || *ret ? code : reader_exists(client, scope, result.newest, ret, err);
 }

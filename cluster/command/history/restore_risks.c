@@ -52,6 +52,9 @@ static bool is_locked_in_mount(const struct risks *risks, struct bytes key)
     return is_locked;
 }
 
+/* A locked database also protects its companions, such as its journal (proto/companion.h); stem is
+ * the file to which key belongs in this way. A member that is alone does not publish its locks in
+ * the store, so its mount is asked too. */
 static enum err_code check_locks(struct risks *risks, const struct history_difference *difference,
                                  bool is_alone)
 {
@@ -119,7 +122,8 @@ static void warn_of_lone_link(const struct risks *risks)
 
 /* ---- unfinished files ---- */
 
-/* This is no risk, because a log is unfinished in every revision. */
+/* This only warns, and does not count as a risk: a log file that a program keeps open is unfinished
+ * in every revision, and could otherwise never be restored without --force. */
 static void warn_of_fragments(const struct risks *risks)
 {
     for (size_t i = 0; i < risks->plan->count; i++) {
@@ -136,7 +140,9 @@ static void warn_of_fragments(const struct risks *risks)
 
 /* ---- the quota ---- */
 
-/* What the restore replaces becomes history, which may have only its share of the free quota. */
+/* What the restore replaces becomes history, which may fill only RETENTION_SHARE_NUMERATOR quarters
+ * of the space that live data leaves. If it needs more, it is soon compacted, and the restore can
+ * no longer be undone. */
 static void check_quota(struct risks *risks)
 {
     uint64_t replaced = 0, used = risks->quota_used;

@@ -1,3 +1,17 @@
+/* The member plans and applies an undo (HISTORY_UNDO in proto/history.h). This file finds what to
+ * send to it: the revisions of the commands, and the paths that are undone besides the scope.
+ *
+ * The first scope and those paths are the "selection". A move "crosses" if only one of its two
+ * names is selected. Undoing only that half would lose or duplicate the file, so the other name is
+ * added to the paths, until no move crosses.
+ *
+ * There are two ways to find the commands:
+ *
+ *   find_command   One command in one scope. It reads the log of the scope, and the rest of the
+ *                  command only if that may add paths.
+ *   find_several   Ranges, several revisions or several scopes. It reads each command in full.
+ *
+ * The functions take_* are callbacks of read_command. */
 #include "cluster/command/history/undo.h"
 
 #include <inttypes.h>
@@ -24,7 +38,8 @@ static int by_path(const void *left, const void *right)
     return history_edit_compare(left, right);
 }
 
-/* The path counts after sort_paths. */
+/* Selects key with everything below it, or with is_folder_alone only the folder itself. is_selected
+ * finds the path only after sort_paths. */
 static void add_path(struct undo *undo, struct bytes key, bool is_folder_alone)
 {
     struct history_edit path = {.key = arena_copy(&undo->arena, key),
@@ -44,7 +59,8 @@ static void sort_paths(struct undo *undo)
     undo->paths.size = kept * sizeof *paths;
 }
 
-/* Looks at the scope, and at the first count paths, which are sorted. */
+/* Returns true if key is in the scope, or at or below one of the first count paths, which are
+ * sorted. With count 0, it looks only at the scope. */
 static bool is_selected(const struct undo *undo, size_t count, struct bytes key)
 {
     if (history_scope_contains(&undo->scope, key))
@@ -81,7 +97,9 @@ static const struct file_change *seek_change(const struct log_entry *net, struct
     return low < net->change_count ? &net->changes[low] : NULL;
 }
 
-/* Returns false for a temporary name, which the command may have used for many files. */
+/* Returns true if the net changes concern key, which is one end of move. That is false for a
+ * temporary name, which the command may have used for many files, and which must not be
+ * selected. */
 static bool has_effect(const struct log_entry *net, const struct effect_move *move,
                        struct bytes key)
 {
@@ -111,7 +129,8 @@ static bool follow_moves(struct undo *undo, const struct command_entry *entry)
     return path_count(undo) > count;
 }
 
-/* A file that an undo has moved back without a rename has kept its birth time and size. */
+/* An undo may move a file back by a deletion and a creation, so its note has no rename. The two
+ * names are then matched by the birth time and the size, which the file keeps. */
 struct identity {
     kv_time birth;
     uint64_t size;
@@ -140,6 +159,8 @@ static void add_identity(struct buf *known, const struct history_state *state, b
         buf_append(known, bytes_of(&identity, sizeof identity));
 }
 
+/* For a command that is itself an undo: selects the other name of each selected file that it has
+ * moved in this way. */
 static void follow_undone_moves(struct undo *undo, const struct log_entry *net)
 {
     struct buf known = {0};
@@ -174,6 +195,7 @@ static void take_revisions(struct undo *undo, const struct command_entry *entry)
     undo->is_partial |= entry->is_partial;
 }
 
+/* Copies what describes the command: its first and last revision, its time and its note. */
 static void take_identity(struct undo *undo, const struct command_entry *entry)
 {
     struct buf note = {0};
@@ -187,6 +209,7 @@ static void take_identity(struct undo *undo, const struct command_entry *entry)
     buf_release(&note);
 }
 
+/* Takes the command as the log of the scope shows it, and counts its moves that cross. */
 static void take_command(struct undo *undo, const struct command_entry *entry)
 {
     take_identity(undo, entry);
@@ -213,6 +236,7 @@ static void take_command(struct undo *undo, const struct command_entry *entry)
     sort_paths(undo);
 }
 
+/* Is called only if the other name of the crossing move has a net change, so the move counts. */
 static void take_other_end(struct undo *undo, const struct command_entry *entry)
 {
     (void)entry;
@@ -244,7 +268,8 @@ static void take_if_in_scope(struct undo *undo, const struct command_entry *entr
         take_identity(undo, entry);
 }
 
-/* Calls take with the entry, if there is one. */
+/* Calls take with the command that made the revision containing in scope, or for 0 with the last
+ * command there. It does nothing if there is no such command. */
 static enum err_code read_command(struct undo *undo, const struct history_scope *scope,
                                   kv_rev containing,
                                   void (*take)(struct undo *, const struct command_entry *),
@@ -276,7 +301,8 @@ static enum err_code find_command(struct undo *undo, struct err *err)
         return find_from_outside(undo, err);
     if (!code && !undo->last)
         return err_set(err, ERR_NOT_FOUND, "the history has no change to undo");
-    /* The save of one file under a temporary name needs no look at the rest of a large command. */
+    /* A single crossing is often the save of one file from a temporary name. Such a name has no net
+     * change, and then the rest of the command, which may be large, need not be read. */
     if (!code && undo->crossing_count == 1) {
         undo->crossing_count = 0;
         code = read_command(undo, &(struct history_scope){HISTORY_TREE, undo->crossing},
@@ -311,6 +337,8 @@ static void add_command(struct undo *undo, const struct command_entry *entry)
     buf_append(&undo->revisions,
                bytes_of(entry->revisions, entry->revision_count * sizeof(kv_rev)));
     undo->is_partial |= entry->is_partial;
+    /* The newest command gives the note. take_identity also resets first and command_count, so
+     * their values for all commands are computed here and stored afterwards. */
     first = command_count && undo->first < first ? undo->first : first;
     command_count += entry->net.revision != undo->last;
     if (entry->net.revision > undo->last)
@@ -332,7 +360,8 @@ static enum err_code read_end(struct undo *end, kv_rev revision, struct err *err
     return code;
 }
 
-/* ends has the commands of the range's first and last revision. */
+/* Returns true if a range includes the command of note; see wanted in undo.h. ends has the commands
+ * of the range's first and last revision. */
 static bool is_of_range(const struct undo *undo, const struct undo ends[2], const struct note *note)
 {
     bool is_one_command = ends[0].last == ends[1].last;
@@ -378,7 +407,8 @@ static enum err_code add_range(struct undo *undo, struct revision_run range, str
     return code;
 }
 
-/* A move that one command adds to the selection may concern those that were read before. */
+/* Adds the commands of wanted. A move that one command adds to the selection may concern those that
+ * were read before, so all are read again until the selection stops growing. */
 static enum err_code add_commands(struct undo *undo, const struct revision_run *wanted,
                                   size_t wanted_count, struct err *err)
 {
@@ -432,8 +462,9 @@ static void take_difference(struct undo *undo, const struct command_entry *entry
                       entry->net.changes[0].after_revision != undo->only_change.last;
 }
 
-/* The log of one file shows only a part of a command with several. It may also have a pause where
- * the process wrote other files. */
+/* Sets is_larger, which warns a user who has taken the revision from the log of one file. That log
+ * shows only a part of a command with several files. It may also split a command at a pause in
+ * which the process wrote other files. */
 static enum err_code compare_with_log(struct undo *undo, struct err *err)
 {
     if (!undo->containing || undo->first == undo->last)
@@ -447,7 +478,8 @@ static enum err_code compare_with_log(struct undo *undo, struct err *err)
 }
 
 /* Returns true if the command's process has made a revision with this note, however long before or
- * after. */
+ * after. The two steps are made up as adjacent and simultaneous, so that no pause separates
+ * them. */
 static bool is_own(struct undo *undo, struct bytes encoded)
 {
     struct note note;
@@ -456,7 +488,8 @@ static bool is_own(struct undo *undo, struct bytes encoded)
                             &(struct command_step){undo->last, undo->time, &note});
 }
 
-/* The note of the floor is the only one that is left of the compacted revisions. */
+/* Sets is_cut if the command may have begun before the floor. Of the compacted revisions, only the
+ * note of the floor is left, so this checks whether the same process has made that one. */
 static enum err_code check_beginning(struct undo *undo, kv_rev floor, struct err *err)
 {
     const struct kv_item *note;
@@ -544,7 +577,8 @@ static enum err_code find_last_own(struct undo *undo, struct history_scope folde
     return ERR_OK;
 }
 
-/* Selects a missing folder if the command itself has removed it. */
+/* The plan needs the folder key, which is missing. If the command itself has removed it, this
+ * selects the folder and that revision, so that the undo creates it again. */
 static enum err_code add_removed_folder(struct undo *undo, struct bytes key, struct err *err)
 {
     struct history_scope folder = {HISTORY_TREE, key};
@@ -647,6 +681,8 @@ void undo_release(struct undo *undo)
 
 /* ---- obstacles ---- */
 
+/* Searches the log of the key for the newest revision that is not undone. A change of a hard link
+ * was made under another name, so this log would not show it. */
 void undo_find_cause(const struct undo *undo, const struct history_difference *overlap,
                      struct history_point *ret)
 {

@@ -36,18 +36,20 @@ struct undo {
     bool has_note;
     struct note note;
     bool is_partial; /* its process has made further changes, which stay */
-    bool is_larger;  /* than the entry of the wanted revision in the log of its file */
-    bool is_cut;     /* its beginning may be compacted, and then stays */
+    /* The command is larger than the entry that the log of one file shows for the wanted
+     * revision. */
+    bool is_larger;
+    bool is_cut; /* its first revisions may be compacted, and are then not undone */
 
     struct change_list changes;   /* from the current state to the one after the undo */
     struct change_list obstacles; /* each has difference.obstacle */
-    size_t overlap_count;         /* of them */
+    size_t overlap_count;         /* the obstacles that are changes by others */
     kv_rev planned_at;            /* the newest revision that the plan has seen */
     kv_rev revision;              /* that undo_apply has made; 0: none */
 
     /* private */
     struct history_scope scope; /* the first; the others are paths */
-    kv_rev containing;
+    kv_rev containing;          /* the one wanted revision; 0: the last command */
     struct bytes only_key; /* if the command has one change: its key, and the revisions around it */
     struct revision_run only_change;
     struct buf revisions;  /* of kv_rev, ascending */

@@ -259,6 +259,8 @@ void advise_of_job(const struct undo_advice *advice)
 {
     const struct note *note = &advice->undo->note;
     struct found_job job;
+    /* A revision that would not even continue itself is a job of its own: a publish, undo or
+     * restore, or one without a session (proto/job.h). */
     bool is_own_job = !job_continues(note, note, 0);
     if (is_own_job || command_is_editor(note) ||
         job_search(advice->undo, &job, &(struct err){0}) != ERR_OK || !job.whole.has_other_commands)
@@ -282,7 +284,8 @@ static int by_id(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-/* Such a file leaves one name in the plan, and has had its id under another. */
+/* Such a file is recognised by its file id: the plan removes that id from one name, and gives it to
+ * another. returning has the ids that names get. */
 void advise_of_copies(const struct undo_advice *advice)
 {
     const struct change_list *plan = &advice->undo->changes;

@@ -93,6 +93,8 @@ void notice_undo_selection(const struct invocation *invocation, struct undo_sele
     }
     if (selection.is_of_session)
         terminal_shell_word("--session", ret);
+    /* "--" is needed if a revision could be read as a file, or a path as an option or as a part of
+     * the revisions. */
     bool needs_dashes = append_revisions(selection.revisions, ret);
     if (selection.also)
         needs_dashes |=
