@@ -26,7 +26,8 @@ static bool is_within_tolerance(const struct survey *survey, const struct survey
     return host->standing == STANDING_LATE && lag.is_known && lag.seconds <= LATE_TOLERANCE_S;
 }
 
-/* Returns the number of hosts in state. Members have their own warnings, except for their hooks. */
+/* Returns the number of hosts in state, and warns of them if that is a problem. The mounts of
+ * members count only if a hook has failed, because problems.c warns of absent members. */
 static size_t check_state(struct summary *summary, const struct survey *survey,
                           const struct state *state)
 {

@@ -71,12 +71,15 @@ static void advise_on_quota(struct summary *summary)
                            QUOTA_COMMAND, NULL);
 }
 
+/* Handles a field that has no problem code, by its name. */
 static void add_uncoded(struct summary *summary, const struct status_field *field)
 {
     const char *name = summary_string(summary, field->name);
     bool is_client = status_is_of_client(summary->text);
     if (field->type != STATUS_TEXT)
         return;
+    /* The last error may only repeat the alarm. On a client it is just a warning, because a client
+     * stays healthy while its copy is recent (health_check.h). */
     bool is_further_error = strcmp(name, "last error") == 0 &&
                             !bytes_equal(field->text, status_find(summary->text, "alarm"));
     if (strcmp(name, "alarm") == 0 || is_further_error) {
@@ -198,8 +201,8 @@ static void check_members(struct summary *summary)
 
 /* ---- numbers ---- */
 
-/* History makes way for new files, so it counts only if the server does not tell what is available.
- */
+/* Warns if little of the quota is left. History is deleted to make space for new files, so it
+ * counts as used only if the server does not report quota_available. */
 static void check_quota(struct summary *summary)
 {
     const struct status_field *available = status_report_find(summary->status, "quota_available");

@@ -12,7 +12,7 @@ struct summary {
     const struct status_member *members; /* see member_table_read; NULL: unknown */
     struct buf server_option;            /* directs a suggested command to the same server */
     struct buf problems[SUMMARY_LEVEL_COUNT], facts;
-    enum summary_level last_level;
+    enum summary_level last_level; /* of the problem that a remedy continues */
     size_t problem_count;
 };
 
@@ -32,8 +32,8 @@ void summary_add_problem(struct summary *summary, enum summary_level level, cons
 void summary_add_remedy(struct summary *summary, const char *advice, const char *words,
                         const char *operand);
 
-void summary_find_facts(struct summary *summary);    /* facts.c */
-void summary_find_problems(struct summary *summary); /* problems.c */
+void summary_find_facts(struct summary *summary); /* adds the lines such as "Revision" (facts.c) */
+void summary_find_problems(struct summary *summary); /* adds the errors and warnings (problems.c) */
 /* Adds the facts and problems of hosts and rollouts. It needs a quorum. hosts.c */
 void summary_read_hosts(struct summary *summary, struct client *client);
 
