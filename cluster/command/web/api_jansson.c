@@ -18,7 +18,8 @@ static const struct handler {
     {"api/download", web_download}, {0},
 };
 
-/* Times that a user types are those of the browser. TZ could also name any file. */
+/* Makes the times that a user types those of the browser's zone. TZ can also name any file, so a
+ * value that could be a path outside the zone database is ignored. */
 static void use_zone(struct bytes zone)
 {
     const char *name = (const char *)zone.data;

@@ -52,13 +52,14 @@ json_t *web_line(struct bytes text);
 json_t *web_text(struct bytes text); /* keeps line ends and tabs */
 /* As web_line, and releases text. */
 json_t *web_take_line(struct buf *text);
-/* As a parameter has it, so no byte is lost. A folder's ends with '/'. */
+/* Returns key percent-encoded, as in a parameter, so no byte is lost. A folder's ends with '/'. */
 json_t *web_key(struct bytes key, bool is_directory);
 /* In ms; null for 0. */
 json_t *web_time(kv_time time);
 
-/* Appends to the array commands the one that makes path what it was at revision, which when names;
- * none if no arguments can name both. For a folder it has --dry-run. */
+/* Appends to the array commands a "concordfs restore" that returns path to its state at revision.
+ * when is the text for that revision: a number or a pin. It appends nothing if path is empty or has
+ * a NUL, or if when means another pin at path. For a folder, the command has --dry-run. */
 enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev revision,
                                struct bytes path, json_t *commands) MUST_USE;
 

@@ -134,6 +134,9 @@ enum err_code web_activity(struct web_call *call)
     for (size_t i = 1; i < result.count; i++) {
         kv_rev before = result.points[i - 1].revision, after = result.points[i].revision;
         before = before ? before : oldest;
+        /* A recovery or the restore of a backup skips RESTORE_REVISION_GAP revisions, which are not
+         * saves. A step that ends before the history begins has no count, unless nothing was ever
+         * compacted. */
         kv_rev count = after > before ? (after - before) % RESTORE_REVISION_GAP : 0;
         json_array_append_new(counts, number_if(after || oldest == 1, count));
     }

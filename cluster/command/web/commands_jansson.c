@@ -13,6 +13,8 @@ static enum err_code read_query(struct web_call *call, const struct history_scop
     enum err_code code = call_bounds(call, scope, &since, &until);
     if (code)
         return code;
+    /* "after" is the last revision of the previous page, so this one ends just below it. The first
+     * page ends at until. */
     kv_rev ended_by = call_number(call, "after", 1, until, until + 1) - 1;
     *ret = (struct command_query){.scopes = scope,
                                   .scope_count = 1,
@@ -77,7 +79,9 @@ struct deletions {
     size_t unlisted_count;
 };
 
-/* Returns the row that has change: its own, or from first on that of a folder above it. */
+/* Returns the row that already lists change, or NULL. The rows from first on are of the current
+ * command, and one of them also covers what is below its folder. A row of a later command covers
+ * only its own key. */
 static struct file_change *find_row(struct deletions *deletions, size_t first,
                                     const struct file_change *change)
 {
@@ -91,7 +95,8 @@ static struct file_change *find_row(struct deletions *deletions, size_t first,
     return NULL;
 }
 
-/* A folder is shown as it was before the command deleted the first thing in it. */
+/* Adds a row for change, unless it has one or the key exists again. A folder is shown as it was
+ * before the command deleted the first thing in it. */
 static enum err_code note_deletion(struct deletions *deletions, size_t first,
                                    const struct file_change *change)
 {

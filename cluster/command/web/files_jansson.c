@@ -115,7 +115,7 @@ static enum err_code add_file(struct web_call *call, struct bytes key, kv_rev re
     return code;
 }
 
-/* Those of the folders at and below scope. */
+/* Adds the pins of the folders at and below scope. */
 static enum err_code add_pins(struct web_call *call, struct history_scope scope)
 {
     struct history_query query = {.kind = HISTORY_PINS, .scope = scope, .serializable = true};
@@ -132,7 +132,8 @@ static enum err_code add_pins(struct web_call *call, struct history_scope scope)
     return code;
 }
 
-/* file: NULL for a folder. */
+/* Adds the file, or if file is NULL the folder, with the command that restores it. at->revision
+ * differs from at->source only for a pin. */
 static enum err_code add_state(struct web_call *call, struct bytes path,
                                const struct revision_argument *at, const struct history_state *file)
 {

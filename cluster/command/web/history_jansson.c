@@ -1,4 +1,9 @@
-/* The requests log and diff. */
+/* The requests log and diff (api.h).
+ *
+ * A diff shows one revision (diff_revision), one command (diff_command), or the difference between
+ * two points (diff_range). Each file comes with its patch, unless it is private, and with the
+ * "concordfs restore" commands that would revert it. The member of the response named "commands"
+ * has these command lines, and not commands of the history. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -69,7 +74,7 @@ enum err_code web_log(struct web_call *call)
 struct diff {
     struct web_call *call;
     kv_rev revision;    /* that commands restore */
-    const char *before; /* its name */
+    const char *before; /* that revision as an argument: a number, or the name of a pin */
     struct patch_writer writer;
     struct privacy privacy;
     json_t *files;
@@ -103,7 +108,8 @@ static struct bytes path_of(const struct file_change *change)
     return change->difference.key.size ? change->difference.key : BYTES_LITERAL("/");
 }
 
-/* An empty path gets no command. */
+/* Adds to object the command lines that restore the paths first and second. An empty path gets
+ * none. */
 static enum err_code add_commands(struct diff *diff, json_t *object, struct bytes first,
                                   struct bytes second)
 {
@@ -115,7 +121,8 @@ static enum err_code add_commands(struct diff *diff, json_t *object, struct byte
                 : call_add_restore(diff->call, diff->before, diff->revision, second, commands);
 }
 
-/* A part of a line would look like a change, unless the line is very long. */
+/* Returns the size to which a long patch is cut. That is the end of a line, because a part of a
+ * line would look like a change. Only a very long line is cut in the middle. */
 static size_t cut_size(struct bytes patch)
 {
     size_t size = PATCH_BYTES_MAX;
@@ -158,6 +165,8 @@ static enum err_code compare(struct diff *diff, struct history_scope scope, kv_r
     enum err_code code = reader_compare_page(&call->client, &comparison, &page, &call->err);
     for (; !code && index < page.count; index++) {
         const struct history_difference *difference = &page.items[index].difference;
+        /* A key that is both a file and a folder has two changes. The next page begins after the
+         * key, so they must stay together. */
         if (is_full(diff) && !bytes_equal(last, difference->key))
             break;
         last = difference->key;
@@ -206,7 +215,9 @@ static void skip_folder(struct comparison *comparison, struct bytes common)
     buf_release(&end);
 }
 
-/* Adds the command for an entry that is cut. It reads only changes outside the common path. */
+/* Adds the restore command for an entry of which only the first page of changes was read (is_cut).
+ * It needs the path that contains all changes, so it reads on, but skips those inside the common
+ * path so far. */
 static enum err_code add_large_command(struct diff *diff, struct history_scope scope,
                                        const struct log_entry *entry)
 {
@@ -256,7 +267,7 @@ static enum err_code diff_revision(struct diff *diff, struct history_scope scope
     const struct log_entry *entry = NULL;
     char before[NUMBER_SIZE];
     enum err_code code = call_revision(call, "revision", "now", &scope, REVISION_NUMBER, &at);
-    if (!code) /* the log would only be empty if that revision cannot be read */
+    if (!code) /* Fail if the revision before is compacted. The log would just be empty. */
         code = reader_find_file(&call->client, BYTES_LITERAL("/"),
                                 at.revision > 1 ? at.revision - 1 : 0, &root, &call->err);
     if (code || at.revision < 2)

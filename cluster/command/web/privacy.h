@@ -11,10 +11,14 @@
 /* Fill in client, and zero the rest. */
 struct privacy {
     struct client *client;
-    bool is_known, has_private_keys, has_private_folders; /* those without a mode of their own */
+    /* These two say whether files and folders without a mode of their own are private. They are
+     * read from the status on first use, which sets is_known. */
+    bool is_known, has_private_keys, has_private_folders;
 };
 
-/* Sets *is_public to false if it is not so. A state that does not exist hides nothing. */
+/* Clears *is_public unless everyone can read the file that key has at revision, whose attributes
+ * are in state. It never sets it, so the caller begins with true, and can check several files. A
+ * state that does not exist hides nothing. */
 enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev revision,
                             const struct history_state *state, bool *is_public,
                             struct err *err) MUST_USE;

@@ -15,6 +15,7 @@ static struct bytes take_until(struct bytes *text, char separator)
     return first;
 }
 
+/* Returns true for what may follow the name in Host: nothing, or ':' and digits. */
 static bool is_port(struct bytes text)
 {
     for (size_t i = 1; i < text.size; i++)

@@ -83,6 +83,7 @@ static void respond_with_file(const struct connection *connection,
                                     "Content-Disposition: attachment; filename*=UTF-8''"));
     buf_append(&more, response->file_name.size ? buf_bytes(&response->file_name)
                                                : BYTES_LITERAL("download"));
+    /* This includes the NUL, because respond takes a string. */
     buf_append(&more, bytes_of("\r\n", sizeof("\r\n")));
     if (setsockopt(connection->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) == 0)
         alarm(0);
@@ -203,6 +204,8 @@ static void drop_ended(struct loop *loop)
             loop->waiting[loop->count++] = loop->waiting[i];
 }
 
+/* If no connection or descriptor is free, closes the oldest connection that has no admitted
+ * request, so that idle connections cannot lock the user out. */
 static void accept_one(struct loop *loop)
 {
     int fd = accept4(loop->server->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -230,6 +233,8 @@ static void take_signals(struct loop *loop)
 
 static void iterate(struct loop *loop)
 {
+    /* The listener and the signals come first. An admitted connection is not polled: it waits for a
+     * child. */
     struct pollfd events[2 + WAITING_MAX] = {{.fd = loop->server->listener, .events = POLLIN},
                                              {.fd = loop->server->signals, .events = POLLIN}};
     struct connection *waiting = loop->waiting;

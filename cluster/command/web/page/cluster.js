@@ -11,7 +11,7 @@ import {address} from "./route.js";
 const HOSTS_EVERY_MS = 5000, HOSTS_WAIT_MS = 700;
 const SPANS = [{name: "hour", stepS: 60}, {name: "day", stepS: 1440}, {name: "month", stepS: 43200}];
 
-/** They take seconds while a member is silent, so the view waits for them only briefly. */
+/** The last response to "hosts". It takes seconds while a member is silent, so the view waits only briefly. */
 const fleet = {hosts: /** @type {Host[]} */ ([]), rollouts: /** @type {Rollout[]} */ ([]), dueAt: 0};
 
 /** @param {Context} context */
@@ -22,6 +22,7 @@ async function refreshHosts(context) {
   }
   if (Date.now() < fleet.dueAt)
     return;
+  // No second request starts while this one runs.
   fleet.dueAt = Infinity;
   const done = request("hosts", {}, context).then(
     ({hosts, rollouts}) => Object.assign(fleet, {hosts, rollouts, dueAt: Date.now() + HOSTS_EVERY_MS}),

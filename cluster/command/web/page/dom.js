@@ -66,6 +66,7 @@ function updateChildren(shown, wanted) {
   /** @type {Map<string, ChildNode[]>} */
   const unused = new Map([...shown.childNodes].map(node => [identityOf(node), []]));
   const unusedLike = (/** @type {Node} */ node) => unused.get(identityOf(node)) || [];
+  // Each wanted node reuses the first unused one with the same tag and data-id. The lists are reversed for pop.
   [...shown.childNodes].reverse().forEach(node => unusedLike(node).push(node));
   const next = [...wanted.childNodes].map(node => update(unusedLike(node).pop(), node));
   [...unused.values()].flat().forEach(node => node.remove());

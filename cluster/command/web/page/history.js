@@ -117,6 +117,7 @@ export const history = {
       params.each ? "Show commands" : "Show revisions"),
     buttonLink("diff", {path: params.path, from: params.since, to: params.until}, "Compare two points"))],
   async content(context) {
+    // On an older page, "was" is the name that the path had before a rename.
     const {params} = context, path = params.was || params.path;
     const {log, cards} = await load(path, context), {entries, next, floor, omitted} = log;
     const older = next && {...params, after: String(next.revision), was: next.path === path ? params.was : next.path};

@@ -80,6 +80,7 @@ function restorePosition() {
  */
 async function load(status, signal) {
   const revision = `${field(status, "revision")} ${field(status, "compacted")}`;
+  // A view with everyMs is reloaded at that interval, and any other when the history has changed.
   if (loaded && (view.everyMs === undefined ? loaded.revision === revision : Date.now() < loaded.time + view.everyMs))
     return;
   let content, isFinal = true;
@@ -97,12 +98,14 @@ async function load(status, signal) {
   show("content", content);
   if (!loaded)
     restorePosition();
+  // After an error that may pass, no revision is stored, so the next poll tries again.
   loaded = {revision: isFinal && revision, time: Date.now()};
 }
 
 async function poll() {
   round.abort();
   clearTimeout(timer);
+  // A later call of poll replaces round. This one then neither reports an error nor sets the timer.
   const own = round = new AbortController(), {signal} = own;
   timer = setTimeout(() => own.abort(), PATIENCE_MS);
   try {

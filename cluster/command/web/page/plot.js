@@ -51,6 +51,7 @@ export function linePlot(summary, ends, format, series) {
   return frame(summary, format(top), ends, series.map((points, number) => {
     const steps = points.map(([x, y], index) => {
       const place = `${(x * WIDTH).toFixed(1)} ${(HEIGHT - (y || 0) / top * HEIGHT).toFixed(1)}`;
+      // "h0.1" makes a point without neighbours visible.
       return y === null ? "" : index && points[index - 1][1] !== null ? `L${place}` : `M${place}h0.1`;
     });
     return element(`path.line.series${number}`, {d: steps.join("") || "M0 0"});

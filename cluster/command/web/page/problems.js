@@ -15,7 +15,7 @@ const QUOTA_COMMAND = "config set quota SIZE";
 export const commandFor = (status, words) => `concordfs ${words} --data${status.dataWord}`;
 
 /**
- * compact refuses a time before the history.
+ * Suggests a compaction only for a time that the history reaches, because compact refuses any other.
  * @param {Status} status
  */
 function diskAdvice(status) {

@@ -3,6 +3,7 @@
 const ESCAPE = /%[0-9A-F]{2}/gi;
 // Control characters, and those that would reorder the text around them.
 const INVISIBLE = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
+// One percent-encoded character of UTF-8 with two, three or four bytes, or else a single byte.
 const CHARACTER = /%[CD].%[89AB].|%E.(?:%[89AB].){2}|%F.(?:%[89AB].){3}|%../g;
 
 /** @param {number} byte */
