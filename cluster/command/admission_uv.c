@@ -20,7 +20,8 @@ static void on_tick(uv_timer_t *timer)
     opening_turn(timer->data);
 }
 
-/* The loop does not run meanwhile, so no connection is accepted. */
+/* Checks that the new member could listen on address. The loop does not run while the listener is
+ * open, so no connection is accepted. */
 static enum err_code check_address(struct net *tcp, const char *address, struct err *err)
 {
     struct net_listener *listener = NULL;

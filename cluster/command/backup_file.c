@@ -40,7 +40,8 @@ static char *folder_of(const char *path)
 
 /* ---- opening ---- */
 
-/* The copy is no standard stream, even if one of those is closed. */
+/* Duplicates fd to a number above 2, so that no message can reach the backup if a standard stream
+ * is closed. */
 static int duplicate(int fd)
 {
     return fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
@@ -71,6 +72,7 @@ enum err_code backup_file_create(struct backup_file *file, struct err *err)
             file->source = mem_xformat("/proc/self/fd/%d", file->fd);
             return ERR_OK;
         }
+        /* These two mean that the filesystem or the kernel lacks O_TMPFILE. */
         if (errno != EOPNOTSUPP && errno != EISDIR)
             return fail(file, errno, err);
     }
@@ -203,8 +205,9 @@ enum err_code backup_file_write(struct backup_file *file, struct bytes bytes, st
         else if (written == 0 || errno != EINTR)
             return fail(file, written ? errno : ENOSPC, err);
     }
-    /* The disk works meanwhile, and no log's flush waits behind one large one. It does not wait, so
-     * fsync gets the errors. */
+    /* Start the writeback early, so that the disk works during the download, and a member's log on
+     * the same disk does not wait behind one large flush. This call does not wait, so errors are
+     * left to fsync. */
     if (file->unflushed >= WRITE_BEHIND_BYTES) {
         (void)sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
         file->unflushed = 0;
@@ -283,7 +286,8 @@ static bool link_as(const struct backup_file *file, const char *path)
     return linkat(AT_FDCWD, file->source, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0;
 }
 
-/* A file without a name cannot replace another one, so it gets a name in the scratch folder. */
+/* Gives the new file the name target. A file from O_TMPFILE can only be linked, and a link cannot
+ * replace an existing file. In that case it is linked into a scratch folder, and renamed. */
 static enum err_code set_name(struct backup_file *file, struct err *err)
 {
     if (file->scratch.path)
@@ -310,7 +314,7 @@ enum err_code backup_file_commit(struct backup_file *file, struct err *err)
     enum err_code code = set_name(file, err);
     if (code)
         return code;
-    int error = sync_and_close(duplicate(file->fd)); /* its number of links */
+    int error = sync_and_close(duplicate(file->fd)); /* naming has changed the file's link count */
     if (!error)
         error = sync_folder(file);
     return error ? fail(file, error, err) : ERR_OK;

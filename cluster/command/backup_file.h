@@ -21,9 +21,9 @@ struct backup_file {
     int fd;
     char *folder;                  /* of a new file; NULL: it is written directly */
     char *target;                  /* the path that a new file gets */
-    char *source;                  /* leads to a new file meanwhile */
+    char *source;                  /* a path to a new file until it has its name */
     struct scratch_folder scratch; /* if it is open, source lies in it */
-    uint64_t unflushed;
+    uint64_t unflushed;            /* bytes since writeback was last started */
 };
 
 /* Opens path, but creates and changes nothing. Call it before the process opens anything else, or

@@ -18,6 +18,7 @@ struct search {
     struct backup_place *place;
 };
 
+/* Notes the group of a host, or of an unexpired invitation, whose prefix has the destination. */
 static enum err_code take_record(void *context, const struct kv_item *item)
 {
     struct search *search = context;
@@ -70,7 +71,8 @@ static bool is_stored_in_fuse(const struct backup_file *file)
     return is_stored && filesystem.f_type == FUSE_MAGIC;
 }
 
-/* Prefixes are folders, so any name stands for a new file. Returns NULL for a deleted file. */
+/* Returns a path by which to find the mount and the prefix of the destination. Prefixes are
+ * folders, so any name will do for a new file. Returns NULL for a deleted file. */
 static char *path_of(const struct backup_file *file)
 {
     if (file->folder)
@@ -94,7 +96,8 @@ static bool is_data_folder(const char *path)
            (has_file(path, "identity") || has_file(path, "joining") || datadir_is_of_client(path));
 }
 
-/* See datadir.h. A name that does not exist yet would be misread at the next start. */
+/* Returns true for a name that a data folder uses (datadir.h). It is refused even if no such file
+ * exists yet, because the next start would misread the backup as that file. */
 static bool is_reserved(const char *name)
 {
     static const char *const patterns[] = {"lock",

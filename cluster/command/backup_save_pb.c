@@ -24,7 +24,7 @@ struct saving {
     struct remote *remote;
     struct backup_file file;
     struct backup_name name;
-    kv_rev confirmed;    /* by a quorum before the download */
+    kv_rev confirmed;    /* the revision that a quorum confirmed before the download */
     struct store *store; /* of the new backup, once it is verified */
     bool is_inside;      /* the destination is in the cluster itself */
     struct arena arena;
@@ -129,7 +129,8 @@ static bool is_superseded(const char *path, struct store *by)
     return precedes;
 }
 
-/* Keeps the file that has the name of the new one, unless nothing is lost with it. */
+/* If a file already has the name of the new backup, keeps it under another name. That is not needed
+ * if it is empty, or an earlier state of the new backup. */
 static enum err_code protect_target(struct saving *saving)
 {
     const struct backup_file *file = &saving->file;
@@ -159,7 +160,7 @@ static enum err_code set_target_in_series(struct saving *saving)
     enum err_code code = verify(saving);
     if (code)
         return code;
-    /* It may come from another endpoint. */
+    /* The download may have come from another endpoint than the confirmed read. */
     saving->name.is_stale |= store_revision(saving->store) < saving->confirmed;
     char *name = backup_name_format(&saving->name);
     saving->file.target = mem_xformat("%s/%s", saving->file.folder, name);

@@ -133,6 +133,10 @@ static bool looks_like_backup(const char *path, const struct backup_series_repor
     return is_backup;
 }
 
+/* What an existing backup is, compared with the new one:
+ *   INTACT, DAMAGED  an earlier state of it, which may be removed
+ *   FORKED           intact, but its history has diverged; it is set aside
+ *   FOREIGN          anything else, such as a newer or unreadable one; it is left alone */
 enum old_backup { OLD_INTACT, OLD_DAMAGED, OLD_FOREIGN, OLD_FORKED };
 
 /* Reads the whole backup from the disk, and compares it with made. */
@@ -226,6 +230,7 @@ enum err_code backup_series_prune(const char *folder, const struct backup_name *
     for (size_t i = 0; i < listing.count; i++) {
         const struct backup_name *name = &listing.names[i];
         char *path = path_of(folder, name);
+        /* Above 0: it is older than made. */
         int order = newest_first(name, made);
         enum old_backup old = order == 0 ? OLD_INTACT : examine(path, store, report);
         enum err_code failure = ERR_OK;

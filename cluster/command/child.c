@@ -17,7 +17,7 @@ _Noreturn static void become(char *const *argv, char *const *environment, int in
     signals_restore();
     (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent)
-        _exit(127); /* it has ended in between */
+        _exit(127); /* the parent ended before prctl, so no signal would come */
     if (input >= 0)
         (void)dup2(input, STDIN_FILENO);
     for (; environment && *environment; environment++)

@@ -1,4 +1,5 @@
-/* A child process that a command runs for each watch event, or while it holds a lock. */
+/* Runs another program as a child process: the COMMAND of "watch" and "lock", the check of
+ * "publish", and the pager. */
 #ifndef CLUSTER_CHILD_H
 #define CLUSTER_CHILD_H
 
@@ -6,18 +7,21 @@
 #include <sys/types.h>
 
 struct child {
-    pid_t pid;  /* 0: none runs */
-    int status; /* how it has ended, as a shell says it: 128 + signal for one that was killed */
+    pid_t pid;  /* 0: it has not started, or has ended */
+    int status; /* as in a shell: the exit status, or 128 + the signal that killed it */
 };
 
-/* Starts argv with the variables "NAME=VALUE" of environment (NULL behind the last) beside this
- * process's own. input: its standard input; -1: that of this process. It ends when this process
- * does. False: there is no process for it; errno. A program that cannot be run ends with 127, after
- * a sentence. */
+/* Starts argv, whose program is searched in PATH. The child gets SIGTERM when this process ends.
+ *
+ * environment is a NULL-terminated list of "NAME=VALUE" that is added to the variables of this
+ * process; it may be NULL. input becomes the child's standard input; with -1, it inherits that.
+ *
+ * Returns false, with errno set, if fork fails. If the program cannot be run, it still returns
+ * true: the child prints an error message and exits with status 127. */
 bool child_start(struct child *child, char *const *argv, char *const *environment, int input);
-/* True once it has ended; does not wait. */
+/* Returns true if no child runs any more, and then status is set. Does not wait. */
 bool child_has_ended(struct child *child);
-/* Waits for its end. */
+/* Waits until the child has ended, and sets status. Returns at once if none runs. */
 void child_wait(struct child *child);
 
 #endif

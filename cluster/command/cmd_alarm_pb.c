@@ -1,4 +1,4 @@
-/* concordfs alarm: what stops all writes until somebody ends it. */
+/* concordfs alarm: lists and clears the alarms that block writes. */
 #include <inttypes.h>
 #include <stdio.h>
 

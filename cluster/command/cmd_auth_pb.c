@@ -1,4 +1,4 @@
-/* concordfs auth, user: whether clients have to say who they are, and who there is. */
+/* concordfs auth, user: turns the authentication of etcd clients on or off, and manages users. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +35,7 @@ static const char auth_help[] =
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
 
-/* Gives the user root the role root, which has to be there. */
+/* Creates the role root unless it exists, and grants it to the user root. */
 static enum err_code make_root(struct rpc_command *command, struct err *err)
 {
     Api__AuthNameRequest add = API__AUTH_NAME_REQUEST__INIT;

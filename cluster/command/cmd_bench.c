@@ -77,6 +77,7 @@ static const char *const kinds[] = {"put",   "get",  "range", "txn",  "watch",
 
 /* ---- the result ---- */
 
+/* Returns the latency in ms at a quantile: part is 0.5 for the median. */
 static double at(const struct load_result *result, double part)
 {
     long place = (long)((double)result->count * part);

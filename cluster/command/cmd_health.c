@@ -1,4 +1,4 @@
-/* concordfs health: one line and an exit status, in time. */
+/* concordfs health: prints the result of health_check.h as one line and an exit status. */
 #include <stdio.h>
 
 #include "cluster/command/flags.h"

@@ -1,4 +1,4 @@
-/* concordfs lease: keys that go when nobody renews them. */
+/* concordfs lease: manages leases, whose keys are deleted unless the lease is renewed in time. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -139,8 +139,8 @@ static void print_renewal(struct session *session, enum cmd_format format)
     buf_clear(&session->response);
 }
 
-/* Renews until the lease ends or a signal comes. A new leader extends all leases, so one that is
- * overdue gets a last attempt. */
+/* Renews until the lease ends or a signal comes. A new leader extends all leases, so a lease that
+ * the session counts as lost may still exist, and gets one more attempt. */
 static enum err_code keep_renewing(struct session *session, enum cmd_format format, struct err *err)
 {
     struct remote *remote = session->remote;

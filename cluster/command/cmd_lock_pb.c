@@ -1,8 +1,9 @@
-/* concordfs lock, elect: one of several at a time.
+/* concordfs lock, elect: wait until this process has a lock or leads an election, and hold that.
  *
- * Both stand on a session, and on the server's services for locks and elections, which wait for the
- * turn. Whoever waits or holds has a key below the name, and the lease of the session takes it away
- * on every way out, a kill and a lost host included. */
+ * Both use a session (session.h), and the server's service for locks or elections, whose call
+ * responds when it is this process's turn. Each process that waits or holds has a key below the
+ * name. The key is attached to the session's lease, so it is deleted however the process ends, even
+ * if it is killed or its host is lost. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -25,6 +26,7 @@
 #define AGAIN_MS 200       /* between two attempts to reach a server */
 #define KILL_AFTER_MS 5000 /* a command that does not end when it has lost its lock */
 
+/* The state of either command. */
 struct contest {
     struct flags flags;
     const char *name, *value; /* value: of a candidate */
@@ -32,10 +34,10 @@ struct contest {
     bool listens;
     struct session session;
     struct remote *remote;
-    struct remote_stream turn; /* answers when it is ours */
+    struct remote_stream turn; /* the call that responds when it is this process's turn */
     struct arena arena;        /* of responses */
     int64_t printed_revision;  /* of the last leader */
-    int number;                /* the signal that ended it */
+    int number;                /* of the signal that ends the command; 0: none yet */
 };
 
 static int lost(struct contest *contest)
@@ -89,7 +91,8 @@ static enum err_code replace_lease(struct contest *contest, struct err *err)
     return ERR_OK;
 }
 
-/* With the same lease, the request keeps its place in the queue. */
+/* Sends the request, or repeats it after a failure. With the same lease, it keeps its place in the
+ * queue. An error is stored in the stream, as if the call had ended with it. */
 static void ask_for_turn(struct contest *contest, const struct method *method)
 {
     struct remote_stream *turn = &contest->turn;
@@ -142,7 +145,7 @@ static void print_pair(const Kv__KeyValue *pair)
     (void)fflush(stdout);
 }
 
-/* Prints the key that stands for it, as etcdctl does. */
+/* Prints the key that this process holds, and its value, as etcdctl does. */
 static int print_key(struct contest *contest, struct bytes key)
 {
     struct err err = {0};
@@ -159,7 +162,7 @@ static int print_key(struct contest *contest, struct bytes key)
     return CMD_OK;
 }
 
-/* Until somebody ends it, or the lease is lost. */
+/* Keeps the lease alive until a signal ends the command, or the lease is lost. */
 static int hold(struct contest *contest)
 {
     while (!contest->number) {
@@ -172,7 +175,7 @@ static int hold(struct contest *contest)
 
 /* ---- the command under a lock ---- */
 
-/* Ends it: it must not go on without the lock. */
+/* Terminates the command, which must not continue without the lock. */
 static void end_child(struct child *child)
 {
     int64_t until = clock_monotonic_ns(clock_system()) + KILL_AFTER_MS * NS_PER_MS;
@@ -184,7 +187,8 @@ static void end_child(struct child *child)
     child_wait(child);
 }
 
-/* Returns its exit status. Signals are passed on, and it decides what they mean. */
+/* Runs argv, and returns its exit status. Signals are passed on to it, and the lock is held until
+ * it has ended. */
 static int run_locked(struct contest *contest, const Api__LockResponse *lock, char **argv)
 {
     struct child child = {0};

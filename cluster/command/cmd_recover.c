@@ -61,6 +61,8 @@ static void show(const struct former *former, const struct recovery_summary *sum
     buf_release(&when);
 }
 
+/* Fails if another member of the old cluster responds. Each name from repair_probe begins with ",
+ * ", which is skipped for the first. */
 static enum err_code check_silence(const struct opening *opening, struct err *err)
 {
     struct buf names = {0};
@@ -90,7 +92,8 @@ static enum err_code decide(struct opening *opening, struct home *home, bool is_
     if (code || summary.is_resumed)
         return code;
     show(&opening->former, &summary);
-    /* a folder that was set aside: its cluster goes on, and is never called */
+    /* A folder that was set aside has no address. Its cluster may still run, and must not be
+     * contacted, so its members are forgotten. */
     if (!opening->start.listen[0])
         opening->former.count = 0;
     code = check_silence(opening, err);

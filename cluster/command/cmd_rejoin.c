@@ -73,6 +73,8 @@ static bool is_joining(const struct datadir *folder, struct start *start)
            start->kind == START_JOIN;
 }
 
+/* Decides how the new member starts, as if the folder had no identity. It keeps the old name,
+ * unless the options or the invitation give one. */
 static enum err_code plan(const struct datadir *folder, struct start_options given,
                           struct start *ret, struct err *err)
 {
@@ -131,6 +133,8 @@ static enum err_code request_admission(const struct datadir *folder, struct star
         code = repair_request_admission(&staging, say, err);
     datadir_close(&staging);
     free(route);
+    /* Keep the IDs and the key if the cluster may know them: after a success, after a timeout, or
+     * from an earlier call, unless it has now refused them. */
     bool may_be_admitted = !code || code == ERR_TIMEOUT || (*ret_is_resumed && code != ERR_DENIED);
     if (!may_be_admitted)
         remove_staging(folder);
@@ -147,7 +151,9 @@ static enum err_code leave(struct datadir *folder, const struct start_options *g
     if (code)
         return code;
     code = request_admission(folder, start, &is_resumed, err);
-    if (code == ERR_DENIED && is_resumed) /* the member of the earlier request may be removed */
+    /* The member of the earlier request may have been removed. The refusal has deleted its IDs, so
+     * the second request has new ones. */
+    if (code == ERR_DENIED && is_resumed)
         code = request_admission(folder, start, &is_resumed, err);
     if (code)
         return err_wrap(err, code, "the data stays in place");

@@ -95,12 +95,13 @@ static int print_updated(struct rpc_command *command)
     return CMD_OK;
 }
 
+/* In etcd's API, a range that ends with one NUL has all keys from its first one on. */
 static bool is_open(struct bytes end)
 {
     return bytes_equal(end, BYTES_LITERAL("\0"));
 }
 
-/* Behind the word and the bracket that it begins with. */
+/* Prints the rest of a range as etcdctl does. The caller has printed the opening bracket. */
 static void print_range(struct bytes key, struct bytes end)
 {
     print_name(key);

@@ -70,7 +70,8 @@ static enum err_code read_line(struct buf *ret, struct err *err)
     return ERR_OK;
 }
 
-/* Reads up to an empty line, or the end. part: 1 comparisons, 2 and 3 operations. */
+/* Reads up to an empty line, or the end. part is the field of TxnRequest: 1 for the comparisons, 2
+ * for the operations on success, and 3 for those on failure. */
 static int read_part(struct txn *txn, uint32_t part)
 {
     static const char *const prompts[] = {

@@ -83,6 +83,8 @@ static enum err_code wait_for_members(struct client *client, bool is_quiet,
     struct buf running = {0}, shown = {0};
     int64_t show_ns = 0;
     enum err_code code;
+    /* A random token, the same in each poll, identifies this verification. "| 1" avoids 0, which
+     * the member refuses. */
     snprintf(request.member.target, sizeof request.member.target, "%" PRIx64,
              rand_system_seed() | 1);
     while (!(code = client_call(client, &request, ret, err)) &&

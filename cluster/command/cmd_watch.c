@@ -25,7 +25,7 @@
 #include "proto/kv.h"
 
 #define AGAIN_MS 200                  /* between two attempts to reach a server */
-#define VARIABLE_SIZE_MAX (100 * KIB) /* the system takes no more than 128 KiB of one */
+#define VARIABLE_SIZE_MAX (100 * KIB) /* Linux allows 128 KiB for one variable */
 
 static const char help[] =
     "usage: concordfs watch [OPTION..] KEY [END] [-- COMMAND..]\n"
@@ -58,7 +58,8 @@ struct watch {
 
     struct remote *remote;
     struct remote_stream stream;
-    int rejections; /* of the token, since the watch was last created */
+    /* How often the server has rejected the login token since its last other response. */
+    int rejections;
     struct buf batch;
 };
 
@@ -100,7 +101,7 @@ static void print_event(const struct watch *watch, struct bytes event)
     answer_print_pair(wire_find_bytes(event, EVENT_KV));
 }
 
-/* etcdctl prints a struct of Go's. */
+/* Prints a response as etcdctl does, whose JSON has the field names of a Go struct. */
 static void print_json(struct bytes answer)
 {
     struct buf text = {0};
@@ -138,7 +139,7 @@ static char *variable(const char *name, struct bytes value, bool is_quoted)
     return (char *)text.data;
 }
 
-/* Runs it to its end. A signal goes to it, and ends the watch behind it. */
+/* Runs the command to its end. A signal is passed on to it, and then ends the watch too. */
 static int run_command(const struct watch *watch, char *const *environment, int input)
 {
     struct child child = {0};
@@ -287,6 +288,9 @@ static int take_answer(struct watch *watch, struct bytes answer)
         printf("progress notify: %lld\n", revision);
         (void)fflush(stdout);
     }
+    /* A progress notification says that all events up to its revision were sent. The response to
+     * the creation does not, so its revision counts only for a watch that begins with the next
+     * change. */
     if (!is_created || !watch->next_revision)
         watch->next_revision =
             watch->next_revision > revision + 1 ? watch->next_revision : revision + 1;
@@ -351,7 +355,7 @@ static int follow(struct watch *watch)
         if (status == CMD_OK && watch->batch.size)
             status = run_for_batch(watch);
         if (ferror(stdout))
-            break; /* cmd_finish says it */
+            break; /* cmd_finish reports the error */
     }
     return status;
 }

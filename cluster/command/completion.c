@@ -122,6 +122,7 @@ static void offer_operands(struct completion *completion)
         buf_append_format(&completion->candidates, "%s ", cmd_action_name(command, i));
     if (!kinds || completion->candidates.size)
         return;
+    /* kinds has a word for each operand, and the last one repeats. After "--", the last applies. */
     for (int i = 0; (i < completion->position || completion->has_dashes) && strchr(kinds, ' '); i++)
         kinds = strchr(kinds, ' ') + 1;
     completion->kinds = bytes_of(kinds, strcspn(kinds, " "));

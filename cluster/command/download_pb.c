@@ -17,7 +17,7 @@
 
 struct download {
     struct remote *remote;
-    struct backend *rows; /* the source in place of remote; may be NULL */
+    struct backend *rows; /* if not NULL, this local store is saved instead of downloading */
     struct backup_file *file;
     void (*progress)(uint64_t size);
     uint64_t size;
@@ -124,7 +124,8 @@ static enum err_code save_once(struct download download)
     return code;
 }
 
-/* The repair of a damaged table replaces the store, which ends its backups. */
+/* Downloads, and starts again if the server has replaced its store meanwhile. The repair of a
+ * damaged table does that, and ends all backups in progress. */
 static enum err_code save(struct download download)
 {
     for (int restarts = 0;; restarts++) {
@@ -163,6 +164,8 @@ static enum err_code load_present(struct download whole, const char *folder, str
     return code ? code : restore_drop_history(*ret, summary.state.level, whole.err);
 }
 
+/* Saves a backup without history. The download always has the history, so it is loaded into a
+ * temporary store, compacted there, and written out again. */
 static enum err_code save_present(struct download download)
 {
     const char *beside = download.file->folder;

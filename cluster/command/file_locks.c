@@ -4,7 +4,7 @@
 
 #include "proto/companion.h"
 
-/* file_id 0: of any file. */
+/* Finds whether the file with file_id has a published lock, or with file_id 0 whether any has. */
 static enum err_code find_locks(struct client *client, struct bytes key, uint64_t file_id,
                                 bool *ret, struct err *err)
 {

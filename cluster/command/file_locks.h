@@ -1,5 +1,8 @@
-/* The files on which mounts have published locks. The only member of a cluster publishes them only
- * from KV_ADMIT_MS after a SOCKET_LEASE until SOCKET_LEASE_LOCKS_S after the last one. */
+/* Finds the files on which mounts have locks, from the keys that they publish in the store.
+ *
+ * The mount of a member that is alone keeps its locks to itself. A client can make it publish them
+ * by granting a lease with SOCKET_LEASE. They are then visible from KV_ADMIT_MS after the grant
+ * until SOCKET_LEASE_LOCKS_S after the last one. */
 #ifndef CLUSTER_COMMAND_FILE_LOCKS_H
 #define CLUSTER_COMMAND_FILE_LOCKS_H
 

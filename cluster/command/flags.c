@@ -111,7 +111,8 @@ static enum err_code read_silently(int fd, const char *prompt, char **ret, struc
     struct termios before, silent;
     bool is_set = tcgetattr(fd, &before) == 0;
     silent = before;
-    /* who is interrupted has to turn the echo on again */
+    /* Without ISIG, Ctrl-C arrives as a byte. As a signal, it would end the process with the echo
+     * still off. */
     silent.c_lflag &= ~(tcflag_t)(ECHO | ISIG);
     struct buf shown = {0};
     terminal_escape(bytes_of_text(prompt), TERMINAL_NAME, &shown);

@@ -33,12 +33,12 @@ extern const struct option_row flags_remote_rows[];
  * the terminal. flags is then valid for as long as line. */
 int flags_complete(struct flags *flags, struct command_line *line);
 
-/* Whether somebody can be asked. */
+/* Returns true if standard input is a terminal, so that the user can be asked. */
 bool flags_has_terminal(void);
 /* Prints "[y/N]" after the caller's question, and reads a line. INVALID: it is not "y" or "yes". */
 enum err_code flags_ask_yes(struct err *err) MUST_USE;
-/* Asks on the terminal, without echo; prompt NULL: reads one line of standard input. The caller
- * frees it. */
+/* Prints prompt on the terminal, and reads a line without echo. If prompt is NULL or there is no
+ * terminal, it reads a line of standard input instead. The caller frees *ret. */
 enum err_code flags_ask_password(const char *prompt, char **ret, struct err *err) MUST_USE;
 
 #endif

@@ -1,3 +1,7 @@
+/* A child process contacts the server, and sends packets to its parent over a socket pair: values
+ * of the status (FIELDS), why the read may take long (WAITING), and finally the verdict (HEALTHY or
+ * UNHEALTHY). The parent kills the child after the verdict or the timeout, and in the second case
+ * reports what it has received so far. */
 #include "cluster/command/health_check.h"
 
 #include <errno.h>
@@ -19,7 +23,7 @@
 #define PACKET_SIZE 65536
 #define HEALTHY "healthy: "
 #define UNHEALTHY "unhealthy: "
-#define WAITING "waiting: " /* begins a first line of the child, which explains a timeout */
+#define WAITING "waiting: " /* begins a packet of the child that explains a later timeout */
 #define FIELDS "fields: "   /* begins a packet of the child with the result of format_fields */
 
 /* Appends the line of status with that name, if it says anything. */
@@ -92,7 +96,9 @@ static bool judge(struct bytes status, const struct status_report *report, int a
     add_fact(ret_facts, status, "last error");
     explain_alarm(ret_facts, report);
     add_fact(ret_facts, status, "own disk");
-    add_fact(ret_facts, status, "refused"); /* a stranger must not decide the verdict */
+    /* Refused connections are only reported: an unauthenticated peer must not decide the
+     * verdict. */
+    add_fact(ret_facts, status, "refused");
     return has_value(report, "quorum") && !has_value(report, "alarm") &&
            !has_value(report, "last error");
 }
@@ -105,7 +111,7 @@ static void warn_of_lost_keeper(struct buf *facts, const struct status_report *r
                                  "\"concordfs upgrade\" to start another one)");
 }
 
-/* Tells what delays a read of a member that runs. */
+/* Sends the parent what may delay the read that follows, in case that times out. */
 static void announce_read(struct bytes status)
 {
     struct buf facts = {0};
@@ -172,14 +178,16 @@ static void probe(const struct remote_options *where, int age_max_ms)
     if (report) {
         announce_fields(report);
         warn_of_lost_keeper(&facts, report);
-        /* A failing probe would only bring the outage forward. */
+        /* What expires soon is only reported. Failing the check now would only make the outage
+         * begin earlier. */
         add_fact(&facts, response.status, EXPIRY_LIST_FIELD);
     }
     if (is_healthy && !status_is_of_client(response.status))
         announce_read(response.status);
     if (is_healthy)
         code = client_call(&client, &read, &response, &err);
-    if (is_healthy && code == ERR_DENIED) /* as in etcdctl: the member has judged the request */
+    /* As in etcdctl, a refusal shows that the member serves requests. */
+    if (is_healthy && code == ERR_DENIED)
         code = ERR_OK;
     if (code == ERR_OK)
         dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size,

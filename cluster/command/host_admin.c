@@ -72,7 +72,9 @@ enum err_code host_admin_walk(struct host_admin *admin, const char *prefix,
     return code;
 }
 
-/* An invitation is held back until the next key has shown whether it has refunds. */
+/* The version of an invitation's key counts its uses. The key that follows it, if there is one,
+ * counts the uses that were refunded (cluster/fleet/records.h). So each invitation is held back
+ * until the next key has been read. */
 struct invitation_walk {
     void (*each)(void *context, const struct fleet_invitation *record);
     void *context;
@@ -142,7 +144,9 @@ bool host_admin_names(const char *word, const struct fleet_host *host)
            (size >= ID_DIGITS_MIN && strncmp(id, word, size) == 0);
 }
 
-/* Clones of an image may share a machine id, but then they also share their mount points. */
+/* Returns true for two different mounts of one machine. Clones of an image may share a machine id,
+ * but then they also share their mount points, so these must differ. Without a machine id, the
+ * addresses are compared. */
 static bool are_of_one_machine(const struct fleet_host *left, const struct fleet_host *right)
 {
     static const uint8_t none[FLEET_MACHINE_SIZE];

@@ -19,7 +19,9 @@
 #define LEASE_GRANT_TTL 1 /* field of LeaseGrantRequest */
 #define LEASE_TTL_S 60
 #define RANDOM_POOL_SIZE (1 * MIB) /* random values are taken from anywhere in it */
-#define FILL_STRIDE 2654435761     /* a prime above any number of keys */
+/* A prime above any number of keys, so that its multiples reach each key once, in a scattered
+ * order. */
+#define FILL_STRIDE 2654435761
 
 struct load;
 
@@ -47,11 +49,11 @@ struct load {
     struct buf request, value;
     struct buf bytes; /* on their way from or to a server */
     struct rand rand;
-    long started, ready; /* ready: watches that were created */
+    long started, ready; /* ready: the watchers that were created, or have received the last put */
     int64_t began_ns;
-    long idle; /* workers that wait for their time, the first ones of waiting */
+    long idle; /* the number of workers in waiting, which the rate holds back */
     struct worker **waiting;
-    struct worker writer; /* of WATCH: puts what the others hear of */
+    struct worker writer; /* for WATCH: makes the puts that the watchers receive */
     bool is_over;
 };
 
@@ -125,7 +127,7 @@ static void make_range(struct worker *worker, struct buf *to)
     buf_clear(&worker->next_key);
 }
 
-/* A put, if the key is there or not: what Kubernetes does, without its condition. */
+/* A transaction with one put, as Kubernetes sends it, but without its comparison. */
 static void make_txn(struct load *load, struct buf *to)
 {
     struct buf put = {0}, op = {0};
@@ -265,6 +267,8 @@ static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes 
 
 /* ---- watchers: each event counts from the put that made it ---- */
 
+/* Sends the next put, once all watchers are ready. Each put gives one event for each watcher, so
+ * the load ends when those would exceed the total. */
 static void write_one(struct load *load)
 {
     if (load->result->count + load->options->clients > load->options->total) {
@@ -375,8 +379,8 @@ static enum err_code connection_read(struct load *load, long number, struct err 
 
 /* ---- the whole ---- */
 
-/* Starts those whose time has come. Returns how long to wait for the next, in ms; negative: for
- * answers alone. */
+/* Starts the workers whose time has come. Returns the ms until the next one is due, or -1 if none
+ * waits. */
 static int start_due(struct load *load)
 {
     int64_t now = now_ns(); /* once: a later reading could make the wait negative */

@@ -38,6 +38,7 @@ static char *working_directory(void)
     return mem_xstrdup(path);
 }
 
+/* Resolves a path one component at a time. Unlike realpath(3), it accepts missing names. */
 struct walk {
     struct mount_table mounts;
     char *done; /* resolved; "" is the root */
@@ -75,6 +76,7 @@ static void walk_name(struct walk *walk, size_t size)
     free(next);
 }
 
+/* Consumes one '/', "." or "..", or else passes a name to walk_name. */
 static void walk_step(struct walk *walk)
 {
     size_t size = strcspn(walk->rest, "/");
@@ -143,6 +145,8 @@ static enum err_code set_scope(struct location *location, const char *inner, str
         return err_set(err, ERR_INVALID, "not the name of a file or folder: \"%s\"",
                        location->path);
     const char *last = strrchr(inner, '/');
+    /* "DIR/%@" is the value of a key that is also a folder (proto/layout.h), without that
+     * folder. */
     bool is_own_value = last != inner && strcmp(last + 1, LAYOUT_OWN_VALUE) == 0;
     location->scope = (struct history_scope){is_own_value ? HISTORY_FILE : HISTORY_TREE,
                                              buf_bytes(&location->key)};
@@ -164,6 +168,7 @@ static enum err_code locate(struct location *location, const struct mount_table 
     location->mountpoint = mem_xstrdup(mount->mountpoint);
     location->prefix = mem_xstrdup(mount->prefix);
     location->root = mem_xstrdup(mount->root);
+    /* The kernel appends this to the root of a bind mount whose source was deleted. */
     strip_suffix(location->root, "//deleted");
     strip_suffix(location->root, "/");
     char *inner =

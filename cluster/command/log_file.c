@@ -17,7 +17,7 @@ static bool is_standard_error(const struct stat *file)
            own.st_ino == file->st_ino;
 }
 
-/* A link leads to a file that somebody else manages. */
+/* Does not rotate a symbolic link, because that leads to a file that somebody else manages. */
 static bool rotate(int folder)
 {
     struct stat name;

@@ -138,6 +138,7 @@ static void add_row(struct option_list *list, const struct option_row *row)
         if (!row->name || !other->name)
             continue;
         CHECK(strcmp(row->name, other->name) != 0);
+        /* The name of a newer option must not be an abbreviation of an older one. */
         CHECK(row->since <= other->since || !begins_with(other, bytes_of_text(row->name)));
         CHECK(other->since <= row->since || !begins_with(row, bytes_of_text(other->name)));
     }
@@ -356,6 +357,7 @@ static int refuse_missing_value(const struct parser *parser)
     return cmd_usage(parser->command->name, "option needs a value: \"%s\"", parser->word);
 }
 
+/* Takes a letter with is_letter_new, under the stricter rules that options.h has for it. */
 static int take_new_letter(struct parser *parser, const struct option_row *row, const char *value)
 {
     const char *word = parser->word;
@@ -429,6 +431,7 @@ int options_parse(void *state, struct command_line *line, int argc, char **argv)
         describe_row(&parser, i);
     buf_append(&parser.names, bytes_of(&(struct option){0}, sizeof(struct option)));
     int status = CMD_OK, option;
+    /* 0, unlike 1, resets all state of getopt_long. */
     optind = 0;
     while (status == CMD_OK && (option = read_option(&parser, argc, argv)) != -1)
         status = take_option(&parser, option);

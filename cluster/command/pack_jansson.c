@@ -153,6 +153,7 @@ void pack_format(json_t *value, enum pack_part part, struct buf *ret)
     if (part == PACK_LINE)
         buf_append_u8(ret, '\n');
     if (part == PACK_OPEN_LIST) {
+        /* Remove "]}", so that the caller can print the elements of the last array. */
         CHECK(bytes_equal(bytes_skip(buf_bytes(ret), ret->size - 3), BYTES_LITERAL("[]}")));
         ret->size -= 2;
     }

@@ -12,10 +12,11 @@
 struct probe {
     struct peers *peers; /* NULL: closed */
     struct raft_id_set answered;
-    int64_t until_ns; /* 0: it is over */
+    int64_t until_ns; /* 0: the time is up, and peers is closing */
 };
 
-/* Returns true if a member is there that does not say that it belongs to another cluster. */
+/* Returns true if the peer is running: it has accepted the connection, or has refused it for
+ * another reason than that it belongs to another cluster. */
 static bool answers(const struct peer_status *peer)
 {
     return peer->connected || (peer->refusal && peer->refusal != PEER_REFUSED_CLUSTER);

@@ -37,6 +37,7 @@ void progress_clear(void)
         write_out(i ? BYTES_LITERAL(ERASE_ROW_ABOVE) : BYTES_LITERAL(ERASE_ROW));
 }
 
+/* SA_RESETHAND has restored the default action, so the repeated signal ends the process. */
 static void on_signal(int number)
 {
     progress_clear();

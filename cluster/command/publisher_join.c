@@ -10,6 +10,7 @@
 #include "cluster/fleet/publish_link.h"
 #include "cluster/serve/join_source.h"
 
+/* Reads the credential in file. An argument that looks like the secret itself is refused. */
 static enum err_code load(const char *file, struct host_invitation *ret, struct err *err)
 {
     struct buf text = {0};

@@ -1,3 +1,8 @@
+/* A large file is a list of extents, each a range of one stored chunk, which the code calls a piece
+ * (proto/pieces.h). For each such file, find_partial finds the pieces that its extents do not cover
+ * completely. save copies the used ranges of those into new pieces, and then replaces the list in
+ * one transaction, which fails if the file has changed. The scan is repeated, up to ROUNDS times,
+ * at the revision after these saves. */
 #include "cluster/command/repack.h"
 
 #include <stdio.h>
@@ -11,9 +16,10 @@
 
 #define ROUNDS 3
 #define PAGE_KEYS 16 /* each may have a value of REQUEST_SIZE_MAX */
-#define LEASE_S 60   /* of new pieces, and for each extent of the file one more */
+#define LEASE_S 60   /* the lease of the new pieces lasts this long, plus 1 s for each extent */
 #define PIN_COPIES KV_PIN_PREFIX "data/"
 
+/* One extent of a file. */
 struct use {
     struct piece_extent extent;
     bool is_partial; /* its piece has bytes that the file does not use */
@@ -55,7 +61,8 @@ static int by_position(const void *left, const void *right)
     return a->offset < b->offset ? -1 : a->offset > b->offset;
 }
 
-/* uses: all those of one piece, by offset. */
+/* Marks uses as partial unless they cover their piece without a gap. They are all those of one
+ * piece, sorted by offset. */
 static enum err_code check_piece(struct file *file, struct use **uses, size_t count)
 {
     struct kv_item piece;
@@ -209,8 +216,9 @@ static enum err_code set_lease(struct client *client, int64_t id, int64_t ttl_s,
     return client_call(client, &request, &response, err);
 }
 
-/* Waits until the lease that was just granted has made a sole member publish its locks, unless the
- * previous one, at *granted_s, is still in effect. */
+/* A member that is alone publishes its locks only for a while after a lease was granted
+ * (file_locks.h). This waits until it does, unless the previous grant, at *granted_s, is still in
+ * effect. */
 static void wait_for_locks(time_t *granted_s)
 {
     struct timespec now, wait = {KV_ADMIT_MS / 1000, KV_ADMIT_MS % 1000 * NS_PER_MS};
@@ -230,6 +238,8 @@ static enum err_code check_unlocked(struct file *file)
 static enum err_code save(struct file *file, time_t *granted_s)
 {
     struct kv_item record;
+    /* The id of the lease is random, positive and not 0. Those of the pieces count up from a random
+     * number, whose top bit is clear so that they cannot wrap. */
     struct packer packer = {.lease = (int64_t)(rand_system_seed() >> 1 | 1),
                             .next_id = rand_system_seed() >> 1};
     enum err_code code =
@@ -281,7 +291,9 @@ static enum err_code visit(struct scan *scan, const struct kv_item *item)
         print_file(item->key, "keeps bytes that were overwritten or truncated", "");
     if (!code && file.has_partial && scan->action == SCAN_SAVE) {
         code = save(&file, &scan->granted_s);
-        scan->saved_count += !code || code == ERR_CONFLICT; /* as for the second of two links */
+        /* A conflict needs another round too. It is normal for the second of two hard links, which
+         * the save of the first has changed. */
+        scan->saved_count += !code || code == ERR_CONFLICT;
         bool is_refused = code == ERR_BUSY || code == ERR_NO_SPACE || code == ERR_TOO_BIG;
         if (is_refused)
             print_file(item->key, "cannot be saved again: ", scan->err->text);

@@ -4,12 +4,12 @@
 
 #include "cluster/start/opening.h"
 
-/* Opens and locks the data folder at place; NULL: see client_find_stopped. The caller closes it in
- * any case. Errors: NOT_FOUND (it is no member's; it is open then); as client_find and
- * datadir_open. */
+/* Opens and locks the data folder at place, which may be NULL (client_find_stopped). The caller
+ * closes *ret in any case. Errors: NOT_FOUND if the folder belongs to no member, in which case it
+ * is still open; those of client_find and datadir_open. */
 enum err_code repair_open(const char *place, struct datadir *ret, struct err *err) MUST_USE;
-/* Gives up root for the user whose member it is, so that it can open the files that are made.
- * DENIED. */
+/* If root runs the command, changes to the user who owns the data folder, so that the member can
+ * later open the files that the command creates. Errors: DENIED. */
 enum err_code repair_become_owner(const struct datadir *folder, struct err *err) MUST_USE;
 /* Says hello to the members of opening->former, for a few seconds at most, and appends ", NAME
  * (ADDRESS)" for each that answers. Errors: of the member's key and certificates. */

@@ -16,9 +16,9 @@ struct resolution {
     const char *text;
     const struct history_scope *scope; /* may be NULL */
     enum revision_use use;
-    bool is_local;
+    bool is_local; /* for revision_argument_find: needs no quorum */
     struct revision_argument result;
-    struct err message; /* the error, or else the result in words */
+    struct err message; /* the error, or else the result in words; then its code means nothing */
     bool is_misused, is_unknown_pin;
 };
 
@@ -143,7 +143,9 @@ static enum err_code find_time(struct resolution *resolution, kv_time time, bool
     return code;
 }
 
-/* Finds the last revision of a printed time, whose second may not be over yet. */
+/* Finds the last revision of a printed time, which includes its whole second. If that second is not
+ * over, no result can be final. It then makes sure that the second has begun, and takes the last
+ * revision so far. */
 static enum err_code find_end(struct resolution *resolution, const struct when *when,
                               struct history_point *ret, struct err *err)
 {
@@ -190,6 +192,8 @@ static enum err_code resolve_time(struct resolution *resolution, const struct wh
     char local[LOCAL_TIME_SIZE];
     struct err *err = &resolution->message;
     struct history_point point = {0};
+    /* A time with seconds means the beginning of that second. If it has the form in which commands
+     * print the time of a revision, it means the end, so that it includes that revision. */
     bool has_end = when->end && resolution->use != REVISION_SINCE;
     bool is_end_used = has_end && (when->is_printed || resolution->is_local);
     enum err_code code = is_end_used ? find_end(resolution, when, &point, err)
@@ -303,6 +307,7 @@ static enum err_code resolve_pin(struct resolution *resolution)
 static enum err_code resolve(struct resolution *resolution)
 {
     struct when when = revision_argument_parse(resolution->text);
+    /* A phrase such as "monday" is a pin if one has that name, and otherwise a time. */
     if (when.kind == WHEN_PIN || when.may_be_pin) {
         enum err_code code = resolve_pin(resolution);
         if (when.kind == WHEN_PIN || !(resolution->is_unknown_pin || code == ERR_NOT_CAPABLE))

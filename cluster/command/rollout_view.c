@@ -50,7 +50,8 @@ const struct bytes *rollout_list_find(const struct rollout_list *list, struct by
     return NULL;
 }
 
-/* The record is read last, so a change that the leader takes meanwhile is never missed. */
+/* Reads the folder's mark of a change, and then its rollout record. The leader may move a change
+ * from the mark into the record between the two reads; in this order, it is never missed. */
 static enum err_code read_view(struct client *client, struct bytes folder, bool serializable,
                                struct rollout_view *ret, struct err *err)
 {

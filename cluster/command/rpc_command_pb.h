@@ -18,7 +18,7 @@ struct rpc_command {
     enum cmd_format format;
     bool is_prefix, is_from_key, wants_keys, is_once, wants_detail, has_no_password, is_interactive;
     const char *new_password;
-    int64_t lease; /* that the words name */
+    int64_t lease; /* the LEASE operand, once it is parsed */
     int count;     /* of words: what follows the action's name */
     char **words;
     struct remote *remote;
@@ -28,13 +28,16 @@ struct rpc_command {
 };
 
 struct rpc_command_action {
-    const char *name, *words;               /* words: for the usage: "USER ROLE" */
-    int least, most;                        /* how many of them */
-    const char *path;                       /* NULL: print does all of it */
+    const char *name, *words; /* words: its operands, for a usage message */
+    int least, most;          /* the number of operands */
+    /* of the method; NULL: print sends the requests itself */
+    const char *path;
     const ProtobufCMessageDescriptor *type; /* of the response */
-    /* the request; returns a status of cmd.h. NULL: it is empty */
+    /* Encodes the request into command->request, and returns a status of cmd.h. NULL: the request
+     * is empty. */
     int (*fill)(struct rpc_command *command);
-    int (*print)(struct rpc_command *command); /* in the simple form; returns a status of cmd.h */
+    /* Prints the response as plain text, and returns a status of cmd.h. */
+    int (*print)(struct rpc_command *command);
 };
 
 /* The options that all of these commands have. */

@@ -101,7 +101,8 @@ static bool has_pin(const struct old_pins *pins, kv_rev id)
     return false;
 }
 
-/* A rollout policy always has a pin of the confirmed state, which mostly has nothing old. */
+/* Returns true if pin has the same files as revision, and so keeps nothing old. That is usual for
+ * the pin of the confirmed state, which every rollout policy has. */
 static bool is_same_as(struct client *client, const struct history_pin *pin, kv_rev revision)
 {
     struct socket_request request = {.kind = SOCKET_HISTORY_QUERY,
@@ -264,6 +265,8 @@ int scrub_run(struct client *client, const char *when, bool is_sure)
     size_t unpacked_count = 0;
     bool keeps_output = false;
     enum err_code code = warn(client, found.revision, &revision, &newest, &err);
+    /* Saving keys again removes old bytes only if the scrub then includes those new revisions. So
+     * it is done only for a scrub of the whole history, whose revision is advanced. */
     bool is_now = strcasecmp(when, "now") == 0 || revision == newest;
     if (!code && !is_sure)
         code = confirm(&err);

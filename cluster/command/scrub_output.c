@@ -5,7 +5,8 @@
 #include "proto/rollout.h"
 
 #define ROUNDS 3 /* the leader may write a record meanwhile */
-/* Only apply writes notes. A change of this key gets one, and concerns no file, pin or setting. */
+/* A client cannot overwrite the newest note, but only cause a newer one. A change of this key gets
+ * a note, and concerns no file, pin or setting. */
 #define NOTED_KEY KV_PIN_PREFIX "scrub"
 
 struct findings {

@@ -19,11 +19,11 @@ struct session {
     int64_t ttl_s;       /* of the last renewal; 0: the server reports that the lease has ended */
     struct buf response; /* the last LeaseKeepAliveResponse; the caller may clear it */
     struct err failure;  /* of the last renewal; its code is OK if that was answered */
-    /* its own */
+    /* private */
     struct remote *remote;
-    int64_t sent_ms; /* the last renewal; 0: it was answered */
+    int64_t sent_ms; /* when the pending renewal was sent; 0: none is pending */
     int64_t alive_until_ms;
-    int64_t next_ms; /* when the next is due */
+    int64_t next_ms; /* when the next renewal is due */
     struct remote_stream stream;
 };
 
@@ -33,8 +33,8 @@ enum err_code session_open(struct session *session, struct remote *remote, int64
 /* Renews an existing lease once, and takes it over as session_open does. */
 enum err_code session_adopt(struct session *session, struct remote *remote, int64_t lease,
                             struct err *err) MUST_USE;
-/* Renews it when that is due, and waits up to timeout_ms (negative: no limit of its own) for
- * something to come, or for a signal. False: the lease is lost. */
+/* Renews the lease if that is due. Then waits for data from the server or for a signal, at most
+ * timeout_ms (negative: until the session has work again). Returns false if the lease is lost. */
 bool session_turn(struct session *session, int timeout_ms);
 /* Frees the session, and leaves the lease to expire. Zeroed memory is fine. */
 void session_release(struct session *session);

@@ -21,8 +21,10 @@ void signals_catch(void)
     sigset_t all;
     sigemptyset(&all);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        /* An ignored SIGHUP stays ignored, for nohup. SIGINT is caught in any case, because a
+         * script ignores it in every "COMMAND &". */
         if (numbers[i] == SIGHUP && sigaction(SIGHUP, NULL, &old) == 0 && old.sa_handler == SIG_IGN)
-            continue; /* nohup stays what it is; INT is ignored in every "COMMAND &" of a script */
+            continue;
         sigaddset(&all, numbers[i]);
         (void)sigaction(numbers[i], &action, NULL);
     }

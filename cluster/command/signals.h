@@ -6,17 +6,19 @@
 #include <signal.h>
 #include <stdbool.h>
 
-/* From here on HUP, INT, TERM and CHLD arrive only in ppoll, with signals_mask. */
+/* Blocks SIGHUP, SIGINT, SIGTERM and SIGCHLD. They then arrive only in a ppoll with signals_mask,
+ * so none is lost between a check and a wait. SIGCHLD only interrupts the wait. */
 void signals_catch(void);
 const sigset_t *signals_mask(void);
-/* Waits that long, or until one comes. */
+/* Waits for timeout_ms (negative: without a limit), or until a signal arrives. */
 void signals_wait(int timeout_ms);
-/* The one that asks to end, and forgets it; 0: none has come. */
+/* Returns the recorded signal that asks the command to end, and clears it; 0 if there is none. */
 int signals_end(void);
-/* Has signals_end say it again; whether it will say one. */
+/* Records number again, so that the next signals_end returns it. */
 void signals_keep(int number);
+/* Returns true if such a signal is recorded, without clearing it. */
 bool signals_are_kept(void);
-/* Gives a child the signals that this process began with. */
+/* In a child before exec: restores the signal mask from before signals_catch. */
 void signals_restore(void);
 
 #endif

@@ -15,7 +15,7 @@
 #define HOSTS_FIRST 64
 #define ROLLOUTS_POLL_MS 200
 #define COMPLETE_POLL_MS 5
-#define DOWN_PATIENCE_MS 200 /* for a member from which nothing has come for long */
+#define DOWN_PATIENCE_MS 200 /* the wait for a member that has long been silent */
 
 static_assert(REPORT_NAME_SIZE == FLEET_NAME_SIZE, "reports have the names of records");
 static_assert(REPORT_ADDRESS_SIZE == FLEET_ADDRESS_SIZE, "and their addresses");
@@ -100,7 +100,9 @@ static bool is_concerned(const struct survey *survey, const struct survey_prefix
            prefix->judged.wanted.revision == survey->options.revision;
 }
 
-/* Returns true if a rollout has already answered for the hosts of prefix (options.settled). */
+/* Returns true if the hosts of prefix need not be surveyed, because a rollout has confirmed their
+ * last change (options.settled). That always holds for a prefix inside the rollout's folder. A
+ * prefix above it may have changed later, outside that folder. */
 static bool is_settled(const struct survey *survey, const struct survey_prefix *prefix)
 {
     const struct survey_settled *settled = survey->options.settled;
@@ -208,6 +210,7 @@ static enum err_code select_hosts(struct survey *survey, struct err *err)
         if (is_concerned(survey, host.prefix) && !is_settled(survey, host.prefix))
             survey->hosts[survey->host_count++] = host;
     }
+    /* fill_view adds at most one mount for each member. */
     size_t count_max = survey->host_count + KV_MEMBERS_MAX;
     survey->view.hosts = survey->viewed =
         ARENA_NEW_ARRAY(&survey->arena, struct roster_host, count_max);

@@ -38,7 +38,8 @@ struct survey_prefix {
     struct judged_prefix judged;   /* its last change */
     struct history_point *changes; /* newest first */
     size_t change_count;
-    /* private: as far as known, it is unchanged up to the first, and changed at the second */
+    /* Private to survey_find_later_change: the prefix has no change after the survey's revision up
+     * to unchanged_through, and has one at changed_at (0: none is known). */
     kv_rev unchanged_through, changed_at;
 };
 
@@ -49,7 +50,8 @@ struct survey_host {
     kv_rev written; /* the last change of its record */
     kv_time written_time;
     bool is_locked_out; /* see survey_add_locked_out */
-    /* These are set by each poll. */
+    /* Each poll sets these: the latest report of the host, and how far it is with the change
+     * (cluster/fleet/standing.h). */
     struct presence presence;
     enum standing standing;
     /* These are set by the caller. */

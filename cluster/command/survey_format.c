@@ -27,6 +27,7 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
 
 /* ---- text ---- */
 
+/* Shortens the result of readable_duration to its number and the first letter of its unit. */
 void survey_format_age(int64_t seconds, struct buf *ret)
 {
     struct readable age = readable_duration(seconds);

@@ -25,6 +25,7 @@ static void take_character(struct bytes *text, enum terminal_kind kind, struct b
         return;
     }
     struct bytes shown = log_take_character(text, room);
+    /* shown points into the text itself if the character needs no escape. */
     if (kind != TERMINAL_JSON || shown.data == rest.data) {
         buf_append(ret, shown);
         return;
@@ -105,6 +106,7 @@ void terminal_print_line(FILE *to, const char *format, ...)
     free(line);
 }
 
+/* Uses no quotes if possible, '...' for printable text, and otherwise $'...' with octal escapes. */
 void terminal_shell_word(const char *word, struct buf *ret)
 {
     struct buf shown = {0};

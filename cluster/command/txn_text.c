@@ -211,8 +211,9 @@ struct operation {
 
 enum verb { VERB_GET, VERB_PUT, VERB_DELETE };
 
-/* kind: 'b' a switch, 'd' a number, 'x' one in hexadecimal, else a list of words separated by '|',
- * whose place counts. */
+/* The options of operations. kind is "b" for a switch, "d" for a decimal number, "x" for a
+ * hexadecimal one, or else the possible words, separated by '|'; the index of the word is then
+ * stored. */
 static const struct flag {
     const char *name;
     unsigned verbs;
@@ -300,7 +301,9 @@ static bool take_words(struct words *words, enum verb verb, struct operation *re
     return true;
 }
 
-/* KEY and END as fields 1 and 2. */
+/* Encodes KEY and END, which have the same field numbers in a range and in a delete request.
+ * Returns false if more than one of END, --prefix and --from-key is given. One NUL stands for the
+ * first key, or for no end. */
 static bool put_range(const struct operation *operation, struct buf *to)
 {
     struct buf end = {0};

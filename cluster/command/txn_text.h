@@ -13,8 +13,8 @@
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
-/* Appends one line to a TxnRequest (proto/schema/kv.proto). INVALID, whose text has the line: it is
- * none. */
+/* Appends the comparison in line to a TxnRequest (proto/schema/kv.proto). Errors: INVALID the line
+ * is malformed; the message quotes it. */
 enum err_code txn_text_compare(const char *line, struct buf *request, struct err *err) MUST_USE;
 /* field: TXN_SUCCESS or TXN_FAILURE. Settings are converted to decimal numbers. Errors:
  * INVALID as above; DENIED the line is valid, but puts a setting that cannot be read. */
