@@ -15,7 +15,7 @@
 #include "cluster/rpc/rpc.h"
 #include "proto/kv.h"
 
-/* What clients are told: their libraries switch features on by it. */
+/* The version that is reported to clients. Their libraries enable features by it. */
 #define API_VERSION "3.6.0"
 
 struct access;
@@ -26,7 +26,7 @@ struct worker;
 struct api_counts {
     uint64_t leader_id, leader_term; /* seen last */
     uint64_t leader_changes;
-    /* of clients: there was no leader, no room in a queue, or no answer in time */
+    /* writes of clients that found no leader, a full queue, or no response in time */
     uint64_t failed_writes;
 };
 
@@ -42,11 +42,13 @@ struct api {
     struct access *access; /* passwords and tokens; NULL: there are none */
     struct worker *worker; /* hashes passwords; where there is access */
     int64_t progress_ms;   /* between the progress notifications of a watch; 0: the default */
-    /* something was sent outside of a method: rpc_server_flush soon */
+    /* Requests a call of rpc_server_flush, after output from outside a method's callback. May be
+     * NULL. */
     void (*flush)(void *context);
     void *flush_context;
-    /* Whether programs on this host do not see yet what was changed so far. True: wait->done runs
-     * once they do, unless settler_cancel comes before. NULL: they do. */
+    /* Returns true if the mount of this host has yet to invalidate the kernel's caches for the
+     * changes so far. wait->done then runs when it has, unless settler_cancel is called first.
+     * NULL: there is nothing to wait for. */
     bool (*settle)(void *context, struct settle_wait *wait);
     void *settle_context;
     /* Appends the metrics of higher layers. May be NULL. */
@@ -54,7 +56,7 @@ struct api {
     void *metrics_context;
     /* answers that may be asked for again (range_cache.h); NULL: none is kept */
     struct range_cache *range_cache;
-    /* its own; zeros at first */
+    /* private; zeros at first */
     uint64_t cluster_id, member_id;
     struct reply_header header; /* the last one, of that revision and term */
     kv_rev header_revision;

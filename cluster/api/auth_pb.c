@@ -1,8 +1,9 @@
 /* etcdserverpb.Auth: users, roles and permissions, which the store keeps, and passwords, for which
  * clients get tokens.
  *
- * Passwords are hashed by the member that is asked, before there is an entry: the log has hashes
- * alone. What is read is as new as any answer given before. */
+ * The member that receives a password hashes it before it proposes the entry, so the log has only
+ * hashes. Logins and queries first wait for a read barrier (KV_CURRENT), so they see every change
+ * that was confirmed before. */
 #include "cluster/api/auth/access.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
@@ -118,7 +119,8 @@ static void role_revoke(struct rpc_call *call, struct bytes message)
 
 /* ---- passwords ---- */
 
-/* Lives in the arena of the call. While a worker runs, it owns the secret and the arena. */
+/* A password that is being hashed or compared, and the result. Lives in the arena of the call.
+ * While a worker runs, it owns the secret and the arena. */
 struct secret {
     struct bytes password, hash;
     unsigned cost;
@@ -147,6 +149,7 @@ static struct bytes text_keep(struct unary *unary, struct buf *text)
     return copy;
 }
 
+/* Returns a hash that no password matches. */
 static struct bytes locked_hash(struct unary *unary, const struct secret *secret)
 {
     struct buf hash = {0};
@@ -246,7 +249,9 @@ static void compare_run(struct unary *unary)
     secret->code = secret->fits ? ERR_OK : password_require_bcrypt(&secret->err);
 }
 
-/* A simple token reaches all members in an entry; a signed one needs none. */
+/* Ends a login after the password was compared. A simple token has a digest, which must reach all
+ * members in an entry before the client gets the token. A signed token has none, and is sent at
+ * once. */
 static void compare_done(struct unary *unary)
 {
     struct secret *secret = unary->user;
@@ -277,7 +282,9 @@ static void compare_done(struct unary *unary)
                                               .digest = login->digest});
 }
 
-/* An unknown name takes as long to refuse as a wrong password. */
+/* Starts to compare the password, after the read barrier. For an unknown user, or one without a
+ * password, it is compared with a hash that matches nothing, so that the time of the refusal does
+ * not reveal which users exist. */
 static void authenticate_current(struct unary *unary)
 {
     struct secret *secret = unary->user;
@@ -317,7 +324,8 @@ struct query {
     enum auth_refusal (*respond)(const struct query *query);
 };
 
-/* The state that is read decides: it may be newer than the one that admitted the call. */
+/* Authorizes the client again after the read barrier, because the users and roles may have changed
+ * since the call was admitted. */
 static enum auth_refusal query_authorize(const struct query *query)
 {
     struct unary *unary = query->unary;
@@ -343,7 +351,8 @@ static void query_current(struct unary *unary)
     auth_table_unref(table);
 }
 
-/* The request has a name if there is is_own, and is empty otherwise. */
+/* Starts a query. Only those with is_own (UserGet and RoleGet) have a name in their request; the
+ * others have an empty one. */
 static void query_begin(struct rpc_call *call, struct bytes message, struct query query)
 {
     query.unary = unary_new(call, BYTES_EMPTY, KV_CURRENT, query_current);
@@ -369,7 +378,8 @@ static enum auth_refusal status_respond(const struct query *query)
     return AUTH_FINE;
 }
 
-/* Returns a response with space for count names. */
+/* Returns a response with space for count names. The responses that list users or roles have the
+ * same encoding as that of UserGet, so this type serves for all three. */
 static Api__AuthUserGetResponse names_new(const struct query *query, size_t count)
 {
     Api__AuthUserGetResponse response = API__AUTH_USER_GET_RESPONSE__INIT;

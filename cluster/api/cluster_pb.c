@@ -17,6 +17,7 @@
 
 /* ---- responses ---- */
 
+/* Returns a repeated field with the one string prefix + text. *ret_count is 0 if text is empty. */
 static char **one_text(struct arena *arena, const char *prefix, const char *text, size_t *ret_count)
 {
     size_t size = strlen(prefix) + strlen(text) + 1;
@@ -27,7 +28,7 @@ static char **one_text(struct arena *arena, const char *prefix, const char *text
     return list;
 }
 
-/* A place that nobody has taken has no name for etcd. */
+/* A member that was added but has not joined yet is listed without a name, as in etcd. */
 static Api__Member *member_of(const struct api *api, const struct membership_member *member,
                               struct arena *arena)
 {
@@ -110,6 +111,8 @@ static void add_member(struct rpc_call *call, const Api__MemberAddRequest *reque
     struct err err;
     struct node_ask ask = {
         .kind = NODE_ASK_ADD,
+        /* The id is random. The shift makes it fit a signed number, and the low bit keeps it from
+         * being 0, which means no member. */
         .member = {.id = rand_system_seed() >> 1 | 1, .generation = MEMBER_RESERVED},
         .stays_learner = request->islearner};
     if (!take_address(call, request->peerurls, request->n_peerurls, ask.member.address))
@@ -154,7 +157,7 @@ static void change_by_id(struct rpc_call *call, struct bytes message, enum node_
 {
     struct arena arena = {0};
     Api__MemberUpdateRequest change = API__MEMBER_UPDATE_REQUEST__INIT;
-    /* The request of a promotion is the same. */
+    /* MemberPromoteRequest has the same fields as MemberRemoveRequest. */
     const Api__MemberRemoveRequest *request =
         reply_unpack(call, &api__member_remove_request__descriptor, message, &arena);
     if (request) {

@@ -1,5 +1,6 @@
-/* v3electionpb.Election: the leader is who has the name (lock_contender.h), and its value is what
- * it proclaims. */
+/* v3electionpb.Election: elections among clients, which have nothing to do with Raft's. The leader
+ * is the candidate that holds the lock with the election's name (lock_contender.h). It proclaims a
+ * value by writing it to its key. */
 #include <stdlib.h>
 
 #include "cluster/api/lock_contender.h"
@@ -133,7 +134,7 @@ static void leader(struct rpc_call *call, struct bytes message)
     unary_submit(unary);
 }
 
-/* ---- observe: whoever leads is read again after each change, and told if that is news ---- */
+/* ---- observe: reads the leader after each change, and sends it if it is new ---- */
 
 struct observer {
     struct rpc_call *call; /* NULL: it has ended */
@@ -144,11 +145,11 @@ struct observer {
     struct kv_watch watch;
     struct watch_charge charge;
     struct kv_request request;
-    kv_rev told;      /* mod revision of what was told last */
+    kv_rev told;      /* mod revision of the leader's key that was sent last */
     bool has_changed; /* since the last reading began */
 };
 
-/* One of watch and request is the last to end. */
+/* Frees the observer once its call, its watch and its read have all ended, in any order. */
 static void observer_check_end(struct observer *observer)
 {
     if (observer->call || observer->watch.owner || observer->request.owner)

@@ -36,7 +36,8 @@ size_t event_size(const struct kv_event *event)
     return wire_bytes_size(RESPONSE_EVENTS, inner_size(event, &item, &previous));
 }
 
-/* The previous value is that of the revision before. */
+/* Returns true if the event's previous value is compacted. That value is read at mod_revision - 1,
+ * which is below floor also if mod_revision equals floor. */
 static bool is_below(const struct kv_event *event, kv_rev floor)
 {
     return event->has_previous && event->item.mod_revision <= floor;
@@ -63,7 +64,7 @@ const struct kv_event *const *events_above(const struct kv_event *const *events,
     return ret;
 }
 
-/* What an event is known by; its key stands in the list's body. */
+/* Identifies a cached event. Its key is not copied: key_place is its offset in the list's body. */
 struct event_identity {
     kv_rev revision;
     uint32_t key_place, key_size;

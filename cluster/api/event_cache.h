@@ -23,8 +23,8 @@ struct event_cache {
     uint64_t shared; /* lists that were not written again */
 };
 
-/* Returns the events without previous values below floor, which clients have compacted: these, or
- * copies in arena. */
+/* Removes the previous values that lie below floor, the revision up to which clients have
+ * compacted. Returns events itself if there are none, and otherwise a copy in arena. */
 const struct kv_event *const *events_above(const struct kv_event *const *events, size_t count,
                                            kv_rev floor, struct arena *arena);
 /* The repeated field "events" of a WatchResponse. The caller has a reference to what is

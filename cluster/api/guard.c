@@ -8,6 +8,7 @@
 #include "proto/base/mem.h"
 #include "proto/fleet_range.h"
 
+/* Returns true if authentication is enabled. */
 static bool is_guarded(const struct api *api)
 {
     return api->node && store_is_guarded(node_store(api->node));
@@ -31,7 +32,8 @@ static bool token_of(const struct rpc_call *call, struct bytes *ret)
     return header.size > 0;
 }
 
-/* A gateway calls with its own certificate, for whoever asked it. */
+/* Returns true if the call may be authenticated by its certificate. That of a gateway does not
+ * count, because a gateway presents its own certificate on behalf of any client. */
 static bool has_certificate(const struct rpc_call *call)
 {
     return rpc_certificate(call).size && !rpc_header(call, "grpcgateway-accept").size;
@@ -43,8 +45,13 @@ struct login {
     bool may_be_new; /* the refusal may be due to an entry that this member has yet to apply */
 };
 
-/* A token of a deleted user, or from before a new password, gets the error on which etcd's clients
- * log in again. */
+/* Finds the user of a token. If that user was deleted or has a new password, the refusal is one
+ * after which etcd's clients log in again: BAD_TOKEN for a simple token, OLD_REVISION for a signed
+ * one. A signed token whose user does not exist, although it is not older than the table, is DENIED
+ * instead.
+ *
+ * The refusal may be premature if a simple token is unknown, or if a token is newer than the
+ * table. */
 static struct login identify_token(const struct api *api, const struct auth_table *table,
                                    struct bytes token, struct arena *arena)
 {
@@ -107,13 +114,13 @@ void guard_establish(struct guard *guard)
 
 void guard_set_user(const struct api *api, const struct guard *guard, struct kv_request *request)
 {
-    request->is_guest = true; /* somebody else's change, for the files that are mounted here */
+    request->is_guest = true; /* the mount of this host must treat it as another host's change */
     request->client = guard->is_trusted || !api->node ? NULL : &guard->client;
     request->privileged =
         guard->is_trusted || (is_guarded(api) && guard_check_root(api, guard) == AUTH_FINE);
 }
 
-/* ---- what it may ---- */
+/* ---- permissions ---- */
 
 enum auth_refusal guard_check(const struct api *api, const struct guard *guard, unsigned rights,
                               struct bytes key, struct bytes range_end)
@@ -164,6 +171,7 @@ uint64_t guard_revision(const struct api *api)
 
 /* ---- whether a call begins ---- */
 
+/* A call that waits to be admitted until this member has started, or is current. */
 struct held {
     struct rpc_call *call; /* NULL: it has ended */
     struct api *api;
@@ -211,6 +219,8 @@ static void on_current(struct kv_request *request, enum err_code code)
 {
     struct held *held = container_of(request, struct held, request);
     struct rpc_call *call = held->call;
+    /* A local request has waited only for the start. The call may then wait once more, for a read
+     * barrier; after that, the decision is final. */
     bool waits_again = call && !code && !decide(held->api, call, held->rule, request->is_local);
     if (call && code)
         reply_fail(call, code, &request->err);
@@ -220,6 +230,7 @@ static void on_current(struct kv_request *request, enum err_code code)
         return;
     }
     if (call) {
+        /* A call that was refused above is finished, and rpc_admit does not begin it. */
         rpc_admit(call);
         reply_flush(held->api);
     }

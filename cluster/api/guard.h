@@ -21,13 +21,13 @@
 
 #include "cluster/api/api.h"
 
-/* What the client of a method has to be: rpc_method.access. A method that says nothing is
- * root's. */
+/* The values of rpc_method.access: who may begin a call. A method that sets none is only for the
+ * role root. */
 enum guard_rule {
     GUARD_ROOT = 0,
-    GUARD_USER,  /* any user; the method looks further */
-    GUARD_LATER, /* the method judges each message */
-    GUARD_ALL,
+    GUARD_USER,  /* any authenticated user; the method checks the permissions */
+    GUARD_LATER, /* anyone; the method authenticates the client for each message */
+    GUARD_ALL,   /* anyone, even with invalid credentials */
 };
 
 /* For struct rpc_host. */
@@ -49,18 +49,21 @@ enum auth_refusal guard_authenticate(struct rpc_call *call, struct arena *arena,
 /* Detaches an authenticated user from its credentials, for a watch or a wait that has begun. From
  * now on only the user's permissions count: an expired token or a new password ends nothing. */
 void guard_establish(struct guard *guard);
-/* Makes a request the client's, who lives as long as it. */
+/* Sets the user and the privileges of request. The request points into guard, which must outlive
+ * it. */
 void guard_set_user(const struct api *api, const struct guard *guard, struct kv_request *request);
 
 /* The refusals of auth_check and auth_check_root (mvcc/auth/table.h). */
 enum auth_refusal guard_check(const struct api *api, const struct guard *guard, unsigned rights,
                               struct bytes key, struct bytes range_end);
 enum auth_refusal guard_check_root(const struct api *api, const struct guard *guard);
-/* Whether a request that has been read may be told: by the users and roles of the state that it
- * shows, or newer ones. Returns the code for request->err. */
+/* Checks that the client may see the result of a range, or the keys of a lease. Called after the
+ * read, it uses permissions that are at least as new as the result. Returns OK, or the refusal's
+ * code and fills in request->err. */
 enum err_code guard_check_read(const struct api *api, struct kv_request *request);
 
-/* Grows with each change of users and roles; 0: they do not count. */
+/* Returns a number that grows with each change of users and roles, or 0 while authentication is
+ * disabled. */
 uint64_t guard_revision(const struct api *api);
 
 /* Ends the call with a refusal. */

@@ -43,7 +43,8 @@ static void hash_send(struct unary *unary, const struct hashing *hashing)
     reply_message(unary->call, unary->request.revision, &response.base);
 }
 
-/* Asks for the keys from next on. Members are compared as they are, so each answers for itself. */
+/* Reads the next page. The read is serializable, because the purpose is to compare the local stores
+ * of the members. */
 static void page_read(struct unary *unary)
 {
     const struct hashing *hashing = unary->user;
@@ -73,6 +74,7 @@ static void page_answer(struct unary *unary)
     }
     struct bytes last = range->items[range->count - 1].key;
     CHECK(last.size < sizeof hashing->next);
+    /* The smallest key after last is last with a NUL byte appended. */
     memcpy(hashing->next, last.data, last.size);
     hashing->next[last.size] = 0;
     hashing->next_size = last.size + 1;

@@ -6,7 +6,8 @@
 
 enum { MALFORMED = 0, SERVING = 1, SERVICE_UNKNOWN = 3 };
 
-/* The name of the whole server is empty. MALFORMED: the call was ended. */
+/* Returns the status of the requested service. The only known one is the whole server, whose name
+ * is empty. MALFORMED: the call was ended. */
 static uint32_t status_of(struct rpc_call *call, struct bytes message)
 {
     struct arena arena = {0};
@@ -38,7 +39,8 @@ static void check(struct rpc_call *call, struct bytes message)
     }
 }
 
-/* Stays open: a change would follow. */
+/* Sends the status once. The call stays open for changes, as the protocol demands, although there
+ * are none. */
 static void watch(struct rpc_call *call, struct bytes message)
 {
     uint32_t status = status_of(call, message);

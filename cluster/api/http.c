@@ -16,7 +16,9 @@
 struct http_response {
     const char *type;
     struct buf body;
-    const char *read_failure; /* the body if a read fails; NULL: success needs no read */
+    /* If set, status 200 is sent only after a read barrier has passed, and this is the body if it
+     * fails. NULL: no barrier is needed. */
+    const char *read_failure;
 };
 
 /* ---- queries ---- */
@@ -39,12 +41,15 @@ static bool query_has(struct bytes query, const char *name, const char *value)
 
 /* ---- checks ---- */
 
+/* A member that responds at all can read its own store. */
 static bool reads(const struct kv_status *status)
 {
     (void)status;
     return true;
 }
 
+/* Returns false if the store has failed or is damaged. An error while space is short does not
+ * count. */
 static bool is_sound(const struct kv_status *status)
 {
     return (status->last_error[0] == '\0' || status->no_space) && !status->damage.is_damaged &&

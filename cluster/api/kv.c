@@ -7,8 +7,8 @@
 #include "cluster/member/node.h"
 #include "proto/request.h"
 
-#define WHOLE_SIZE_MAX (512 * KIB) /* an answer up to this is written at once, */
-#define PART_SIZE (256 * KIB)      /* a larger one in parts of about this */
+#define WHOLE_SIZE_MAX (512 * KIB) /* a response up to this size is encoded at once */
+#define PART_SIZE (256 * KIB)      /* a larger one is encoded in parts of about this size */
 #define ANSWER_SIZE_MAX INT32_MAX  /* clients take no more */
 
 /* ---- answers ---- */
@@ -101,6 +101,8 @@ static void range_submit(struct unary *unary)
     enum err_code code = range_decode(&decoder, unary->message, range);
     if (range->revision < 0) /* as in etcd */
         range->revision = 0;
+    /* Only intervals at the newest revision are cached. With known_revision, the kv reports
+     * is_unchanged instead of the keys if the cached response still holds (range_cache.h). */
     if (code == ERR_OK && cache && range->range_end.size && !range->revision) {
         const struct range_cache_entry *kept = range_cache_find(cache, unary->message);
         range->known_revision = kept ? kept->revision : 0;
@@ -116,8 +118,8 @@ static void body_send(struct unary *unary, kv_rev revision, struct blob *body)
     rpc_finish(unary->call, GRPC_OK, NULL);
 }
 
-/* Sends the answer that was kept, which may be a later one by now, or reads anew where it has gone
- * meanwhile. */
+/* Sends the cached response after the kv has reported is_unchanged. Another call may have replaced
+ * it by a newer one meanwhile, which is as good. If it was evicted, the range is read again. */
 static void unchanged_answer(struct unary *unary)
 {
     struct range_cache_entry *kept = range_cache_find(unary->api->range_cache, unary->message);
@@ -222,6 +224,9 @@ static void compact(struct rpc_call *call, struct bytes message)
     struct decoder decoder = decoder_of_client(&unary->arena, &err);
     struct kv_compact *request = &unary->request.compact;
     enum err_code code = compact_decode(&decoder, unary->message, request);
+    /* By default, a client's compaction only hides old revisions from etcd's clients, and the
+     * filesystem keeps its history. It deletes them only with the setting client_compaction, and
+     * only if the revision is above what clients have compacted already. */
     request->for_clients =
         !deletes_compacted(unary->api) || request->revision <= reply_floor(unary->api);
     unary_submit_decoded(unary, code, &err);

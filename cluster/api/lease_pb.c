@@ -27,7 +27,7 @@ static void revoked_answer(struct unary *unary)
     reply_message(unary->call, unary->request.revision, NULL);
 }
 
-/* Of a lease that is missing the time is -1. */
+/* For a lease that does not exist, the response has a TTL of -1 instead of an error, as in etcd. */
 static void time_answer(struct unary *unary)
 {
     const struct kv_lease_result *leased = &unary->request.leased;
@@ -101,7 +101,7 @@ static void leases(struct rpc_call *call, struct bytes message)
 struct stream {
     struct rpc_call *call; /* NULL: it has ended */
     struct api *api;
-    struct list waiting; /* keep_alive */
+    struct list waiting; /* of struct keep_alive: the requests in progress */
     size_t count;
     bool is_half_closed;
 };
@@ -124,6 +124,8 @@ static void stream_check_end(struct stream *stream)
         rpc_finish(stream->call, GRPC_OK, NULL);
 }
 
+/* Returns true if the stream has its equal share of KEEP_ALIVES_MAX in progress, or if its client
+ * does not read the responses. */
 static bool stream_is_full(const struct stream *stream)
 {
     return stream->count * stream->api->busy_keep_alive_streams >= KEEP_ALIVES_MAX ||
@@ -136,7 +138,7 @@ static void stream_resume(struct rpc_call *call)
         rpc_resume(call);
 }
 
-/* Of a lease that is missing the time is 0. */
+/* For a lease that does not exist, the response has a TTL of 0 instead of an error, as in etcd. */
 static void kept_send(struct stream *stream, const struct kv_request *request)
 {
     struct buf answer = {0};
@@ -149,8 +151,8 @@ static void kept_send(struct stream *stream, const struct kv_request *request)
     buf_release(&answer);
 }
 
-/* Behind the end of its stream, which may be that of the whole api, nothing but the request is
- * left. */
+/* If the call has ended, the api may have been freed as well, so stream->api is used only while
+ * stream->call is set. */
 static void on_kept(struct kv_request *request, enum err_code code)
 {
     struct keep_alive *keep = container_of(request, struct keep_alive, request);

@@ -1,3 +1,11 @@
+/* The steps of a contender (lock_contender.h). Each submits one request, and contender->next
+ * continues with its result.
+ *
+ * enter creates the key, after a lease was granted if the client has none. If that key is the
+ * oldest, the contender wins at once. Otherwise look finds the key just before it, a watch waits
+ * for that key's deletion, and look runs again. When no older key is left, on_own checks that the
+ * contender's own key still exists, and it wins. After a failure, or when the client has gone,
+ * leave deletes the key. */
 #include "cluster/api/lock_contender.h"
 
 #include <inttypes.h>
@@ -26,7 +34,7 @@ static void lock_contender_free(struct lock_contender *contender)
 
 static void on_left(struct kv_request *request, enum err_code code)
 {
-    (void)code; /* else the key goes with its lease */
+    (void)code; /* if the delete has failed, the key ends with its lease */
     lock_contender_free(container_of(request, struct lock_contender, request));
 }
 
@@ -72,8 +80,8 @@ static void win(struct lock_contender *contender)
 
 /* ---- steps: each asks, and next goes on with the answer ---- */
 
-/* The key's create revision is known as soon as it is there, so that it can be deleted whoever
- * leaves when. */
+/* Records the create revision of the key. This runs even if the client has gone, because leave
+ * needs it to delete the key. */
 static void note_entered(struct lock_contender *contender)
 {
     const struct kv_txn_result *txn = &contender->request.result.txn;
@@ -131,7 +139,9 @@ static void enter(struct lock_contender *contender)
     memcpy(key + contender->prefix.size, id, (size_t)size);
     contender->key = bytes_of(key, contender->prefix.size + (size_t)size);
     contender->compare = (struct kv_compare){.key = contender->key, .target = KV_COMPARE_CREATE};
-    struct kv_op *ops = contender->ops; /* put, first; or own, first */
+    /* If the key is new, the txn puts it and reads the oldest key (ops). If it exists, the txn
+     * reads it and the oldest key (failure). */
+    struct kv_op *ops = contender->ops;
     struct kv_request *request = prepare(contender, KV_TXN, on_entered);
     ops[0] = (struct kv_op){
         .kind = KV_OP_PUT,
@@ -158,7 +168,8 @@ static void on_proclaimed(struct lock_contender *contender)
         fail(contender, GRPC_UNKNOWN, "election: not leader");
 }
 
-/* The key was there with another value. */
+/* Writes the contender's value to a key that existed with another one, as when a candidate
+ * campaigns again with the same lease. ops[0] is still the put of enter. */
 static void proclaim(struct lock_contender *contender)
 {
     struct kv_request *request = prepare(contender, KV_TXN, on_proclaimed);
@@ -209,7 +220,8 @@ static void on_deleted(struct kv_watch *watch, const struct kv_event *const *eve
     kv_unwatch(contender->kv, watch);
 }
 
-/* Whatever ended it: what is there now counts. */
+/* Looks again at the keys after the awaited deletion, which ends the watch with CANCELED, or after
+ * a compaction, which may have hidden that deletion. */
 static void on_watch_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_revision)
 {
     struct lock_contender *contender = container_of(watch, struct lock_contender, watch);
@@ -228,12 +240,14 @@ static void on_watch_ended(struct kv_watch *watch, enum err_code code, kv_rev co
 static void on_looked(struct lock_contender *contender)
 {
     const struct kv_range_result *before = &contender->request.result.range;
-    if (before->count == 0) { /* it is the first now, if it is still there */
+    if (before->count == 0) { /* no older key is left; its own may have expired meanwhile */
         struct kv_request *request = prepare(contender, KV_RANGE, on_own);
         request->range = (struct kv_range){.key = contender->key};
         kv_submit(contender->kv, request);
         return;
     }
+    /* This is about what the arena holds during the wait: key, prefix and prefix_end have nearly
+     * the same size. */
     size_t size = contender->name.size + 3 * contender->key.size + contender->value.size;
     if (!contender->charge.api && !watch_quota_charge(contender->call, size, &contender->charge)) {
         char text[REPLY_TEXT_SIZE];
@@ -322,7 +336,8 @@ void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes
     kv_submit(contender->kv, request);
 }
 
-/* A request is not canceled: it may be the one that creates the key. */
+/* A request in flight is not canceled, because it may be the one that creates the key. on_done
+ * deletes the key when it has the result. */
 void lock_contender_ended(struct rpc_call *call)
 {
     struct lock_contender *contender = *rpc_user(call);

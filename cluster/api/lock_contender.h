@@ -16,7 +16,7 @@
 
 struct lock_contender {
     struct rpc_call *call; /* NULL: it has ended */
-    struct api *api;       /* gone with call, perhaps */
+    struct api *api;       /* may have been freed once call is NULL */
     struct kv *kv;
     struct bytes name, prefix, prefix_end, key, value; /* in arena */
     int64_t lease;
@@ -24,10 +24,10 @@ struct lock_contender {
     kv_rev revision; /* of the answer */
     /* sends the answer; the contender is freed when it returns */
     void (*won)(struct lock_contender *contender);
-    /* its own */
+    /* private */
     struct arena arena;
-    struct guard guard;               /* who asks; */
-    const struct auth_client *client; /* for requests */
+    struct guard guard;               /* the authenticated client */
+    const struct auth_client *client; /* points into guard; NULL: its requests are not checked */
     struct kv_request request;
     void (*next)(struct lock_contender *contender);
     struct kv_compare compare;
@@ -43,7 +43,7 @@ void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes
 /* For struct rpc_method: the state of the call is the struct lock_contender, or NULL. */
 void lock_contender_ended(struct rpc_call *call);
 
-/* Fills in a range for the key below prefix that was created first, which has it. */
+/* Fills in a range that reads the oldest key below prefix, which is that of the lock's holder. */
 void lock_contender_first(struct bytes prefix, struct bytes prefix_end, struct kv_range *ret);
 /* "NAME/" and the end of what begins so, in the arena. */
 void lock_contender_prefix(struct arena *arena, struct bytes name, struct bytes *ret_prefix,

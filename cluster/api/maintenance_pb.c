@@ -63,7 +63,9 @@ static void alarm_changed(struct unary *unary)
     alarms_send(unary->call, &list);
 }
 
-/* The members raise and end their own alarms, so ending one of those has no effect. */
+/* Lists, raises or ends alarms. An entry is proposed only to raise a known kind, or to end an alarm
+ * that a client has raised. Members raise and end their own alarms, so a request to end one of
+ * those has no effect. */
 static void alarm_decide(struct unary *unary)
 {
     const Api__AlarmRequest *request = unary->user;

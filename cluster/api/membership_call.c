@@ -5,7 +5,8 @@
 
 #include "proto/base/mem.h"
 
-/* What etcd says where a leader refuses. kind 0: any. */
+/* etcd's errors for the refusals of the leader. The first row that matches the code and the kind of
+ * request counts; kind 0 matches any. */
 static const struct {
     const char *text;
     enum grpc_status status;

@@ -13,7 +13,8 @@ struct membership_call {
     void (*answer)(struct membership_call *change); /* after success, while there is a client */
 };
 
-/* Asks. member is copied. */
+/* Sends a copy of ask to the leader. After success, answer sends the response; a refusal ends the
+ * call with etcd's error. */
 void membership_call_begin(struct rpc_call *call, const struct node_ask *ask,
                            void (*answer)(struct membership_call *change));
 /* For struct rpc_method: the state of the call is the struct membership_call, or NULL. */

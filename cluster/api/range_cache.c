@@ -64,8 +64,8 @@ struct range_cache_entry *range_cache_find(struct range_cache *cache, struct byt
     return NULL;
 }
 
-/* Of a request and what tells its answer from earlier ones: each change has a new revision, or
- * there are fewer keys. */
+/* Returns a hash that identifies a response without encoding it. It covers the request, the newest
+ * revision among the keys, which a put raises, and their number, which a delete lowers. */
 static uint64_t hash_of_answer(struct bytes request, const struct kv_range_result *answer)
 {
     kv_rev newest = 0;
@@ -89,7 +89,7 @@ bool range_cache_is_wanted(struct range_cache *cache, struct bytes request,
     return false;
 }
 
-/* One without a body. */
+/* Adds an entry for request, without a body so far. */
 static struct range_cache_entry *answer_new(struct range_cache *cache, struct bytes request)
 {
     struct range_cache_entry *answer = mem_xzalloc(sizeof *answer + request.size);

@@ -34,7 +34,7 @@ struct range_cache_entry {
     struct list link; /* in the order of their use */
     uint64_t hash;
     struct bytes request;
-    kv_rev revision;   /* up to which it holds */
+    kv_rev revision;   /* the newest at which body is known to be right */
     struct blob *body; /* of the message, behind its header */
     int64_t used_ms;
 };
@@ -53,8 +53,8 @@ bool range_cache_is_wanted(struct range_cache *cache, struct bytes request,
 /* Keeps it, in the place of an older one. A reference is taken on body. */
 void range_cache_keep(struct range_cache *cache, struct bytes request, kv_rev revision,
                       struct blob *body);
-/* Throws away what is kept for request: it does not hold any more, and nobody is to ask again
- * whether it does. */
+/* Removes the entry of request after the range has changed, so that later requests are not checked
+ * against it in vain. */
 void range_cache_forget(struct range_cache *cache, struct bytes request);
 /* now_ms: monotonic; about once a second. */
 void range_cache_tick(struct range_cache *cache, int64_t now_ms);

@@ -114,6 +114,9 @@ static void on_read(struct unary *unary)
     }
     stream->sent_count += (int64_t)found->count;
     if (!found->more) {
+        /* If the limit was reached, the last read has only counted the keys, and there are more
+         * than were sent. Otherwise all were sent, unless the client has asked only for the
+         * count. */
         bool is_count = unary->request.range.count_only;
         chunk.total = is_count ? found->total : stream->sent_count;
         chunk.more = is_count && !stream->range.count_only;
@@ -125,8 +128,9 @@ static void on_read(struct unary *unary)
 
 /* ---- the request ---- */
 
-/* The budget does not count the request of a stream that has begun, so little of it may stay. The
- * bytes that are cut off change no comparison with a key. */
+/* Copies a bound of the range, cut to one byte more than the longest key. That changes no
+ * comparison with a key, and keeps the stream small: the memory budget no longer counts its request
+ * once a chunk was sent. */
 static struct bytes keep_bound(struct unary *unary, struct bytes bound)
 {
     if (bound.size > KEY_SIZE_MAX)

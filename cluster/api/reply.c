@@ -12,6 +12,8 @@
 static_assert(sizeof(((struct reply_header *)0)->data) >= 2 + 4 * (1 + VARINT_SIZE_MAX),
               "four numbers fit");
 
+/* Encodes a ResponseHeader as field 1 of a response. The field numbers are those of
+ * proto/schema/kv.proto. */
 static void header_write(uint64_t cluster_id, uint64_t member_id, kv_rev revision, uint64_t term,
                          struct reply_header *ret)
 {
@@ -27,7 +29,8 @@ static void header_write(uint64_t cluster_id, uint64_t member_id, kv_rev revisio
     ret->size = (size_t)(to - ret->data);
 }
 
-/* A status costs more than a small answer: with a node, it is asked for once. */
+/* kv_status_get costs more than a small response. With a node, it is therefore called only once,
+ * for the two ids, and the encoded header is reused until the revision or the term changes. */
 void reply_header(struct api *api, kv_rev revision, struct reply_header *ret)
 {
     if (api->node && api->cluster_id) {
@@ -154,7 +157,7 @@ void reply_malformed(struct rpc_call *call, const char *what)
 bool reply_is_leader_lost(const struct api *api)
 {
     if (api->node && raft_leader(node_raft(api->node)) != RAFT_NOBODY)
-        return false; /* saves the status */
+        return false; /* avoids the cost of kv_status_get */
     struct kv_status status;
     kv_status_get(api->kv, &status);
     return !status.has_quorum && status.quorum_lost_ns > REPLY_LEADER_LOST_NS;

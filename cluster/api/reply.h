@@ -40,7 +40,7 @@ void *reply_unpack(struct rpc_call *call, const struct ProtobufCMessageDescripto
 
 #define REPLY_TEXT_SIZE (ERR_TEXT_SIZE + 16)
 
-/* What etcd says where a kv says code and err (which may be NULL); code is not OK. */
+/* Returns etcd's status and text for an error of the kv. code is not OK; err may be NULL. */
 enum grpc_status reply_error(enum err_code code, const struct err *err,
                              char ret_text[REPLY_TEXT_SIZE]);
 /* Ends the call with it. */
@@ -57,10 +57,11 @@ bool reply_require_leader(struct rpc_call *call);
 /* Returns true if the client of the call asked for that. */
 bool reply_wants_leader(const struct rpc_call *call);
 
-/* of a stream; then it waits until its client has taken it */
+/* A stream with more unsent bytes than this pauses until its client has read them. */
 #define REPLY_UNSENT_MAX (4 * RPC_UNSENT_LOW)
 
-/* Something was sent outside of a method. */
+/* Has the server write its output. Call it after sending from outside a method's callback, such as
+ * from that of a kv request. */
 static inline void reply_flush(const struct api *api)
 {
     if (api->flush)

@@ -8,6 +8,8 @@ static void add_range(struct request_info *info, const struct kv_range *range)
 {
     if (range->revision > 0 && range->revision < info->oldest)
         info->oldest = range->revision;
+    /* An interval may have a long response, unless it is only counted, or is bounded by size or by
+     * a small limit. */
     info->is_large |= range->range_end.size && !range->count_only && !range->size_max &&
                       (range->limit <= 0 || range->limit > RANGE_CHUNK_ROWS);
     info->is_inside |= system_is_inside(range->key);

@@ -11,7 +11,7 @@ struct request_info {
     bool is_of_fleet; /* it names a record of client mounts (proto/fleet_range.h) */
 };
 
-/* Of a range or a txn; of another request nothing holds. */
+/* For a request that is neither a range nor a txn, all flags are false and oldest is INT64_MAX. */
 struct request_info request_info_of(const struct kv_request *request);
 
 #endif

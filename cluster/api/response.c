@@ -1,5 +1,9 @@
-/* The size of nested messages is recomputed at each level. Transactions are nested at most
- * TXN_DEPTH_MAX deep. */
+/* Encodes the responses of the KV service (response.h). The literal numbers are the field numbers
+ * of proto/schema/kv.proto; etcd lacks those from 100 on.
+ *
+ * Protobuf puts the size of a message before its content, so the *_size functions must agree with
+ * those that write. The size of nested messages is recomputed at each level. Transactions are
+ * nested at most TXN_DEPTH_MAX deep. */
 #include "cluster/api/response.h"
 
 #include "proto/base/wire.h"
@@ -72,7 +76,8 @@ static bool changes(const struct kv_op_result *result)
     return false;
 }
 
-/* Returns what the header of the next answer says. What is nested moves the place itself. */
+/* Advances place over result, and returns the revision for its header. A nested txn gets 0, and its
+ * own operations advance place later. */
 static uint64_t place_pass(struct response_place *place, const struct kv_op_result *result)
 {
     if (result->kind == KV_OP_TXN)
@@ -226,7 +231,8 @@ __attribute__((always_inline)) static inline void prefetch(struct bytes value)
         __builtin_prefetch(value.data + at, 0, 2);
 }
 
-/* Returns false at the end. */
+/* Writes the next piece: the start of the response, one key and value, the end of a range, or the
+ * start of a txn's next operation. Returns false at the end. */
 static bool piece_write(struct response_writer *writer, struct out *out)
 {
     struct response_frame *frame = writer->depth ? &writer->frames[writer->depth - 1] : NULL;
@@ -266,6 +272,7 @@ void response_begin(struct response_writer *writer, const struct kv_op_result *r
 
 struct blob *response_next(struct response_writer *writer, size_t size)
 {
+    /* A first pass on a copy of the writer only counts, so that the blob has the exact size. */
     struct response_writer ahead = *writer;
     struct out count = {0}, out = {0};
     while (count.size < size && piece_write(&ahead, &count))

@@ -13,21 +13,23 @@ uint8_t *item_write(uint8_t *to, const struct kv_item *item);
 /* ---- the answer to a request: RangeResponse, PutResponse, DeleteRangeResponse, TxnResponse,
  * RenameResponse ---- */
 
-/* Behind its header. revision: of the store, after it. */
+/* Returns the size of the whole response, including header, which is an encoded reply_header or
+ * empty. revision is that of the store after the request. */
 size_t response_size(const struct kv_op_result *result, struct bytes header, kv_rev revision);
 
+/* A txn that is being written, and the index of its next result. */
 struct response_frame {
     const struct kv_txn_result *txn;
     size_t next;
 };
 
-/* What the header of an answer inside of a txn says. */
+/* Determines the revision in the header of each response inside a txn. */
 struct response_place {
     kv_rev before;    /* revision of the store before the txn */
-    bool has_changed; /* something, up to here */
+    bool has_changed; /* one of the operations so far has changed the store */
 };
 
-/* Where writing stands. Borrows result and header. */
+/* The position in a response that is written in parts. Borrows result and header. */
 struct response_writer {
     const struct kv_op_result *result; /* until it has begun */
     struct bytes header;
@@ -37,7 +39,8 @@ struct response_writer {
     const struct kv_item *items;
     size_t items_left;
     uint32_t items_field;
-    const struct kv_range_result *tail; /* behind the items */
+    /* the range whose "more" and count follow the items; or NULL */
+    const struct kv_range_result *tail;
 };
 
 void response_begin(struct response_writer *writer, const struct kv_op_result *result,

@@ -89,6 +89,8 @@ static void snapshot(struct rpc_call *call, struct bytes message)
                                 .current = {.kind = KV_CURRENT, .done = on_current},
                                 .receiver = {on_chunk, on_failed}};
     kv_status_get(api->kv, &status);
+    /* The read barrier is skipped if the quorum has been missing for longer than a request would
+     * wait. If the barrier fails, the backup starts too. */
     if (status.quorum_lost_ns < TIMEO_DEFAULT_MS * NS_PER_MS)
         kv_submit(api->kv, &sending->current);
     else

@@ -22,7 +22,9 @@ static void unary_free(struct unary *unary)
     free(unary);
 }
 
-/* Reads that find no leader show in the writes beside them. */
+/* Returns true for a write that has no result, as when there is no leader or it has timed out. A
+ * refusal by the store is a result. Reads are not counted, because the same failures show in the
+ * writes. */
 static bool is_failed_write(const struct unary *unary)
 {
     enum kv_kind kind = unary->request.kind;
@@ -39,6 +41,8 @@ static void finish(struct unary *unary)
         unary->answer(unary);
     else
         reply_fail(unary->call, unary->code, &unary->request.err);
+    /* answer may have continued the call with further parts, another request, or a job of a
+     * worker. */
     if (!unary->more && !unary->request.owner && !unary->works_for)
         unary_free(unary);
     reply_flush(api);
@@ -138,7 +142,8 @@ static bool is_left_to_store(const struct unary *unary)
     return unary->request.kind == KV_TXN && node && node_membership(node)->level >= LEVEL_MOUNTS;
 }
 
-/* What is wrong with a request itself is reported first. */
+/* An invalid request does not count as compacted, so that its client gets the error of the
+ * validation, which comes first. */
 bool unary_is_compacted(const struct unary *unary, kv_rev oldest)
 {
     return oldest != INT64_MAX && !rpc_is_trusted(unary->call) && !is_left_to_store(unary) &&
@@ -170,7 +175,8 @@ void unary_turn(struct rpc_call *call)
 
 /* ---- ranges that their client may not read ---- */
 
-/* The right may be so new that this member does not know it yet. */
+/* Checks the permission for a deferred range again, now that this member is current, and reads the
+ * range or refuses it. */
 static void on_current(struct kv_request *request, enum err_code code)
 {
     struct unary *unary = container_of(request, struct unary, request);
@@ -193,8 +199,10 @@ static void on_current(struct kv_request *request, enum err_code code)
     reply_flush(api);
 }
 
-/* Returns true for a range that is not to be read before it is certain that its client may: whoever
- * may not costs nothing. Where the local state counts, it is read, and judged then. */
+/* If the client lacks the permission for a linearizable range, replaces the request by a read
+ * barrier and returns true. The permission may be in an entry that this member has yet to apply, so
+ * it cannot refuse at once. Nor does it read the range first, which would let any user cause
+ * expensive reads. A serializable range does not wait: it is read, and checked in on_done. */
 static bool defer_denied_range(struct unary *unary)
 {
     struct kv_request *request = &unary->request;
@@ -219,8 +227,10 @@ void unary_submit(struct unary *unary)
         return;
     }
     unary->was_submitted = true;
+    /* If too many large responses are in progress, unary_turn submits the request later. */
     if (info.is_large && !rpc_enter(unary->call))
         return;
+    /* unary_again has cleared the user, unless the service has set another. */
     if (!unary->request.client)
         guard_set_user(unary->api, &unary->guard, &unary->request);
     if (!defer_denied_range(unary))
@@ -252,7 +262,7 @@ static void job_run(struct worker_job *job)
     unary->work(unary);
 }
 
-/* The api may be gone with its clients; access is not. */
+/* The api may have been freed if the call has ended, but works_for is still valid. */
 static void job_done(struct worker_job *job)
 {
     struct unary *unary = container_of(job, struct unary, job);

@@ -18,21 +18,24 @@ struct unary {
     struct bytes message; /* a copy: what is decoded borrows from it */
     struct arena arena;   /* what the request lives in */
     struct kv_request request;
-    /* Sends what request has answered. It runs while there is a client, after success and after
-     * accepted. */
+    /* Sends the response for the result of request. Runs only if the client is still there, and the
+     * request has succeeded or has failed with the code in accepted. */
     void (*answer)(struct unary *unary);
-    enum err_code accepted;    /* an error that is an answer; OK: none */
+    enum err_code accepted;    /* an error for which answer runs too; OK: none */
     enum err_code code;        /* how request ended */
     struct settle_wait settle; /* until programs on this host see what it has changed */
     /* Set by answer when it sent only the beginning: sends or requests the next part each time that
      * the client has taken the one before, and is NULL again after the last. */
     void (*more)(struct unary *unary);
-    bool was_submitted;            /* once: further requests are the service's own */
-    struct guard guard;            /* who asks; */
-    bool is_for_all;               /* whoever that is, and whatever token it shows */
+    /* Set by the first unary_submit. Later requests of the call skip authentication and the checks
+     * of try_reject. */
+    bool was_submitted;
+    struct guard guard;            /* the authenticated client */
+    bool is_for_all;               /* the call is served even without valid credentials */
     const struct kv_range *unread; /* see defer_denied_range; in arena */
-    bool was_old;                  /* it was asked for again, as who the client is now */
-    struct worker_job job;         /* see unary_work */
+    /* the request was refused for outdated credentials; it is repeated at most once */
+    bool was_old;
+    struct worker_job job; /* see unary_work */
     void (*work)(struct unary *unary), (*worked)(struct unary *unary);
     struct access *works_for; /* while job is in flight */
     void *user;               /* the service's; in arena */
@@ -46,8 +49,8 @@ struct unary *unary_new(struct rpc_call *call, struct bytes message, enum kv_kin
 void *unary_unpack(struct unary *unary, const struct ProtobufCMessageDescriptor *type,
                    struct bytes message);
 void unary_submit(struct unary *unary);
-/* The same once the request was decoded; code and err: how that went. A message that cannot be read
- * ends the call. */
+/* Submits the request if code, the result of decoding it, is OK. Otherwise ends the call as
+ * malformed, with the text of err. */
 void unary_submit_decoded(struct unary *unary, enum err_code code, const struct err *err);
 /* In answer: prepares another request, to be filled in and submitted; what the one before has
  * answered is gone. */
@@ -59,9 +62,10 @@ bool unary_is_compacted(const struct unary *unary, kv_rev oldest);
  * too many wait for that; the call was ended. */
 bool unary_work(struct unary *unary, void (*work)(struct unary *unary),
                 void (*worked)(struct unary *unary));
-/* Not in answer: frees what belongs to a call that was ended. */
+/* Frees unary after the caller has ended its call. Do not call it in answer, after which unary is
+ * freed anyway. */
 void unary_drop(struct unary *unary);
-/* These end the call without a request. what: why the message cannot be read. */
+/* These end the call without a request, and free unary. what: why the message cannot be read. */
 void unary_fail(struct unary *unary, const struct err *err);
 void unary_end(struct unary *unary, enum grpc_status status, const char *text);
 void unary_malformed(struct unary *unary, const char *what);

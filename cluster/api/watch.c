@@ -1,12 +1,13 @@
-/* etcdserverpb.Watch: a stream has any number of watches, each of them one of the kv's.
+/* etcdserverpb.Watch. A stream has any number of watches, and each is one kv_watch.
  *
- * A client that does not take what it is sent has all its watches paused: they hold their places,
- * and nothing is kept for them. They go on where they stood when it has taken it.
+ * If a client does not read, all its watches are paused. They keep their positions, and no events
+ * are queued for them. They continue from there when the client has read.
  *
- * Progress that a client asks for is about all its watches at once: each of them is asked, and the
- * lowest revision is told when the last one has answered. A watch that was created meanwhile is
- * asked too. Clients resume after the revision of a progress notification, so none is sent that
- * lies before the start of a watch or before an event that it has received.
+ * A client's progress request concerns all its watches. Each is asked for its revision, also one
+ * that is created meanwhile, and the lowest is sent when all have reported. Separately, a watch
+ * that wants it gets a periodic notification of its own. Clients resume after the revision of a
+ * notification, so none is sent that lies before the start of a watch or before an event that it
+ * has received.
  *
  * Clients match the responses to their create requests by order. The kv creates a watch a moment
  * later, so responses to later requests are held until then. */
@@ -61,9 +62,10 @@ struct stream {
     int64_t next_id, next_progress_ms;
     size_t watches_peak, unread_requests;
     bool is_paused, wants_leader;
-    /* progress of all */
-    size_t unanswered; /* watches that were asked */
-    kv_rev lowest;
+    /* The client's progress request. is_asked: one is in progress. is_asked_again: another has
+     * arrived meanwhile, and starts afterwards. */
+    size_t unanswered; /* watches that were asked and have not reported yet */
+    kv_rev lowest;     /* of the revisions that were reported so far */
     bool is_asked, is_asked_again;
     /* the established user, and the guard_revision at which its watches were last authorized */
     struct arena arena;
@@ -82,9 +84,10 @@ struct watching {
     kv_rev position; /* progress below this would make its client repeat events */
     bool is_created, wants_fragments, wants_progress;
     bool is_closing;
-    bool was_told;               /* something since progress was due last */
-    bool is_due;                 /* progress of its own was asked for */
-    bool is_asked, has_answered; /* about progress of all */
+    /* it has had events since the last periodic notification was due */
+    bool was_told;
+    bool is_due;                 /* its periodic notification is to be sent */
+    bool is_asked, has_answered; /* for the client's progress request */
 };
 
 /* ---- answers ---- */
@@ -142,6 +145,7 @@ static void send_held(struct watching *watching)
         stream->creating = NULL;
 }
 
+/* etcd refuses a create request with a response that is both "created" and "canceled". */
 static struct head refusal_head(const char *reason)
 {
     return (struct head){.id = NO_WATCH, .created = true, .canceled = true, .reason = reason};
@@ -272,7 +276,8 @@ static void on_created(struct kv_watch *watch, kv_rev revision)
     reply_flush(stream->api);
 }
 
-/* Cuts what is larger than a client may take into messages; never an event. */
+/* Sends events as several responses, each below REQUEST_SIZE_MAX unless a single event is larger.
+ * All but the last are marked as fragments. */
 static void send_fragments(struct stream *stream, struct head *head,
                            const struct kv_event *const *events, size_t count)
 {
@@ -355,7 +360,10 @@ static void denial_write(enum auth_refusal refusal, char ret[DENIAL_SIZE])
     snprintf(ret, DENIAL_SIZE, "rpc error: code = %s desc = %s", name, text);
 }
 
-/* Reports why the kv has ended a watch. */
+/* Reports why the kv has ended a watch. If the member stops, the whole stream fails. After a
+ * compaction, the client gets "created", unless it has that already, and then "canceled" with the
+ * revision. Damage cancels a running watch by its id. Anything else is sent as a refused
+ * creation. */
 static void end_send(struct watching *watching, enum err_code code, kv_rev compact_revision)
 {
     struct stream *stream = watching->stream;
@@ -381,6 +389,8 @@ static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_
     struct watching *watching = container_of(watch, struct watching, watch);
     struct stream *stream = watching->stream;
     if (stream) {
+        /* A canceled watch has had its last response, unless the client still waits for that to its
+         * create request. */
         if (!watching->is_closing || !watching->is_created)
             end_send(watching, code, compact_revision);
         send_held(watching);
@@ -411,7 +421,8 @@ static struct watching *find(const struct stream *stream, int64_t id)
     return NULL;
 }
 
-/* Picks an id unless the client has; its own may be in the way. Returns false if it is in use. */
+/* Picks a free id if *id is 0, skipping those that the client has chosen. Returns false if the
+ * client's own id is in use. */
 static bool id_pick(struct stream *stream, int64_t *id)
 {
     if (*id)
@@ -478,6 +489,8 @@ static bool create_admit(struct stream *stream, struct watch_request *request)
     enum auth_refusal refusal = authenticate(stream);
     if (!refusal)
         refusal = authorize(stream, &request->watch);
+    /* With a node, authorize has decided on access to the system range, so the kv need not refuse
+     * it. */
     request->watch.privileged = stream->guard.is_trusted || stream->api->node;
     enum err_code code = kv_validate_watch(&request->watch, &err);
     if (refusal || code == ERR_DENIED) {
@@ -514,6 +527,8 @@ static void create(struct stream *stream, struct watch_request *request)
         return;
     kv_rev floor =
         watch->start_revision && !rpc_is_trusted(stream->call) ? reply_floor(stream->api) : 0;
+    /* The store may still have revisions that clients have compacted, so the kv would not refuse
+     * them. Only trusted clients may watch those. */
     if (watch->start_revision < floor) {
         send_in_order(stream, &(struct head){.id = request->id, .created = true});
         send_in_order(
@@ -628,7 +643,8 @@ static void authorize_again(struct stream *stream, uint64_t revision)
     }
 }
 
-/* Watches that were told nothing since the last time are asked where they are. */
+/* Once per interval, requests a progress notification for each watch that wants one and has had no
+ * events in that interval. */
 static void stream_tick(struct stream *stream, int64_t now_ms)
 {
     int64_t interval_ms = stream->api->progress_ms ? stream->api->progress_ms : PROGRESS_MS;
@@ -658,7 +674,7 @@ void api_tick(struct api *api, int64_t now_ms)
         range_cache_tick(api->range_cache, now_ms);
     if (!api->watch_streams)
         return;
-    event_cache_release(&api->watch_streams->cache); /* it serves within moments */
+    event_cache_release(&api->watch_streams->cache); /* entries are reused only briefly */
     uint64_t auth_revision = guard_revision(api);
     bool is_lost = reply_is_leader_lost(api);
     LIST_FOR_EACH(link, &api->watch_streams->streams) {

@@ -30,6 +30,7 @@ static const struct keyring_entry *find(const struct keyring *ring,
     return NULL;
 }
 
+/* Drops the entry with the lowest rank, the oldest among equals, but never the newest entry. */
 static void drop_one(struct keyring *ring)
 {
     size_t dropped = 0, newest = ring->count - 1;

@@ -19,7 +19,9 @@ struct keyring_entry {
     struct key_secret secret;
     struct member_key fingerprint;
     struct member_key certificate; /* the key of the certificate that it was generated for */
-    uint32_t rank;                 /* higher: recorded more recently; 0: never */
+    /* Orders the keys by when the membership last had them for this member. Higher is more recent;
+     * 0: never. */
+    uint32_t rank;
 };
 
 /* The owner embeds this, and fills it with what was saved. */

@@ -1,3 +1,14 @@
+/* TLS over the streams of another net (net_tls.h). Each stream has an SSL object that reads and
+ * writes memory (tls_pipe.h). Its "owner" is the handler of the layer above.
+ *
+ * To "greet" is to run the handshake, and between members also the exchange of key proofs
+ * (tls_identity.h). An accepted stream is passed to the acceptor only after that. Until then it is
+ * in the list greeting. With want_turn, it first passes through two others: silent until its first
+ * byte arrives, and queued until net_tls_turn starts its handshake. The later steps of that
+ * handshake wait for a turn too, in deferred.
+ *
+ * To "sort" a stream is to tell from its first bytes whether the other side uses TLS or plaintext.
+ * Only a net with keys does that. */
 #include "cluster/net/net_tls.h"
 
 #include <openssl/err.h>
@@ -23,7 +34,7 @@ struct tls {
     struct net net;
     struct net *below;
     struct tls_context *server, *client;
-    struct tls_identity *identity; /* in their place, if the net knows keys */
+    struct tls_identity *identity; /* replaces server and client if the net has keys */
     struct list greeting;          /* accepted streams whose handshake is under way, oldest first */
     size_t greeting_count;
     size_t reclaimed_count; /* free places in greeting that stalled handshakes had */
@@ -55,9 +66,10 @@ struct partial_proof {
 struct tls_stream {
     struct tls *tls;
     struct net_stream *below;
-    SSL *ssl;                      /* NULL: plain text, or not known yet */
-    struct tls_pipe pipe;          /* of ssl. out: encrypted, and not taken by the net below yet */
-    struct buf first;              /* what came first, until FIRST_SIZE bytes are there */
+    SSL *ssl;             /* NULL: plain text, or not known yet */
+    struct tls_pipe pipe; /* of ssl. out: encrypted, and not taken by the net below yet */
+    /* received bytes that wait: for FIRST_SIZE of them to sort the stream, or for a turn */
+    struct buf first;
     struct member_key expected;    /* of the other side; zeros: any */
     struct net_keys proved;        /* by the other side */
     struct partial_proof *partial; /* NULL: this side has not sent its own proof */
@@ -65,7 +77,7 @@ struct tls_stream {
     struct tls_listener *listener; /* while it greets */
     struct list link;              /* in silent, queued or greeting */
     int64_t since_ms;              /* in that list */
-    struct list deferred;          /* its bytes wait in first */
+    struct list deferred;          /* in tls.deferred; its bytes wait in first */
     bool is_waiting;               /* it is in silent or queued */
     struct buf early;              /* written before the handshake was done */
     struct err why;                /* why it ends, where the net below cannot know */
@@ -84,6 +96,8 @@ static struct tls_stream *stream_of(const struct net_stream *stream)
 {
     return (struct tls_stream *)(uintptr_t)stream;
 }
+/* Returns the stream as the opaque handle of the interface net.h, which this file calls the
+ * door. */
 static struct net_stream *door_of(struct tls_stream *stream)
 {
     return (struct net_stream *)stream;
@@ -97,6 +111,8 @@ static void listener_unref(struct tls_listener *listener)
         free(listener);
 }
 
+/* Removes an accepted stream from the lists of handshakes. That may free a place for a queued
+ * one. */
 static void leave_greeting(struct tls_stream *stream)
 {
     if (!stream->listener)
@@ -211,7 +227,8 @@ static void refuse(struct tls_stream *stream)
     refuse_for(stream, why);
 }
 
-/* Shows a client that has proved itself to the acceptor. Returns false if it is not wanted. */
+/* Passes an accepted stream to the acceptor after its handshake. Returns false, and ends the
+ * stream, if it is not wanted. Does nothing for an outgoing stream. */
 static bool welcome(struct tls_stream *stream)
 {
     struct tls_listener *listener = stream->listener;
@@ -436,7 +453,8 @@ static void begin_accepting(struct tls_stream *stream)
     begin_tls(stream, stream->tls->server);
     SSL_set_accept_state(stream->ssl);
     if (stream->tls->want_turn)
-        SSL_set_mode(stream->ssl, SSL_MODE_RELEASE_BUFFERS); /* such peers are many */
+        /* saves memory on many idle connections */
+        SSL_set_mode(stream->ssl, SSL_MODE_RELEASE_BUFFERS);
     stream->is_sorted = true;
 }
 
@@ -484,7 +502,9 @@ static void abort_older(struct list *list, int64_t since_ms)
         give_up(stream, "the TLS handshake timed out");
 }
 
-/* In a long queue, the oldest client is about to give up, and would do so during its handshake. */
+/* Returns the stream whose handshake starts next: normally the oldest. It is the newest for a place
+ * that a stalled handshake had, because the oldest may stall too, and while the queue is long,
+ * because the oldest client would give up during its handshake. */
 static struct tls_stream *next_queued(struct tls *tls, int64_t now_ms)
 {
     struct tls_stream *first = oldest(&tls->queued);
@@ -608,6 +628,7 @@ static bool on_accepted(void *context, struct net_stream *below, struct net_hand
     } else {
         if (tls->greeting_count >= TLS_HANDSHAKES_MAX)
             give_up(oldest(&tls->greeting), "others wait");
+        /* A net with keys also accepts plaintext, so it waits for the first bytes (see sort). */
         if (!tls->net.key_calls)
             begin_accepting(stream);
         list_push_back(&tls->greeting, &stream->link);

@@ -187,6 +187,7 @@ static void set_up_server(SSL_CTX *openssl)
     CHECK(SSL_CTX_set_session_ticket_cb(openssl, NULL, check_ticket, NULL) == 1);
 }
 
+/* Accepts any certificate. The handshake still proves its key, which the caller compares. */
 static int take_any(X509_STORE_CTX *store, void *argument)
 {
     (void)store;

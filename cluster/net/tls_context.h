@@ -18,9 +18,9 @@
 
 /* Paths; copied. */
 struct tls_files {
-    const char *certificate, *key; /* who this side is; both NULL: nobody (clients may be) */
-    /* whose certificates of the other side are trusted. Servers: NULL lets everybody in; clients:
-     * NULL means the system's authorities */
+    const char *certificate, *key; /* of this side; a client may leave both NULL */
+    /* The CA certificates that the other side's certificate is checked against. NULL: a server
+     * requires no certificate, and a client uses the system's authorities. */
     const char *authority;
 };
 
@@ -59,7 +59,8 @@ struct tls_validity tls_context_validity(struct tls_context *context);
 
 /* Wants the server's certificate to be that of the host. */
 void tls_expect_host(SSL *ssl, const char *host);
-/* Appends what OpenSSL says of its last error, or of the certificate that was refused. */
+/* Writes to to why OpenSSL has refused the peer's certificate, or else its last error. room is the
+ * size of to. */
 void tls_explain(const SSL *ssl, char *to, size_t room);
 /* Tells which key the other side has proved. False: it has no certificate. */
 bool tls_peer_key(const SSL *ssl, struct member_key *ret);

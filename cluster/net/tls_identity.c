@@ -19,7 +19,7 @@ struct tls_identity {
     struct tls_context *current;
     struct tls_context *resolved; /* NULL: there is none, or its files cannot be used */
     struct keyring *ring;         /* borrowed; NULL: none */
-    struct member_key recorded;
+    struct member_key recorded;   /* the key that the membership has for this member */
     bool has_certificate;
     bool is_held_back;  /* resolved was chosen last */
     bool is_ring_stale; /* its last update has failed */
@@ -68,6 +68,8 @@ static bool can_prove(struct tls_context *context, const struct member_key *want
 struct tls_context *tls_identity_context(struct tls_identity *identity)
 {
     (void)tls_context_get(identity->current);
+    /* The previous certificate stays in use while it is the only one with the recorded key, because
+     * the other members would refuse the new one. */
     bool holds_back = identity->resolved && can_prove(identity->resolved, &identity->recorded) &&
                       !can_prove(identity->current, &identity->recorded);
     if (holds_back && !identity->is_held_back && identity->say)

@@ -1,3 +1,5 @@
+/* The context has one provider, which forwards to OpenSSL's default provider, but lists only the
+ * algorithms in selections (tls_library.h). */
 #include "cluster/net/tls_library.h"
 
 #include <openssl/core_dispatch.h>

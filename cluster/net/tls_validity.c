@@ -59,7 +59,9 @@ struct validity tls_validity_of_certificate(SSL_CTX *context)
     return first;
 }
 
-/* Adds the direct and indirect issuers of subject that are among trusted. */
+/* Adds the direct and indirect issuers of subject that are among trusted. ret also serves as the
+ * queue of the search: each certificate that is added becomes the subject in turn, until
+ * sk_X509_value returns NULL at the end. */
 static void add_issuers(X509 *subject, const STACK_OF(X509) * trusted, STACK_OF(X509) * ret)
 {
     for (int next = sk_X509_num(ret); subject; subject = sk_X509_value(ret, next++))

@@ -8,6 +8,7 @@
 #define BUCKET_BITS 12
 #define EVICTED_SIZE_MIN ((size_t)8 * KIB) /* closing a smaller connection gains nothing */
 #define DRAIN_PERIODS_MAX 16 /* a connection is slow if it needs longer to transfer its share */
+/* A response up to this size is never refused. */
 #define ALWAYS_SENT_SIZE 1024
 
 struct held_blob {
@@ -59,6 +60,8 @@ static bool is_overrun(const struct budget *budget)
     return budget->used >= budget->limit + budget->limit / 2;
 }
 
+/* Changes one charge from before to after bytes; the unsigned difference wraps if it shrinks.
+ * Requests budget_run if connections may have to be resumed or closed. */
 static void count(struct budget *budget, size_t before, size_t after)
 {
     bool was_full = is_full(budget);
@@ -124,6 +127,7 @@ static bool is_tracked(const struct budget_share *share, const struct blob *blob
 /* Returns the pointer to the entry of blob, or to the NULL at the end of its bucket. */
 static struct held_blob **find(struct budget *budget, const struct blob *blob)
 {
+    /* Fibonacci hashing: the upper bits of the product depend on all bits of the address. */
     uint64_t hash = (uint64_t)(uintptr_t)blob * UINT64_C(0x9e3779b97f4a7c15);
     struct held_blob **at = &budget->buckets[hash >> (64 - BUCKET_BITS)];
     while (*at && (*at)->blob != blob)
@@ -208,6 +212,7 @@ static int larger_first(const void *left, const void *right)
     return (a < b) - (a > b);
 }
 
+/* moved counts the bytes of the current period, which lasts BUDGET_PATIENCE_MS (begin_period). */
 static bool is_slow(const struct budget_share *share)
 {
     return share->moved < share->used / DRAIN_PERIODS_MAX;

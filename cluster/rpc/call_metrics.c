@@ -14,7 +14,8 @@ static const char *const codes[] = {
     "DataLoss", "Unauthenticated",
 };
 
-/* The most frequent ones are used first, mostly. NULL: the table is full. */
+/* Returns the counters of method, and adds them if it is new; NULL if the table is full. A linear
+ * search is enough, because the frequent methods tend to be added first. */
 static struct call_counts *counts_of(struct call_metrics *metrics, const struct rpc_method *method)
 {
     for (size_t i = 0; i < CALL_METRICS_METHODS_MAX; i++) {

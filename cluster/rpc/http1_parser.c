@@ -174,6 +174,8 @@ static int on_head(library_parser *library)
     struct http1_request *request = &parser->request;
     bool has_length = headers_find(buf_bytes(&request->headers), "content-length").data != NULL;
     request->is_version_0 = library->http_minor == 0;
+    /* A chunked body must not have a Content-Length too, and HTTP/1.0 has no chunks. Either would
+     * make the end of the request ambiguous (RFC 9112, 6.1). */
     if (library->http_major != 1 || !parser->target.size ||
         (parser->is_chunked && (has_length || request->is_version_0)))
         return refuse(parser, 400);
@@ -232,6 +234,8 @@ static size_t feed_line(struct http1_parser *parser, struct bytes from)
     const uint8_t *end = memchr(from.data, '\n', from.size);
     struct bytes text = bytes_of(from.data, end ? (size_t)(end - from.data) : from.size);
     size_t size = text.size + (end != NULL);
+    /* A line that begins with a blank continues the previous header, which is obsolete. It is
+     * refused, and so is a CR without an LF after it (RFC 9112, 5.2 and 2.2). */
     bool is_folded = parser->last == '\n' && isblank(from.data[0]);
     const uint8_t *cr = memchr(text.data, '\r', text.size);
     bool has_bare_cr =

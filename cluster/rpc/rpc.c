@@ -1,4 +1,5 @@
-/* A connection: which protocol it has, and what time does to it. */
+/* The life of a connection (rpc.h): it detects the protocol, passes input and output to HTTP/1 or
+ * HTTP/2, and enforces deadlines and timeouts. */
 #include "cluster/rpc/rpc_internal.h"
 
 #include <stdlib.h>
@@ -127,7 +128,9 @@ static enum err_code receive(struct rpc *rpc, struct bytes from, struct err *err
                                       : http1_receive(rpc, from, err);
 }
 
-/* Compares with the preface as far as it has come. What was equal to it need not be stored. */
+/* Detects the protocol from the first bytes, which may arrive one at a time. While they match
+ * PREFACE, only their number is kept, and they are replayed from PREFACE once the protocol is
+ * known. */
 static enum err_code receive_first(struct rpc *rpc, struct bytes from, struct err *err)
 {
     size_t before = rpc->preface_size, used = 0;
@@ -212,7 +215,8 @@ void rpc_shut_down(struct rpc *rpc)
     rpc_has_output(rpc);
 }
 
-/* A status can follow only whole messages. */
+/* Ends a call without its unsent messages. If the client has a part of a message, no status can
+ * follow, so the stream is reset instead. */
 static void cut_short(struct rpc_call *call, enum grpc_status status, const char *text)
 {
     if (rpc_call_drop_unsent(call))
@@ -247,7 +251,9 @@ static void expire_calls(struct rpc *rpc)
     }
 }
 
-/* Returns when something has to have come. */
+/* Returns the time at which a silent client is pinged or disconnected. One that has not
+ * authenticated, or has not sent its first frame, has a fixed time from the opening of the
+ * connection. */
 static int64_t silence_due(const struct rpc *rpc)
 {
     if (!rpc->is_authenticated)

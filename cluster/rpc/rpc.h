@@ -41,7 +41,8 @@
 /* of a plain HTTP request: JSON encodes bytes in base64 */
 #define RPC_BODY_SIZE_MAX ((size_t)RPC_MESSAGE_SIZE_MAX / 3 * 4)
 #define RPC_HEADERS_SIZE_MAX (16 * KIB) /* of one call */
-/* calls of one connection whose answers may be large, at a time: each may hold one */
+/* Calls with large responses that one connection may have in progress. Each has a "place"
+ * (rpc_enter). */
 #define RPC_LARGE_MAX 8
 #define RPC_UNSENT_LOW (64 * KIB) /* drained runs when no more than this waits in a call */
 #define RPC_UNAUTHENTICATED_MESSAGE_MAX (4 * KIB)
@@ -59,8 +60,8 @@ struct rpc_method {
     void (*begin)(struct rpc_call *call);
     /* One message; borrowed for the call. */
     void (*message)(struct rpc_call *call, struct bytes message);
-    /* The client of a stream sends no more. May be NULL. Not of a unary method: its message says
-     * it. */
+    /* The client of a stream has sent its last message. May be NULL. It never runs for a unary
+     * method. */
     void (*half_closed)(struct rpc_call *call);
     /* No more than RPC_UNSENT_LOW waits to be sent, and it was more. May be NULL. */
     void (*drained)(struct rpc_call *call);
@@ -79,7 +80,7 @@ struct rpc_method {
 /* A complete HTTP request that is not a gRPC call. */
 struct rpc_http {
     struct bytes method;      /* "GET" */
-    struct bytes path, query; /* decoded; as it came, without the '?' */
+    struct bytes path, query; /* path is percent-decoded; query is not, and lacks the '?' */
     struct bytes body;        /* after rpc_http_keep, valid until the response ends */
     struct bytes headers;     /* headers.h */
 };
@@ -97,10 +98,10 @@ struct rpc_host {
      * borrowed for the call; token names it. */
     void (*http)(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request);
     void *context; /* of the whole server; rpc_context */
-    /* Whether a call may begin: its headers are there. One that was finished does not. False: it is
-     * held, and neither begin nor anything else runs before rpc_admit; if the call ends before,
-     * left runs instead. The callee may keep something in *rpc_user until then. NULL: all may
-     * begin. */
+    /* Decides whether a call may begin, once its headers have arrived. To refuse it, finish it and
+     * return true. To hold it, return false: no callback of the method runs until rpc_admit, and
+     * left runs if the call ends first. *rpc_user is free for the callee until then. NULL: all
+     * calls may begin. */
     bool (*admit)(void *context, struct rpc_call *call, const struct rpc_method *method);
     void (*left)(void *context, struct rpc_call *call);
     /* For who counts calls; may be NULL. begun returns the time, which ended gets back. The status
@@ -140,8 +141,8 @@ int64_t rpc_due_ms(const struct rpc *rpc);
 /* Has output called whenever there is something new to send, also inside rpc_send and
  * rpc_finish. */
 void rpc_on_output(struct rpc *rpc, void (*output)(void *owner), void *owner);
-/* Its client is root or the member's own user on this host: rpc_is_trusted. Before anything is
- * received. */
+/* Marks the client as root or the member's own user on this host (rpc_is_trusted). Call it before
+ * anything is received. */
 void rpc_trust(struct rpc *rpc);
 /* The common name of its client's certificate, which was checked; copied. Before anything is
  * received. */

@@ -9,11 +9,14 @@
 #define CALL_OVERHEAD 2048 /* this struct, nghttp2's stream and the method's state */
 #define THROTTLE_SIZE_MIN ((size_t)8 * KIB) /* a call with less unsent is never throttled */
 #define TRUSTED_SHARE_MIN ((size_t)6 * MIB) /* always granted to root: enough for a backup */
+/* rpc_unsent adds this for a throttled call. It exceeds the limit of every sender, which therefore
+ * pauses. */
 #define THROTTLED_UNSENT ((size_t)1024 * MIB)
 
 void rpc_call_account(struct rpc_call *call)
 {
     struct budget_share *share = &call->rpc->share;
+    /* A large message is charged as soon as it is admitted, before it has arrived. */
     size_t body_size = call->body.capacity > call->let_in ? call->body.capacity : call->let_in;
     budget_set(share, &call->charged,
                CALL_OVERHEAD + call->headers.capacity + call->held.capacity + body_size +
@@ -282,10 +285,12 @@ static void push(struct rpc_call *call, size_t prefix, size_t message_size, stru
     call->unsent += out->head_size + blob_bytes(body).size;
     call->rpc->unsent += out->head_size + blob_bytes(body).size;
     call->queue_size += sizeof(*out) + out->head_size;
+    /* Once the method responds, it no longer counts as holding the request. */
     call->request_size = 0;
     budget_hold(&call->rpc->share, body);
     rpc_call_account(call);
     call->is_throttled |= call->unsent > THROTTLE_SIZE_MIN && budget_is_tight(&call->rpc->share);
+    /* In each of these cases the sender waits for drained. */
     call->was_full |= call->unsent > RPC_UNSENT_LOW || call->missing || call->is_throttled;
     rpc_call_wake(call);
 }
@@ -421,6 +426,8 @@ void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text
 {
     if (call->is_finished)
         return;
+    /* A long message is incomplete. It is dropped if the client has none of it; otherwise no status
+     * can follow. */
     if (call->missing && !rpc_call_drop_unsent(call)) {
         rpc_call_reset(call);
         return;

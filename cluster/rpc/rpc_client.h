@@ -20,6 +20,7 @@
 
 struct rpc_client;
 
+/* One call. The caller embeds it, zeroes it, and sets the two callbacks. */
 struct rpc_ask {
     /* One message of the answer; borrowed for the call. NULL: messages are discarded. */
     void (*message)(struct rpc_ask *ask, struct bytes message);

@@ -160,6 +160,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     }
     while (take_message(ask, &from))
         continue;
+    /* No message was complete, so ask->in has the right bytes. Otherwise the rest replaces it. */
     if (is_kept && from.size == ask->in.size)
         return 0;
     struct buf rest = {0};

@@ -27,6 +27,8 @@ uint32_t rpc_frame_size(const uint8_t prefix[RPC_PREFIX_SIZE])
 
 /* ---- windows ---- */
 
+/* Admits a large message: extends the call's window by size bytes, and charges them to the budget.
+ * rpc_internal.h describes this flow control. */
 static void let_in(struct rpc_call *call, size_t size)
 {
     call->let_in += size;
@@ -40,7 +42,8 @@ static bool may_let_in(struct rpc *rpc, size_t size)
     return rpc->let_in + size <= RPC_LET_IN_MAX && budget_admit(&rpc->share, rpc->let_in > 0);
 }
 
-/* missing: what is still to come of a message. */
+/* Makes sure that the client can send the missing bytes of a message. If they exceed its window,
+ * the message is admitted now, or waits behind the others. A local call has no window. */
 static void ask_for_window(struct rpc_call *call, size_t missing)
 {
     if (missing <= call->window || call->to_let_in || call->kind == RPC_CALL_LOCAL)
@@ -88,7 +91,9 @@ void rpc_frame_return_window(struct rpc_call *call)
 
 /* ---- messages ---- */
 
-/* A unary call's message waits for the end of the stream. */
+/* Keeps the message of a unary call until the end of the stream, which usually follows in the same
+ * read. If the message lies in the bytes that rpc_receive was given, it is only borrowed ("lent").
+ * One call at a time may borrow, so an earlier one must copy its message now. */
 static void keep_unary(struct rpc_call *call, struct bytes message)
 {
     call->has_message = true;
@@ -161,7 +166,8 @@ static void on_message(struct rpc_call *call, struct bytes message)
     rpc_frame_return_window(call);
 }
 
-/* Returns whether the message may come. */
+/* Validates a message's prefix, whose first byte is 1 if it is compressed. Returns false after
+ * finishing the call. */
 static bool check_prefix(struct rpc_call *call)
 {
     char text[100];
@@ -220,7 +226,8 @@ static bool take_body(struct rpc_call *call, struct bytes *chunk, struct bytes *
     return part.size == missing;
 }
 
-/* Returns the rest of chunk if the call was paused. */
+/* Splits chunk into messages and delivers them. Returns the rest of chunk if the call is held or
+ * paused. */
 static struct bytes take(struct rpc_call *call, struct bytes chunk)
 {
     struct bytes message;
@@ -246,6 +253,7 @@ static void take_plain(struct rpc_call *call, struct bytes chunk)
     }
     buf_append(&call->body, chunk);
     if (call->window < RPC_WINDOW_SIZE / 2 && !call->let_in)
+        /* One byte more lets a body that is too large get status 413, instead of stalling. */
         ask_for_window(call, RPC_BODY_SIZE_MAX + 1 - call->body.size);
 }
 

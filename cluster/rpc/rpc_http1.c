@@ -121,6 +121,7 @@ static void refuse(struct rpc_http1 *http, int status)
 static void dispatch(struct rpc *rpc, struct http1_request *request)
 {
     struct rpc_http1 *http = rpc->http1;
+    /* HTTP/1 has no stream ids. This number, from 1 to INT32_MAX, serves as the request's token. */
     http->last_id = http->last_id % INT32_MAX + 1;
     struct rpc_call *call = http->call = rpc_call_new(rpc, http->last_id);
     call->headers = request->headers;
@@ -260,7 +261,8 @@ void http1_shut_down(struct rpc *rpc)
     rpc->http1->closes = true;
 }
 
-/* A response may take any time, but only while reading would reveal that the client has gone. */
+/* A response may take any time while the connection is being read, because a read reveals when the
+ * client has gone. Otherwise the idle limit applies. */
 int64_t http1_due_ms(const struct rpc *rpc)
 {
     const struct rpc_http1 *http = rpc->http1;

@@ -20,14 +20,16 @@
 #define RPC_LET_IN_MAX (16 * MIB)
 #define RPC_ANSWERS_MAX (64 * MIB) /* unsent of one connection; then it is refused unary calls */
 #define RPC_HELLO_MAX_MS 30000     /* until a client has said what it is */
-#define RPC_PING_AFTER_MS (2 * 3600 * 1000) /* etcd's interval and patience */
+#define RPC_PING_AFTER_MS (2 * 3600 * 1000) /* of silence; this and the next are etcd's defaults   \
+                                             */
 #define RPC_PONG_MAX_MS 20000
-#define RPC_IDLE_FRAMES_MAX                                                                        \
-    5000 /* frames without work that a client may have sent (settings, pings, resets);             \
-            above RPC_CALLS_MAX, for a client that ends all its calls */
-#define RPC_IDLE_FRAMES_PER_S 330 /* so many are forgotten */
-#define RPC_IDLE_FRAMES_PER_SENT                                                                   \
-    4 /* and so many for each frame with an answer: gRPC clients ping to measure */
+/* A client is disconnected above this count of idle frames, which carry no request: settings,
+ * pings, resets. It exceeds RPC_CALLS_MAX, so that a client can reset all its calls. */
+#define RPC_IDLE_FRAMES_MAX 5000
+#define RPC_IDLE_FRAMES_PER_S 330 /* the count falls at this rate */
+/* The count also falls by this for each frame of a response, because gRPC clients ping when
+ * they receive data. */
+#define RPC_IDLE_FRAMES_PER_SENT 4
 #define RPC_SIZE_UNKNOWN SIZE_MAX
 
 static_assert(RPC_MESSAGE_SIZE_MAX <= RPC_LET_IN_MAX, "each message can be let in");
@@ -56,7 +58,7 @@ struct rpc_call {
     size_t headers_size; /* as HTTP/2 counts them */
     int64_t deadline_ms;
     bool is_grpc, is_post, is_gzip;
-    bool has_begun;     /* ended is owed */
+    bool has_begun;     /* begin has run, so ended must run */
     bool is_held;       /* until rpc_admit */
     bool is_paused;     /* until rpc_resume */
     struct buf held;    /* what has come in either state: a window and a frame at most */
@@ -69,9 +71,9 @@ struct rpc_call {
     bool has_message;     /* a unary call's one: message */
     struct bytes message; /* lies in body, or in what rpc_receive was given (rpc.lent) */
     struct buf body;
-    size_t window;     /* what the client may send */
-    size_t let_in;     /* of it, above RPC_WINDOW_SIZE */
-    size_t to_let_in;  /* what is to be let in */
+    size_t window;     /* bytes that the client may still send */
+    size_t let_in;     /* extra window that was granted for a large message */
+    size_t to_let_in;  /* extra window that a large message waits for */
     struct list waits; /* in rpc.waiting while to_let_in */
     bool is_half_closed;
     bool has_place;    /* one of rpc.large_count */
@@ -79,12 +81,12 @@ struct rpc_call {
 
     /* what goes */
     struct list out;
-    size_t offset; /* of the first one, that are sent */
+    size_t offset; /* bytes of the first item of out that were sent */
     size_t unsent;
     size_t missing;     /* of a long message: announced, and not yet given */
     bool has_headers;   /* the answer's; submitted */
     bool is_deferred;   /* nghttp2 waits for more to send */
-    bool was_full;      /* drained is owed */
+    bool was_full;      /* drained must run when the queue is short again */
     struct list drains; /* in rpc.drained */
     bool is_finished;
     enum grpc_status status;
@@ -137,8 +139,10 @@ struct rpc {
     struct rpc_http1 *http1;
 
     struct list calls;
+    /* The call whose message still points into the bytes that rpc_receive was given, or NULL. */
     struct rpc_call *lent;
     size_t let_in, unsent; /* of all calls */
+    /* calls whose large message waits to be admitted; calls whose drained is due */
     struct list waiting, drained;
     struct list entering; /* calls that wait for a place (rpc_enter) */
     size_t large_count;

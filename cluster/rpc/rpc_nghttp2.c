@@ -48,7 +48,8 @@ static void submit_trailer(struct rpc_call *call)
     (void)nghttp2_submit_trailer(call->rpc->session, call->stream_id, headers, count);
 }
 
-/* How much of the call goes into the next frame. */
+/* Returns the size of the call's next DATA frame, whose bytes on_send_data then copies. The last
+ * frame ends the stream of a plain request, but not that of a gRPC call, whose trailers follow. */
 static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *room, size_t size,
                        uint32_t *ret_flags, nghttp2_data_source *source, void *context)
 {
@@ -122,6 +123,7 @@ static void submit_status(struct rpc_call *call)
 
 void http2_send(struct rpc_call *call)
 {
+    /* The first output submits the headers. A call that is finished by then has no message. */
     if (!call->has_headers) {
         call->has_headers = true;
         if (call->is_finished)
@@ -204,7 +206,8 @@ static nghttp2_option *new_options(void)
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_no_http_messaging(option, 1);
 #ifdef HAVE_NGHTTP2_OPTION_SET_STREAM_RESET_RATE_LIMIT
-    /* Its own limit does not know of answers. */
+    /* nghttp2 has a limit of its own for resets, which gives no credit for responses. It gets the
+     * same numbers as ours. */
     nghttp2_option_set_stream_reset_rate_limit(option, RPC_IDLE_FRAMES_MAX, RPC_IDLE_FRAMES_PER_S);
 #endif
     return option;

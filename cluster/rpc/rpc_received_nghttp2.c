@@ -10,7 +10,8 @@
 
 /* ---- floods ---- */
 
-/* 0, or that the connection ends. */
+/* Counts a frame without a request (RPC_IDLE_FRAMES_MAX). Returns 0, or above the limit the error
+ * with which nghttp2 ends the connection. */
 static int count_idle_frame(struct rpc *rpc)
 {
     int64_t forgotten = (rpc->now_ms - rpc->idle_frames_ms) * RPC_IDLE_FRAMES_PER_S / 1000;
@@ -33,8 +34,8 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head
     return is_work ? 0 : count_idle_frame(rpc);
 }
 
-/* Calls above RPC_CALLS_MAX among them: nghttp2 refuses each of them, as long as the client has not
- * heard of the limit. */
+/* Invalid frames count as idle. They include calls beyond RPC_CALLS_MAX, which nghttp2 refuses one
+ * by one until the client has acknowledged that limit. */
 static int on_invalid_frame(nghttp2_session *session, const nghttp2_frame *frame, int error,
                             void *context)
 {
@@ -71,7 +72,9 @@ static bool is_grpc(struct bytes type)
            (type.size == grpc.size || type.data[grpc.size] == '+' || type.data[grpc.size] == ';');
 }
 
-/* Headers that are read here are not stored, nor those that nobody reads. */
+/* Interprets a header, or stores it for rpc_header. To save memory, one that is interpreted here is
+ * stored only if a plain request or an error message may need it, and those that nobody reads are
+ * dropped. */
 static void read_header(struct rpc_call *call, struct bytes name, struct bytes value)
 {
     if (bytes_equal(name, BYTES_LITERAL(":path"))) {
@@ -105,6 +108,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (!nghttp2_check_header_name(name, name_size) ||
         !nghttp2_check_header_value(value, value_size))
         return reset_malformed(context, frame);
+    /* HTTP/2 counts 32 bytes of overhead for each header (RFC 9113, 6.5.2). */
     call->headers_size += name_size + value_size + 32;
     if (call->headers_size > RPC_HEADERS_SIZE_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;

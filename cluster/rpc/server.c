@@ -11,7 +11,8 @@
  * Each client counts with some bytes more, for its system call. */
 #define TURN_BYTES ((size_t)2 * MIB)
 #define FLUSH_COST_BYTES ((size_t)2 * KIB)
-/* between two looks at all clients, each of which may have calls that end soon */
+/* The least time between two ticks. Each tick visits all clients, so many close deadlines must not
+ * cause one each. */
 #define TICK_MIN_MS 20
 
 static_assert((size_t)RPC_UNAUTHENTICATED_MAX * RPC_UNAUTHENTICATED_MEMORY_MAX < BUDGET_CLIENTS / 2,
@@ -133,7 +134,8 @@ static void on_read(void *context, struct bytes from)
     if (!client->rpc)
         return;
     enum err_code code = rpc_receive(client->rpc, from, now_ms, NULL);
-    if (code == ERR_TOO_BIG) { /* it must not keep the memory by not reading */
+    /* Close at once: a client that does not read could otherwise keep its memory. */
+    if (code == ERR_TOO_BIG) {
         end_client(client);
         return;
     }
@@ -231,11 +233,13 @@ static bool on_accepted(void *context, struct net_stream *stream, struct net_han
 
 /* ---- what goes ---- */
 
-/* False: there is nothing more, or the stream does not take it now. */
+/* Writes one buffer of the client's output. Returns false if there is no more, or the stream does
+ * not take it now. While the budget is tight, it waits until the stream is empty. */
 static bool write_some(struct client *client)
 {
     struct net *net = client->net;
     struct buf buf = {0};
+    /* This withholds the server's part of the handshake: see rpc_server_set_starting. */
     if (client->server->is_starting && rpc_is_unused(client->rpc))
         return false;
     bool is_tight = budget_is_tight(rpc_share(client->rpc));
@@ -263,7 +267,8 @@ static void flush(struct client *client)
         end_client(client);
 }
 
-/* What is added meanwhile waits for the next turn. */
+/* Flushes clients until TURN_BYTES are written. Those that are left go first in the next loop
+ * iteration, before those that were added meanwhile. */
 void rpc_server_flush(struct rpc_server *server)
 {
     LIST_HEAD(clients);

@@ -33,8 +33,8 @@ enum err_code access_new(struct access **ret, const struct access_options *optio
 /* NULL is fine. */
 void access_free(struct access *access);
 unsigned access_password_cost(const struct access *access);
-/* Passwords that are being hashed or compared, or wait for that: at most ACCESS_HASHES_MAX. False:
- * there are as many. */
+/* Count the passwords that are being hashed or compared, or wait for a worker. begin returns false
+ * if there are ACCESS_HASHES_MAX already; otherwise end must follow. */
 bool access_hash_begin(struct access *access);
 void access_hash_end(struct access *access);
 
@@ -44,14 +44,17 @@ void access_given(struct access *access, const struct store_token *token);
 /* Adds a simple token that this member is about to send to its client, after its entry was applied.
  * Its lifetime counts from now, however far the leader's clock is behind. */
 void access_issued(struct access *access, const struct store_token *token);
-/* Finds whom a token stands for. In arena. */
+/* Finds the user of a token; the name lives in arena. Returns false if the token is unknown,
+ * invalid or expired. */
 bool access_find(struct access *access, struct bytes token, struct arena *arena,
                  struct auth_client *ret);
-/* Whether a token that is not known here may have been given in an entry that is on its way. */
+/* Returns true if tokens are simple, so that an unknown one may be in an entry that this member has
+ * yet to apply. */
 bool access_may_come(const struct access *access);
 
-/* Makes a token for a client that has shown its password. *ret_digest: what an entry has to give
- * before it counts; zero size: it counts at once. In arena. False: this member cannot sign. */
+/* Creates a token, in arena, for a client whose password was verified. A simple token is valid only
+ * after an entry with *ret_digest was applied. A signed one is valid at once, and *ret_digest is
+ * empty. Returns false if this member cannot sign. */
 bool access_make(const struct access *access, const struct auth_client *client, struct arena *arena,
                  struct bytes *ret_token, struct bytes *ret_digest);
 

@@ -24,7 +24,7 @@ static const struct method {
     const char *name;
     enum family family;
     const char *digest; /* NULL: the method has its own */
-    size_t half;        /* of an elliptic curve's signature */
+    size_t half;        /* bytes of each of the two numbers in an ECDSA signature */
 } methods[] = {
     {"HS256", FAMILY_HMAC, "SHA256", 0}, {"HS384", FAMILY_HMAC, "SHA384", 0},
     {"HS512", FAMILY_HMAC, "SHA512", 0}, {"RS256", FAMILY_RSA, "SHA256", 0},
@@ -122,6 +122,7 @@ static enum err_code key_validate(const struct method *method, const EVP_PKEY *k
     if (EVP_PKEY_is_a(key, key_type(method->family)) != 1)
         return err_set(err, ERR_INVALID, "%s needs a key of type %s, and \"%s\" has type %s",
                        method->name, key_type(method->family), path, type ? type : "unknown");
+    /* This rounds bits - 1 up to bytes, which is the size that PSS can fill. */
     if (is_rsa && (bits + 6) / 8 < rsa_size_min(method))
         return err_set(err, ERR_INVALID, "the key \"%s\" has %d bits, too few for %s: use 2048",
                        path, bits, method->name);
@@ -243,7 +244,8 @@ static bool set_padding(const struct jwt *jwt, EVP_PKEY_CTX *context, int salt_s
             EVP_PKEY_CTX_set_rsa_pss_saltlen(context, salt_size) == 1);
 }
 
-/* Two numbers of a fixed size, where OpenSSL has a structure. */
+/* Converts an ECDSA signature in place from OpenSSL's DER to the form of a token: the numbers r and
+ * s, each of method->half bytes. */
 static bool halves_of(const struct method *method, struct buf *signature)
 {
     const uint8_t *from = signature->data;
@@ -258,6 +260,7 @@ static bool halves_of(const struct method *method, struct buf *signature)
     return done;
 }
 
+/* The reverse of halves_of: converts the signature of a token to DER. */
 static bool structure_of(const struct method *method, struct bytes halves, struct buf *ret)
 {
     int half = (int)method->half;

@@ -33,7 +33,9 @@ static void data_free(struct crypt_data *data)
     free(data);
 }
 
-/* Draws 128 bits of salt, so its last character has only two. musl has no crypt_gensalt(3). */
+/* Generates the setting for crypt(3): method, cost and a random salt; musl has no crypt_gensalt(3).
+ * The salt has 128 bits in 22 characters of 6 bits, so only the upper two bits of the last
+ * character are used. */
 static bool setting_draw(unsigned cost, char ret[PASSWORD_HASH_SIZE])
 {
     uint8_t salt[SALT_SIZE];
@@ -72,6 +74,7 @@ enum err_code password_require_bcrypt(struct err *err)
     return code;
 }
 
+/* The comparison takes the same time wherever the hashes differ. */
 static bool fits_exactly(struct bytes password, struct bytes with)
 {
     struct crypt_data *data = mem_xzalloc(sizeof(*data));
@@ -116,7 +119,8 @@ bool password_is_hash(struct bytes text)
            cost <= PASSWORD_COST_MAX;
 }
 
-/* A salt without a digest. */
+/* This is a valid setting without a digest. crypt(3) does all its work for it, but the result is
+ * longer, and so never equal. */
 void password_lock(unsigned cost, struct buf *ret)
 {
     buf_append_format(ret, "$2b$%02u$CCCCCCCCCCCCCCCCCCCCC.", cost);

@@ -29,8 +29,8 @@ void tokens_release(struct tokens *tokens);
  * digest. */
 void tokens_add(struct tokens *tokens, const struct store_token *token, int64_t age_ns,
                 int64_t now_ns);
-/* Finds whose word has this digest, and when it was known to be that user's. Borrowed until the
- * next call. */
+/* Finds the user of the token with this digest, and the revision of the users at its login.
+ * Restarts the token's lifetime. The name is borrowed until the next call. */
 bool tokens_find(struct tokens *tokens, const uint8_t digest[AUTH_DIGEST_SIZE], int64_t now_ns,
                  struct auth_client *ret);
 

@@ -15,7 +15,7 @@
 
 struct gateway {
     struct gateway_options options;
-    struct list to_pump;
+    struct list to_pump; /* calls that have work for the next gateway_flush */
 };
 
 /* One HTTP request, and the call that serves it. */
@@ -115,6 +115,8 @@ static void put_message(struct gateway_call *call, struct bytes message)
     put_line(call, &line);
 }
 
+/* Ends the HTTP response. An error becomes the HTTP status if nothing was sent yet. A stream that
+ * has begun has sent status 200, so its error becomes its last line. */
 static void put_end(struct gateway_call *call, enum grpc_status status, struct bytes text)
 {
     struct buf line = {0};
@@ -196,6 +198,8 @@ static bool receive_responses(struct gateway_call *call)
     return true;
 }
 
+/* Moves a bounded number of requests to the method and of responses to the client. Frees call if it
+ * has ended, and otherwise schedules it again if there is more to do. */
 static void pump(struct gateway_call *call)
 {
     struct err err = {0};

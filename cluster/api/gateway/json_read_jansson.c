@@ -69,7 +69,7 @@ static bool read_number(const struct schema_field *field, const json_t *value, u
     if (json_is_string(value))
         return strlen(json_string_value(value)) == json_string_length(value) &&
                read_number_text(field, json_string_value(value), ret);
-    if (json_is_real(value)) { /* 1e3 is a number of whole ones, too */
+    if (json_is_real(value)) { /* 1e3 is an integer too; doubles are exact up to 9e15 */
         double number = json_real_value(value);
         if (number < -9e15 || number > 9e15 || number != (double)(int64_t)number)
             return false;
@@ -137,7 +137,8 @@ static enum err_code value_read(const struct schema_field *field, const json_t *
     else
         is_good = field->type == SCHEMA_ENUM ? read_enum(field, value, &number)
                                              : read_number(field, value, &number);
-    /* A comparison with 0 is one: which field is there counts. */
+    /* Zeros are written too. In a oneof, such as the target of a comparison, it matters which field
+     * is present. */
     if (is_good)
         wire_put_u64(ret, field->number, number);
     return is_good ? ERR_OK : refuse(field, err);

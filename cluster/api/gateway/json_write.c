@@ -87,6 +87,8 @@ static void name_write(const struct schema_field *field, enum json_style style, 
     }
 }
 
+/* Returns false for a value of the wrong wire type, and for a zero or empty one, which JSON omits
+ * unless it is a message or an element of a list. */
 static bool is_written(const struct schema_field *field, const struct wire_field *value)
 {
     bool has_bytes = field->type >= SCHEMA_BYTES;
@@ -96,7 +98,7 @@ static bool is_written(const struct schema_field *field, const struct wire_field
            (has_bytes ? value->bytes.size > 0 : value->value != 0);
 }
 
-/* Numbers of a repeated field may stand together in one. */
+/* Writes a packed field, in which several numbers of a repeated field share one byte string. */
 static void packed_write(const struct schema_field *field, struct bytes from, enum json_style style,
                          size_t *count, struct buf *to)
 {
@@ -128,7 +130,8 @@ static void repeated_write(const struct schema_field *field, struct bytes messag
     buf_append_u8(to, ']');
 }
 
-/* The last one of a number counts. */
+/* Finds the field with this number. If it occurs several times, the last counts, as protobuf
+ * demands. */
 static bool find(struct bytes message, uint32_t number, struct wire_field *ret)
 {
     struct cursor cursor = cursor_of(message);

@@ -1,4 +1,6 @@
-/* The paths of etcd's gateway: each asks for one method, with a message of JSON. */
+/* The paths of etcd's JSON gateway, each with its gRPC method and the types of its request and
+ * response. Messages with the same fields share a type, so a row may name that of another method.
+ * api__response has only the header. */
 #include "cluster/api/gateway/gateway_internal.h"
 
 #include "proto/base/check.h"

@@ -9,6 +9,8 @@
 struct ProtobufCMessageDescriptor;
 struct ProtobufCEnumDescriptor;
 
+/* The order matters: the types from SCHEMA_BYTES on are byte strings on the wire, and the others
+ * are varints. */
 enum schema_type {
     SCHEMA_BOOL,
     SCHEMA_INT64,
