@@ -2,7 +2,7 @@
 
 #define HEAD_SIZE 4
 #define ENTRY_SIZE 8
-#define MODE_ENTRIES 3
+#define MODE_ENTRIES 3 /* owner, owning group and others */
 
 size_t acl_count(struct bytes acl)
 {
@@ -20,7 +20,8 @@ bool acl_is_extended(struct bytes acl)
     return acl_count(acl) > MODE_ENTRIES;
 }
 
-/* Returns where the mode has the rights of an entry; negative: it does not. */
+/* Returns the position of an entry's three permission bits in a mode, or -1 if it has none. The
+ * group bits stand for the mask if the ACL has one, and otherwise for the owning group (acl(5)). */
 static int mode_shift(struct bytes acl, size_t index)
 {
     unsigned tag = acl_entry_at(acl, index).tag,

@@ -20,7 +20,7 @@ enum acl_tag {
     ACL_NAMED_USER = 2,
     ACL_OWNING_GROUP = 4,
     ACL_NAMED_GROUP = 8,
-    ACL_LIMIT = 16,
+    ACL_LIMIT = 16, /* the mask entry of acl(5) */
     ACL_OTHERS = 32
 };
 
@@ -42,7 +42,9 @@ bool acl_is_extended(struct bytes acl);
 mode_t acl_mode(struct bytes acl, mode_t mode);
 /* Returns the access ACL of a file with this mode, as programs see it; in arena. */
 struct bytes acl_with_mode(struct bytes acl, mode_t mode, struct arena *arena);
-/* Gives the record of a new file what the default ACL of its folder passes on; in arena. */
+/* Sets the extended attributes of a new file or folder from acl, the default ACL of its parent: the
+ * access ACL if the mode cannot express it, and for a folder also the default ACL. They live in
+ * arena. */
 void acl_inherit(struct bytes acl, struct arena *arena, struct meta *meta);
 
 #endif

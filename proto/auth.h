@@ -14,10 +14,13 @@
 #define AUTH_ROOT "root"
 #define AUTH_DIGEST_SIZE 32 /* of a token: SHA-256 */
 
-/* Who asks. A request without a client is the member's own host's, and is not checked. */
+/* The client of a request. A request without one comes from the member's own host, and is not
+ * checked. */
 struct auth_client {
-    struct bytes user; /* empty: nobody has said */
-    uint64_t revision; /* of the users and roles, when the user was known to be this one */
+    struct bytes user; /* empty: the client has no credentials */
+    /* The revision of the users and roles at which the client was authenticated. It reveals
+     * credentials from before a change of the password. */
+    uint64_t revision;
 };
 
 enum auth_right { AUTH_READ = 1, AUTH_WRITE = 2 }; /* bits */

@@ -61,7 +61,10 @@ static pid_t read_session(pid_t pid)
     return id == 0 ? OUTSIDE_SESSION : id;
 }
 
-/* Returns the session that session counts as. Its id is that of its first process. */
+/* Returns the session that session counts as (author.session). A session's id is that of its first
+ * process, so the parent of that process has started it. If that is a wrapper such as sudo, the
+ * search continues with the wrapper's session. If it is an ssh server, its process id stands for
+ * the connection. */
 static pid_t find_outer_session(pid_t session)
 {
     struct proc_status leader;
@@ -109,6 +112,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
     author.session = session_of(pid);
     author.role = author_is_shell(bytes_of_text(author.program)) ? AUTHOR_SHELL : AUTHOR_PROGRAM;
     line = read_process_file(pid, "loginuid", text, sizeof text);
+    /* The kernel shows UINT32_MAX if nobody has logged in. */
     if (units_count(line, &login_uid) && login_uid < UINT32_MAX) {
         author.has_login_uid = true;
         author.login_uid = (uint32_t)login_uid;
@@ -118,6 +122,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
 
 /* ---- notes ---- */
 
+/* The field numbers of a note, which are stored (mvcc/FORMAT). */
 enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN, MESSAGE };
 enum { PUBLISHER = 14, PUBLISHER_ID };
 enum { PROCESS = 20, ROLE, SESSION, CONTINUES };

@@ -1,4 +1,5 @@
-/* The names of the files that the lock of a database also protects (fs/lock/fence.h). Pure. */
+/* Companions are the files that SQLite keeps beside a database NAME: NAME-journal, NAME-wal and
+ * NAME-shm. A lock of the database also protects them (fs/lock/fence.h). Pure. */
 #ifndef PROTO_COMPANION_H
 #define PROTO_COMPANION_H
 

@@ -1,4 +1,6 @@
-/* Estimates how many rows an entry touches. See entry_request_is_wide in kv_pb.h. */
+/* Implements entry_request_is_wide of kv_pb.h. An entry is wide if applying it may touch far more
+ * rows than its size suggests, as when it deletes an interval or ends a lease. The member uses this
+ * to decide on which thread to apply it. */
 #include "proto/kv_pb.h"
 
 #define NARROW_LIMIT 64 /* keys of an interval that are read in no time */

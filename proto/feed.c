@@ -4,6 +4,7 @@
 #include "proto/base/wire.h"
 #include "proto/meta.h"
 
+/* The field numbers of proto/schema/feed.proto. */
 enum item_field {
     ITEM_REVISION = 1,
     ITEM_TIME,
@@ -67,6 +68,7 @@ bool feed_prefix_is_valid(struct bytes prefix)
 bool feed_covers(struct bytes prefix, struct bytes key)
 {
     struct bytes records = BYTES_LITERAL(KV_META_PREFIX), folders = BYTES_LITERAL(KV_DIR_PREFIX);
+    /* The prefix's own folder: its record is named without the final '/'. */
     struct bytes root = bytes_of(prefix.data, prefix.size - (prefix.size > 0));
     if (bytes_starts_with(key, records))
         return is_users_key_below(prefix, bytes_skip(key, records.size));
@@ -98,6 +100,7 @@ bool feed_reduce_value(struct bytes key, struct bytes value, struct buf *room, s
         *ret = buf_bytes(room);
     }
     arena_release(&arena);
+    /* A file's record that had only times is now empty, which means the same as no record. */
     return !is_record || ret->size;
 }
 
@@ -283,6 +286,7 @@ bool feed_item_next(struct cursor *message, struct feed_item *ret)
     do {
         if (!wire_next(message, &field))
             return false;
+        /* skip the kinds of newer releases */
     } while (field.number > FEED_PROGRESS);
     *ret = (struct feed_item){.kind = field.number};
     struct cursor fields = cursor_of(wire_bytes(message, &field));

@@ -54,7 +54,9 @@ struct feed_point {
     kv_time time; /* 0: unknown */
 };
 
-/* The times of the last "host adopt"; 0: never. */
+/* A host adopts a restored or recovered cluster when it replaces its copy by that cluster's files,
+ * although they are older or have another history. It does so only after "concordfs host adopt".
+ * These are the times of the last such command; 0: never. */
 struct feed_adoptions {
     kv_time own;   /* in this cluster: hosts that have stored an earlier time accept its state */
     kv_time known; /* the same, or else in the cluster that this one was restored from */
@@ -63,6 +65,7 @@ struct feed_adoptions {
 struct feed_source {
     uint64_t cluster_id, origin_id; /* as in kv_status */
     struct bytes prefix;
+    /* as in kv_status: the keys of etcd's clients are private */
     bool is_guarded;
     /* feed_adoptions.known. A copy goes back, or to another cluster, only if this is later than the
      * time that it has stored. So an adoption before a backup never takes a host of the restored
@@ -137,8 +140,9 @@ struct feed_item {
     kv_rev reverted;  /* otherwise the revision that it has undone or restored, if known */
 };
 
-/* Makes a PUT or FOLDER of a return a change at point, with a new modification time. Records stay
- * as they are: their times then count no longer, but all else does (meta.h). */
+/* Makes a PUT or FOLDER of a return a change at point, so that the file gets a new modification
+ * time. Metadata records are left as they are. The times in them then no longer apply, but their
+ * other attributes do (meta.h). */
 void feed_item_renew(struct feed_item *item, struct feed_point point);
 
 void feed_item_encode(const struct feed_item *item, struct buf *ret);

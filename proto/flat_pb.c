@@ -55,6 +55,8 @@ bool flat_decode(struct bytes from, ProtobufCMessage *ret)
     struct cursor cursor = cursor_of(from);
     struct wire_field field;
     CHECK(descriptor->n_fields <= FIELDS_MAX);
+    /* One bit for each required field that has not occurred yet. A field whose bit is clear already
+     * occurs for the second time. */
     uint64_t missing = 0;
     for (unsigned i = 0; i < descriptor->n_fields; i++)
         missing |= (uint64_t)(descriptor->fields[i].label == PROTOBUF_C_LABEL_REQUIRED) << i;

@@ -1,3 +1,11 @@
+/* Tracks the gaps of gaps.h. The items of a revision are collected in changes, and take effect at
+ * its END. A revision is a "step" if it may be one system call of a program that is replacing a
+ * file: it is no jump, publish, restore or undo, and changes at most STEP_NAMES_MAX names. Steps
+ * move the gaps of their names through enum gap_state. Any other revision closes the gaps of the
+ * names that it changes.
+ *
+ * A closed gap stays in the list until the limit has passed it, because the limit must not end up
+ * inside it. */
 #include "proto/gaps.h"
 
 #include "proto/base/hash.h"
@@ -9,7 +17,7 @@
 enum gap_state {
     GAP_NEW,       /* a new name has an unfinished file */
     GAP_REMOVED,   /* the file may come back */
-    GAP_RETURNED,  /* it has, unfinished */
+    GAP_RETURNED,  /* it has come back, but is unfinished */
     GAP_REWRITTEN, /* the file has become unfinished in place */
     GAP_SETTLING,  /* it is finished, but attributes may follow */
     GAP_CLOSED,
@@ -89,6 +97,8 @@ static int64_t deadline_of(const struct gap *gap)
 {
     if (gap->state == GAP_SETTLING)
         return gap->finished_ms + GAP_ATTRIBUTES_MS;
+    /* A new or removed name may stay as it is, so it gets the short time. In the later states, a
+     * replacement is known to be in progress. */
     return gap->began_ms + (gap->state <= GAP_REMOVED ? GAP_MS : GAP_MAX_MS);
 }
 
@@ -155,6 +165,7 @@ static void on_removed(struct gaps *gaps, struct name *name)
     name->file = GAPS_ABSENT;
 }
 
+/* Only a file that was removed and created again waits for its attributes. */
 static void on_finished(struct gaps *gaps, struct gap *gap)
 {
     if (gap->state == GAP_NEW || gap->state == GAP_REWRITTEN) {
@@ -167,6 +178,9 @@ static void on_finished(struct gaps *gaps, struct gap *gap)
     gap->end = gaps->revision;
 }
 
+/* Handles a step that creates or writes a file, or changes its attributes. If the file is finished
+ * afterwards, its gap ends. An unfinished one continues the gap of a removed file, or begins a gap
+ * if it is new or was finished before. */
 static void on_saved(struct gaps *gaps, struct name *name, const struct change *change)
 {
     bool is_new = name->file == GAPS_ABSENT && !name->gap && change->kind == CHANGE_CREATE;
@@ -193,6 +207,7 @@ static void apply_change(struct gaps *gaps, const struct change *change, int64_t
     struct name *name = find_name(gaps, key);
     if (!name && change->kind == CHANGE_ATTRIBUTES)
         return;
+    /* A finished write begins no gap whatever the file was before, which saves the look-up. */
     bool depends_on_past = change->kind != CHANGE_WRITE || change->is_unfinished;
     if (!name)
         name = add_name(gaps, key,
@@ -209,7 +224,8 @@ static void apply_change(struct gaps *gaps, const struct change *change, int64_t
 
 /* ---- items ---- */
 
-/* A revision that is no step leaves key as it is meant to be. */
+/* Closes the gap of key and forgets the name, because a revision that is no step leaves its files
+ * complete. */
 static void complete_name(struct gaps *gaps, struct bytes key)
 {
     struct name *name = find_name(gaps, key);
@@ -300,7 +316,9 @@ static void expire(struct gaps *gaps, int64_t now_ms)
     }
 }
 
-/* Goes backwards, because the revision before one gap may lie in an earlier one. */
+/* Returns the newest revision that lies in no gap. A gap lowers the limit if it is open, if the
+ * limit so far lies before its end, or if the revision that closes it is still arriving. Goes
+ * backwards, because the revision before one gap may lie in an earlier one. */
 static kv_rev find_limit(const struct gaps *gaps)
 {
     kv_rev limit = GAPS_NO_LIMIT;

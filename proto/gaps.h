@@ -5,7 +5,8 @@
  *                remove   create, unfinished   finish   chmod
  *                |<--------------- gap --------------->|
  *
- * A gap belongs to one name.
+ * A file is unfinished if it was saved while its writer may still have had it open. A gap belongs
+ * to one name.
  *   - It begins when an unfinished file is created or replaces a finished one (meta.h), or when a
  *     revision only removes or renames one nonempty file. A name that a program has created within
  *     GAP_YOUNG_MS is a lock or a temporary file, whose removal does not count. A replacement keeps

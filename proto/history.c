@@ -70,6 +70,7 @@ unsigned history_attribute_aspects(const struct history_state *before,
     if (left->type != META_DIRECTORY &&
         (left->mtime != right->mtime || left->is_unfinished != right->is_unfinished))
         aspects |= HISTORY_MTIME;
+    /* A count of 0 and one of 1 both mean a file without other names. */
     if (left->links != right->links && (left->links > 1 || right->links > 1))
         aspects |= HISTORY_LINKS;
     return aspects;
@@ -77,6 +78,7 @@ unsigned history_attribute_aspects(const struct history_state *before,
 
 static enum err_code scope_validate(const struct history_scope *scope, struct err *err)
 {
+    /* the prefix without its final '/' */
     struct bytes system_folder = bytes_of(KV_SYSTEM_PREFIX, sizeof KV_SYSTEM_PREFIX - 2);
     if (scope->key.size > KEY_SIZE_MAX)
         return err_set(err, ERR_TOO_BIG, "the key has more than %d bytes", KEY_SIZE_MAX);
@@ -179,6 +181,8 @@ enum err_code history_change_validate(const struct history_change *change, struc
         (!is_undo && change->undone.size))
         return err_set(err, ERR_INVALID,
                        "the request has an option that does not apply to its action");
+    /* Only a restore or an undo can be limited to one file, and a guard always belongs to a
+     * folder. */
     if ((!(is_restore || is_undo) || change->ends_guard) && change->scope.kind == HISTORY_FILE)
         return err_set(err, ERR_INVALID, "only folders can be %s",
                        is_pin_change ? "pinned" : "published");

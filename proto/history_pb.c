@@ -277,6 +277,7 @@ static struct history_pin pin_of(const History__Pin *message)
 bool history_result_decode(struct bytes from, struct arena *arena, struct history_result *ret)
 {
     const History__Result *message = message_unpack(&history__result__descriptor, from, arena);
+    /* A result has only one of the three arrays. */
     if (!message || !!message->n_points + !!message->n_differences + !!message->n_pins > 1)
         return false;
     size_t count = message->n_points + message->n_differences + message->n_pins;

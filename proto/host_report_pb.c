@@ -54,6 +54,8 @@ static const char *label_of(enum hook_command command)
     return labels[command];
 }
 
+/* Encodes one state. shown is empty, or the encoded report of the state that the host still
+ * shows. */
 static void encode_state(const struct host_report *report, struct bytes shown, struct buf *ret)
 {
     Report__Report message = REPORT__REPORT__INIT;
@@ -87,6 +89,8 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     flat_encode(&message.base, ret);
 }
 
+/* A rejection is encoded as a failed run on the rejected revisions, which release 0.3 understands.
+ * The state that the host really shows is nested in the field "shown". */
 void host_report_encode(const struct host_report *report, struct buf *ret)
 {
     struct host_report outer = *report;
@@ -117,6 +121,8 @@ static struct bytes bytes_of_field(ProtobufCBinaryData field)
     return bytes_of(field.data, field.len);
 }
 
+/* A nested report or hook_is_check marks a command that rejects files. hook_check_kind tells which;
+ * releases up to 0.4 do not send it, and have only --check. */
 static enum hook_command command_of(const Report__Report *message)
 {
     if (!message->shown.len && !message->hook_is_check)
@@ -128,6 +134,7 @@ static enum hook_command command_of(const Report__Report *message)
 static bool decode_state(struct bytes from, struct host_report *ret, struct bytes *ret_shown)
 {
     Report__Report message = REPORT__REPORT__INIT;
+    /* Numbers from KV_PIN_BASE on are pins or negative, and so no revisions of the history. */
     if (!flat_decode(from, &message.base) || message.revision >= KV_PIN_BASE ||
         message.through >= KV_PIN_BASE || message.hook_first >= KV_PIN_BASE ||
         message.hook_last >= KV_PIN_BASE || message.hook_outcome > HOOK_FAILED ||

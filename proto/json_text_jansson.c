@@ -14,6 +14,8 @@ static void append_valid(struct bytes text, struct buf *ret)
     json_t *string = json_stringn((const char *)text.data, text.size);
     char *json = json_dumps(string, JSON_ENCODE_ANY);
     CHECK(json);
+    /* This skips the quotes at both ends. Of the four digits after "\u", only the last can be a
+     * letter, because jansson escapes only control characters in this way. */
     for (char *at = json + 1; at[1];) {
         size_t size = *at == '\\' ? 2 : 1;
         const char *letter = size == 2 ? strchr(letters, at[1]) : NULL;

@@ -23,6 +23,7 @@ static bool walker_part(struct walker *walker, uint64_t offset, uint64_t size,
             return false;
     uint64_t rest = walker->cursor.end - offset;
     *ret = walker->extent;
+    /* A run of zeros, whose id is 0, has no offset. */
     ret->offset += ret->id ? ret->size - rest : 0;
     ret->size = rest < size ? rest : size;
     return true;
@@ -68,6 +69,9 @@ void piece_patch_make(struct bytes base, struct bytes list, struct buf *ret)
     struct writer writer = {.to = ret};
     struct piece_extent part, old;
     uint64_t kept = 0;
+    /* Walks both lists in parts that end wherever an extent of either ends. A part with the same
+     * chunk and offset in both is kept. Any other becomes an extent of the patch, after the number
+     * of bytes that were kept before it, unless it only extends the previous extent. */
     for (uint64_t offset = 0; walker_part(&after, offset, UINT64_MAX, &part); offset += part.size) {
         bool has_old = walker_part(&before, offset, part.size, &old);
         part.size = has_old ? old.size : part.size;

@@ -29,6 +29,7 @@ void piece_list_append(struct buf *list, uint64_t *last_id, const struct piece_e
 {
     uint64_t step = extent->id ? extent->id - *last_id : 0;
     *last_id += step;
+    /* Zigzag encoding moves the sign to the lowest bit, so a small negative step stays short. */
     buf_append_varint(list, step << 1 ^ (0 - (step >> 63)));
     buf_append_varint(list, extent->id ? extent->offset + 1 : 0);
     buf_append_varint(list, extent->size == PIECE_SIZE ? 0 : extent->size);

@@ -93,6 +93,9 @@ enum err_code publisher_refuse_key(const struct publisher *publisher, struct byt
                    (const char *)publisher->prefix.data);
 }
 
+/* From the top, a number has a zero bit, which keeps it positive, the upper 23 bits of id, and
+ * OWN_BITS of its own. The highest of those is 0, which leaves space to count up, and the lowest is
+ * 1, so that the number is never 0. */
 uint64_t publisher_number(uint64_t id, uint64_t random)
 {
     uint64_t own = random >> (64 - OWN_BITS + 1) | 1;

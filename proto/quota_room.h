@@ -23,6 +23,7 @@ struct quota_usage {
 
 /* Returns the size that is insignificant in a quota of limit bytes. */
 uint64_t quota_margin(uint64_t limit);
+/* Returns the bytes that a write may add: the room in the picture above. */
 uint64_t quota_room(const struct quota_usage *usage);
 /* Returns UINT64_MAX if status has no quota. */
 uint64_t quota_room_of_status(const struct kv_status *status);

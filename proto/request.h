@@ -17,7 +17,7 @@ struct decoder {
     struct arena *arena;
     struct err *err;
     size_t ops_left, compares_left;
-    bool is_too_wide; /* it failed by these */
+    bool is_too_wide; /* decoding has failed because one of those two ran out */
     bool is_entry;    /* of the log: it may have what only mounts ask for */
     /* unknown fields are passed over; an unknown sort option is left to kv_validate_range, which
      * says so */

@@ -21,7 +21,9 @@ bool revision_set_next(struct cursor *set, struct revision_run *run)
         return false;
     uint64_t skipped = cursor_varint(set);
     uint64_t further = cursor_varint(set);
-    uint64_t left = (uint64_t)(KV_PIN_BASE - 1 - run->last); /* a pin is not in the history */
+    /* Revisions must stay below KV_PIN_BASE, where the numbers of pins begin. That also keeps the
+     * sums from overflowing. */
+    uint64_t left = (uint64_t)(KV_PIN_BASE - 1 - run->last);
     set->failed |= skipped >= left || further >= left - skipped;
     if (set->failed)
         return false;

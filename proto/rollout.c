@@ -90,6 +90,7 @@ const struct rollout_result *rollout_unconfirmed_failure(const struct rollout_re
 {
     const struct rollout_result *last = &record->results[0];
     bool has_failed = record->result_count && last->outcome == ROLLOUT_FAILED;
+    /* A failure that lies before base has been confirmed or undone since. */
     return has_failed && record->base && last->first > record->base ? last : NULL;
 }
 
@@ -113,6 +114,8 @@ enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool ha
         return record->state == ROLLOUT_UNDOING ? ROLLOUT_PHASE_UNDOING : ROLLOUT_PHASE_ENDED;
     if (has_changes)
         return ROLLOUT_PHASE_PENDING;
+    /* An idle record keeps its base only while the folder has unconfirmed changes that have
+     * failed. */
     return record->base ? ROLLOUT_PHASE_FAILED : ROLLOUT_PHASE_CONFIRMED;
 }
 
@@ -139,6 +142,7 @@ kv_rev rollout_pin_revision(struct bytes name)
     struct bytes digits = bytes_skip(name, sizeof PIN_NAME - 1);
     kv_rev revision = 0;
     for (size_t i = 0; i < digits.size; i++) {
+        /* The first digit must not be 0, so that a revision has only one name. */
         if (i == REVISION_DIGITS_MAX || digits.data[i] < '0' + (i == 0) || digits.data[i] > '9')
             return 0;
         revision = revision * 10 + (digits.data[i] - '0');

@@ -22,7 +22,10 @@
  *   - Fields and values marked with a level are stored only from that level on. Older commands
  *     read such a value as the nearest one that they know, and drop such fields when they write.
  *
- * An attempt is one run of the steps for one target.
+ * An attempt is one run of the steps for one target, the revision that it takes to the hosts. A
+ * host is admitted when it may have the target. The bake is the time for which a step must work
+ * before the next begins. "Level 6" marks what needs LEVEL_SAFEGUARDS, and "level 8"
+ * LEVEL_RESTARTS (level.h).
  *
  * Encoding: proto/schema/rollout.proto. Decoders return false for malformed input.
  *
@@ -218,7 +221,9 @@ struct rollout_hosts {
 
 bool rollout_hosts_contain(const struct rollout_hosts *hosts, uint64_t number);
 
-/* An attempt that has ended before its last step, and its hosts that have not recovered since. */
+/* A loss: an attempt that has ended unconfirmed before its last step, and those of its hosts that
+ * have not recovered since. These "lost" hosts may have to succeed before others are admitted, so
+ * that a repeated change does not break one more host each time. */
 struct rollout_loss {
     kv_rev target;
     struct rollout_change change;

@@ -1,11 +1,17 @@
 /* Encodes and decodes the stored record of a rollout, and its list of admitted hosts. rollout.h
- * explains the fields, and proto/schema/rollout.proto numbers them. */
+ * explains the fields, and proto/schema/rollout.proto numbers them.
+ *
+ * flat_pb.h skips repeated fields, so the lists are written and read here, by the numbers FIELD_*.
+ * Release 0.4 refuses enum values that it does not know. A newer value therefore has a field of its
+ * own (is_withdrawn, exact_wait, wants_retry, wants_restart), and the enum's field gets a value
+ * that 0.4 knows. */
 #include "proto/rollout.h"
 
 #include "proto/base/wire.h"
 #include "proto/flat_pb.h"
 #include "proto/schema/rollout.pb-c.h"
 
+/* The stored kinds of a loss. LOSS_STOPS is only read. */
 enum { LOSS_HARM, LOSS_STOPS, LOSS_UNATTRIBUTED };
 enum {
     FIELD_STEPS = 1,
@@ -296,6 +302,7 @@ static bool get_loss(struct bytes from, struct rollout_loss *ret)
            get_change(message_bytes(message.change), &ret->change);
 }
 
+/* Reads the fields of LEVEL_SAFEGUARDS and later levels. */
 static bool get_safeguards(const Rollout__Record *message, struct rollout_record *ret)
 {
     if (message->wants_retry)
@@ -345,6 +352,7 @@ static bool get_lists(struct bytes from, struct rollout_record *ret)
     return is_valid && !cursor.failed;
 }
 
+/* Checks the order of revisions in the invariants of rollout.h. */
 static bool has_ordered_revisions(const struct rollout_record *record)
 {
     if (record->confirmed < 0 || record->first < 0 || record->target < 0 ||

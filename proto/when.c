@@ -1,3 +1,9 @@
+/* Parses the names of when.h in two stages. parse tries the fixed forms, and needs no clock. If
+ * none matches an argument of a command, parse_phrase reads it as a sequence of parts in any order,
+ * such as a weekday, a time of day and a zone. The functions under "meaning" then apply the current
+ * time and the zone. Text that is neither is the name of a pin.
+ *
+ * Phrases are separate because they may also be names of pins, whereas the fixed forms may not. */
 #include "proto/when.h"
 
 #include <ctype.h>
@@ -152,6 +158,7 @@ static bool day_exists(const struct tm *civil)
     bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
     if (civil->tm_mon == 1)
         return civil->tm_mday <= 28 + is_leap;
+    /* Months alternate between 31 and 30 days, and the pattern restarts in August, which is 7. */
     return civil->tm_mday <= 31 - civil->tm_mon % 7 % 2;
 }
 
@@ -303,7 +310,9 @@ static bool add_parts(struct phrase *phrase, enum part parts)
     return is_new;
 }
 
-/* Reads a unit, and goes back by so many halves of it. */
+/* Reads a unit of time, and adds halves / 2 of it to the time before now; counting in halves allows
+ * "half an hour". Months have no fixed length, and are counted apart. Other units are looked up by
+ * passing "1UNIT" to units_ms. */
 static bool parse_unit(struct bytes *text, int64_t halves, struct phrase *phrase)
 {
     char one[24];
@@ -444,6 +453,7 @@ static bool parse_part_word(struct bytes *text, struct phrase *phrase)
     }
     if (is_word(word, "at") || is_word(word, "on"))
         return text->size > 0;
+    /* Any other word after a time of day may be a zone; choose_zone checks it. */
     phrase->zone_name = word;
     return phrase->parts & PART_CLOCK && add_parts(phrase, PART_ZONE);
 }
@@ -465,7 +475,9 @@ static bool parse_part(struct bytes *text, struct phrase *phrase)
     return false;
 }
 
-/* Returns true if the parts name a day in one way, or only a time of day. */
+/* Returns true if the parts name a day in exactly one way, or only a time of day. The ways are: a
+ * time ago, in whole days if there is a time of day too; today or yesterday; a weekday; or month
+ * and day, with an optional year and weekday. */
 static bool is_coherent(const struct phrase *phrase)
 {
     unsigned day = phrase->parts & ~(unsigned)(PART_CLOCK | PART_MERIDIEM | PART_ZONE);
@@ -538,6 +550,7 @@ static void choose_year(struct tm *civil, kv_time now)
     struct tm limit = local_time_of(now + DAY_S * (kv_time)NS_PER_S);
     bool is_later = civil->tm_mon * 32 + civil->tm_mday > limit.tm_mon * 32 + limit.tm_mday;
     civil->tm_year = limit.tm_year - is_later;
+    /* For February 29, go back to a leap year. They are at most eight years apart. */
     for (int i = 0; i < 8 && !day_exists(civil); i++)
         civil->tm_year--;
 }
@@ -701,6 +714,7 @@ bool when_digits_resemble_time(struct bytes digits, kv_time now, char ret[WHEN_N
                                          [12] = "####-##-##T##:##",
                                          [14] = "####-##-##T##:##:##"};
     const char *shape = digits.size < ARRAY_COUNT(shapes) ? shapes[digits.size] : NULL;
+    /* Four digits are a likely revision, unless they begin with 0. */
     if (!shape || count_digits(digits) != digits.size ||
         (digits.size == 4 && digits.data[0] != '0'))
         return false;

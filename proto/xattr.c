@@ -49,6 +49,6 @@ int xattr_may_set(const struct meta *meta, struct bytes name, size_t size, int f
         list += meta->xattrs[i].name.size + 1;
     }
     if (bytes_equal(name, ACL_DEFAULT) && 2 * (name.size + size) > XATTR_SIZE_MAX)
-        return ENOSPC; /* a new folder gets it twice */
+        return ENOSPC; /* a new subfolder inherits it as both its access and its default ACL */
     return total > XATTR_SIZE_MAX || (!found && list > XATTR_LIST_SIZE_MAX) ? ENOSPC : 0;
 }

@@ -1,9 +1,10 @@
-/* Erases old bytes from the log's files. wal.h has the steps.
+/* Erases old bytes from the log's files, so that a scrub leaves no trace of a secret. The steps
+ * (wal.h) are: overwrite the used spare segments, end the active segment, wait for a mark that
+ * covers its entries, and remove it with all segments before it.
  *
  * The END record of a segment covers all its remaining bytes, which may be 64 MiB: framing it would
  * stall the owner's thread, and writing it would delay the next flush. So the segment is first
- * filled with small padding records, at most one in each flush.
- */
+ * filled with small padding records, at most one in each flush. */
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
@@ -23,7 +24,10 @@ static void append_padding(struct wal *wal)
     free(zeros);
 }
 
-/* A job in flight may still add a used spare. The last spare is left for votes and marks. */
+/* Adds one padding record to the active segment, or ends it when little is left. It first waits
+ * until no spare has old bytes and no job is in flight, which could add such a spare. It also waits
+ * until all spares exist, because the last is reserved for votes and marks, and until the previous
+ * padding is flushed. */
 static void end_segment(struct wal *wal)
 {
     if (wal->prepare || wal_find_spare_to_erase(wal) < wal->spare_count ||
@@ -59,6 +63,8 @@ enum wal_erase_state wal_erase_step(struct wal *wal, raft_index *ret_index)
         end_segment(wal);
     if (!erasure->is_cut)
         return WAL_ERASE_WORKING;
+    /* Entries may have been replaced by fewer since the cut, and no mark could cover the old
+     * index. */
     if (erasure->index > wal->last_index)
         erasure->index = wal->last_index;
     if (wal->durable_mark < erasure->index) {

@@ -37,6 +37,8 @@ enum err_code gap_find_record(struct reader *reader, const struct record_place *
         code = reader_get_record(reader, place.offset, place.seed, &record, &fault, err);
         if (code)
             return code;
+        /* The number of the opening, which counts the times that the log was opened, never falls
+         * within a log. A segment has a HEAD at its start and nowhere else. */
         if (!fault && record.opening >= from->opening &&
             (record.type == RECORD_HEAD) == (place.offset == 0)) {
             place.previous = record.previous;
@@ -68,6 +70,8 @@ enum err_code gap_measure(struct gap *gap, struct reader *reader, const struct r
     enum err_code code = reader_get(reader, gap->offset, (size_t)gap->size, &bytes, err);
     if (code || bytes.size < gap->size || !is_one_record(bytes, next))
         return code;
+    /* The first record of a segment is its HEAD, and one that has only a header is a FLUSH or
+     * SEAL. */
     bool is_framing = gap->offset == 0 || gap->size == RECORD_HEADER_SIZE;
     gap->content = is_framing ? GAP_FRAMING : GAP_ONE_RECORD;
     return ERR_OK;

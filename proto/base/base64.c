@@ -65,6 +65,8 @@ static bool decode(struct bytes from, bool is_strict, struct buf *ret)
             buf_append_u8(ret, (uint8_t)(bits >> count));
         }
     }
+    /* count bits are left over. Six would be a digit that completes no byte. The strict form also
+     * requires them to be zeros. */
     return count < 6 && (!is_strict || (bits & ((1U << count) - 1)) == 0);
 }
 

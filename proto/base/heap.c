@@ -13,6 +13,8 @@
 
 #include "proto/base/proc_self.h"
 
+/* Returns the resident anonymous memory beyond the blocks in use (uordblks, and hblkhd for mapped
+ * ones), but at most the free bytes of the heap (fordblks), because no more can be trimmed. */
 static size_t measure_slack(const struct mallinfo2 *info)
 {
     struct proc_self_memory memory;

@@ -142,6 +142,8 @@ static const struct mount_entry *find_child(const struct mount_table *table,
 const struct mount_entry *mount_table_find(const struct mount_table *table, const char *path)
 {
     const struct mount_entry *found = NULL;
+    /* Descends from mount to mount as the kernel does. The longest matching mount point would be
+     * wrong if a later mount covers it. */
     for (size_t depth = 0; depth < table->count; depth++) {
         const struct mount_entry *child = find_child(table, found, path);
         if (!child)

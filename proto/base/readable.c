@@ -12,6 +12,7 @@ struct readable readable_size(uint64_t bytes)
     struct readable result;
     double value = (double)bytes;
     size_t unit = 0;
+    /* From 1023.5 on, the value would be rounded to 1024. */
     for (; value >= 1023.5 && unit + 1 < ARRAY_COUNT(units); unit++)
         value /= 1024;
     (void)snprintf(result.text, sizeof result.text, value < 10 ? "%.2g %s" : "%.0f %s", value,

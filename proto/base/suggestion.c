@@ -52,9 +52,11 @@ static void add_name(struct suggestion_names *list, const char *name)
 void suggestion_consider(struct suggestion *suggestion, const char *name)
 {
     struct bytes typed = suggestion->typed;
+    /* A long word may have two edits, a short one has one, and a single letter has none. */
     size_t size = strlen(name), limit = typed.size >= LONG_WORD_SIZE ? EDITS_MAX : typed.size > 1;
     CHECK(size <= SUGGESTION_NAME_SIZE_MAX);
     bool is_opposite = are_opposites(typed, bytes_of_text(name));
+    /* This suppresses all suggestions, unless only the typed word has the prefix (suggestion.h). */
     suggestion->has_opposite |= is_opposite && typed.size <= size;
     if (!typed.size || typed.size > size + limit || is_opposite)
         return;

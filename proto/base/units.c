@@ -93,6 +93,7 @@ static bool add_amount(const struct amount *amount, uint64_t factor, uint64_t *s
         if (__builtin_mul_overflow(whole, 10, &whole) ||
             __builtin_add_overflow(whole, amount->whole.data[i] - '0', &whole))
             return false;
+    /* Computes fraction times factor in integers, from the last digit to the first. */
     for (size_t i = amount->fraction.size; i-- > 0;) {
         unsigned digit = (unsigned)amount->fraction.data[i] - '0';
         part = (part + digit * factor) / 10;
