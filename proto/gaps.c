@@ -165,7 +165,8 @@ static void on_removed(struct gaps *gaps, struct name *name)
     name->file = GAPS_ABSENT;
 }
 
-/* Only a file that was removed and created again waits for its attributes. */
+/* Ends the gap of a file that is finished. A new file, or one that was rewritten in place, needs no
+ * more. A replacement stays in its gap for a moment, because its attributes may follow. */
 static void on_finished(struct gaps *gaps, struct gap *gap)
 {
     if (gap->state == GAP_NEW || gap->state == GAP_REWRITTEN) {

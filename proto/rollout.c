@@ -114,8 +114,7 @@ enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool ha
         return record->state == ROLLOUT_UNDOING ? ROLLOUT_PHASE_UNDOING : ROLLOUT_PHASE_ENDED;
     if (has_changes)
         return ROLLOUT_PHASE_PENDING;
-    /* An idle record keeps its base only while the folder has unconfirmed changes that have
-     * failed. */
+    /* No changes wait, so a base that is still set means that the folder keeps failed ones. */
     return record->base ? ROLLOUT_PHASE_FAILED : ROLLOUT_PHASE_CONFIRMED;
 }
 
