@@ -12,6 +12,7 @@
 const struct hook_status *census_failure(const struct steps_input *input,
                                          const struct roster_host *host, kv_rev revision)
 {
+    /* standing_of calls a connected host late while it repeats a failed command. */
     struct presence settled = host->presence;
     settled.is_connected = false;
     return standing_failure(&settled,
@@ -75,6 +76,7 @@ bool census_may_have_shown(const struct steps_input *input)
     return spared < input->admitted.hosts.size / ROLLOUT_ADMISSION_SIZE;
 }
 
+/* Returns true if prefix also contains another folder with a policy. */
 static bool is_contested(const struct steps_input *input, struct bytes prefix)
 {
     struct cursor list = cursor_of(input->folders);
@@ -85,7 +87,9 @@ static bool is_contested(const struct steps_input *input, struct bytes prefix)
     return false;
 }
 
-/* A change that has cut its host off would otherwise take a new one after each further change. */
+/* Returns true if the host last reported the files of a failed change that is still in the folder.
+ * Such a host is admitted first even if it is absent. Otherwise a change that cuts its host off
+ * would take a new one after each further change. */
 static bool has_failed_state(const struct steps_input *input, const struct presence *presence)
 {
     const struct rollout_result *failure = rollout_unconfirmed_failure(input->record);
@@ -211,6 +215,8 @@ static enum role examine_waiting(struct census *census, struct census_entry *ent
 
 /* ---- admitted hosts ---- */
 
+/* An admitted host that is not connected stays pending for a while. After that it has failed,
+ * unless an outage of members explains its absence, or it was failing before its admission. */
 static enum role examine_disconnected(struct census *census, struct census_entry *entry)
 {
     const struct steps_clock *clock = census->clock;
@@ -237,6 +243,8 @@ static enum role examine_disconnected(struct census *census, struct census_entry
     return entry->admission == ROLLOUT_ADMITTED_FAILING ? ROLE_UNABLE : ROLE_FAILED;
 }
 
+/* The order matters: a reported failure counts even if the host has stopped or is gone since. A
+ * problem that keeps its copy from being updated counts only after STEPS_PATIENCE_MS. */
 static enum role examine_admitted(struct census *census, struct census_entry *entry)
 {
     const struct steps_input *input = census->input;
@@ -395,6 +403,7 @@ void census_name_hosts(const struct census *census, unsigned roles, char ret[ROL
         (void)snprintf(more, sizeof more, "; and %zu more", found - named);
     size_t size =
         text.size < ROLLOUT_TEXT_SIZE - sizeof more ? text.size : ROLLOUT_TEXT_SIZE - sizeof more;
+    /* Does not cut within a UTF-8 character. */
     while (size && size < text.size && (text.data[size] & 0xc0) == 0x80)
         size--;
     for (size_t i = 0; i < size; i++)

@@ -12,7 +12,7 @@
 enum role {
     /* not admitted, in the order of admission */
     ROLE_BROKEN_BY_CHANGE, /* it fails on an unconfirmed state, has done so, or is a victim */
-    ROLE_AHEAD,            /* it has one */
+    ROLE_AHEAD,            /* it has a revision after the base, and does not fail on it */
     ROLE_READY,
     ROLE_FAILING,   /* on the confirmed state */
     ROLE_LEFT,      /* absent, and not expected back: it has said goodbye, or is ephemeral */

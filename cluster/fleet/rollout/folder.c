@@ -10,7 +10,8 @@
 
 /* ---- turns ---- */
 
-/* Once history begins after confirmed, a returning host gets a seed anyway. */
+/* Deletes the record of a policy that has ended. Feeds use it to let returning hosts skip what lies
+ * before record.confirmed. Once history begins after that, such a host gets a seed anyway. */
 static void work_ended(struct work *work)
 {
     if (work->turn->status->compact_revision <= work->record.confirmed ||
@@ -51,7 +52,8 @@ static void end_request(struct work *work)
     task_reset(task);
 }
 
-/* Release 0.4 restores the key from a backup, but nothing updates it below LEVEL_SAFEGUARDS. */
+/* Returns true if edits/FOLDER may lack edits. Release 0.4 restores that key from a backup, but
+ * nothing updates it below LEVEL_SAFEGUARDS. A restore shows as a gap in the revisions. */
 static bool may_edits_be_outdated(const struct work *work)
 {
     const struct kv_item *edits = work->stored->edits, *changed = work->stored->changed;
@@ -77,7 +79,9 @@ static void note_stored(struct work *work)
     struct rollout_folder *folder = work->folder;
     const struct kv_item *changed = work->stored->changed;
     int64_t now_ms = work->turn->now_ms;
-    /* Without a target, the clock tells for how long the record has been as it is. */
+    /* Without a target, the negated revision of the record takes its place, which equals no real
+     * target. So the clock restarts with each write, and tells for how long the record has been as
+     * it is. */
     kv_rev target = rollout_has_target(&work->record) ? work->record.target
                                                       : -work->stored->record->mod_revision;
     folder_observe(work, &folder->first_change, changed ? (uint64_t)changed->create_revision : 0);

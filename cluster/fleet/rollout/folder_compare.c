@@ -18,6 +18,9 @@ void folder_diff_release(struct folder_diff *diff)
     *diff = (struct folder_diff){0};
 }
 
+/* Returns the differences from the revision from to any revision between least and most. It reuses
+ * diff if that fits, and otherwise begins again with most. Until the result is complete, it
+ * requests the next page and returns NULL. */
 static const struct extent *compare(struct work *work, struct folder_diff *diff, kv_rev from,
                                     kv_rev least, kv_rev most)
 {

@@ -54,13 +54,15 @@ static bool has_wider_host(const struct work *work, const struct roster_view *ro
     return false;
 }
 
-/* Returns true if more than the scratch files would wait. A rollout of nothing needs no host. */
+/* For waiting changes that have left only scratch files, or nothing. Returns true if they need an
+ * attempt all the same, because ignoring them would hold back more than those files. An attempt
+ * without any difference needs no host, and is confirmed at once. */
 static bool needs_attempt(const struct work *work, const struct roster_view *roster)
 {
     const struct rollout_record *record = &work->record;
     const struct folder_diff *waiting = &work->folder->waiting;
-    /* Its temporary file has prevented the undo of the job, which only another failure can bring.
-     */
+    /* The same job has gone on with edits that leave no difference, as with a temporary file. They
+     * have prevented its undo, which only the failure of another attempt can bring now. */
     bool has_job_continued = work->edits.last > waiting->from &&
                              !extent_has_edits(&waiting->extent) && !folder_has_several_jobs(work);
     if (record->base && record->base < waiting->from)

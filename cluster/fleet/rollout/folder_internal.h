@@ -62,7 +62,7 @@ struct rollout_folder {
     kv_rev commands_read; /* the last revision that was searched for the next */
     kv_rev last_reversal; /* an undo or restore that reaches back to the target */
 
-    kv_rev target;             /* that the rest is about; 0: none */
+    kv_rev target;             /* that the rest is about; not positive: none */
     struct folder_diff change; /* from base to the target */
     struct folder_diff later;  /* from base to a revision after the target */
     struct folder_diff others; /* from base to the last edit before the last job */

@@ -126,7 +126,8 @@ void folder_enter_idle(struct work *work)
     delete_admitted(work);
 }
 
-/* A policy for one change stays while others wait. */
+/* A policy for one change (is_once) ends here, unless later changes wait. If the mark spans both
+ * confirmed and later changes, it has to stay, and base then tells where the later ones begin. */
 void folder_confirm(struct work *work, kv_rev revision, bool is_unset)
 {
     struct rollout_record *record = &work->record;

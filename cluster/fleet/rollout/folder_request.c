@@ -6,7 +6,8 @@
 #include "cluster/fleet/rollout/losses.h"
 #include "proto/base/mutant.h"
 
-/* An undo would remove the changes that have waited. Without their mark, no rollout follows. */
+/* Ends an aborted attempt behind which edits have waited, since an undo would remove those too. The
+ * caller has deleted their mark, so no rollout follows. */
 static void stop_without_undo(struct work *work)
 {
     (void)snprintf(work->record.cause, sizeof work->record.cause,

@@ -1,4 +1,10 @@
-/* Undoes a failed attempt, if that removes nothing but the job that has failed. */
+/* Undoes a failed attempt, if that removes nothing but the job that has failed. The undo is a
+ * restore of the base. A later turn sees it in the stored keys, and records the result.
+ *
+ * There are two ways. If apply has recorded the edits (proto/rollout_edits.h), undo_job knows which
+ * jobs made them, and whether the rollback has happened. Otherwise undo_target has only the mark of
+ * changes, and reads the note of the first change to tell the rollback from somebody's edit.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -50,7 +56,8 @@ void folder_on_restored(struct work *work)
     }
 }
 
-/* The restore may be that of an earlier leader, or have outlived its timeout. */
+/* Reads the note of the first change after the target. That change may be the undo although no
+ * response has said so: an earlier leader may have made it, or it may have outlived its timeout. */
 static void identify_change(struct work *work)
 {
     work->folder->request = FOLDER_IDENTIFY;
@@ -130,6 +137,7 @@ static void end_rolled_back(struct work *work)
     folder_write_record(work);
 }
 
+/* The restore has succeeded without changing anything. */
 static void end_unchanged(struct work *work)
 {
     const struct extent *change = folder_compare_target(work);

@@ -1,4 +1,6 @@
-/* Ends an attempt whose change was taken back. */
+/* Ends an attempt whose change was taken back. After new edits, it compares two extents: from the
+ * base to the target, and from the base to the newest revision (extent_fate_in). An attempt always
+ * ends if all of its change is gone. If only a part is, it may go on (examine_edits). */
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "proto/base/mutant.h"
 

@@ -40,7 +40,7 @@ static struct rollout_guard *guard_of(struct list *link)
     return container_of(link, struct rollout_guard, link);
 }
 
-/* Folder and message are untrusted. */
+/* Logs the outcome of a rollback. The output of the hosts' commands is left out of the message. */
 static void announce(const struct rollout_guard *guard, const char *outcome)
 {
     struct buf line = {0};

@@ -18,6 +18,7 @@ void health_release(struct health *health)
     *health = (struct health){0};
 }
 
+/* Returns true if this attempt soon follows the last one, and shares a changed file with it. */
 static bool is_repeat(const struct health *health, const struct steps_input *input)
 {
     if (input->roster->now_ms - health->updated_ms > HEALTH_KEPT_MS ||

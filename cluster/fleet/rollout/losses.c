@@ -209,6 +209,7 @@ void losses_confirm(struct rollout_losses *losses)
 /* How a host of a loss is doing now. PENDING: its reports do not tell yet. */
 enum recovery { RECOVERY_PENDING, RECOVERY_DONE, RECOVERY_FAILING, RECOVERY_UNREACHABLE };
 
+/* Returns true if the host has completed the current test of the rollout. */
 static bool has_answered(const struct steps_input *input, const struct host_report *report)
 {
     return report->tested && report->tested == input->admitted.test;

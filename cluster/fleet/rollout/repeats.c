@@ -13,6 +13,7 @@ static bool is_sampled(const struct rollout_change *change, struct rollout_sampl
     return false;
 }
 
+/* The second failure is the first that causes a delay, so it gets the shortest one. */
 static kv_time delay_after(uint32_t failures)
 {
     return backoff_pause(REPEATS_DELAY_NS, REPEATS_DELAY_MAX_NS, failures > 2 ? failures - 2 : 0);

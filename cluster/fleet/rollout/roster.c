@@ -69,7 +69,8 @@ static void fill_view(struct roster *roster, const struct report_table *table, i
         if (roster_view_reported_mount(view, table, &roster->members.sources[i],
                                        &roster->hosts[view->count]))
             view->count++;
-    /* Only made-up keys collide; the two then share their admission. */
+    /* A number has the first 8 bytes of a key, so only made-up keys have the same one. The second
+     * host is then left out, and shares the admission of the first. */
     for (size_t i = 0; i < roster->enrolled_count; i++) {
         struct roster_host host = roster_view_host(view, table, &roster->enrolled[i]);
         if (host.number != (i ? number_of(&roster->enrolled[i - 1]) : 0))

@@ -1,3 +1,15 @@
+/* steps_decide takes a census, which gives each host a role (census.h). Unless too many hosts have
+ * failed, it then advances as far as it can:
+ *
+ *     run_trial    only if losses.h demands it: a lost host must succeed first
+ *     run_step     admits hosts until the step is full, and waits for their results
+ *     run_bake     waits for the bake time, and then for a final test of those hosts
+ *     begin_step   goes on to the next step that adds a host, or confirms the target
+ *
+ * A step has a number of *places*. A host takes one when it is admitted, or reserves one while it
+ * still tests the confirmed files. Many counts are of a range of roles, so they depend on the order
+ * of enum role. The rules are in steps.h.
+ */
 #include "cluster/fleet/rollout/steps.h"
 
 #include <stdio.h>
@@ -61,7 +73,9 @@ static size_t allowed_failures(const struct census *census)
     return rollout_allowed_failures(&census->input->record->policy, count_places(census));
 }
 
-/* All other hosts run the change by now, so a return would be the greater risk. */
+/* In the last step, turns the failures of silent hosts into ROLE_SILENT, if they are a minority and
+ * the rollout would fail only because of them. All other hosts run the change by now, so a return
+ * would be the greater risk. */
 static void excuse_silent_minority(struct census *census)
 {
     size_t silent = 0, failed = census->roles[ROLE_FAILED], allowed = allowed_failures(census);
@@ -93,15 +107,18 @@ static enum rigor rigor_of(const struct roster_host *host)
 
 #define RANK_COUNT (3 * RIGOR_COUNT)
 
-/* A sync client may render the files, and the success of a mount says nothing about that. */
+/* Returns the order of admission among hosts of one role, lowest first. Each rigor has three ranks:
+ * sync clients, mounts that take tests, and other mounts. A sync client comes first because it may
+ * render the files, and the success of a mount says nothing about that. */
 static unsigned rank_of(const struct census *census, const struct roster_host *host)
 {
     bool is_mount = !host->presence.entry->report.output_changed;
     return 3 * rigor_of(host) + is_mount + !census_takes_tests(census->input, host);
 }
 
-/* A failure may be older than the test. The host may have recovered since, or still show a failed
- * change, whose return the target would overtake. */
+/* Returns true if the admission of a host must wait for its test of the confirmed files. This holds
+ * for a failing host too, since its failure may be older than the test. It may have recovered
+ * since, or still show a failed change, whose return the target would overtake. */
 static bool awaits_test(const struct census *census, const struct census_entry *entry)
 {
     if (!census_is_testing(census, entry->host) || census_is_test_overdue(census, entry->host))
@@ -112,7 +129,8 @@ static bool awaits_test(const struct census *census, const struct census_entry *
     return must_return || census_may_answer(census, entry->host);
 }
 
-/* A host that is still testing keeps its place, or the host that tests least would be first. */
+/* Admits a host, or reserves a place for it while tests are awaited. Without that reservation, the
+ * host that tests least would be admitted first. */
 static void give_place(struct turn *turn, struct census_entry *entry)
 {
     bool is_failing = entry->role == ROLE_FAILING;
@@ -219,6 +237,9 @@ static const char *group_of(const struct census *census, const struct rollout_st
     return step->group;
 }
 
+/* Admits hosts until the step has its size, which includes the hosts of earlier steps. A percentage
+ * is rounded up. A step of a group takes all its hosts, or needs only one host if group_of has
+ * found that the change does not affect the group. */
 static void fill_step(struct turn *turn, const struct rollout_step *step, struct pool pool)
 {
     size_t places = count_places(&turn->census);
@@ -280,6 +301,7 @@ static bool has_outlasted_bake(const struct census *census, const struct roster_
     return !reported->report.hook.passes || reported->probed_ms >= baked_ms - STEPS_PROBE_AGE_MS;
 }
 
+/* Returns a fingerprint of the set of hosts that have succeeded. */
 static uint64_t sum_applied(const struct census *census)
 {
     uint64_t sum = 0;
@@ -295,6 +317,7 @@ static bool run_bake(struct turn *turn, uint32_t stage)
     struct census *census = &turn->census;
     bool awaits_hosts = census->is_in_doubt || census->awaits_outage;
     bool has_new_host = census->roles[ROLE_SILENT] || turn->clock->baked != sum_applied(census);
+    /* A step that has added only unaffected hosts has nothing to bake. */
     if (census->roles[ROLE_UNAFFECTED] && !has_new_host)
         return !awaits_hosts;
     if (is_baking(turn, stage) || awaits_hosts)
@@ -322,8 +345,9 @@ static bool run_bake(struct turn *turn, uint32_t stage)
 
 /* ---- steps ---- */
 
-/* A host that is failing anyway may still serve, so the policy limits how many are tried. Its
- * failure says little, so it decides nothing while a better host may be on its way. */
+/* For a step without a success or a pending host: admits one more host, or else fails or waits. A
+ * host that is failing anyway may still serve, so the policy limits how many of those are tried.
+ * Its failure says little, so it decides nothing while a better host may be on its way. */
 static void seek_success(struct turn *turn, struct pool pool)
 {
     const struct census *census = &turn->census;
@@ -340,7 +364,8 @@ static void seek_success(struct turn *turn, struct pool pool)
         turn->decision->progress.wait = ROLLOUT_WAIT_HOSTS;
 }
 
-/* The effect on a vanished host is unknown, and a confirmation would reach them all together. */
+/* For a change that affects no connected host: confirms it, unless hosts have vanished. Its effect
+ * on those is unknown, and a confirmation would reach them all together. */
 static void confirm_or_hold(struct turn *turn)
 {
     const struct census *census = &turn->census;
@@ -353,7 +378,9 @@ static void confirm_or_hold(struct turn *turn)
     census_name_hosts(census, ROLE_BIT(ROLE_VANISHED), turn->decision->cause);
 }
 
-/* An autoscaler may have removed those hosts, or the change may have shut them down. */
+/* Ends an attempt whose admitted hosts have left without a verdict. An autoscaler may have removed
+ * them, so a new attempt begins. But the change may also have shut them down, so the rollout fails
+ * after STEPS_SHUTDOWNS_MAX such attempts. */
 static void end_without_hosts(struct turn *turn)
 {
     const struct census *census = &turn->census;
@@ -377,7 +404,8 @@ static bool run_step(struct turn *turn)
     if (!has_success && turn->clock->baking == turn->decision->step + 1)
         turn->clock->baking = 0;
     bool has_bake_begun = turn->clock->baking == turn->decision->step + 1;
-    /* Another host would have answered the final test with the confirmed files. */
+    /* No host is added once the final test is requested: it would have answered that test with the
+     * confirmed files, which would then count as a success of the target. */
     if (!has_bake_begun || !turn->clock->has_final_test)
         fill_step(turn, step, pool);
     if (has_bake_begun)
@@ -537,6 +565,7 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock, st
     ret->is_admitted_changed = turn.added || ret->test != input->admitted.test;
     if (ret->is_admitted_changed) {
         list_admitted(census, &ret->hosts);
+        /* The new list lacks the hosts that have no record any more. */
         clock->has_revoked |=
             ret->hosts.size < input->admitted.hosts.size + turn.added * ROLLOUT_ADMISSION_SIZE;
     }

@@ -217,6 +217,8 @@ void verdict_release(struct verdict *verdict)
 
 /* ---- by the record of a policy ---- */
 
+/* Returns true if revision is older than all results that the record still has, and a failure is
+ * among the dropped ones. The change may then have failed. */
 static bool has_dropped_failure(const struct rollout_record *record, kv_rev revision)
 {
     uint64_t failures = 0;
