@@ -2,8 +2,9 @@
 
 #include "proto/base/limits.h"
 
-/* The skipped revisions are the only trace that the restores of all releases leave. A billion
- * writes count as one too, but they raise the rank of later copies as well. */
+/* Each restore skips RESTORE_REVISION_GAP revisions, which is the only trace that the restores of
+ * all releases leave. A billion writes look like a restore too. But they raise the rank of later
+ * copies as well, so the original still has the lowest. */
 uint64_t cluster_rank(kv_rev since, kv_rev revision)
 {
     return 1 + (revision > since ? (uint64_t)(revision - since) / RESTORE_REVISION_GAP : 0);

@@ -38,13 +38,13 @@ bool cluster_is_issuer(const struct kv_request *read, uint64_t rank_max);
 
 enum cluster_attempt {
     CLUSTER_UNREACHED, /* nothing has proved the fleet key, or its cluster was replaced */
-    CLUSTER_REACHED,   /* a member has, and has not declined */
+    CLUSTER_REACHED,   /* a member has proved it, and has not declined */
     CLUSTER_DECLINED,
 };
 
 /* Zeroed memory accepts only rank 1. */
 struct cluster_choice {
-    uint64_t restores; /* that are accepted */
+    uint64_t restores; /* how many restores the caller accepts in a cluster: the rank minus 1 */
     bool is_final;     /* set by the caller when a member serves it */
     bool is_held_back; /* in the last round, a member has declined and another one was reached */
     struct cluster_round {

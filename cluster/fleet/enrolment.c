@@ -1,3 +1,13 @@
+/* An enrolment is a chain of kv requests. It reads the record of the host (on_host_read), which is
+ * enough for a known host with its usual invitation. Otherwise it reads the host's revocation and
+ * the invitation, and then enrols or refuses the host (on_invitation_read). If the guarded write of
+ * an enrolment loses a race, the chain begins again, up to ATTEMPTS_MAX times.
+ *
+ * Only the first of these reads is linearizable. The others follow it, and so are no older.
+ *
+ * No value counts the uses of an invitation. Each enrolment puts its key again, unchanged, which
+ * raises the version of that key. Each refund does the same with a second key (records.h).
+ */
 #include "cluster/fleet/enrolment.h"
 
 #include "cluster/fleet/cluster_choice.h"
@@ -110,13 +120,15 @@ static void keep_prefix(struct enrolment *enrolment, struct bytes prefix)
 
 /* ---- a known host ---- */
 
-/* It is served even if the cluster has no space. */
+/* A failed write is ignored, so that a known host is served even if the cluster has no space. */
 static void on_renewed(struct kv_request *request, enum err_code code)
 {
     (void)code;
     enrolment_of(request)->done(enrolment_of(request), ERR_OK);
 }
 
+/* Admits a known host, and writes its record only if that is needed: once a day, at most once a
+ * minute after a change, and at once if the record would keep waits from expecting the host. */
 static void admit_known(struct enrolment *enrolment)
 {
     const struct fleet_host *host = &enrolment->host;
@@ -132,6 +144,7 @@ static void admit_known(struct enrolment *enrolment)
         enrolment->done(enrolment, ERR_OK);
 }
 
+/* A machine without an id has zeros, which match any machine. */
 static bool is_other_machine(const uint8_t *left, const uint8_t *right)
 {
     static const uint8_t none[FLEET_MACHINE_SIZE];
@@ -218,6 +231,7 @@ static void enrol(struct enrolment *enrolment, const struct kv_item *item,
     memcpy(host->machine, enrolment->hello.machine, sizeof host->machine);
     keep_prefix(enrolment, invitation->prefix);
     fleet_txn_require(txn, item->key, KV_COMPARE_CREATE, KV_EQUAL, item->create_revision);
+    /* A use must be left. The version is 1 after the creation, and 1 more for each use. */
     if (!enrolment->is_successor)
         fleet_txn_require(txn, item->key, KV_COMPARE_VERSION, KV_LESS,
                           invitation->uses + refunds_of(&enrolment->request) + 1);
@@ -238,6 +252,9 @@ static bool is_predecessor(const struct enrolment *enrolment, const struct fleet
            strcmp(host->mountpoint, enrolment->hello.mountpoint) == 0;
 }
 
+/* An ephemeral invitation is used up. The host may still enrol if it succeeds hosts of the same
+ * name and folder that are all gone. If one looks connected, its end may not be known here yet, so
+ * the host is told to try again. */
 static void on_predecessors_read(struct kv_request *request, enum err_code code)
 {
     struct enrolment *enrolment = enrolment_of(request);
@@ -255,7 +272,7 @@ static void on_predecessors_read(struct kv_request *request, enum err_code code)
     enrolment->is_successor = count && count < PREDECESSORS_MAX && !connected;
     if (enrolment->is_successor)
         get_invitation(enrolment, fleet_invitation_id(enrolment->hash), on_invitation_read);
-    else if (connected) /* its end may not be known here yet */
+    else if (connected)
         enrolment->done(enrolment, err_set(&enrolment->err, ERR_BUSY,
                                            "a host of this name is connected, and %s", used_up));
     else
@@ -295,7 +312,8 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
     const struct kv_item *item = item_of(request);
     const char *refusal = find_refusal(enrolment, item, &invitation);
     bool has_copy = enrolment->hello.position.cluster_id != 0;
-    /* The host would reject those files, and could not return if its first invitation is spent. */
+    /* A new invitation for another prefix is ignored. The host would reject the files of that
+     * prefix, and could not get its old record back if its first invitation is used up. */
     enrolment->ignores_invitation = !refusal && enrolment->is_known && has_copy &&
                                     !bytes_equal(invitation.prefix, enrolment->host.prefix);
     if (!refusal && !enrolment->ignores_invitation)

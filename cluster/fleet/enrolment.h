@@ -28,7 +28,7 @@ struct enrolment {
     bool is_one_shot;
     bool needs_own_invitation; /* the rank is too high for earlier ones (cluster_choice.h) */
     kv_rev withdrawn_revision; /* a withdrawal leaves a record with another mod revision; 0: any */
-    /* To any member. A withdrawal does not need it. */
+    /* Returns true if a host is connected to any member. A withdrawal does not need it. */
     bool (*is_connected)(struct enrolment *enrolment, const struct member_key *id);
     /* If set, nothing is admitted: the record is read into host, and gets the stop that this
      * returns. That needs only kv, id and done. */

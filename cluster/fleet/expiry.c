@@ -78,6 +78,8 @@ static void remove_host(struct expiry *expiry, const struct kv_item *item,
     fleet_txn_guard_several(&expiry->txn, is_remembered ? 2 : 1, item->mod_revision);
 }
 
+/* Renews the record of a connected host, and removes a host that was last seen before limit. A
+ * record from before a restore is written again unchanged, so that its absence counts from now. */
 static void examine_host(struct expiry *expiry, const struct kv_item *item, struct fleet_host *host,
                          kv_time limit)
 {

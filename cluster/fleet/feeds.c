@@ -1,7 +1,18 @@
-/* Subscribers of one prefix form a group, and those at one cursor and in one rollout a cohort. A
- * group's watches only tell when its prefix has changed; the messages always come from a read
- * (HISTORY_FEED). A round is one read barrier for all subscribers, after which they are told their
- * progress. */
+/* The subscribers of one prefix form a *group*. Its watches only tell when the prefix has changed;
+ * the messages always come from a read (HISTORY_FEED).
+ *
+ * Within a group, those at one cursor and in one rollout form a *cohort*, which shares each read
+ * and each message. A new subscriber has a cohort of its own. Its first read only *checks* that its
+ * position is part of this cluster's history. A cohort splits when some subscribers are not ready
+ * or are admitted to a rollout, and merges with another when their cursors meet (cohort_work).
+ *
+ * A read is *late* if its cohort is being seeded or is behind. Only FEEDS_LATE_READS_MAX of those
+ * run at a time, and the other cohorts wait in a queue.
+ *
+ * A *round* is one read barrier for all subscribers. It yields the cluster's newest revision, and
+ * each subscriber that has reached it gets a PROGRESS. A round begins every FEED_PROGRESS_MS, and
+ * when a subscriber requests a barrier.
+ */
 #include "cluster/fleet/feeds.h"
 
 #include <stdlib.h>
@@ -23,6 +34,7 @@ struct group_watch {
     struct kv_watch watch;
     struct group *group;
     struct buf key, end;
+    /* The watch has delivered all events up to this revision; 0: it does not run. */
     kv_rev told;
 };
 
@@ -31,7 +43,7 @@ struct group {
     struct feeds *feeds;
     struct buf prefix;
     struct group_watch watches[WATCH_COUNT];
-    kv_rev last_change; /* up to what all watches have told, the prefix has no later one */
+    kv_rev last_change; /* the last change of the prefix that a watch has reported */
 };
 
 struct feed_cohort {
@@ -159,7 +171,9 @@ static void cohort_end(struct feed_cohort *cohort, const struct err *why)
     cohort_queue(cohort);
 }
 
-/* A seed that is being read may be older than the copy of a subscriber who comes now. */
+/* Moves the subscribers to another cohort that will get the same messages, if there is one. A
+ * cohort that has begun to read its seed takes nobody: that seed may be older than the copy of a
+ * subscriber who comes now. */
 static void cohort_merge(struct feed_cohort *cohort)
 {
     if (cohort->cursor.phase != FEED_CURRENT && cohort->cursor.phase != FEED_UNSEEDED)
@@ -256,6 +270,7 @@ static struct group *group_new(struct feeds *feeds, struct bytes prefix)
         kv_prefix_end(&own->end, buf_bytes(&own->key));
         if (i == WATCH_COUNT - 1 && prefix.size)
             own->key.size--; /* includes the record of the root */
+        /* A range of all keys begins at the key "\0". */
         if (own->key.size == 0)
             buf_append_u8(&own->key, 0);
         watch_start(own);
@@ -316,7 +331,8 @@ static void group_follow_round(struct group *group, kv_rev newest)
 
 /* ---- rollouts ---- */
 
-/* A cohort that is not checked has one subscriber, and has read nothing yet. */
+/* Moves the subscribers whose admission to a rollout has changed into new cohorts. A cohort that is
+ * not checked has one subscriber and has read nothing yet, so it is changed in place. */
 static void cohort_follow_admissions(struct feed_cohort *cohort, const struct admitted_lists *lists)
 {
     struct feed_cohort *part = NULL;
@@ -354,7 +370,8 @@ static void follow_admissions(struct feeds *feeds)
     }
 }
 
-/* Its limit is read again after each round, and when a step or a rollout has begun or ended. */
+/* Returns true if a rollout is known to allow the cohort nothing more. That knowledge expires when
+ * a round finds a newer revision, and when a step or a rollout has begun or ended. */
 static bool is_held(const struct feed_cohort *cohort)
 {
     const struct feeds *feeds = cohort->group->feeds;
@@ -506,7 +523,10 @@ static uint64_t own_cluster_id(const struct feeds *feeds)
     return status.cluster_id;
 }
 
-/* A cohort that is not checked has one subscriber. */
+/* Decides how the feed of a new subscriber, the only one of its cohort, begins. A copy is foreign
+ * if it is of another cluster or history. It is replaced only if this cluster has a later adoption
+ * than the host knows; otherwise the feed ends with CONFLICT. A copy that is missing, adopted,
+ * compacted or unusable gets a seed. Any other continues from its position. */
 static void finish_check(struct feed_cohort *cohort)
 {
     const struct feeds *feeds = cohort->group->feeds;
@@ -556,7 +576,8 @@ static void begin_seed(struct feed_cohort *cohort)
     cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
 }
 
-/* A host that has had a failed target waits for a return, or for a later seed. */
+/* Moves each subscriber whose copy is newer than seed into a cohort of its own, because a copy
+ * never goes back. Such a host has had a failed target, and waits for a return or a later seed. */
 static void leave_newer_copies(struct feed_cohort *cohort, kv_rev seed)
 {
     LIST_FOR_EACH_SAFE(link, &cohort->subscribers) {
@@ -630,7 +651,8 @@ static bool has_ready_subscriber(struct feed_cohort *cohort)
     return false;
 }
 
-/* Only a read tells how a trial ends. */
+/* Returns true if the cohort needs no read. One on trial always does, because only a read tells how
+ * the trial ends. */
 static bool has_all_changes(const struct feed_cohort *cohort)
 {
     return cohort->cursor.phase == FEED_CURRENT && !feed_cursor_is_pinned(&cohort->cursor) &&
@@ -656,7 +678,8 @@ static void follow_round(struct feed_cohort *cohort)
         send_progress(cohort);
 }
 
-/* may_read_late: it has waited for its turn. */
+/* Takes the result of the last read, sends a PROGRESS that is due, and starts the next read if one
+ * is needed. may_read_late: the cohort has waited for its turn in the queue of late reads. */
 static void cohort_work(struct feed_cohort *cohort, bool may_read_late)
 {
     struct feeds *feeds = cohort->group->feeds;

@@ -1,3 +1,16 @@
+/* A *session* is the call of one host, and goes through the states of enum session_state in order.
+ * Its hello creates an *admission*, which waits in a queue, and then runs an enrolment
+ * (enrolment.h). An admitted session subscribes to the feed of its prefix.
+ *
+ * The messages of the feed are first *held*. They are sent once the registry has reported all
+ * changes of hosts up to their revision, so that a revoked host is disconnected before it gets
+ * them.
+ *
+ * A new call *displaces* an older one with the same key. If the hello says that this host was
+ * displaced itself, two mounts use the key, and the session is *contested* for CONTEST_MS.
+ *
+ * The same port serves publishers, whose calls are passed to publish_service.h.
+ */
 #include "cluster/fleet/host_service.h"
 
 #include <stdio.h>
@@ -49,6 +62,7 @@ struct admission {
     struct list link;
     struct host_request pending; /* what the host has sent since its hello */
     kv_rev changed_revision;     /* the last change of its record since then */
+    /* The invitation in the record after that change; 0: the record was deleted. */
     uint64_t changed_invitation;
 };
 
@@ -336,6 +350,8 @@ static void admit(struct session *session, const struct admission *admission)
     }
 }
 
+/* Admits or refuses the host after its enrolment. If its record was deleted or got another
+ * invitation meanwhile, the result is outdated, and the host has to connect again. */
 static void conclude(struct session *session, const struct admission *admission, enum err_code code)
 {
     const struct enrolment *enrolment = &admission->enrolment;
@@ -472,7 +488,8 @@ static void postpone(struct host_request *pending, const struct host_request *re
     pending->suspends |= request->suspends;
 }
 
-/* Returns false if the host has sent too many. */
+/* Counts a request, and returns false if the host has sent too many. Its allowance grows by
+ * REQUESTS_PER_MS, which is twice the rate that the protocol permits, up to REQUEST_BURST. */
 static bool count_request(struct session *session)
 {
     int64_t now = now_ms(session->service);
@@ -611,6 +628,8 @@ static void on_loaded(void *context, const struct registry_state *state)
     }
 }
 
+/* invitation is 0 if the record was deleted. A change that keeps the invitation, such as the daily
+ * renewal, does not affect the session. */
 static void on_host_changed(void *context, const struct member_key *id, uint64_t invitation,
                             kv_rev revision)
 {

@@ -59,6 +59,8 @@ static enum err_code admit_file(struct publish_guard *guard, const struct kv_ran
     return range->range_end.size ? refuse(err) : ERR_OK;
 }
 
+/* A chunk has no path. It may be read if the subject, a file in the prefix, uses it at that
+ * revision, which publish_guard_take_subject checks. */
 static enum err_code admit_piece(struct publish_guard *guard, const struct socket_request *request,
                                  struct err *err)
 {
@@ -73,6 +75,8 @@ static enum err_code admit_piece(struct publish_guard *guard, const struct socke
     return ERR_OK;
 }
 
+/* Locks may only be counted: all of them, or those of the subject. filter_range reduces the count
+ * to 0 or 1. */
 static enum err_code admit_locks(struct publish_guard *guard, const struct socket_request *request,
                                  struct err *err)
 {
@@ -113,7 +117,9 @@ static enum err_code admit_range(struct publish_guard *guard, const struct socke
     if (!is_within(guard, range, FLEET_HOST_PREFIX) &&
         !is_within(guard, range, FLEET_MOUNT_PREFIX) && !is_within(guard, range, ROLLOUT_PREFIX))
         return admit_file(guard, range, err);
-    struct bytes folder; /* an empty result would read as "no policy" */
+    struct bytes folder;
+    /* The record of an unrelated folder is refused instead of filtered out, because an empty result
+     * would read as "no policy". */
     if (!range->range_end.size && strip(range->key, ROLLOUT_RECORD_PREFIX, &folder) &&
         !publisher_overlaps(guard->publisher, folder))
         return publisher_refuse_key(guard->publisher, folder, err);
@@ -122,7 +128,8 @@ static enum err_code admit_range(struct publish_guard *guard, const struct socke
     return ERR_OK;
 }
 
-/* A host may have more than the prefix. A wait for it then concerns only the prefix's changes. */
+/* A log of a wider folder is narrowed to the prefix instead of refused. A wait requests one for a
+ * host that mounts more than the prefix, and then concerns only the changes of the prefix. */
 static enum err_code admit_query(struct publish_guard *guard, const struct history_query *query,
                                  struct err *err)
 {
@@ -164,7 +171,8 @@ static enum err_code admit_write(struct publish_guard *guard,
                                                               : KV_LEASE_REVOKE;
         return request->lease_use == SOCKET_LEASE_REPACK ? refuse(err) : ERR_OK;
     }
-    /* A member reads the store for other transactions before apply sees them. */
+    /* Only plain puts of chunks are admitted. Other transactions cannot be left to apply, because a
+     * member reads the store for them before apply sees them. */
     main->kind = KV_TXN;
     main->txn = request->txn;
     bool is_staging = !main->txn.compare_count && !main->txn.failure_count;
@@ -240,7 +248,8 @@ enum err_code publish_guard_take_subject(struct publish_guard *guard, uint64_t o
     return ERR_OK;
 }
 
-/* Files share pieces, and the rest of one may be part of a file outside the prefix. */
+/* Zeroes the bytes of piece that the subject does not use. Files share pieces, so those bytes may
+ * belong to a file outside the prefix. */
 static void blank_unused(const struct publish_guard *guard, struct kv_item *piece)
 {
     struct piece_cursor cursor = subject_extents(guard);
@@ -379,7 +388,8 @@ static void filter_range(const struct publish_guard *guard, struct kv_range_resu
         .items = items, .count = count, .total = is_of_locks ? range->total > 0 : (int64_t)count};
 }
 
-/* The scope of the prefix's folder also has the file of that name. */
+/* The scope of a folder also includes a file with the folder's name. That file is outside the
+ * prefix, and is removed here. */
 static void filter_differences(const struct publish_guard *guard, struct history_result *result)
 {
     const struct history_difference *all = result->differences;

@@ -1,3 +1,16 @@
+/* Opening a link has two steps. The *survey* asks every address of the credential for the id of its
+ * cluster, and for the time of its last *adoption* ("concordfs host adopt"). The link then connects
+ * to a member with the latest adoption, and authenticates with a hello. Later requests use that
+ * connection, and move on to the next address when it fails (deliver).
+ *
+ * Both steps keep a publish from going to the wrong cluster after a backup was restored. A cluster
+ * that was replaced has an earlier adoption, and is not used if the survey has found a later one. A
+ * restored copy that was not adopted has a higher *rank* than the original, and is used only if no
+ * member of the original can be reached. cluster_choice.h has these rules.
+ *
+ * Each change carries a *token*. The cluster stores it with the new revision as a *receipt*, by
+ * which any member recognizes a repeated change (proto/publisher.h).
+ */
 #include "cluster/fleet/publish_link.h"
 
 #include <poll.h>
@@ -23,11 +36,13 @@ struct link {
     struct host_invitation credential;
     bool (*is_interrupted)(void);
     size_t address; /* the current one */
+    /* Identifies the next change. It is always odd, and thus never 0, which means "no token". */
     uint64_t token;
     bool has_met_member; /* one has proved the fleet key, and knows the call */
     struct cluster_choice choice;
-    struct publish_survey found[FLEET_ADDRESSES_MAX]; /* zeros for a member that has not told */
-    struct publish_survey latest;                     /* the first with the latest adoption */
+    /* The response of each address to the survey, or zeros if it gave none. */
+    struct publish_survey found[FLEET_ADDRESSES_MAX];
+    struct publish_survey latest; /* of those, the first with the latest adoption */
 
     /* Of the current connection. */
     enum cluster_attempt attempt;
@@ -62,6 +77,8 @@ static void on_ended(struct rpc_ask *call, enum grpc_status status, struct bytes
     link->status = status;
     if (status == CLUSTER_CHOICE_DECLINED)
         link->attempt = CLUSTER_DECLINED;
+    /* A reached member keeps the link from falling back to a restored copy. A member of a replaced
+     * cluster will never serve the link, so it must not have that effect. */
     if (status == CLUSTER_CHOICE_REPLACED)
         link->attempt = CLUSTER_UNREACHED;
     if (status == GRPC_PERMISSION_DENIED)
@@ -82,7 +99,7 @@ static void disconnect(struct link *link)
     link->channel = NULL;
 }
 
-/* Sends and receives once. It moves *until_ms when something arrives. */
+/* Sends and receives once. When something arrives, *until_ms becomes patience_ms from now. */
 static enum err_code turn(struct link *link, int patience_ms, int64_t *until_ms, struct err *err)
 {
     struct buf bytes = {0};
@@ -102,7 +119,8 @@ static enum err_code turn(struct link *link, int patience_ms, int64_t *until_ms,
     return code;
 }
 
-/* Sends request, and waits for link->response. DENIED is final; other errors are this member's. */
+/* Sends request, and waits for link->response. After DENIED, every member would refuse too. After
+ * any other error, another member may succeed. */
 static enum err_code exchange(struct link *link, const struct publish_request *request,
                               struct err *err)
 {
@@ -154,6 +172,8 @@ static enum err_code send_hello(struct link *link, struct publish_request hello,
     return exchange(link, &hello, err);
 }
 
+/* Connects to the current address, and authenticates. The hello makes the member end the call if
+ * its cluster was replaced, or has a higher rank than the link accepts so far. */
 static enum err_code connect_member(struct link *link, struct err *err)
 {
     struct publish_request hello = {.rank_max = cluster_choice_rank_max(&link->choice),
@@ -203,16 +223,20 @@ static void survey(struct link *link)
 
 /* ---- failover ---- */
 
-/* Tries the members in turn. request is NULL to only connect. */
+/* Sends request to one member after another, until one responds or refuses the credential. request
+ * is NULL to only connect. */
 static enum err_code deliver(struct link *link, struct publish_request *request, struct err *err)
 {
     size_t count = link->credential.directory.address_count;
     int64_t until_ms = DEADLINE_NONE;
-    struct err of_reached = {0}; /* it explains more than a failure to connect */
+    /* The last error of a member that was reached. It explains more than a failure to connect. */
+    struct err of_reached = {0};
     for (size_t failures = 1;; failures++) {
         enum err_code code = link->channel ? ERR_OK : connect_member(link, err);
         if (!code && request) {
             code = exchange(link, request, err);
+            /* is_retry means that the request may have taken effect. That is so after every failure
+             * but a refusal, and a refusal does not rule out the effect of an earlier attempt. */
             request->is_retry |= code && (code != ERR_DENIED || request->is_retry);
         }
         if (!code)
@@ -226,6 +250,8 @@ static enum err_code deliver(struct link *link, struct publish_request *request,
         if (!falls_back)
             link->address = (link->address + 1) % count;
         until_ms = deadline_earlier(until_ms, deadline_after_ms(PUBLISH_FAILOVER_MS));
+        /* Every address is tried once. Further rounds need a member that has answered before, and
+         * either time left or a restored copy that has just become acceptable. */
         bool is_hopeless = !link->has_met_member || (!falls_back && !deadline_left_ms(until_ms));
         if ((failures >= count && is_hopeless) || was_interrupted(link)) {
             if (of_reached.code)
@@ -250,12 +276,16 @@ static enum err_code call(struct client *client, const struct socket_request *re
     enum err_code code = deliver(link, &sent, &err);
     if (!code && !publish_response_decode(buf_bytes(&client->in), &client->arena, ret))
         code = err_set(&err, ERR_CORRUPT, "\"%s\" has sent a malformed response", address_of(link));
+    /* The refusal of a retry does not prove that nothing has changed. An earlier attempt may have
+     * succeeded before the credential was revoked, and the revocation has deleted its receipt. */
     if (!code && ret->code == ERR_DENIED && is_change && sent.is_retry) {
-        err = ret->err; /* a revocation has deleted the receipts */
+        err = ret->err;
         code = ERR_DENIED;
     }
+    /* DENIED and NO_LEADER promise that nothing has changed. TIMEOUT means an unknown outcome. */
     if (code && is_change && sent.is_retry)
         code = err.code = ERR_TIMEOUT;
+    /* The next change needs a new token, or it would count as a repeat. Adding 2 keeps it odd. */
     if (!code && is_change && ret->code == ERR_OK)
         link->token += 2;
     if (code && ret_err)
@@ -305,7 +335,9 @@ bool publish_link_uses_copy(const struct client *client)
 const char *publish_link_other_cluster(const struct client *client, bool is_replaced)
 {
     const struct link *link = container_of(client->transport, struct link, transport);
-    /* The current member may have missed the survey, but it has the latest adoption. */
+    /* A replaced cluster has an earlier adoption than the latest; any other has the same. The first
+     * kind is compared with link->latest, because the current member may have missed the survey.
+     * The second kind needs the id of that very member, and is not found without it. */
     uint64_t chosen = is_replaced ? link->latest.cluster_id : link->found[link->address].cluster_id;
     for (size_t i = 0; chosen && i < link->credential.directory.address_count; i++) {
         const struct publish_survey *other = &link->found[i];

@@ -25,8 +25,9 @@ enum err_code publish_link_open(struct client *client, const struct host_invitat
                                 bool (*is_interrupted)(void), struct err *err) MUST_USE;
 /* Returns true if the open client has fallen back to a restored cluster (cluster_choice.h). */
 bool publish_link_uses_copy(const struct client *client);
-/* Returns an address at which another cluster than the chosen one has responded, or NULL: one that
- * "host adopt" has replaced, or else one with the same adoption. */
+/* Returns an address at which another cluster than the chosen one has responded, or NULL. With
+ * is_replaced, it looks for a cluster that "host adopt" has replaced. Otherwise it looks for one
+ * with the same adoption: a restored copy of the chosen cluster, or its original. */
 const char *publish_link_other_cluster(const struct client *client, bool is_replaced);
 
 #endif

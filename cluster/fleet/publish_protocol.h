@@ -29,7 +29,8 @@
 struct publish_request {
     bool is_hello; /* then only the next four count */
     uint8_t secret[HOST_INVITATION_SECRET_SIZE];
-    uint64_t rank_max; /* cluster_choice.h; 0: any */
+    uint64_t rank_max; /* the highest rank that it accepts (cluster_choice.h); 0: any */
+    /* The time of the latest adoption that it knows. A member with an earlier one ends the call. */
     kv_time adopted_min;
     bool is_survey;
     struct socket_request request;

@@ -1,8 +1,14 @@
-/* The way of a request:
+/* Serves the calls of publishers. A session is one call, and has one kv request in flight at a
+ * time. A request of the publisher takes one of these ways, in which brackets mark optional steps:
  *
  *     read      [subject] -> main -> the credential again -> response
  *     staging   main -> response
  *     change    [receipts, of a retry] -> main -> [receipts, without a new revision] -> response
+ *
+ * *main* is the kv request that publish_guard.h has made of it. The *subject* is the file whose
+ * chunks or locks it requests. *Staging* uploads chunks, or manages their lease. The *receipts*
+ * list the last changes of the credential with their revisions (proto/publisher.h). Writes need no
+ * second read of the credential, because apply checks it.
  */
 #include "cluster/fleet/publish_service.h"
 
@@ -146,7 +152,8 @@ static void end_as_unavailable(struct session *session, const struct err *err)
                 host_service_failure_text(session->service->options->kv, err));
 }
 
-/* Only results go on. After any other error, another member may do better. */
+/* Continues the session after a success, or after an error that every member would give
+ * (ERR_KIND_RESULT). Any other error ends the call, since another member may do better. */
 static void on_done(struct session *session, enum err_code code)
 {
     struct publish_service *service = session->service;
@@ -262,6 +269,8 @@ static void on_authenticated(struct session *session, enum err_code code)
     send_and_rest(session, BYTES_EMPTY);
 }
 
+/* The rank of this cluster is too high for the publisher, unless its credential was made after the
+ * restore (cluster_choice.h). */
 static void on_issuer_read(struct session *session, enum err_code code)
 {
     const struct exchange *exchange = &session->exchange;
@@ -279,6 +288,7 @@ static void on_confirmed(struct session *session, enum err_code code)
         respond(session);
 }
 
+/* Reads the credential again, and sends the response only if it is still valid. */
 static void confirm(struct session *session)
 {
     read_record(session, PUBLISHER_PREFIX, on_confirmed);
@@ -352,7 +362,8 @@ static void read_status(struct session *session)
 
 /* ---- writes ---- */
 
-/* The ids are random, so what exists comes from the earlier attempt. Apply checks whose it is. */
+/* EXISTS counts as a success for a retry. The ids of leases and chunks are random, so what exists
+ * comes from the earlier attempt. Apply checks whose it is. */
 static void on_staged(struct session *session, enum err_code code)
 {
     if (code != ERR_EXISTS || !session->exchange.request.is_retry)
@@ -379,6 +390,8 @@ static void on_receipts_read_after(struct session *session, enum err_code code)
     respond(session);
 }
 
+/* A change without a new revision may be a repeat that apply has ignored. The receipts then have
+ * the revision of the first attempt. */
 static void on_changed(struct session *session, enum err_code code)
 {
     take_result(session, code);
@@ -388,6 +401,8 @@ static void on_changed(struct session *session, enum err_code code)
         read_record(session, PUBLISHER_RECEIPTS_PREFIX, on_receipts_read_after);
 }
 
+/* A retry is submitted only if no earlier attempt has succeeded. Only the last
+ * PUBLISHER_RECEIPTS_MAX receipts are kept, so after many other changes that is unknown. */
 static void on_receipts_read_before(struct session *session, enum err_code code)
 {
     struct exchange *exchange = &session->exchange;

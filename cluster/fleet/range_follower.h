@@ -19,6 +19,8 @@ struct range_follower {
 
     /* private */
     struct kv_watch watch;
+    /* One read, shown, holds the copy while the other fetches the next. When that has ended,
+     * arrived points to it until range_follower_update. */
     struct kv_request reads[2];
     struct kv_request *shown, *arrived;
     uint64_t changes, read_changes, shown_changes; /* the count now, and when a read began */

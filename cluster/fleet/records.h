@@ -76,7 +76,7 @@ struct fleet_host {
     kv_time seen;         /* it was connected then; renewed once a day */
     bool is_ephemeral;    /* level 6: as its invitation */
     bool is_one_shot;     /* level 6: as in the report with which it last connected */
-    enum fleet_stop stop; /* departures.h */
+    enum fleet_stop stop; /* how its last run has ended; stored by departures.h */
 };
 
 /* prefix is that of enrolled, expired, refused or revoked hosts. The result borrows from space. */

@@ -15,7 +15,7 @@ struct registry {
     char *addresses;
     struct registry_state state;
     struct kv_watch watch;
-    kv_rev told; /* 0: the watch does not run */
+    kv_rev told; /* the watch has delivered all events up to it; 0: it does not run */
     bool awaits_progress, is_loaded, wants_load, is_stopping;
 
     /* A load is two reads. The second has the key and the members, and is kept for maintain. */

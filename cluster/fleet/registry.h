@@ -41,9 +41,10 @@ struct registry *registry_new(const struct registry_options *options);
 void registry_tick(struct registry *registry);
 /* Returns true if the state is loaded, and every later change will be reported. */
 bool registry_is_ready(const struct registry *registry);
-/* Returns feed_adoptions.known. */
+/* Returns the time of the last adoption, also of one before a restore (feed_adoptions.known). */
 kv_time registry_adopted(const struct registry *registry);
-/* Returns true if the rank is above rank_max, except for later invitations (cluster_choice.h). */
+/* Returns true if the rank of this cluster (cluster_choice.h) is above rank_max, where 0 accepts
+ * any. A caller may then still be served, if its invitation is newer than the restore. */
 bool registry_exceeds_rank(const struct registry *registry, uint64_t rank_max);
 /* Returns true if all changes of hosts up to revision have been reported. Otherwise wake follows.
  * This member must have applied revision. */

@@ -214,6 +214,8 @@ static void end_streams(struct reports *reports, raft_id id, int64_t ended_ms)
     }
 }
 
+/* Ignores a response that is repeated or overtaken, or answers no request. A new epoch means that
+ * the member has restarted, or responds for the first time. */
 static void take_response(struct reports *reports, struct peer *peer,
                           const struct report_page *page, struct bytes frame)
 {

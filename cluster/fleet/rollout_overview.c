@@ -1,5 +1,6 @@
 #include "cluster/fleet/rollout_overview.h"
 
+/* Returns true if the change at revision no longer waits for a rollout. */
 static bool is_taken(const struct rollout_record *record, kv_rev revision)
 {
     return record->state == ROLLOUT_ENDED || revision <= record->confirmed ||
@@ -21,7 +22,8 @@ bool rollout_view_decode(const struct kv_item *record, const struct kv_item *cha
         view->ignored_first = changed->create_revision;
         return true;
     }
-    /* The mark also has an undo, if an edit has followed that. */
+    /* The mark (changed/FOLDER) may begin with an undo that is confirmed already, if an edit has
+     * followed it. Only the changes after that wait. */
     kv_rev confirmed = view->record.confirmed;
     view->waiting_first =
         changed->create_revision > confirmed ? changed->create_revision : confirmed + 1;

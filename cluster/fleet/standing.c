@@ -41,6 +41,7 @@ struct presence presence_of_entry(const struct report_entry *entry,
     return presence;
 }
 
+/* Orders the streams of one host by their start. The highest one is the current one. */
 static int64_t stream_rank(const struct presence *presence)
 {
     return presence->entry->connected_ms + (presence->is_connected ? CONNECTED_LEAD_MS : 0);
@@ -129,6 +130,7 @@ enum standing standing_of(const struct presence *presence, const struct wanted_c
         return waiting;
     if (result->outcome != HOOK_FAILED)
         return presence_problem(presence)[0] ? waiting : STANDING_APPLIED;
+    /* A command that has failed and runs again may still succeed. */
     return result->is_running && presence->is_connected ? STANDING_LATE : STANDING_FAILED;
 }
 
