@@ -1,16 +1,18 @@
 /* A connection goes through these steps:
  *
  *     Status, Range     etcd's release, cluster id and newest revision
- *     Range ..          compares the copy with etcd at the copy's revision; if that is compacted,
- * or there is no copy, reads a seed Watch             the changes Range, repeated   the newest
- * revision, which is reported as PROGRESS once the watch is there
+ *     Range ..          compares the copy with etcd at the copy's revision. If that is compacted,
+ *                       or there is no copy, it reads a seed
+ *     Watch             the changes
+ *     Range, repeated   the *check*: it reads the newest revision, the *target*, which is reported
+ *                       as PROGRESS once the watch has reached it
  *
  * The comparison finds a restored etcd that has already passed the copy's revision again.
  *
- * Revisions outside the prefix have no events. A progress notification bridges them, but older
- * releases of etcd may send it ahead of events, and etcd's gRPC proxy ignores the request for it.
- * Then the feeder proves instead that the prefix is unchanged: no key is newer than the copy, and
- * the number of keys is the same.
+ * Revisions outside the prefix have no events, so the watch may never reach the target by itself. A
+ * progress notification *bridges* them, but older releases of etcd may send it ahead of events, and
+ * etcd's gRPC proxy ignores the request for it. Then the feeder *proves* instead that the prefix is
+ * unchanged: no key is newer than the copy, and the number of keys is the same.
  */
 #include "cluster/mirror/etcd_feeder.h"
 
@@ -194,6 +196,8 @@ static bool try_report(struct etcd_feeder *etcd)
     return true;
 }
 
+/* The proof holds if nothing was delivered since the keys were counted, no key is newer, and none
+ * is missing. Otherwise the watch brings the events, or bridge tries again. */
 static void on_proof(struct etcd_feeder *etcd, const struct etcd_page *page)
 {
     struct session *session = &etcd->session;

@@ -33,6 +33,7 @@ static void add_pieces(struct etcd_items *items, const struct kv_item *item, str
 {
     uint64_t seed = hash_bytes((uint64_t)item->mod_revision, item->key), last_id = 0;
     for (struct bytes rest = item->value; rest.size; rest = bytes_skip(rest, PIECE_SIZE)) {
+        /* "| 1" avoids the id 0, which stands for zeros that are not stored. */
         struct piece_extent extent = {.id = hash_u64(seed + rest.size) | 1,
                                       .size = rest.size < PIECE_SIZE ? rest.size : PIECE_SIZE};
         etcd_items_add(items, &(struct feed_item){.kind = FEED_PIECE,

@@ -1,7 +1,17 @@
-/* IDLE -> CHECKING -> IDLE gives the received state a verdict.
- * An accepted state goes on through SENDING and LANDING, and then it is shown.
- * IDLE -> RECHECKING -> IDLE checks a state that is rejected or shown.
- * IDLE -> RETURNING -> IDLE takes shown back to its fallback. */
+/* Each change of the received mirror makes a new *state*, which needs a verdict. The stages are:
+ *
+ *     IDLE -> CHECKING -> IDLE     gives the received state a verdict
+ *     SENDING -> LANDING -> IDLE   feeds an accepted state to shown, and waits until shown has it
+ *     IDLE -> RECHECKING -> IDLE   checks a state again that is rejected or shown
+ *     IDLE -> RETURNING -> IDLE    takes shown back to its fallback
+ *
+ * received is held in every stage but IDLE.
+ *
+ * To recognize earlier files without storing them, the gate keeps *sums* (differences_sum). A sum
+ * is a hash of the differences between two states. The sums of successive changes add up, so a
+ * total of 0 means that the files are as before. Files count as *applied* once --on-change and
+ * --probe have succeeded on them.
+ */
 #include "cluster/mirror/gate.h"
 
 #include <stdlib.h>
@@ -17,7 +27,7 @@
 #define BURST_MAX_NS NS_PER_S     /* a longer one is not waited for */
 #define PAUSE_MIN_NS NS_PER_S     /* after shown has failed to take a state */
 #define PAUSE_MAX_NS (60 * NS_PER_S)
-#define SUM_UNKNOWN 1 /* no later difference cancels it */
+#define SUM_UNKNOWN 1 /* if a sum cannot be computed; no later difference cancels it */
 
 enum stage { IDLE, CHECKING, RECHECKING, SENDING, LANDING, RETURNING };
 enum verdict { UNDECIDED, REJECTED, ACCEPTED, SHOWN };
@@ -27,16 +37,18 @@ struct gate {
     struct mirror *received, *shown;
     enum stage stage;
 
-    /* States of received are numbered by its change_count. */
-    uint64_t state, unsettled_state; /* the present one; the first after one rejected or shown */
-    enum verdict verdict;            /* of the present one */
+    /* States of received are numbered by its change_count. state is the present one, and
+     * unsettled_state the first after the last one that was rejected or shown. */
+    uint64_t state, unsettled_state;
+    enum verdict verdict; /* of the present one */
     int64_t first_change_ns, due_ns, pause_ns;
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
 
     struct hook_status test_failure;
-    uint64_t begun_test, tested; /* when the running check began; when the last one did */
-    int64_t repeat_ns;           /* of a failed check */
+    /* The number of the rollout's test when the running check began, and when the last one did. */
+    uint64_t begun_test, tested;
+    int64_t repeat_ns; /* of a failed check */
 
     struct hook_status hook;
     struct {
@@ -52,6 +64,7 @@ struct gate {
 
     /* Not 0: shown equals the state shown_state, of this generation of received. */
     uint64_t shown_generation, shown_state;
+    /* gate_adopt was called, and shown has not taken a state since. */
     bool adopts;
 
     struct mirror_feeder feeder;
@@ -187,7 +200,7 @@ static void forget_stream(struct gate *gate)
     gate->stream_cluster_id = gate->barrier.wanted = 0;
 }
 
-/* The next attempt is a seed, after a pause. */
+/* shown could not take the stream. The next attempt is a seed, after a pause. */
 static void on_failed(struct mirror_feeder *feeder, const struct err *why)
 {
     struct gate *gate = gate_of(feeder);
@@ -284,6 +297,8 @@ static void send_with_trial(struct gate *gate, struct bytes page)
     buf_release(&message);
 }
 
+/* Reads the next page of the feed from received, and passes it to shown. If states lie between
+ * shown and the present one, it sends a jump, because those may not have been accepted. */
 static void send_page(struct gate *gate)
 {
     struct feed_query feed = {.prefix = label_of(gate->received)->source.prefix,
@@ -321,6 +336,8 @@ static bool has_taken_all(const struct mirror *mirror)
 
 /* ---- verdicts ---- */
 
+/* Begins a new state if received has changed. Its check is due QUIET_NS after the last change of a
+ * burst, but at most BURST_MAX_NS after the first. */
 static void notice_change(struct gate *gate, int64_t now_ns)
 {
     if (gate->state == gate->received->change_count || gate->stage != IDLE)
@@ -335,6 +352,8 @@ static void notice_change(struct gate *gate, int64_t now_ns)
         gate->due_ns = now_ns + QUIET_NS;
 }
 
+/* Returns true if received continues the history of shown, so that their revisions are
+ * comparable. */
 static bool is_one_history(const struct gate *gate)
 {
     const struct copy_label *shown = label_of(gate->shown), *received = label_of(gate->received);
@@ -367,6 +386,7 @@ static enum difference measure_step(struct gate *gate)
     return difference;
 }
 
+/* Returns true if an accepted state need not be sent, because shown can keep its files. */
 static bool is_shown_already(const struct gate *gate, enum difference difference)
 {
     const struct copy_label *received = label_of(gate->received);
@@ -382,6 +402,7 @@ static bool is_shown_already(const struct gate *gate, enum difference difference
            gate->shown_generation != received->generation;
 }
 
+/* Gives the present state its verdict, or begins the check if it needs one. */
 static void examine(struct gate *gate)
 {
     enum difference difference = measure_step(gate);
@@ -396,6 +417,8 @@ static void examine(struct gate *gate)
     set_verdict(gate, is_shown_already(gate, difference) ? SHOWN : ACCEPTED);
 }
 
+/* Returns true if a test of the rollout still awaits its check. An admitted host, for which
+ * intake->rollout is set, runs only the probe. */
 static bool is_testing(const struct gate *gate)
 {
     const struct intake *intake = &gate->received->intake;
@@ -426,6 +449,7 @@ static int64_t recheck_if_due(struct gate *gate, int64_t now_ns)
 void gate_decide(struct gate *gate, const struct hook_status *result)
 {
     const struct copy_label *label = label_of(gate->received);
+    /* A repeated check of the shown state changes no verdict. Its failure is only reported. */
     bool is_of_shown = gate->stage == RECHECKING && gate->rejection.outcome != HOOK_FAILED;
     kv_rev first = gate->stage == RECHECKING ? gate->rejection.first : result->first;
     CHECK(is_check_running(gate));
@@ -469,6 +493,7 @@ void gate_adopt(struct gate *gate)
 
 /* ---- the return of shown ---- */
 
+/* Returns true if shown has the files of a trial, and they are not known to be confirmed. */
 static bool is_shown_on_trial(const struct gate *gate)
 {
     if (!trial_is_running(gate->shown))

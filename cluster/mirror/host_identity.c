@@ -88,8 +88,8 @@ bool host_identity_parse(struct bytes text, struct host_identity *ret)
            (!directory.size || fleet_directory_parse(directory, &ret->learned));
 }
 
-/* An image that was built without a machine id is cloned too, so getting one counts as a change.
- * Losing it does not: it may be missing early in a boot. */
+/* A machine id that appears counts as a change too, because an image that was built without one is
+ * also cloned. An id that disappears does not: it may be missing early in a boot. */
 void host_identity_claim(struct host_identity *identity, const uint8_t machine[FLEET_MACHINE_SIZE])
 {
     bool is_clone = !is_zero(machine, FLEET_MACHINE_SIZE) &&

@@ -1,5 +1,11 @@
 /* The stream from the feeder: queues its messages, decides whether they may continue or replace the
- * copy, and applies them. */
+ * copy, and applies them.
+ *
+ * mirror_receive only queues a message. intake_turn passes its items to take(), which applies
+ * changes to the current copy, and builds a seed beside it. It stops while a job runs, before a
+ * revision that lies in a gap (proto/gaps.h), and before the end of a revision while the mirror is
+ * held. The end of a stream drops the queue and raises intake.number, by which callers notice it.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -68,7 +74,9 @@ void intake_fail(struct mirror *mirror, const struct err *why)
 {
     struct mirror_feeder *feeder = mirror->intake.feeder;
     end_stream(mirror);
-    if (mirror->is_scrubbed) /* a host without space for two copies still gets changes */
+    /* If the seed after a scrub has failed, the old copy is continued for a while. So a host
+     * without space for two copies still gets changes. */
+    if (mirror->is_scrubbed)
         mirror->scrub_retry_ns = mirror_now(mirror) + SCRUB_RETRY_NS;
     mirror->is_scrubbed = false;
     mirror_set_problem(mirror, why);
@@ -229,6 +237,8 @@ static bool contradicts_return(const struct copy_label *old, const struct copy_l
            (!seed->source.returned_to || old->source.returned_to < confirmed);
 }
 
+/* Begins a new copy. It may replace the current one if it continues its history: it is of the same
+ * cluster, and not older. Anything else needs an adoption, in the source or by mirror_adopt. */
 static enum err_code take_seed(struct mirror *mirror, const struct feed_item *item, struct err *err)
 {
     struct intake *intake = &mirror->intake;
@@ -353,6 +363,7 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
         trial_note_item(mirror, item);
     if (code || item->kind != FEED_END)
         return code;
+    /* A jump counts twice, so that the gate does not take it for a single revision. */
     mirror->change_count += is_jump ? 2 : 1;
     note_unsaved_change(mirror);
     if (is_jump)

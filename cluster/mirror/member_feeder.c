@@ -130,6 +130,9 @@ static void on_feed(void *context, struct bytes message)
     member_link_pause(own->link, !mirror_wants_input(own->context.mirror));
 }
 
+/* Tells the daemon that the source is unreachable: at once if the copy waits for an adoption, and
+ * otherwise after a round of all addresses. Members that are only busy get BUSY_ROUNDS_MAX
+ * rounds. */
 static void on_lost(void *context, const struct err *why, bool is_last)
 {
     struct member_feeder *own = context;
@@ -146,7 +149,8 @@ static void on_welcomed(void *context, const char *group, const struct fleet_dir
     store_or_warn(own);
 }
 
-/* After a long absence, the host enrols again with its stored invitation. */
+/* The member has ignored the new invitation, which is for another prefix. The earlier one is kept
+ * instead, because after a long absence the host enrols again with its stored invitation. */
 static void on_ignored(void *context)
 {
     struct member_feeder *own = context;
@@ -276,6 +280,8 @@ static void close_feeder(struct feeder *feeder, void (*closed)(void *context), v
     own->closed = closed;
     own->closed_context = context;
     mirror_disconnect(own->context.mirror, NULL);
+    /* If no mount with this key has succeeded but the host may be enrolled, it withdraws. That
+     * returns the use of its invitation. */
     if (own->identity.has_new_key && (member_link_has_greeted(own->link) || own->identity.group[0]))
         member_link_withdraw(own->link, on_withdrawn);
     else

@@ -1,3 +1,13 @@
+/* grpc_link.h keeps a connection open, and calls back to choose an address, and with each event. On
+ * each connection, this file checks the fleet key and sends a hello. The member's *welcome*, which
+ * names the host's group, establishes the link.
+ *
+ * Requests are not queued. Callers set fields of one pending request (next_request), which the
+ * alarm of the link sends. Without such a call, the alarm sends an empty request as a keepalive.
+ *
+ * The list of addresses begins with those that the cluster has sent, among which a host chooses at
+ * random. The addresses of the invitation follow, in case all of those have changed.
+ */
 #include "cluster/mirror/member_link.h"
 
 #include <stdio.h>
@@ -169,8 +179,9 @@ static void take_retry(struct member_link *link, uint64_t retry)
         link->events->retry(link->context);
 }
 
-/* The member is not of the cluster that the copy came from. That one may still run at another
- * address, which this member does not list. */
+/* The member sends no feed before an adoption, because it is not of the cluster that the copy came
+ * from. That cluster may still run at an address which this member does not list. So the link adds
+ * the addresses from its last feed, and moves on after a pause. */
 static void take_waiting(struct member_link *link, struct bytes text)
 {
     struct err why;
@@ -198,6 +209,7 @@ static void on_message(void *context, struct bytes message)
         grpc_link_fail(link->grpc, &(struct err){ERR_INVALID, "malformed response"}, NULL);
         return;
     }
+    /* A member of release 0.3 takes a withdrawal for an ordinary hello, and welcomes the host. */
     if (link->withdrawn) {
         if (response.group[0])
             grpc_link_fail(
@@ -310,6 +322,7 @@ static const struct err *explain(struct member_link *link, const struct grpc_los
 /* Notes a failed attempt. Returns true if the next one goes to a restored cluster. */
 static bool try_fall_back(struct member_link *link)
 {
+    /* choose has already advanced next_address. */
     size_t address = link->next_address - 1;
     if (!cluster_choice_note(&link->choice, link->attempt, link->directory.address_count, &address))
         return false;

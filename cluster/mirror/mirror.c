@@ -1,3 +1,11 @@
+/* The copies of a mirror, and the work that waits for the disk. There are two slots. One has the
+ * current copy. A seed is built in the other, made durable, and then exchanged for it
+ * (switch_to_seed). The old copy is erased once open files no longer need it.
+ *
+ * Whatever waits for the disk is a *job* on a worker, one at a time (enum mirror_job). run_job runs
+ * there, and finish_job takes its result on the loop. mirror_turn does all that is due, in the
+ * order of priority, until one part has started a job.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -301,7 +309,8 @@ static int64_t pack_tables(struct mirror *mirror)
     return INT64_MAX;
 }
 
-/* Finds the new floor; it may be the present one. */
+/* Finds the oldest revision to keep, which may be the present floor. History is dropped in small
+ * steps while it takes too much space, and otherwise by its age. */
 static enum err_code choose_floor(struct mirror *mirror, kv_rev *ret, struct err *err)
 {
     struct store *store = copy_store(mirror->current);
@@ -341,6 +350,7 @@ static int64_t forget_history(struct mirror *mirror)
     return mirror_now(mirror);
 }
 
+/* Erases the copy that was replaced, once the observer has rescued its open files from it. */
 static int64_t clear_other_slot(struct mirror *mirror)
 {
     if (mirror->previous && !mirror->is_stopping &&
@@ -407,8 +417,9 @@ static enum err_code open_slot(struct mirror *mirror, unsigned slot, struct copy
     return err_set(err, code, "%s", why.text);
 }
 
-/* A slot that does not open is no obstacle if the other one has a copy: a seed may have filled the
- * disk. But it could be the newer one, so it is erased only if that is not possible. */
+/* Opens the newer copy. A slot that does not open is no obstacle if the other one has a copy: a
+ * seed may have filled the disk. But it could have the newer copy, so it is not erased before the
+ * next seed needs its place. */
 static enum err_code open_copies(struct mirror *mirror, struct err *err)
 {
     struct copy *copies[MIRROR_SLOT_COUNT] = {0};
@@ -416,6 +427,7 @@ static enum err_code open_copies(struct mirror *mirror, struct err *err)
     enum err_code first = open_slot(mirror, 0, &copies[0], &is_used[0], err);
     enum err_code second = open_slot(mirror, 1, &copies[1], &is_used[1], err);
     enum err_code code = first ? first : second;
+    /* The slot with the newer copy. Without any it is 1, so that the first seed goes to slot 0. */
     mirror->slot = !copies[0] || (copies[1] && copy_label(copies[1])->generation >
                                                    copy_label(copies[0])->generation);
     mirror->current = copies[mirror->slot];

@@ -31,11 +31,13 @@ struct trial {
     uint64_t arriving_stream, arriving_count;
     kv_rev confirmed; /* these two as in the last feed_trial */
     uint32_t reconnect_odds;
-    bool is_gated;             /* its feeder is a gate, whose silence means nothing */
-    kv_rev reloaded, answered; /* the reserved revisions of the last trials that got so far */
-    uint64_t answer_stream;    /* the first one whose messages answer the reload */
-    int64_t heard_ns;          /* the last message, or else the opening */
-    int64_t retry_ns;          /* after a failed job */
+    bool is_gated; /* its feeder is a gate, whose silence means nothing */
+    /* The reserved revisions of the last trial whose reload has succeeded, and of the last one in
+     * which a member was heard after that. */
+    kv_rev reloaded, answered;
+    uint64_t answer_stream; /* the first one whose messages answer the reload */
+    int64_t heard_ns;       /* the last message, or else the opening */
+    int64_t retry_ns;       /* after a failed job */
 };
 
 struct intake {
@@ -69,16 +71,17 @@ struct serving {
 
 struct mirror {
     struct mirror_options options;
-    struct copy *current;  /* in slot */
-    struct copy *seed;     /* in the other slot, as is */
-    struct copy *previous; /* which stays until open files have been rescued from it */
+    struct copy *current; /* in slot */
+    struct copy *seed;    /* in the other slot, while it is built; or NULL */
+    /* The replaced copy, in the other slot, until open files have been rescued from it; or NULL. */
+    struct copy *previous;
     unsigned slot;
     bool other_slot_is_used;
     bool has_remains;       /* the other slot could not be opened or erased */
     bool is_scrubbed;       /* the current copy works, but a scrub calls for a new one */
     int64_t scrub_retry_ns; /* after that has failed */
     bool is_broken;         /* the current copy can only be read */
-    bool adopts_next;       /* mirror_adopt */
+    bool adopts_next;       /* the next seed may be of any cluster and revision */
     bool is_held, is_stopping;
     bool keeps_piece_ids;  /* copy_keep_piece_ids, for each seed */
     bool keeps_history;    /* copy_keep_history, likewise */

@@ -10,6 +10,8 @@ void self_test_report(const struct gate_state *state, bool is_probing, struct ho
     report->returned_to = state->mirror.source.returned_to;
     if (state->mirror.test && is_current && !state->is_testing && !is_probing)
         report->tested = state->mirror.test;
+    /* A check that fails on the shown files is reported in place of the result of the hook, unless
+     * that has failed too. */
     if (state->test_failure.outcome != HOOK_FAILED || hook.outcome == HOOK_FAILED)
         return;
     report->hook = state->test_failure;

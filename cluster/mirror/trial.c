@@ -127,6 +127,8 @@ bool mirror_note_report(struct mirror *mirror, const struct host_report *report)
         return false;
     bool is_unaffected = report->output_changed && (report->output_changed <= trial->confirmed ||
                                                     report->output_changed <= trial->span.revision);
+    /* One of reconnect_odds hosts, chosen at random, tests that a new connection still works. Only
+     * a message on that next stream then counts as an answer. */
     bool reconnects = report->hook.outcome != HOOK_NONE && !is_unaffected &&
                       trial->reconnect_odds &&
                       hash_u64((uint64_t)mirror_now(mirror)) % trial->reconnect_odds == 0;
