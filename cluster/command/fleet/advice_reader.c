@@ -29,7 +29,9 @@ static bool compare(struct client *client, struct bytes folder, kv_rev from, kv_
     return true;
 }
 
-/* Without digests, extent_fate_in cannot tell a kept file from an overwritten one. */
+/* Returns true if waiting changes overwrite files of the running attempt, without taking its change
+ * back. Without digests, extent_fate_in cannot tell a kept file from an overwritten one, so a
+ * separate comparison looks for files that both have edited. */
 static bool is_overwritten(struct client *client, const struct rollout_view *view)
 {
     const struct rollout_record *record = &view->record;

@@ -14,7 +14,9 @@
 #define ABSENCE_MAX_S (UINT64_C(36500) * 86400)
 
 /* Returns the time for which a host that is not connected has certainly been absent. A member that
- * has restarted or is silent may have seen it, but would have renewed its record within a day. */
+ * has restarted or is silent may have seen it, so the reports prove an absence only since then. The
+ * record may prove a longer one: that of a connected host is renewed after a day, by the next
+ * hourly sweep. */
 static int64_t absence_ms(const struct survey *survey, const struct survey_host *host)
 {
     int64_t ms = INT64_MAX;
@@ -85,7 +87,7 @@ static enum err_code forget_one(struct host_admin *admin, const struct survey_ho
     return code;
 }
 
-/* The connected mounts of the machine stay. */
+/* A name can select several mounts of one machine. Those that are connected stay. */
 static enum err_code forget_named(struct host_admin *admin, const struct survey *survey)
 {
     size_t count = 0;
@@ -160,7 +162,9 @@ int cmd_host_forget(struct host_admin *admin)
     enum err_code code = confirm_unit(absent, least_s, &admin->err);
     if (!code)
         code = host_admin_survey(admin, &survey);
-    if (!code && admin->word) /* a scheduled "forget --absent" must not hide them */
+    /* Locked-out hosts are forgotten only by name, so that a scheduled "forget --absent" does not
+     * hide them. */
+    if (!code && admin->word)
         code = survey_add_locked_out(survey, &admin->err);
     if (!code)
         code = admin->word ? forget_named(admin, survey)

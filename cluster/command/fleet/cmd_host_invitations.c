@@ -12,7 +12,8 @@
 
 #define REFUNDS_SIZE 64
 
-/* A host that has returned its use may have read the prefix, so a leak must stay visible. */
+/* Describes the uses that were returned. Their hosts may have read the prefix, so they are shown:
+ * otherwise a leaked invitation could look unused. */
 static void format_refunds(const struct fleet_invitation *record, char ret[REFUNDS_SIZE])
 {
     ret[0] = '\0';

@@ -135,7 +135,8 @@ static enum err_code retry_hosts(struct host_admin *admin, struct survey *survey
     return ERR_OK;
 }
 
-/* With --data, the mount or member is chosen already. */
+/* Returns true if word names the folder of a local mount, and not a host. With --data, the mount or
+ * member is chosen already, so a valid name is a host even if such a file exists. */
 static bool is_folder(const struct host_admin *admin, const char *word)
 {
     return !fleet_name_is_valid(bytes_of_text(word)) ||

@@ -125,12 +125,14 @@ static enum err_code delete_hosts(struct host_admin *admin, const struct selecti
         lockout_add_removal(&txn, &targets[i].id);
         if (stores_revocations)
             add_revocation(&txn, selection, &targets[i]);
+        /* Commits when the operations of one more host might not fit. */
         code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 2 - LOCKOUT_OPS);
     }
     return code ? code : host_admin_commit_above(admin, &txn, 0);
 }
 
-/* A full quota must not keep a host in. */
+/* A full quota must not prevent a revocation. The hosts are then only deleted, without the records
+ * that keep them from enrolling again with the same invitation. */
 static enum err_code revoke_hosts(struct host_admin *admin, const struct selection *selection)
 {
     enum err_code code = delete_hosts(admin, selection, true);

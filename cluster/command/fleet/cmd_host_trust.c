@@ -30,6 +30,7 @@ int cmd_host_adopt(struct host_admin *admin)
     if (code != ERR_OK)
         return cmd_fail_reading("host", code, &admin->err);
     struct fleet_adoption adoption = {admin->response.cluster_id, host_admin_now()};
+    /* Hosts follow only a later adoption, so the time must rise even if this clock is behind. */
     if (item && fleet_adoption_decode(item->value, &previous) && previous.time >= adoption.time &&
         previous.time < INT64_MAX)
         adoption.time = previous.time + 1;

@@ -1,4 +1,10 @@
-/* concordfs publish: makes a folder of the cluster equal to a local one, in one revision. */
+/* concordfs publish: makes a folder of the cluster equal to a local one, in one revision.
+ *
+ * It scans the source and runs --check once. Each attempt then makes a plan (publish_plan.h),
+ * checks it, and sends it (publish_upload.h). If the folder has changed meanwhile, or a compaction
+ * has outdated the plan, the next attempt makes a new one, and reuses the upload if that still
+ * fits. Last, it prints the result, and waits for the hosts (publish_wait.h).
+ */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -68,6 +74,7 @@ static int take_check(const struct option_use *use)
 static int take_exclusion(const struct option_use *use)
 {
     struct exclusions *exclusions = use->field;
+    /* An empty pattern replaces the first one, which is the default ".git", and matches nothing. */
     exclusions->patterns[use->value[0] ? exclusions->count++ : 0] = use->value;
     return CMD_OK;
 }
@@ -340,7 +347,8 @@ static bool is_private(const struct history_state *state)
     return state->exists && state->meta.has_mode && !(state->meta.mode & S_IROTH);
 }
 
-/* Many people can read the log of a pipeline. */
+/* Returns true if a dry run must not print the content of file. With --join, the output usually
+ * goes to the log of a pipeline, which many people can read. */
 static bool is_secret(const struct publish_command *command, const struct history_difference *file)
 {
     return command->invocation.join &&

@@ -68,7 +68,8 @@ static bool overlaps_any(struct bytes folder, struct bytes prefixes)
     return false;
 }
 
-/* What a leaked credential has published goes on to more hosts. */
+/* Warns of unconfirmed changes in prefixes. A revocation does not stop their rollout, so what a
+ * leaked credential has published would go on to more hosts. */
 static void warn_of_rollouts(struct host_admin *admin, struct bytes prefixes)
 {
     struct rollout_overview overview = {0};

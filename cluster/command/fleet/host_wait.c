@@ -1,3 +1,13 @@
+/* All waiting is done by await(), which calls a poll function until that has a decision, or the
+ * time is up. There are two such functions:
+ *
+ *     poll_rollout   follows the record of a folder with a policy, in which the leader decides
+ *     poll_hosts     judges the reports of the hosts (cluster/fleet/rollout/verdict.h)
+ *
+ * A change without a policy needs only the second. A staged change needs the first, and then the
+ * second: for the hosts of its undo (await_undo), or for those that its rollout has not confirmed
+ * (await_others).
+ */
 #include "cluster/command/fleet/host_wait.h"
 
 #include <inttypes.h>
@@ -148,7 +158,8 @@ static struct survey *await_hosts(struct host_wait *wait, const struct survey_op
 
 /* ---- rollouts ---- */
 
-/* The result stays in the report while the command runs for the undo. */
+/* Returns true if a client mount reports a failure on change. That result stays in its report while
+ * its command runs again for the undo. */
 static bool has_failed_on(const struct survey_host *host, const struct staged_change *change)
 {
     if (host->member_id || !host->presence.entry)
@@ -161,7 +172,8 @@ static bool has_failed_on(const struct survey_host *host, const struct staged_ch
            failure->first >= change->revision && failure->first <= target;
 }
 
-/* Copies the reports of failures, which an undo soon replaces. Copied hosts become ignored. */
+/* Copies the reports of failures, which an undo soon replaces. A copied host is marked as ignored,
+ * so that it is copied only once. */
 static void keep_failures(struct host_wait *wait, const struct staged_change *change)
 {
     for (size_t i = 0; i < wait->survey->host_count; i++) {
@@ -272,8 +284,8 @@ static kv_rev find_successor(struct host_wait *wait)
     return 0;
 }
 
-/* Several undos are rare; the last one is awaited. One that is not confirmed reaches no host yet.
- */
+/* Waits until the hosts have the undo of a failed rollout. Several undos are rare; only the last
+ * one is awaited. An undo that is not confirmed reaches no host yet, and is left out. */
 static void await_undo(struct host_wait *wait)
 {
     struct survey_options wanted = survey_options_of(&wait->options);
@@ -363,8 +375,8 @@ void host_wait_begin(struct host_wait *wait)
     wait->until_ms = deadline_after_ms(wait->options.timeout_ms);
     extend_default_timeout(wait);
     enum err_code code = wait->options.is_unstaged ? ERR_OK : staged_search(wait, &wanted);
-    /* The wait for hosts reports these. After others, it might count an undone change as applied.
-     */
+    /* These errors would recur, so they are left for the wait for hosts to report. Any other error
+     * ends the wait here: without the rollouts, it might count an undone change as applied. */
     bool is_lasting = code == ERR_COMPACTED || code == ERR_FUTURE || code == ERR_DENIED ||
                       code == ERR_NOT_CAPABLE;
     wait->code = is_lasting ? ERR_OK : code;

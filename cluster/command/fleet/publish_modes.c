@@ -21,6 +21,7 @@ static bool is_shared_with_group(const struct meta *folder)
            (has_bits(folder, S_IWGRP) && !publish_modes_is_writable_by_all(folder));
 }
 
+/* Nothing is writable by all users, and by the group only in a folder that it shares. */
 static mode_t allowed_in(const struct meta *folder)
 {
     return is_shared_with_group(folder) ? 0775 : 0755;

@@ -1,3 +1,15 @@
+/* A plan is made in four steps (make):
+ *
+ *     list_current     lists the cluster's folder at one revision
+ *     inspect_folder   checks that it is a folder or missing, and finds the owner of new files
+ *     find_keys        turns the paths of the source into keys, in the order of that list
+ *     merge            walks both lists. plan_entry handles what the source has, and plan_surplus
+ *                      what only the cluster has
+ *
+ * The *location* is the cluster's folder. A file and a folder can have the same key, so entries are
+ * found by key and type. A folder is *implicit* if it has no record, and exists only because keys
+ * lie below it.
+ */
 #include "cluster/command/fleet/publish_plan.h"
 
 #include <stdlib.h>
@@ -33,6 +45,7 @@ struct planner {
     struct meta above; /* of the folder that contains a new location; else zero */
     const struct meta *
         *folders; /* for each folder of the source, what its new entries inherit from */
+    /* Scratch space, which any function may overwrite. */
     struct buf path, local, remote;
 };
 
@@ -47,6 +60,7 @@ struct exclusions_top publish_plan_top(const struct publish_plan *plan)
     return (struct exclusions_top){scope, bytes_of_text(prefix)};
 }
 
+/* Returns true for the file under which a mount shows a value that has its folder's key. */
 static bool is_own_value(const struct source_entry *entry)
 {
     const char *slash = strrchr(entry->path, '/');
@@ -324,7 +338,8 @@ static enum err_code copy_attributes(struct planner *planner, const struct sourc
 
 static void inherit_group(const struct meta *folder, struct meta *meta)
 {
-    /* A record has both ids or none, so a folder and its entry must agree in that. */
+    /* A record has both ids or none. So if only one of the folder and its entry has them, the entry
+     * follows the folder in its owner too. */
     if (!meta->has_owner || !folder->has_owner)
         meta->uid = folder->uid;
     meta->has_owner = folder->has_owner;
@@ -349,6 +364,8 @@ static struct meta new_attributes(const struct planner *planner, const struct so
     meta.has_mode = meta.type != META_SYMLINK;
     if (meta.has_mode)
         meta.mode = publish_modes_of_copy(entry->status.st_mode, folder);
+    /* A new folder keeps its set-ID and sticky bits, unlike a file. A credential may not set the
+     * set-ID bits. */
     if (meta.type == META_DIRECTORY)
         meta.mode |= entry->status.st_mode & (planner->plan->client->publisher ? S_ISVTX : 07000);
     if (folder->has_mode && (folder->mode & S_ISGID))
@@ -455,7 +472,8 @@ static void add_warning(struct planner *planner, struct publish_warning warning)
     plan->warnings[plan->warning_count++] = warning;
 }
 
-/* Only write permission counts for the top folder: its source is often a temporary folder. */
+/* Adds at most one warning for an entry of the source. The top folder is never called too readable,
+ * because its source is often a private temporary folder. */
 static void find_warning(struct planner *planner, const struct source_entry *entry,
                          const struct history_difference *difference)
 {
@@ -558,7 +576,8 @@ static enum err_code obstructed(struct planner *planner, const struct source_key
                    file->entry->path);
 }
 
-/* Writing a file would separate it from its hard links. */
+/* Returns true if file is the one that publish_plan_make_anyway writes again. A file with hard
+ * links is skipped, because writing it would separate it from them. */
 static bool is_rewritten(const struct planner *planner, const struct history_difference *file)
 {
     bool is_plain = !file->is_directory && !file->before.has_lease && file->before.meta.links <= 1;

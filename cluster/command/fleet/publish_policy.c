@@ -75,7 +75,8 @@ enum err_code publish_policy_check(struct invocation *invocation, struct publish
     return code;
 }
 
-/* Others' changes that it has held back would have reached all hosts without it. */
+/* Removes the policy of --steps after a publish that has changed nothing. This promotes the changes
+ * of others that it has held back meanwhile, which would have reached all hosts without it. */
 static void remove_policy(struct invocation *invocation, struct bytes folder)
 {
     struct rollout_order order = {.request = ROLLOUT_REQUEST_UNSET, .may_promote = true};
@@ -99,7 +100,8 @@ enum err_code publish_policy_change(struct invocation *invocation,
     rollout_folder_of_scope(&change->scope, &folder);
     if (policy->options.given.is_once)
         code = rollout_set(invocation, buf_bytes(&folder), &policy->options, &view, err);
-    /* The removal of an earlier publish's policy would promote its untested change. */
+    /* A policy with a base was left by an earlier publish, and is not ours to remove: that would
+     * promote its untested change. */
     bool has_own_policy = policy->options.given.is_once && !code && !view.record.base;
     if (!code)
         code = invocation_change(invocation, change, &response, err);

@@ -100,6 +100,8 @@ static enum err_code find_earlier(struct publish_rollback *self, const struct pu
     return code == ERR_COMPACTED ? ERR_OK : code;
 }
 
+/* Adds a host to the new guard. earlier is the guard whose base it takes over, or NULL. What that
+ * one knows about the host on the base still holds, but its absence is judged anew. */
 static void add_host(struct publish_rollback *self, const struct guard_record *earlier,
                      const struct survey *survey, const struct survey_host *host, bool is_ignored)
 {
@@ -125,6 +127,7 @@ enum err_code publish_rollback_prepare(struct publish_rollback *self,
         return code;
     int timeout_ms = options->timeout_ms ? options->timeout_ms : HOST_WAIT_TIMEOUT_MS;
     self->record = (struct guard_record){
+        /* The base is not known before the publish. Until then, all reports are about it. */
         .base = self->continues_guard ? earlier.base : INT64_MAX,
         .timeout_ms = timeout_ms > 0 ? timeout_ms : 0,
         .prefix = publish_plan_top(plan).prefix,
@@ -184,7 +187,8 @@ static enum err_code find_end(struct client *client, const struct history_scope 
     return ERR_OK;
 }
 
-/* Only a rollback both deletes the guard and changes the folder. */
+/* Finds the revision in which the leader has rolled published back, or 0. It looks for the end of
+ * the guard, since only a rollback both deletes the guard and changes the folder. */
 static enum err_code find_rollback(struct client *client, const struct history_scope *scope,
                                    kv_rev published, kv_rev *ret, struct err *err)
 {
@@ -238,6 +242,7 @@ static enum err_code restore(const struct publish_rollback *self, struct invocat
         code = invocation_change(invocation, &change, &response, err);
     }
     *ret_revision = code ? 0 : response.revision;
+    /* The conflict may mean that the leader has rolled back first, which is a success. */
     if (code == ERR_CONFLICT && rollback.is_guarded &&
         !find_rollback(plan->client, &rollback.top.scope, rollback.published, ret_revision,
                        &(struct err){0}) &&

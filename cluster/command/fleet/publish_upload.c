@@ -32,7 +32,8 @@ struct upload {
 
 /* ---- staging ---- */
 
-/* Returns a positive id for a lease, or for the first of many pieces. */
+/* Returns a random id for a lease, or for the first of many pieces. It has 63 bits and is odd, so
+ * it is positive as an int64_t. The ids of a credential must begin with bits of its own id. */
 static uint64_t draw_id(const struct client *client)
 {
     uint64_t random = rand_system_seed();
@@ -168,6 +169,9 @@ static enum err_code stage_large(struct upload *upload, const struct source_entr
     return code;
 }
 
+/* Content is sent in one of three ways. A file above FILE_SIZE_WHOLE is staged as a list of pieces.
+ * A tiny one, or one that still fits into INLINE_EDITS_SIZE, is part of the edit. Any other is
+ * staged as one piece. */
 static enum err_code add_content(struct upload *upload, struct history_edit *edit)
 {
     const struct source_entry *entry = publish_plan_source(upload->plan, edit->key);
@@ -226,7 +230,8 @@ static enum err_code stage_edits(struct upload *upload)
     return code;
 }
 
-/* Appends all that the edits depend on, apart from the source. */
+/* Appends the outline of the plan: all that the edits depend on, apart from the source. Two plans
+ * with the same outline can use the same upload. */
 static void append_outline(struct upload *upload, struct buf *ret)
 {
     const struct change_list *changes = &upload->plan->changes;

@@ -1,3 +1,7 @@
+/* Commands do not advance a rollout. They only change the policy in its record, or store a request
+ * there, which the leader carries out and then clears (proto/rollout.h). The leader writes the same
+ * record, so each write here requires it to be unchanged, and is repeated for up to PATIENCE_MS.
+ */
 #include "cluster/command/fleet/rollout_admin.h"
 
 #include <inttypes.h>
@@ -330,6 +334,9 @@ static bool retries(enum err_code code, int64_t until_ms)
     return true;
 }
 
+/* For a folder without a policy: replaces the record in view by a new one, and adds the folder to
+ * the list in txn. The folder counts as confirmed as it is. The results and lost hosts of an
+ * earlier policy are kept. */
 static void start_afresh(struct rollout_view *view, const struct rollout_list *list,
                          struct fleet_txn *txn)
 {
@@ -424,7 +431,8 @@ static enum err_code check_promotion(const struct rollout_view *view, struct err
                    failure->target);
 }
 
-/* The files count, and not the record: the leader may not have examined them yet. */
+/* Refuses a promotion if an unfinished file would replace a whole one. It reads the files and not
+ * the record, because the leader may not have examined them yet. */
 static enum err_code check_finished(struct client *client, const struct rollout_view *view,
                                     struct err *err)
 {
@@ -504,6 +512,7 @@ static enum err_code try_request(struct invocation *invocation, struct bytes fol
                            "reach all hosts at once; first wait for them, or use \"concordfs "
                            "rollout promote\" or \"concordfs rollout abort\"",
                            base);
+        /* No change may arrive before this write. The key is missing, or has only ignored ones. */
         require_unchanged(&txn, ROLLOUT_CHANGED_PREFIX, folder, view->record.ignored);
     }
     order->after.record.request = order->request;

@@ -42,7 +42,9 @@ enum err_code rollout_set(struct invocation *invocation, struct bytes folder,
 
 struct rollout_order {
     enum rollout_request request;
-    bool may_promote; /* UNSET: also if changes are unconfirmed; PROMOTE: or have failed */
+    /* Skips the checks: UNSET is then allowed although changes are unconfirmed, and PROMOTE
+     * although one has failed or a file is unfinished. */
+    bool may_promote;
     /* These are set by rollout_submit. */
     bool was_needed; /* false: there was nothing to promote, abort, retry or restart */
     struct rollout_view before, after;

@@ -205,7 +205,8 @@ enum err_code source_tree_scan(struct source_tree *tree, struct err *err)
     return code;
 }
 
-/* The times of a folder also change with its excluded names. */
+/* Of a folder, only mode and owner are compared, because its times also change with excluded
+ * names. */
 static bool is_same(const struct stat *left, const struct stat *right)
 {
     if (left->st_mode != right->st_mode || left->st_uid != right->st_uid ||
@@ -284,6 +285,7 @@ enum err_code source_tree_read(const struct source_tree *tree, const struct sour
     struct stat status;
     char *full = full_path(tree, entry->path);
     buf_clear(ret);
+    /* One more byte lets readlink show that a target has become longer. */
     uint8_t *to = buf_extend(ret, size + 1);
     int flags = tree->follows_links ? 0 : O_NOFOLLOW;
     ssize_t count = S_ISLNK(entry->status.st_mode) ? readlink(full, (char *)to, size + 1)

@@ -85,7 +85,8 @@ void staged_files_release(struct staged_files *files)
 
 /* ---- output ---- */
 
-/* The leader may not have tried the pin yet, so its absence proves nothing. */
+/* The leader may not have tried the pin yet, so its absence proves nothing. A plan of the pin shows
+ * whether it is possible. */
 bool staged_files_explain_missing_pin(struct client *client, const struct rollout_view *view,
                                       struct buf *ret)
 {

@@ -42,7 +42,9 @@ static enum err_code find_revision(struct host_wait *wait, struct staged_change 
     return ERR_OK;
 }
 
-/* A wait for the hosts' state asks the hosts themselves, once that state is confirmed. */
+/* Returns true if the wait takes its result from the rollout of change. A wait for one change
+ * always does, if that was staged. A wait for the hosts' state usually asks the hosts themselves,
+ * once that state is confirmed. */
 static bool is_followed(const struct host_wait_options *options, const struct staged_change *change)
 {
     if (change->state == STAGED_NEVER || options->target == HOST_WAIT_CHANGE)
