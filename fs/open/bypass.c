@@ -2,7 +2,8 @@
 
 void bypass_on_shown(const struct fs_op *op, const struct node *node, const struct image *shown)
 {
-    /* An invisible caller begins with a LOOKUP or has a reader, unless it is the writer. */
+    /* The writer's own fstat(2) is no bypass. An invisible caller cannot be identified, but any
+     * other program would have begun with a LOOKUP, or would be shown the image of its reader. */
     bool is_writer = op->request.pid == 0 && op->request.kind == KERNEL_GETATTR && !shown;
     if (op->task.is_replay || is_writer)
         return;

@@ -11,7 +11,7 @@
 
 /* Notes that the caller of op gets shown at node; NULL stands for the saved version. */
 void bypass_on_shown(const struct fs_op *op, const struct node *node, const struct image *shown);
-/* Calls that if op reads its file, or opens it for reading. */
+/* Calls bypass_on_shown if op reads its file, or opens it for reading. */
 void bypass_on_request(const struct fs_op *op);
 
 #endif

@@ -1,3 +1,11 @@
+/* Moves a handle to the newest version, in the cases that catch_up.h lists. The steps are in
+ * reverse order in this file:
+ *
+ *     catch_up ─▶ on_looked_up ─▶ on_newer ─▶ [load_own ─▶ compare] ─▶ move ─▶ finish
+ *
+ * The contents are compared only if the generations do not show that the newest version extends the
+ * old one. The handle may be closed or changed during any wait, so each step finds it again with
+ * movable_of. */
 #include "fs/open/catch_up.h"
 
 #include "fs/open/coherence.h"
@@ -22,7 +30,8 @@ static bool is_movable(const struct handle *handle)
            !image_is_dirty(image) && !save_is_running(&image->save);
 }
 
-/* The cached status may not have that save yet. */
+/* Returns true if handle has read nothing yet, and this host has saved a newer version. It uses
+ * own_last, because the revision in the cached status may not include that save yet. */
 static bool may_be_filled(const struct handle *handle)
 {
     return handle->awaits_content &&
@@ -41,7 +50,9 @@ void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, u
         handle_enter_reading(handle, READING_STUCK);
 }
 
-/* An archive reader may have read the end last, so one request is not enough. */
+/* Notes that handle asks for more at its end. It becomes a follower only if it keeps asking,
+ * because an archive reader may just have read the end last. has_handle is false for a GETATTR that
+ * names no handle, which may turn out to be part of an open(2) (catch_up_note_open). */
 static void note_asked(struct handle *handle, bool has_handle)
 {
     handle->may_only_open =
@@ -71,6 +82,8 @@ static void note_rewritten(struct handle *handle, const struct fs_file *file)
                                            file->attr.st_mtim, file->attr.st_ctim};
 }
 
+/* A follower such as tail -f starts again at offset 0 when its file shrinks. So it is shown size 0
+ * once, and then the new size. If it still reads at its old offset, it is shown size 1. */
 bool catch_up_alter_attr(struct handle *handle, struct stat *attr)
 {
     const struct rewritten *newest = &handle->rewritten;
@@ -160,6 +173,7 @@ static void move(struct fs_op *op, enum err_code code)
         bool continues = !catch_up->restarts && !catch_up->is_filled;
         if (continues)
             move_fellow_readers(handle, catch_up->newest);
+        /* Others have appended where its last write ended, so its next write must follow theirs. */
         if (continues && handle->write_end == (uint64_t)handle->image->file.attr.st_size)
             handle_displace(handle);
         coherence_move(handle, catch_up->newest);
@@ -206,6 +220,9 @@ static void load_own(struct fs_op *op, enum err_code code)
 
 /* ---- looking ---- */
 
+/* The lookup has found a newer version. Moves handle there at once if the rules are known to allow
+ * that, and otherwise compares the contents. A version that is shorter, or was already found to
+ * differ, cannot be an extension. */
 static void on_newer(struct fs_op *op, struct handle *handle)
 {
     struct catch_up *catch_up = op->keep.catch_up;
@@ -280,6 +297,7 @@ bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step)
 {
     struct stat attr;
     image_attr(handle->image, &attr);
+    /* Within its content, only a follower that starts again or an unread new file moves. */
     if (op->request.offset < attr.st_size) {
         bool restarts = op->request.offset == 0 && handle->reading >= READING_FOLLOWING;
         if (inode_is_page_read(op))

@@ -1,3 +1,6 @@
+/* A FLUSH of a handle that can write takes one of two paths. flush_whole is for a rewrite or a new
+ * file, whose save waits for the last user. flush_plain is for changes in place. Both update the
+ * users and return close_facts, which decide turns into a verdict. */
 #include "fs/open/closing.h"
 
 #include <unistd.h>
@@ -13,7 +16,9 @@ static bool is_family(const struct handle *handle)
     return handle->state == HANDLE_CREATOR || handle->state == HANDLE_RELATIVE;
 }
 
-/* Finds out whether the save waits for a user. In a new file, strangers write beside its family. */
+/* Finds out whether the save waits for a user: one of handle, or of a handle that contributes to
+ * the same rewrite or new file. Other programs may write to a new file too, but only the handles of
+ * its creator and of that one's relatives count. */
 static struct close_facts find_holders(const struct handle *handle)
 {
     const struct image *image = handle->image;
@@ -44,7 +49,8 @@ static bool is_unused(const struct users *users)
     return users->opener == OPENER_HAS_NOT_CLOSED && users->writers == WRITERS_NONE;
 }
 
-/* Notes what it means that the opener keeps the file. */
+/* The opener has closed one descriptor, and has or may have another. Notes whether it behaves like
+ * a shell, which decides at which descriptors its children are searched (user_search.h). */
 static void note_opener_stays(struct users *users, const struct closer *closer)
 {
     bool is_certain = closer->kind == CLOSER_STAYS;
@@ -155,8 +161,9 @@ static bool is_cut_short(const struct handle *handle, const struct fs_op *op, pi
     return is_command && door->is_terminated(door, op->request.pid) == PROC_YES;
 }
 
-/* Some programs close their standard streams before they exit. dash also closes its output during a
- * redirection, but keeps that in a new descriptor, and leaves its input open. */
+/* Returns true if the closer exits, or has closed its standard output, as some programs do before
+ * they exit. dash also closes its output during a redirection, but keeps that in a new descriptor,
+ * and leaves its input open. */
 static bool is_finishing(struct process_door *door, pid_t thread, const struct closer *closer)
 {
     if (closer->kind == CLOSER_EXITS)
@@ -166,7 +173,9 @@ static bool is_finishing(struct process_door *door, pid_t thread, const struct c
     return !may_redirect && door->has_stream(door, thread, STDOUT_FILENO) == PROC_NO;
 }
 
-/* An exiting process is still the parent of its children. */
+/* Makes orphans of the closer's descendants that have not written, if the closer is finishing or
+ * they are being ended. They can still be traced, because an exiting process remains the parent of
+ * its children. */
 static void orphan_descendants(struct handle *handle, const struct fs_op *op,
                                const struct closer *closer)
 {
@@ -194,7 +203,8 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op,
 
 /* ---- killed writers ---- */
 
-/* Each exit of a program with threads can be in doubt (killed.h), so that does not count. */
+/* Returns true if the caller of op is certainly being killed. Doubt does not count, because each
+ * normal exit of a program with threads can be in doubt (fs/tree/killed.h). */
 static bool is_killed(const struct fs_op *op)
 {
     struct process_door *door = op->task.fs->handles->processes;
@@ -241,6 +251,8 @@ static void note_exit(struct handle *handle, const struct fs_op *op, pid_t proce
     handle->users.is_closer_killed = is_killed_in_rewrite(handle, op);
     if (handle->users.is_closer_killed && was_essential(handle, op, process)) {
         struct process_door *door = image->handles->processes;
+        /* If process is only assumed to be the last user, a later close by its parent takes the
+         * interruption back (flush_whole). */
         bool is_guess = !image->is_interrupted && !is_main_writer(handle, op, process) &&
                         (handle->users.is_incomplete || users_count(image).doubtful);
         handle->users.survivor = is_guess ? door->parent_of(door, process) : 0;
@@ -312,6 +324,7 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
         handle->image->is_interrupted = false;
         handle->users.survivor = 0;
     }
+    /* A process that has only inherited the descriptor interrupts nothing by its death. */
     bool is_bystander = image_has_output(handle->image) &&
                         !users_include(&handle->users, process) &&
                         !is_main_writer(handle, op, process);
@@ -333,7 +346,9 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
     return facts;
 }
 
-/* Such a close publishes changes of its own handle, not those that other programs are making. */
+/* The close of a handle that changes the file in place. It saves only if the closer has changed the
+ * file, or is the opener of a handle that was changed or is the only one. So it does not publish
+ * what other programs are still writing. */
 static struct close_facts flush_plain(struct handle *handle, const struct fs_op *op, pid_t process)
 {
     const struct image *image = handle->image;
@@ -418,6 +433,8 @@ enum verdict closing_on_release(struct handle *handle)
     if (handle->opener == 0 && was_in_use && image->truncation == TRUNCATION_REPLACED)
         return VERDICT_DISCARD;
     bool is_last_writer = handle->writable && image->writers == 1;
+    /* A rewrite or a new file may still wait for the users of other handles. Anything else is saved
+     * when its last writing handle is released. */
     bool was_awaited = was_in_use && (handle->state != HANDLE_PLAIN || image_is_rewrite(image));
     struct close_facts facts =
         was_awaited ? find_holders(handle) : (struct close_facts){.is_held = !is_last_writer};

@@ -1,3 +1,12 @@
+/* Locks, and requests on a locked file, run one sequence of steps, with op->coherence as its state:
+ *
+ *     await_saves ─▶ on_looked_up ─▶ choose_image ─▶ adopt ─▶ update_inodes ─▶ finish
+ *
+ * It waits for the running saves of the file, and looks up the newest version. choose_image saves
+ * the other images that joined handles have changed, and selects or loads the one that they will
+ * share. adopt moves them there. update_inodes has the pager (fs/kernel/pager.h) correct the
+ * kernel's size and pages, as a choose_ function selects for each node. If the coherent image is
+ * already current, a request runs only that last step. */
 #include "fs/open/coherence.h"
 
 #include <errno.h>
@@ -85,6 +94,7 @@ static unsigned choose_update(const struct fs_op *op, const struct node *node)
                       inode_is_page_read(op);
     if ((node == op->node && is_blocked) || !inode_shows(node, image))
         return 0;
+    /* The inode belongs to a private rewrite. Its pages stay, and it gets that rewrite's size. */
     if (owner && image_is_apart(owner) && image_is_dirty(owner))
         return inode_shows(node, owner) || has_size(node, owner) ? 0 : PAGER_SIZE;
     bool has_other_pages = inode_has_pages(node) && node->inode.source != image;
@@ -95,6 +105,8 @@ static unsigned choose_update(const struct fs_op *op, const struct node *node)
 /* Also selects the pages of other nodes that op would miss, or make stale. */
 static unsigned choose_exclusive(const struct fs_op *op, const struct node *node)
 {
+    /* A read conflicts only with nodes whose pages may be dirty. Filling a page that can be mapped
+     * for writing counts as a change, which conflicts with the pages of all other nodes. */
     bool only_reads =
         op->request.kind == KERNEL_READ && !(inode_is_page_read(op) && op->node->inode.mappers);
     bool is_rival = node != op->node && inode_has_pages(node) &&
@@ -190,6 +202,7 @@ static void adopt(struct fs_op *op, struct image *image)
     update_inodes(op, ERR_OK);
 }
 
+/* Prefers the newer version, then the image with unsaved changes, then the shared image. */
 static bool is_better(const struct image *image, const struct image *best)
 {
     if (!best || image->file.mod_revision != best->file.mod_revision)
@@ -283,7 +296,8 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
     }
 }
 
-/* Local locks work without a quorum. */
+/* With local locks, the lookup first tries a read barrier. If that fails, it uses local state,
+ * because such locks must work without a quorum. */
 static void on_looked_up_current(struct fs_op *op, enum err_code code)
 {
     if (code == ERR_OK || code == ERR_NOT_FOUND || code == ERR_CANCELED)
@@ -312,7 +326,7 @@ static void await_saves(struct fs_op *op, enum err_code code)
         choose_image(op, ERR_OK);
     else if (state->is_locking && op->task.fs->options.locks == FS_LOCKS_LOCAL)
         handle_look(op, state->node, true, on_looked_up_current);
-    else /* the member has applied the entry that granted the lock */
+    else /* no barrier: the member has applied the entry that granted the lock */
         handle_look(op, state->node, false, on_looked_up);
 }
 
@@ -330,8 +344,9 @@ void coherence_on_request(struct handle *handle)
         let_yield(handle->image);
 }
 
-/* A running program keeps its version. A rewrite with unsaved data may be incomplete, and a bare
- * truncation may be that of a program which waits for the lock. */
+/* Returns true if handle may move to the coherent image. A running program keeps its version. A
+ * rewrite with unsaved data may be incomplete. A bare truncation may be that of a program which
+ * waits for the lock, so it joins only with takes_truncation. */
 static bool can_join(const struct handle *handle, bool takes_truncation)
 {
     const struct image *image = handle->image;
@@ -370,6 +385,9 @@ static bool may_have_inherited(const struct fs_op *op, const struct handle *hand
     return found.count == query.enough || found.scan == SCAN_PARTIAL;
 }
 
+/* Joins own, through which the lock was granted, and the other handles that a holder may have:
+ * those of the same processes, of their descendants, and those that the caller may have inherited.
+ * A rewrite through own ends first. */
 static void join_holders(const struct fs_op *op, struct handle *own)
 {
     struct open_file *file = own->node->open;
@@ -426,8 +444,8 @@ bool coherence_write_back(struct fs_op *op, const struct node *node, op_step ste
     return pager_run(op, node->open, choose_write_back, step);
 }
 
-/* Another program's rewrite is complete only when it is closed. An empty new file is saved then,
- * too. */
+/* An unfinished rewrite is not saved, because it may be another program's and is complete only when
+ * it is closed. A new file that is still empty also waits for its close. */
 bool coherence_must_save(const struct image *image)
 {
     if (image->removed || !image_is_dirty(image))
@@ -511,7 +529,9 @@ bool coherence_is_writer(const struct fs_op *op)
            op->task.fs->is_write_locked(file->locked) && holders_include_caller(op);
 }
 
-/* Lets handle join, if op uses it for a holder or writes in place. Returns true if it has. */
+/* Lets handle join, if op uses it for a holder or writes in place. A rewrite with unsaved changes
+ * joins only for the holder of a write lock. Returns true if handle has joined and still has to
+ * move to the coherent image. */
 static bool join_on_use(const struct fs_op *op, struct handle *handle, bool is_change)
 {
     const struct image *image = handle->image, *coherent = op->node->open->coherent;

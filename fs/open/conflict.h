@@ -47,7 +47,7 @@ struct conflict {
 
 /* Reads what earlier mounts have left. A folder that cannot be read is a line in the log. */
 void conflicts_open(struct fs *fs);
-/* Nothing is in flight. */
+/* Frees the list of conflicts. conflicts_are_idle must be true. */
 void conflicts_close(struct fs *fs);
 bool conflicts_are_idle(const struct fs *fs);
 
@@ -72,7 +72,7 @@ void conflict_read(struct fs_op *op, const struct conflict *conflict, conflict_s
  * OK), maybe before this returns. */
 void conflicts_look_again(struct fs_op *op, op_step step);
 
-/* ---- for the files of this room ---- */
+/* ---- for the files of this folder ---- */
 
 struct image;
 typedef void (*conflict_kept)(struct image *image, enum err_code code);
@@ -81,15 +81,15 @@ typedef void (*conflict_kept)(struct image *image, enum err_code code);
  * why it was not saved; NOT_FOUND: the file is gone. True: then(image, OK, or why it is lost)
  * follows when it is durable. False: there is nothing to wait for. The image lives until then. */
 bool conflict_keep(struct image *image, enum err_code code, conflict_kept then);
-/* The same for an image whose writer gets an error from its next WRITE, and waits for nothing. */
+/* Like conflict_keep, but nobody waits: the writer of image gets an error from its next WRITE. */
 void conflict_keep_refused(struct image *image, enum err_code code);
-/* What image had staged is saved: its conflict goes. */
+/* Deletes the conflict of image, because its staged changes have been saved after all. */
 void conflict_on_saved(struct image *image);
-/* Nobody tries to save image any more: finds out whether its last attempt happened, if that is open
- * and a conflict depends on it. */
+/* Notes that image will not be saved again. If the outcome of its last attempt is unknown and a
+ * conflict depends on it, starts to resolve that. */
 void conflict_on_given_up(struct image *image);
 
-/* It is known whether the conflict of that number was saved after all: then it goes. */
+/* Resolves the conflict with that number, and deletes it if is_saved. */
 void conflict_settle(struct fs *fs, uint64_t number, bool is_saved);
 
 /* ---- conflict_settle.c ---- */

@@ -1,5 +1,8 @@
-/* Finds out whether the saves happened whose outcome was not known when their files were closed
- * (conflict.h). */
+/* Resolves the saves whose outcome was unknown when their files were closed (conflict.h).
+ *
+ * A settling owns one such attempt (attempt.h). Every LOOK_MS it reads the key behind a read
+ * barrier, which succeeds once there is a quorum, and then searches history for the attempt. If the
+ * attempt took effect and the conflict has nothing more, the conflict is deleted. */
 #include <stdlib.h>
 
 #include "fs/open/conflict.h"
@@ -7,7 +10,8 @@
 #include "proto/base/mem.h"
 
 #define LOOK_MS 1000
-/* while its base stands it may come yet, from a member that had lost its leader */
+/* While the base of an attempt is still the newest version, the attempt may yet arrive from a
+ * member that had lost its leader. After this many looks it counts as not saved. */
 #define LOOKS_MAX 3
 
 struct settlings {
@@ -49,7 +53,7 @@ static void end(struct settling *settling, bool is_saved)
     settling_free(settling);
 }
 
-/* Its base stands. */
+/* The file has not changed since the attempt, which may therefore still take effect. */
 static void on_open(struct settling *settling)
 {
     if (++settling->looks < LOOKS_MAX)
@@ -70,7 +74,8 @@ static void on_settled(struct fs_task *task, enum err_code code)
         end(settling, settling->attempt.outcome == ATTEMPT_HAPPENED);
 }
 
-/* The quorum is back. */
+/* The read has ended. If the attempt was to create the file and there is none, it has not taken
+ * effect so far. */
 static void on_current(struct fs_task *task, enum err_code code)
 {
     struct settling *settling = container_of(task, struct settling, task);

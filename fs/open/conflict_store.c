@@ -237,7 +237,7 @@ static bool read_at(int fd, size_t size, off_t offset, struct buf *ret)
     return true;
 }
 
-/* The head, into ret->bytes. False with errno 0: it is damaged. */
+/* Reads and checks the header, into ret->bytes. On failure, errno is 0 if the file is damaged. */
 static bool read_head(int fd, struct conflict_record *ret, uint32_t *ret_sum)
 {
     errno = 0;
@@ -257,7 +257,8 @@ static bool read_head(int fd, struct conflict_record *ret, uint32_t *ret_sum)
            fstat(fd, &attr) == 0 && (uint64_t)attr.st_size == START_SIZE + size + ret->size;
 }
 
-/* The content, behind the head; that moves with its buf, and is decoded again. */
+/* Appends the content to ret->bytes, and checks it. That may move the buffer, into which the fields
+ * of ret point, so the header is decoded again. */
 static bool read_content(int fd, struct conflict_record *ret, struct bytes *ret_content)
 {
     size_t start = ret->bytes.size;

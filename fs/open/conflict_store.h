@@ -57,16 +57,16 @@ enum err_code conflict_store_write(const char *folder, const char *name,
                                    struct err *err) MUST_USE;
 /* Makes folder/name durable. Errors: NOT_FOUND, IO, DENIED. */
 enum err_code conflict_store_sync(const char *folder, const char *name, struct err *err) MUST_USE;
-/* Reads folder/name; ret_content borrows from the record, which the caller releases. NULL: the
- * content is neither read nor checked, only its size. Errors: NOT_FOUND; CORRUPT the file is
- * damaged; IO, DENIED. */
+/* Reads folder/name into ret, which the caller releases. ret_content borrows from it. If
+ * ret_content is NULL, the content is not read, and only its size is checked. Errors: NOT_FOUND;
+ * CORRUPT the file is damaged; IO, DENIED. */
 enum err_code conflict_store_read(const char *folder, const char *name, struct conflict_record *ret,
                                   struct bytes *ret_content, struct err *err) MUST_USE;
 /* Notes in folder/name that it was not saved, for that reason. Errors: those of reading and
  * writing. */
 enum err_code conflict_store_settle(const char *folder, const char *name, const char *reason,
                                     struct err *err) MUST_USE;
-/* Durably. Errors: NOT_FOUND, IO, DENIED. */
+/* Removes folder/name durably. Errors: NOT_FOUND, IO, DENIED. */
 enum err_code conflict_store_remove(const char *folder, const char *name, struct err *err) MUST_USE;
 
 /* Every record of the folder without its content, the oldest first; the caller releases them. The
@@ -86,8 +86,8 @@ enum err_code conflict_store_list(const char *folder, struct conflict_files *ret
 void conflict_files_release(struct conflict_files *files);
 /* Whether folder/name is gone. */
 bool conflict_store_lacks(const char *folder, const char *name);
-/* Removes what was not written to its end; only while nobody writes. The number of files
- * removed. */
+/* Removes the files that were not written to their end, and returns their count. No record may be
+ * written meanwhile. */
 size_t conflict_store_clean(const char *folder);
 
 #endif

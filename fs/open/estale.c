@@ -1,5 +1,6 @@
-/* ESTALE makes the kernel walk a path again, exactly once. So a thread gets it once, and what it
- * gets is remembered until it has opened something. */
+/* Remembers which threads were sent back with ESTALE. That error makes the kernel resolve ("walk")
+ * the path again, but only once: a second ESTALE would reach the program. So a thread gets it once,
+ * and is remembered until it has opened something. handles.h has the interface. */
 #include "fs/open/handles.h"
 #include "proto/base/check.h"
 
@@ -65,7 +66,8 @@ bool estale_may_answer(struct handles *handles, pid_t thread)
     return true;
 }
 
-/* Such callers cannot be told apart, so one of them gets it, and none while that one may walk. */
+/* Invisible callers cannot be told apart. So only one of them gets ESTALE for a file, and no other
+ * for as long as the second walk of that one may take. */
 bool estale_may_answer_invisible(struct handles *handles, uint64_t ino)
 {
     int64_t now = fs_now_ms(), *until_ms = &handles->invisible_walks_ms[ino % INVISIBLE_WALKS];

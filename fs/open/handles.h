@@ -29,7 +29,8 @@
 #include "proto/base/hash_table.h"
 #include "proto/base/rand.h"
 
-/* of versions kept for readers; beyond it the longest unused is read again when it is needed */
+/* The memory for the versions that readers have open. Beyond it, the one that was unused for
+ * longest is dropped, and read again when it is needed. */
 #define CONTENT_BYTES_MAX (128LL * MIB)
 #define UNUSED_CONTENTS_MAX 128 /* small versions kept for the next OPEN */
 #define UNUSED_CONTENT_SIZE_MAX (64 * KIB)
@@ -61,7 +62,8 @@ struct estale {
     uint64_t avoids_ino; /* its LOOKUP of this file gets a node of its own; 0: none does */
 };
 
-/* more than are made between an answer of the kv and the step that it runs */
+/* Renames that are remembered. This is more than can happen between a response of the kv and the
+ * step that handles it. */
 #define RECENT_MOVES 32
 
 struct recent_move {
@@ -97,13 +99,13 @@ struct handles {
     uint32_t saves; /* running */
     struct orphan_waits orphan_waits;
     struct turns turns;                            /* saves that wait */
-    struct conflicts *conflicts;                   /* conflict.c */
+    struct conflicts *conflicts;                   /* the content that could not be saved */
     struct recent_move recent_moves[RECENT_MOVES]; /* the oldest is at recent_next */
     uint32_t recent_next;
     struct vacated_name {
         uint64_t hash;
         int64_t ms;
-    } vacated_names[VACATED_NAMES]; /* by hash (mark.h) */
+    } vacated_names[VACATED_NAMES]; /* recently removed names, by hash (mark.h) */
     struct rand rand;               /* file ids */
     bool is_clock_off;              /* far from the leader's, at the last save (save_times.h) */
 };
@@ -111,7 +113,7 @@ struct handles {
 /* How a handle came to be. */
 enum handle_state {
     HANDLE_OPENING,  /* the SETATTR of an O_TRUNC may follow its OPEN */
-    HANDLE_PLAIN,    /* none has */
+    HANDLE_PLAIN,    /* no O_TRUNC has followed its OPEN */
     HANDLE_CREATOR,  /* it has made the file */
     HANDLE_REWRITER, /* it was opened with O_TRUNC */
     HANDLE_RELATIVE, /* it has joined the output of another handle (rewrite.h) */
@@ -154,9 +156,9 @@ struct handle {
     int refused;
     int unreported;        /* errno for the next close or fsync: its changes were discarded */
     kv_rev found_revision; /* of the newest version when it was opened; 0: not looked up */
-    uint64_t fills;        /* of its node, when it was opened */
+    uint64_t fills;        /* inode.fills of its node, when it was opened */
     bool may_be_relative;  /* OPENING: it is one, unless an O_TRUNC follows */
-    bool follows_lookup;   /* its OPEN did (fs/tree/walks.h) */
+    bool follows_lookup;   /* its OPEN came after a LOOKUP (fs/tree/walks.h) */
     bool saw_getattr;      /* from the thread that opened it */
     bool is_joined;        /* it moves with the other handles of programs that lock (coherence.h) */
     bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
@@ -227,6 +229,7 @@ void image_update_all_pins(const struct node *node);
 
 /* ---- estale.c: ESTALE is answered to a thread once, because the kernel retries once ---- */
 
+/* Returns true if thread may get ESTALE now, and remembers that it has. */
 bool estale_may_answer(struct handles *handles, pid_t thread);
 /* The same for an invisible caller that opens the file ino. */
 bool estale_may_answer_invisible(struct handles *handles, uint64_t ino);

@@ -47,7 +47,8 @@ bool holders_of_handle_include(const struct handle *handle, pid_t process)
     return false;
 }
 
-/* The other files of a database with shared memory have no locks of their own. */
+/* Returns true if a lock is held through handle. The other files of a database with shared memory
+ * have no locks of their own, so for them it is enough that handle has taken part in one. */
 static bool has_lock(const struct handle *handle)
 {
     const struct locked *locked = handle->node->open->locked;

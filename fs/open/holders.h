@@ -20,11 +20,11 @@
 
 struct handle;
 
-/* The part of a handle. */
+/* Embedded in each handle. */
 struct holders {
     pid_t locker; /* the process that has locked through it last; 0: none has */
     pid_t users[HOLDERS_USERS_MAX];
-    uint32_t next;
+    uint32_t next; /* users is a ring, and this counts its entries so far */
 };
 
 /* Notes that the caller of op has been granted a lock through handle. */

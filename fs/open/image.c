@@ -30,6 +30,8 @@ void meta_copy(struct meta *to, const struct meta *from, struct arena *arena)
 
 /* ---- states ---- */
 
+/* is_late_output is what orphans write after the save of their rewrite. The loop finds a rewriter
+ * whose image is no private rewrite, as when a lock has made it the shared one. */
 bool image_is_unfinished(const struct image *image)
 {
     enum staging_kind kind = image->staging.live.kind;
@@ -363,7 +365,9 @@ static uint64_t postponed_by_others(const struct image *image)
     return sum;
 }
 
-/* What is written to a removed file is never saved. */
+/* Returns true if the quota and the disk have space for the next save of image. A file that is one
+ * value needs its whole size; a file in chunks needs only its unsent bytes, those in flight, and
+ * its list. What is written to a removed file is never saved, so it always fits. */
 static bool fits(const struct image *image, uint64_t size, uint64_t written, uint64_t in_flight,
                  uint64_t reserve)
 {
@@ -388,6 +392,8 @@ static uint64_t bytes_in_flight(const struct image *image)
 
 #define MEASURE_STEP_BYTES (256 * KIB)
 
+/* Measures the free space at the first change of a save, and whenever the file grows past a
+ * multiple of MEASURE_STEP_BYTES. */
 static void measure_disk_if_due(const struct image *image, uint64_t size, uint64_t written)
 {
     if (!image_is_dirty(image) || image_is_bare(image) ||
@@ -403,6 +409,8 @@ bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
 
 /* ---- large files ---- */
 
+/* A request that waits before it changes a large file: for an upload, or for the bytes of a crowded
+ * window (fs/staging/rope.h), which are then merged into one chunk. */
 struct preparing {
     struct fs_op *op;
     struct image *image; /* referenced */
@@ -431,6 +439,7 @@ static void on_crowd_read(struct fs_task *task, enum err_code code, struct bytes
 {
     struct preparing *preparing = task->loading;
     struct staging *staging = &preparing->image->staging;
+    /* Another write may have changed the window during the read. Then it is left as it is. */
     if (code == ERR_OK && rope_has_at(&staging->view, preparing->start, &preparing->crowd))
         code = rope_merge(&staging->view, staging->share, preparing->start, bytes);
     prepared(preparing, code);
@@ -487,6 +496,7 @@ bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_st
     struct uploads *uploads = &image->handles->uploads;
     const struct rope *view = staging_view(&image->staging);
     struct extent crowd = {0};
+    /* A sequential writer that is faster than the uploads has to wait for them. */
     bool is_ahead = uploads->queued_bytes > UPLOAD_AHEAD_BYTES && offset == image->run_end &&
                     offset > FILE_SIZE_WHOLE;
     bool is_edited = fs_status(image->handles->fs)->level >= LEVEL_MOUNTS;
@@ -529,6 +539,7 @@ void image_on_written(struct image *image, uint64_t offset, uint64_t size)
     image->run_end = offset + size;
     image->appended += size;
     image->unsent += size;
+    /* Only whole chunks of a sequential run are sent early, at least one transaction's worth. */
     uint64_t end = image->run_end - image->run_end % PIECE_SIZE;
     if (end < image->run_start + UPLOAD_TXN_BYTES || image->run_end <= FILE_SIZE_WHOLE ||
         image->removed || !fs_has_level(image->handles->fs, LEVEL_FILES))
@@ -615,7 +626,7 @@ void image_discard(struct image *image)
 {
     record_touch(&image->record);
     staging_drop(&image->staging);
-    image->early = EARLY_NONE; /* so a mark stays */
+    image->early = EARLY_NONE; /* its close must not remove the mark of a partial save */
     inode_on_changed(image, NULL);
     image_on_settled(image);
     fs_timer_cancel(&image->timer);

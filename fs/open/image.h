@@ -53,8 +53,8 @@ enum image_state {
 
 /* What becomes of a truncation after which nothing was written (order.h). */
 enum image_truncation {
-    TRUNCATION_FIRM,     /* or there is none */
-    TRUNCATION_YIELDS,   /* to any later save: it precedes a lock, or the file was new */
+    TRUNCATION_FIRM,     /* it empties the file when it is saved; also if there is none */
+    TRUNCATION_YIELDS,   /* any later save cancels it: it precedes a lock, or the file was new */
     TRUNCATION_REPLACED, /* it yields, and another rewrite has been written since */
     TRUNCATION_TAKEN,    /* another image has carried it out; a write would truncate again */
 };
@@ -94,7 +94,7 @@ struct image {
     struct node *node;
     struct list all, of_file;
     struct list shown_by;      /* handles; empty: truncate(2)'s own, or closed and being saved */
-    uint32_t readers, writers; /* of them */
+    uint32_t readers, writers; /* how many of those can read, and write */
     uint64_t number;           /* handles->opened: the order of opening */
     uint32_t references;
     struct record record;
@@ -116,7 +116,7 @@ struct image {
     bool is_reported;         /* the log has named it as a long rewrite */
     bool is_interrupted;      /* by the death of a user, and not changed since (closing.h) */
     struct orphans orphans;
-    struct caller maker; /* of a pending name */
+    struct caller maker; /* who has created the pending name */
     enum image_replacement replacement;
     int64_t naming_ms; /* when a new file was created, or last tried to commit its name */
 
@@ -144,8 +144,8 @@ struct image {
 
     /* saving */
     struct save save;
-    struct moves moves;     /* renames since it was based */
-    struct attempt attempt; /* open: what is frozen may have been saved */
+    struct moves moves;     /* renames since its base version */
+    struct attempt attempt; /* while it is open, the frozen changes may have been saved */
     enum image_early early;
     bool should_finish; /* the next save removes the mark (mark.h) */
     bool refused;       /* a caller was told that it is not saved */

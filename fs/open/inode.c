@@ -46,8 +46,9 @@ static struct handle *dirtier(const struct node *node)
     return inode_has_pages(node) ? find_handle(node, node->inode.source, true) : NULL;
 }
 
-/* The kernel takes the position after an append from the inode's size. A rewrite that has only
- * truncated may be waiting for the lock that another program holds. */
+/* Returns true if image is an unsaved rewrite that needs the inode's size: it can be mapped, or it
+ * is appended to, because the kernel takes the position after an append from that size. A rewrite
+ * that has only truncated does not displace a locked file, since it may be waiting for the lock. */
 static bool is_owning_rewrite(const struct node *node, const struct image *image)
 {
     if (!image_is_apart(image) || !image_is_dirty(image) ||
@@ -153,11 +154,14 @@ static bool depends_on_size(const struct node *node, const struct image *owner)
     return false;
 }
 
+/* Returns true if the kernel can be kept from storing the response to op (protect_size). */
 static bool is_discardable(const struct fs_op *op)
 {
     return op->request.kind == KERNEL_GETATTR || op->request.kind == KERNEL_LOOKUP;
 }
 
+/* Returns true if the kernel may lack a recent change of mode or owner. A discarded response would
+ * withhold that too. */
 static bool has_new_access(const struct node *node)
 {
     return node->told.changed_ms && !node->told.is_access_stored &&
@@ -188,9 +192,10 @@ static bool protect_owner(struct fs_op *op, struct node *node, struct stat *attr
     return false;
 }
 
-/* The same for the size that the inode's readers have, whom another one would cut off or give zeros
- * (readers.h). Dirty pages and file positions that come from the inode's size take precedence: they
- * decide what is written. */
+/* Keeps a response from changing the size that the inode's readers have, which would cut them off
+ * or give them zeros (readers.h). Returns true if the kernel has to discard the response. Dirty
+ * pages, and file positions that come from the inode's size, take precedence: they decide what is
+ * written. */
 static bool protect_readers(const struct fs_op *op, const struct node *node, struct stat *attr)
 {
     const struct image *owner = inode_owner(node);
@@ -206,8 +211,9 @@ static bool protect_readers(const struct fs_op *op, const struct node *node, str
     return false;
 }
 
-/* The kernel passes a response to stat(2), but does not store it, if the attributes were
- * invalidated while the request was in flight. */
+/* Runs before each response with attributes. It may change the size in attr, or make the kernel
+ * discard the response and return true: the kernel passes a response to stat(2), but does not store
+ * it, if the attributes were invalidated while the request was in flight. */
 static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
 {
     if (!protect_owner(op, node, attr) && !protect_readers(op, node, attr)) {
@@ -345,7 +351,8 @@ void inode_restore_twin(struct node *node, const struct rope *content)
     twin_set(node, content, 0, content->size);
 }
 
-/* Otherwise a twin would keep the written bytes in memory, and refer to chunks that are deleted. */
+/* Makes the twins refer to the saved chunks. Otherwise a twin would keep the written bytes in
+ * memory, and refer to chunks that are deleted. */
 void inode_on_saved(struct image *image, const struct rope *content)
 {
     const struct rope *saved = &image->staging.frozen_view;
@@ -376,6 +383,9 @@ static bool has_other_version(const struct handle *handle)
     return false;
 }
 
+/* All handles at a node share its pages. So the READ fails if they could then have two versions:
+ * for a reader outside a lock that others at the node hold, beside the dirty pages of another
+ * image, or beside a reader of another saved version. */
 struct image *inode_page_source(const struct handle *handle)
 {
     const struct node *node = handle->node;
@@ -424,7 +434,7 @@ struct handle *inode_page_writer(struct handle *handle)
     struct handle *writer = dirtier(handle->node);
     if (!writer || writer->image == handle->image)
         writer = handle;
-    LIST_FOR_EACH(link, &writer->image->shown_by) { /* the kernel names any mapper's handle */
+    LIST_FOR_EACH(link, &writer->image->shown_by) { /* the kernel may have named a refused mapper */
         struct handle *other = container_of(link, struct handle, of_image);
         if (!writer->refused)
             break;
@@ -536,6 +546,7 @@ enum err_code inode_stage_pages(struct fs_op *op, struct image *image)
         op->pages ? stage_changes(op, staging, data.size) : staging_write(staging, offset, data);
     if (code != ERR_OK || !node->inode.twin)
         return code;
+    /* The twin must equal the kernel's page, which lacks the changes of others in the view. */
     if (op->pages && memcmp(op->pages->merged, data.data, data.size) != 0)
         return rope_write(node->inode.twin, NULL, offset, data);
     twin_set(node, staging_view(staging), offset, data.size);

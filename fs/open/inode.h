@@ -15,7 +15,13 @@
  *     would discard dirty pages.
  *   - Pages of another image never join pages that may be dirty. The page READ fails instead.
  *   - A page WRITE never extends the file. If another host may have changed other bytes of the
- *     page, only the bytes that differ from the page's twin count as written.
+ *     page, only the bytes that differ from the page's twin count as written. The twin is the
+ *     daemon's copy of what the page held when it was last filled or written back.
+ *
+ * The kernel does not report which pages it has. inode.fills counts the page READs of a node, and
+ * inode.dropped and inode.outdated are the values of that count when its pages were last dropped,
+ * and when they last became stale. A mapper is a handle that is open for reading and writing, and
+ * so could have a writable map.
  *
  * Loop thread only.
  */

@@ -30,7 +30,7 @@ bool mark_awaits_close(const struct image *image)
     return has_own_mark && !image->refused && image->replacement != REPLACEMENT_INTERRUPTED;
 }
 
-/* A log is whole after each append. */
+/* A file that is appended to gets no mark, because a log is whole after each append. */
 void mark_request(struct image *image)
 {
     if (image->appends)
@@ -85,10 +85,12 @@ bool mark_stays(const struct image *image)
 {
     const struct save *save = &image->save;
     bool is_marked = unfinished_is_marked(&save->newest), is_early = image->early != EARLY_NONE;
+    /* Another save has written the content since, so a mark is that writer's and is left alone. */
     if (!save->puts_content && save->newest.origin != image->file.origin)
-        return is_marked; /* by a later writer */
+        return is_marked;
     if (save->scope == SAVE_ALL && save->finishes)
         return false;
+    /* A close in doubt needs space for two records: one sets the mark, and one removes it. */
     if (is_early && save->puts_content)
         return fs_has_level(image->handles->fs, LEVEL_SAFEGUARDS) &&
                save_can_afford_records(image, 2);

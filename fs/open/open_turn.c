@@ -2,7 +2,8 @@
 
 #include "fs/open/handles.h"
 
-/* How long an unused handle may still get its truncation. One that can read is often left idle. */
+/* How long an unused handle may still get its truncation: a write-only one, and one that can also
+ * read. The second kind is often left idle, so others wait less for it. */
 #define WRITER_WAIT_MS 1000
 #define UPDATER_WAIT_MS 50
 

@@ -15,11 +15,14 @@ struct order {
     op_step step;
 };
 
+/* Returns true if image has only been truncated, and no save has taken that yet. */
 static bool is_idle_truncation(const struct image *image)
 {
     return !image->staging.is_frozen && staging_is_bare_truncate(&image->staging);
 }
 
+/* Returns true if other has changes that must be saved before another image changes. A rewrite
+ * counts only once its close is saving it, and a truncation that yields does not count. */
 static bool is_earlier(const struct image *other)
 {
     if (other->removed || other->refused || !staging_has_content(&other->staging))
@@ -87,6 +90,8 @@ static bool only_appends(const struct staging_list *list)
     return list->kind == STAGING_NONE || list->kind == STAGING_APPEND;
 }
 
+/* Returns true if image has only unsaved appends, and their position may still change: another
+ * host, or a save of another image here, may append first. */
 static bool has_floating_appends(const struct image *image)
 {
     const struct open_file *file = image->node->open;
@@ -114,6 +119,7 @@ bool order_await_position(struct fs_op *op, struct image *image, op_step step, u
         *ret_end = saved;
         return false;
     }
+    /* A save that is already running may lack some appends, so a second wait may follow. */
     op->keep.file.saves += save_is_running(&image->save) ? 1 : READ_SAVES_MAX;
     op->keep.file.revision = image->file.mod_revision;
     image_save(image, NULL, NULL);
@@ -139,8 +145,9 @@ static kv_rev newest_known(const struct image *image)
     return own > image->file.mod_revision ? own : image->file.mod_revision;
 }
 
-/* Returns true if image has taken over a bare truncation. A rewrite replaces it only once it is
- * saved, because it may never be. */
+/* image is about to change, after the bare truncations of other images. Returns true if it has
+ * taken one over, and so must be emptied first. A rewrite takes none over, but only marks them as
+ * replaced, because it may never be saved. */
 static bool follow_truncations(const struct image *image)
 {
     bool was_saved = image->changer && !image_is_dirty(image) &&
@@ -184,6 +191,7 @@ void order_on_change(struct image *image, const struct handle *handle, bool appe
     if (follows_other)
         image_confirm(image);
     image->changer = follows_other && !was_clean ? CHANGER_MANY : changer;
+    /* Changes of different kinds are saved together, so they get the strictest rule. */
     if (image->merge != MERGE_NEVER)
         image->merge = was_clean || image->merge == merge ? merge : MERGE_OWN;
     image->staging.copies_max =
@@ -193,7 +201,8 @@ void order_on_change(struct image *image, const struct handle *handle, bool appe
     image_enter_truncation(image, TRUNCATION_FIRM);
 }
 
-/* Otherwise the next change in place would take them over, and remove what the rewrite wrote. */
+/* Drops the bare truncations that rewrite has replaced. Otherwise the next change in place would
+ * take them over, and remove what the rewrite wrote. */
 static void end_replaced_truncations(const struct image *rewrite)
 {
     LIST_FOR_EACH(link, &rewrite->node->open->images) {

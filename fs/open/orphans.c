@@ -108,7 +108,7 @@ void orphans_on_saved(struct image *image, enum err_code code)
 static void on_timer(struct fs_timer *timer)
 {
     struct image *image = container_of(timer, struct image, orphans.timer);
-    start_timer(image); /* in case the state stays */
+    start_timer(image); /* tries again later if a save is still running */
     (void)orphans_save(image);
 }
 
@@ -131,7 +131,8 @@ bool orphans_await(struct fs_op *op, const struct node *node, op_step step)
         return false;
     LIST_FOR_EACH(link, &node->open->images) {
         struct image *image = container_of(link, struct image, of_file);
-        /* Its caller may be a doubtful writer, whose wait would finish half of the file. */
+        /* A GETATTR does not wait if the output is already saved. Its caller may be a doubtful
+         * writer, whose wait would finish half of the file. */
         bool has_response = op->request.kind == KERNEL_GETATTR && !image_is_dirty(image);
         /* A relative (rewrite.h) belongs to the job that writes the file, so it never waits. */
         if (has_response || !is_waiting(image) || rewrite_has_relative(image, callers_process(op)))

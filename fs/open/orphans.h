@@ -39,7 +39,7 @@ enum orphans_state {
     ORPHANS_FAILED,
 };
 
-/* The part of an image. */
+/* Embedded in each image. */
 struct orphans {
     enum orphans_state state;
     /* They are still there after the save of the rewrite, or after its command was terminated. What
@@ -48,7 +48,7 @@ struct orphans {
     struct fs_timer timer;
 };
 
-/* The part of a mount. */
+/* One for each mount: the requests that wait for orphans. */
 struct orphan_waits {
     uint32_t images; /* that are WAITING */
     struct list ops;

@@ -29,6 +29,7 @@ static bool permits(struct fs_op *op, const struct node *node, const struct stat
                     struct bytes acl, int mask)
 {
     struct caller caller = caller_of(op);
+    /* If the kernel has had these very attributes, its own check is enough. */
     bool is_checked = node && (node->kind != NODE_LIVE || !cache_is_unchecked(node, attr, acl));
     return op->task.is_replay || is_checked || access_permits(&caller, attr, acl, mask) ||
            refuse(op, node, EACCES);
@@ -107,7 +108,8 @@ int permits_change(const struct fs_op *op, const struct stat *now, struct access
     int error = op->task.is_replay ? 0 : access_change(&caller, now, ret);
     bool keeps_owner =
         (!ret->sets_uid || ret->uid == now->st_uid) && (!ret->sets_gid || ret->gid == now->st_gid);
-    /* sed -i and cp -a would give an owner to a file that has none. */
+    /* A file without a stored owner shows the mount's user. sed -i and cp -a copy that owner with a
+     * chown that changes nothing, which must not store it. */
     enum meta_type type = S_ISDIR(now->st_mode) ? META_DIRECTORY : META_FILE;
     if (keeps_owner && tree_is_mount_user(&op->task.fs->layout, type, request->uid, now->st_gid))
         ret->sets_uid = ret->sets_gid = false;

@@ -34,9 +34,9 @@ bool permits_names(struct fs_op *op, struct node *directory, const struct stat *
  * error is EACCES at once, also for root. */
 bool permits_key(struct fs_op *op, struct bytes key);
 
-/* Whether the caller may make the change of SETATTR to a file that has the attributes now: 0 or an
- * errno. ret is what is to be changed. Never ESTALE: what came by a descriptor would not be
- * repeated. */
+/* Checks the SETATTR op against the current attributes, now. Returns 0 or an errno, and the change
+ * to make in ret. It never returns ESTALE, because the kernel does not repeat a call that was made
+ * through a descriptor. */
 int permits_change(const struct fs_op *op, const struct stat *now, struct access_change *ret);
 
 /* Checks a SETXATTR or REMOVEXATTR of an ACL of a file that has the attributes now: 0 or an errno.
@@ -44,10 +44,10 @@ int permits_change(const struct fs_op *op, const struct stat *now, struct access
  * mode. */
 int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret,
                 bool *ret_is_kept);
-/* Whether the pending image may go on as the file that another host has made at its name meanwhile:
- * its maker may write there, and each of its handles could have been opened. In a sticky folder it
- * may not, if that is another user's file: nobody is to catch what others write to a name in
- * /tmp. */
+/* Returns true if image, a pending name, may continue as file, which another host has created at
+ * that name meanwhile. Its creator must be allowed to write file, and each of its handles to open
+ * it. In a sticky folder, file must also be the creator's own, so that nobody can capture what
+ * others write to a name, as in /tmp. */
 bool image_permits_adopting(const struct image *image, const struct fs_file *file);
 
 /* The mask that open(2) with these flags needs. */

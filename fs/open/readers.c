@@ -33,8 +33,9 @@ static bool opens_saved_version(const struct fs_op *op)
            is_unlocked_live(node) && !shares_changes;
 }
 
-/* The kernel discards a size that races with another request. Only files that have been read
- * through pages pay for finding that out. */
+/* Returns true if the kernel may have discarded the last size, as it does when that races with
+ * another request. Finding out needs the pager, so only files that have been read through pages pay
+ * for it. */
 static bool has_doubtful_size(const struct fs_op *op)
 {
     const struct node *node = op->node;
@@ -79,7 +80,8 @@ bool readers_confirm_size(struct fs_op *op, op_step step)
            pager_run(op, op->node->open, choose_size, step);
 }
 
-/* A program at a node of its own would find itself "(deleted)" in /proc/self/exe. */
+/* An open for execution never gets one: the program would find itself "(deleted)" in
+ * /proc/self/exe. */
 bool readers_need_own_node(const struct fs_op *op)
 {
     return opens_saved_version(op) && permits_mask(op->request.flags) != X_OK &&
@@ -121,6 +123,7 @@ uint64_t readers_limit_size(const struct node *node, uint64_t size, bool may_gro
     /* The last page has zeros where the new bytes belong, so readers_refresh must drop it first. */
     if (!may_grow && inode_is_outdated(node) && wanted > node->inode.size)
         return node->inode.size;
+    /* The size never falls below the readers', and grows beyond it only for a writer. */
     return size < wanted || (size > node->inode.size && !may_grow) ? wanted : size;
 }
 
@@ -178,8 +181,9 @@ bool readers_await(struct fs_op *op, const struct image *image, uint64_t end, op
 
 /* ---- shrinking: the kernel zeroes the rest of a page that may still be in a socket ---- */
 
-/* Such a READ keeps its page locked, so the loop would wait for itself. The kernel may still use
- * handles that were lost in a crash (fs/restart/lost.h). */
+/* Returns true if a page READ of node may be in flight. It keeps its page locked, so the loop would
+ * wait for itself if it dropped that page. The kernel may also still use handles that were lost in
+ * a crash (fs/restart/lost.h). */
 static bool may_be_filling(const struct node *node)
 {
     LIST_FOR_EACH(link, &node->handles)

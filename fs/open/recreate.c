@@ -1,3 +1,12 @@
+/* The steps are in reverse order in this file:
+ *
+ *   1. Check that the name is free (on_name_now).
+ *   2. Search its history backwards for the revision that removed this file, which must be a
+ *      rollback (find_change).
+ *   3. Walk up the folders until one exists, and collect those that the same revision removed
+ *      (examine_parent).
+ *
+ * If a condition fails, the file stays removed (give_up). */
 #include "fs/open/recreate.h"
 
 #include "fs/kernel/invalidate.h"
@@ -142,7 +151,8 @@ static void examine_parent(struct fs_task *task)
 
 static void find_change(struct fs_task *task, kv_rev highest);
 
-/* After an fsync, a rewrite only adds to its own version. */
+/* Returns true if the save can supply the whole file. After an fsync, a rewrite only adds to its
+ * own version, so that must be the one that was removed. */
 static bool has_whole_content(const struct image *image, const struct fs_file *removed)
 {
     return image->staging.frozen.kind == STAGING_REPLACE ||
@@ -222,6 +232,8 @@ static void on_name_now(struct fs_task *task, enum err_code code)
 
 /* ---- the save ---- */
 
+/* Returns true if image is a rewrite that has output, or may still get some, and whose file was not
+ * removed on this host. One whose lock is lost does not qualify. */
 static bool outlasts_rollback(const struct image *image)
 {
     enum staging_kind kind = image->staging.frozen.kind;

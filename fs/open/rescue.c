@@ -218,7 +218,7 @@ static void start(struct handles *handles, kv_rev revision)
     rescue->handles = handles;
     rescue->revision = revision;
     rescue->share = share_of(&handles->shares, RESCUE_PROCESS);
-    rescue->share->was_refused = true; /* fail has the better message */
+    rescue->share->was_refused = true; /* suppresses its warning; fail logs a better one */
     task_init(&rescue->task, handles->fs);
     fs_timer_init(&rescue->pause, on_pause_over);
     LIST_FOR_EACH(link, &handles->images) {

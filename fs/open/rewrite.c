@@ -38,8 +38,10 @@ static bool is_made_with_truncation(const struct image *image)
     return false;
 }
 
-/* newest is the revision of the file. Beside a lock, a truncation that a later save has overtaken
- * is void. */
+/* Returns true if a relative may still join image, a rewrite or a new file that was made with
+ * O_TRUNC. newest is the file's mod revision. Once another save has overtaken it, a rewrite can
+ * only be joined if it has unsaved changes or its save was marked. While the file is locked, a bare
+ * truncation is not enough for that. */
 static bool may_be_joined(const struct image *image, kv_rev newest)
 {
     if (image_is_new(image))
@@ -54,6 +56,7 @@ static bool may_be_joined(const struct image *image, kv_rev newest)
            (image->truncation == TRUNCATION_FIRM && newest <= image->changed_after);
 }
 
+/* Returns an unwritten rewrite that the thread of handle has opened before, or NULL. */
 static struct image *find_unwritten(const struct handle *handle)
 {
     pid_t thread = handle->caller.thread;
@@ -66,7 +69,8 @@ static struct image *find_unwritten(const struct handle *handle)
     return NULL;
 }
 
-/* If /proc hides the descriptors, an open without a name is taken for one of /dev/stdout. */
+/* Returns the rewrite that the caller has as its standard output or error, or NULL. If /proc hides
+ * the descriptors, an open without a LOOKUP is taken for one of /dev/stdout. */
 static struct image *find_standard_output(const struct fs_op *op, const struct handle *handle)
 {
     struct process_door *door = op->task.fs->handles->processes;
@@ -247,6 +251,8 @@ void rewrite_on_page_read(struct handle *handle)
         return;
     image_enter(image, IMAGE_SHARED);
     struct image *shared = file->shared;
+    /* If image has the newest version here, it becomes the shared one. Otherwise its handles move
+     * to that one, provided that the version is the same, or only this host has saved since. */
     if (!shared || shared->removed || shared->file.mod_revision < image->file.mod_revision) {
         file->shared = image;
         handle->awaits_content = file->own_last > image->file.mod_revision;

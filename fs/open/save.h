@@ -86,8 +86,8 @@ struct save {
     uint32_t tries;
     enum err_code outcome; /* KEEPING: how it ends */
     int64_t until_ms;      /* a lost race and BUSY are repeated until then */
-    struct list turn;      /* QUEUED: in a list of turns.h */
-    uint64_t large_bytes;  /* counted there */
+    struct list turn;      /* QUEUED: its link in a queue of struct turns */
+    uint64_t large_bytes;  /* its part of turns.bytes */
     struct fs_task task;
     struct fs_timer again; /* PAUSED */
 
@@ -99,8 +99,8 @@ struct save {
     bool is_output_appended;       /* save_prepare_merge has made an append of the frozen list */
     bool puts_content, puts_meta;
     struct rope content;     /* of the new version */
-    struct buf value;        /* what is put: its bytes, or */
-    bool is_list;            /* the list of its pieces */
+    struct buf value;        /* what is put: the bytes of content, or their list */
+    bool is_list;            /* value is the list of its chunks */
     struct edit edit;        /* encoded: it is put in place of that list */
     uint64_t truncated_size; /* of the version that a bare truncation has removed */
     struct upload_wait sending;

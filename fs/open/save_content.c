@@ -20,11 +20,12 @@ static void send_pieces(struct upload_wait *wait, enum err_code code)
     struct image *image = image_of(save);
     struct uploads *uploads = &image->handles->uploads;
     if (code != ERR_OK) {
-        /* the file is as it was */
+        /* Even if the outcome of an upload is unknown, the file has certainly not changed. */
         save_end(image, err_kind(code) == ERR_KIND_UNKNOWN ? ERR_NO_LEADER : code);
     } else if (upload_range(uploads, &save->content, 0, save->content.size)) {
         upload_await(uploads, wait);
     } else {
+        /* The upload may have taken long, which must not use up the time for retries. */
         if (save->tries == 0)
             save->until_ms = fs_now_ms() + image->handles->fs->options.timeo_ms;
         rope_encode(&save->content, &save->value);
@@ -34,6 +35,8 @@ static void send_pieces(struct upload_wait *wait, enum err_code code)
     }
 }
 
+/* Returns true if the content is saved as a list of chunks instead of one value: some of its chunks
+ * are stored already, it is large, or it has large holes. */
 static bool needs_list(struct image *image)
 {
     const struct rope *content = &image->save.content;
@@ -59,7 +62,8 @@ static void put_content(struct image *image)
     send_pieces(&save->sending, ERR_OK);
 }
 
-/* Repeats a txn whose outcome is not known, so that either one is known by what it leaves. */
+/* Repeats a transaction whose outcome is unknown, with exactly the same value. Whichever of the two
+ * takes effect, the save can then be recognized in history by that value. */
 static void put_attempted(struct image *image)
 {
     struct save *save = &image->save;
@@ -73,8 +77,9 @@ static void put_attempted(struct image *image)
 
 /* ---- merging extents ---- */
 
-/* Writes keep their own view from getting crowded; a replay on another version has to do that
- * here. */
+/* Finds a range of the content that should become one chunk, and stores it in save->crowd. Without
+ * an edit, only a replay on another version can need that: writes merge the crowded windows
+ * (fs/staging/rope.h) of their own view. */
 static bool find_merge(struct save *save, bool is_replayed)
 {
     const struct rope *content = &save->content;
@@ -127,8 +132,8 @@ static void on_published_read(struct fs_task *task, enum err_code code, struct b
         save_end(image_of(save), code);
 }
 
-/* That save has deleted the chunks of the marked version. Reads those from offset on out of the
- * history, so that they are sent again. */
+/* The other save has deleted the chunks of the marked version. Reads those from offset on out of
+ * the history, so that they are sent again. */
 static void copy_published(struct image *image, uint64_t offset)
 {
     struct save *save = &image->save;
@@ -213,6 +218,7 @@ static void read_version(struct image *image, kv_rev revision, task_step step)
 
 /* ---- a bare truncation that another save has overtaken ---- */
 
+/* code is OK if the newest version extends the truncated one. Then only its added bytes remain. */
 static void on_compared(struct fs_task *task, enum err_code code)
 {
     struct save *save = container_of(task, struct save, task);

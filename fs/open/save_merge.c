@@ -6,6 +6,8 @@
 enum successor_kind save_successor(const struct image *image, const struct fs_file *newest)
 {
     const struct open_file *file = image->node->open;
+    /* This mount has written every version after own_first up to own_last. That does not count for
+     * the late output of orphans, which must not replace a later rewrite even of this host. */
     bool is_own = file->own_last >= newest->origin && image->file.mod_revision >= file->own_first;
     if (newest->mod_revision <= image->file.mod_revision || newest->origin <= image->file.origin ||
         (is_own && !image->orphans.have_outlived))

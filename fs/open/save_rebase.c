@@ -84,11 +84,15 @@ void save_rebase(struct image *image)
     if (!is_base && image_is_marked_rewrite(image) && !image->attempt.is_open)
         staging_turn_into_replace(&image->staging.frozen);
     enum staging_kind kind = image->staging.frozen.kind;
+    /* The save would only empty the file, and another one has written it since that truncation. */
     bool is_overtaken = kind == STAGING_REPLACE && image->staging.frozen_view.size == 0 &&
                         !is_base && save->newest.origin > image->changed_after &&
                         !staging_is_live(&image->staging);
     bool needs_base = image->merge == MERGE_NEVER;
     bool was_in_place = kind == STAGING_IN_PLACE || save->is_output_appended;
+    /* In this order: an overtaken truncation is dropped, or removes only what preceded it.
+     * Attributes, rewrites and changes of an unchanged file need no merge. Appends, and changes in
+     * place that save_prepare_merge accepts, are replayed. All else is a conflict. */
     if (is_overtaken && image_yields(image)) {
         save_yield(image);
     } else if (is_overtaken && image_is_rewrite(image) && !needs_base && !image->attempt.is_open &&
@@ -211,6 +215,7 @@ static void save_adopt(struct image *image)
     struct save *save = &image->save;
     struct node *node = image->node;
     struct stat *told = &node->told.attr;
+    /* Equal inode numbers mean that an earlier transaction of this image has created the file. */
     bool is_ours = told->st_ino == save->task.file.attr.st_ino;
     if (!is_ours && S_ISREG(save->task.file.attr.st_mode) &&
         !image_permits_adopting(image, &save->task.file)) {

@@ -2,7 +2,8 @@
 
 #include "fs/open/handles.h"
 
-/* Files with times of both clocks lie side by side, so make(1) can misjudge their order by this. */
+/* The largest tolerated difference between this host's clock and the leader's. A folder can have
+ * files with times of both, so make(1) can misjudge their order by this much. */
 #define CLOCK_OFFSET_MAX_NS (5 * NS_PER_S)
 
 /* Returns true if the save makes the very version whose times were shown. */
@@ -13,8 +14,9 @@ static bool saves_shown_version(const struct image *image)
            !staging_is_live(&image->staging);
 }
 
-/* make(1) and incremental backups take a file for unchanged if its times precede their last run.
- * They may have read another save since the last write, or for a long time the old version. */
+/* Returns true if the time of the last write is too old for the new version. make(1) and
+ * incremental backups take a file for unchanged if its times precede their last run. Such a run may
+ * have happened since that write, if another save came between or the write was long ago. */
 static bool would_hide_change(const struct image *image)
 {
     const struct save *save = &image->save;

@@ -27,7 +27,9 @@ bool save_can_afford_records(const struct image *image, unsigned count)
             fs_has_room(image->handles->fs, buf_bytes(&image->place), size, count));
 }
 
-/* The record that goes with it, when there is something to say. */
+/* Builds the file's metadata record in save->meta, and sets save->puts_meta if it has to be
+ * written: for a new file, an inherited generation, staged attributes, a change of the mark, or
+ * times that a program has seen. */
 static void save_make_meta(struct image *image)
 {
     struct save *save = &image->save;
@@ -64,8 +66,9 @@ static void save_make_meta(struct image *image)
     meta->mtime_for = save->puts_content ? 0 : newest->mod_revision;
 }
 
-/* What the record was based on still stands. One that counts for no value of ours may lie there on
- * a plain etcd; a newer one is someone's change. */
+/* Requires that the file's record has not changed since it was read. If no record applied to the
+ * file, a leftover of an earlier file may still exist, so only a record newer than the read fails
+ * the compare. */
 static void save_compare_meta(struct image *image, struct tree *tree, struct bytes key)
 {
     const struct save *save = &image->save;
@@ -85,6 +88,7 @@ bool save_is_elsewhere(struct image *image)
     return !bytes_equal(task_key(&image->save.task, image->node), buf_bytes(&image->place));
 }
 
+/* Requires that the folder of a new name still exists. The root of the mount always does. */
 static void save_compare_folder(struct image *image, struct tree *tree, struct bytes key)
 {
     if (!save_is_elsewhere(image))

@@ -10,6 +10,9 @@
 
 /* ---- the handles of a process ---- */
 
+/* Returns how likely a process with several handles means image. From the highest: unsaved changes;
+ * a truncation that was replaced, or a bare one that is no rewrite; the coherent image; any
+ * other. */
 static int rank(const struct image *image)
 {
     if (!image_is_dirty(image))
@@ -25,8 +28,10 @@ static bool is_opening_elsewhere(const struct handle *handle, pid_t thread)
     return handle->state == HANDLE_OPENING && !handle->readable && handle->caller.thread != thread;
 }
 
-/* descriptor is that of the call, or -1. Of two readers of one image, the one that is further from
- * following is the safer guess: the other may be shown an empty file. */
+/* Returns true if the call is more likely for handle than for best. descriptor is that of the call,
+ * or -1. The first criterion that differs decides, and the later open wins a tie. Of two readers of
+ * one image, the one that is further from following is the safer guess: the other may be shown an
+ * empty file. */
 static bool is_likelier(const struct handle *handle, const struct handle *best, pid_t thread,
                         int descriptor)
 {
@@ -100,6 +105,8 @@ static bool is_superseded(const struct handle *handle)
            handle->node->open->own_last > image->file.mod_revision;
 }
 
+/* Returns true if the response depends on the caller's system call, so that reading /proc is worth
+ * its cost: a rewrite is under way, or the caller has a follower or an outdated handle. */
 static bool depends_on_call(const struct fs_op *op)
 {
     LIST_FOR_EACH(link, &op->node->open->images) {
@@ -185,6 +192,8 @@ static bool is_reader_likelier(const struct handle *reader, const struct handle 
            image_size(reader->image) > image_size(rewriter->image);
 }
 
+/* Returns true if the call may be an fstat(2) of rewriter. other is the likeliest other handle of
+ * the process, or NULL. */
 static bool may_mean_rewrite(const struct fs_op *op, const struct handle *rewriter,
                              const struct handle *other)
 {
@@ -259,6 +268,8 @@ static struct handle *find_reader_of_thread(const struct fs_op *op)
     return last;
 }
 
+/* Applies rules 1 to 3 of shown.h. If the call is only inferred to be an fstat(2), a thread that
+ * has opened nothing but readers gets its last one. */
 static struct choice choose_for_process(const struct fs_op *op)
 {
     struct image *coherent = op->node->open->coherent;
@@ -325,6 +336,7 @@ bool shown_prepare(struct fs_op *op, op_step step)
     if (!handle)
         return false;
     bool may_be_strangers = op->request.pid == 0 && !is_left_to_reader(handle);
+    /* Only a request that is certainly for handle may count towards making it a follower. */
     bool is_certain = op->request.has_handle || !(has_fellow_reader(handle) || may_be_strangers) ||
                       (handle->descriptor >= 0 && handle->descriptor == op->call.descriptor);
     return catch_up_for_attr(op, handle, is_certain, step);
@@ -344,6 +356,7 @@ bool shown_attr(struct fs_op *op, struct stat *ret)
     bool is_altered = choice.handle && catch_up_alter_attr(choice.handle, ret);
     bool is_private =
         is_altered || (image_is_rewrite(choice.image) && image_is_dirty(choice.image));
+    /* The kernel must not store this size: the node's other users have another one (inode.h). */
     op->hides_size =
         !op->request.has_handle && (is_private || (!choice.handle && op->node->pinned_revision));
     return true;

@@ -16,7 +16,7 @@ void turns_init(struct turns *turns)
     list_init(&turns->later);
 }
 
-/* What is copied to save it, as far as that counts. */
+/* Returns about how many bytes the save of image copies at once, or 0 if it is a small one. */
 static uint64_t large_bytes(const struct image *image)
 {
     const struct staging *staging = &image->staging;
@@ -26,7 +26,7 @@ static uint64_t large_bytes(const struct image *image)
     return size > TURNS_SMALL_MAX ? size : 0;
 }
 
-/* The image has its node's turn. */
+/* Starts the save of image, which is its file's saver, or queues it until there is capacity. */
 static void take_room(struct image *image)
 {
     struct save *save = &image->save;

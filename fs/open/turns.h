@@ -18,7 +18,7 @@
 #include "proto/base/list.h"
 
 #define TURNS_SMALL_MAX (64 * KIB) /* a larger content waits for room */
-/* of large ones at once: what the log takes in a tenth of a second or so */
+/* The bytes of large saves that run at once: about what the log writes in a tenth of a second. */
 #define TURNS_BYTES_MAX (8 * MIB)
 
 struct handles;
@@ -26,20 +26,22 @@ struct image;
 struct node;
 
 struct turns {
-    struct list node;        /* saves that wait for their node's saver */
-    struct list soon, later; /* for room: an op waits for these, nobody for those */
-    uint64_t bytes;          /* of large contents that are being saved */
-    bool is_starting;        /* turns_next runs */
+    struct list node; /* saves that wait for their node's saver */
+    /* Large saves that wait for capacity: those that a request is waiting for, and the others. */
+    struct list soon, later;
+    uint64_t bytes;   /* of large contents that are being saved */
+    bool is_starting; /* turns_next runs */
 };
 
 void turns_init(struct turns *turns);
 /* Begins the image's save (save_go), now or when it has its turn. */
 void turns_take(struct image *image);
-/* It has ended. Call turns_next when its image is done with it. */
+/* Notes that the save of image has ended. The caller then calls turns_next, once it has finished
+ * with image. */
 void turns_give(struct image *image);
 /* Lets the next ones begin: of this node, and of those that wait for room. */
 void turns_next(struct handles *handles, struct node *node);
-/* Somebody waits for the image's save now. */
+/* Moves the queued save of image to the list soon, because a request now waits for it. */
 void turns_hurry(struct image *image);
 
 #endif

@@ -49,6 +49,7 @@ static unsigned count_unclosed(const struct handle *handle, pid_t process)
 static unsigned count_others(const struct handle *handle, pid_t process)
 {
     const struct users *users = &handle->users;
+    /* Each FLUSH of another handle since the OPEN may have closed one of users->others. */
     uint64_t closed = handle->node->open->closes - users->closes;
     bool has_more = process == handle->opener && closed < users->others;
     return count_unclosed(handle, process) + (has_more ? users->others - (unsigned)closed : 0);
@@ -64,7 +65,9 @@ static bool has_other_writers(const struct handle *handle)
     return false;
 }
 
-/* The new descriptor does not exist yet, because open(2) has not returned. */
+/* Records the descriptors of the file that the opener had before this open, so that its close does
+ * not take them for duplicates. The new one does not exist yet, because open(2) has not
+ * returned. */
 static void count_earlier_descriptors(struct handle *handle)
 {
     struct descriptors_query query = query_for(handle);
@@ -102,6 +105,8 @@ struct descent {
     struct buf *found;
 };
 
+/* Returns true if the id of child is not among those that were assigned since the OPEN. That range
+ * may wrap around. */
 static bool seems_older(const struct descent *descent, pid_t child)
 {
     pid_t then = descent->handle->users.last_process, now = descent->last_process;
@@ -116,6 +121,7 @@ static bool is_candidate(const struct descent *descent, pid_t child)
            !users_include(&descent->handle->users, child);
 }
 
+/* Chooses at which descriptors a child counts as having the file; see user_search_descendants. */
 static enum descriptors_scope scope_for_children(const struct handle *handle,
                                                  const struct closer *closer)
 {
@@ -195,6 +201,7 @@ void user_search_descendants(const struct handle *handle, const struct closer *c
     struct process_door *door = door_of(handle);
     pid_t now = door->last_process(door);
     bool may_reuse_ids = fs_now_ms() - users->opened_ms >= ID_REUSE_MS;
+    /* If no process has been started since the OPEN, none can have inherited the file. */
     if (closer->process <= 0 || (now && now == users->last_process && !may_reuse_ids))
         return;
     struct descent descent = {
@@ -239,6 +246,8 @@ struct closer user_search_closer(const struct handle *handle, const struct fs_op
         invisible_note_refusal(op->task.fs, FS_SIGHT_NO_DESCRIPTORS);
     uint64_t added = found.refused & ~users->refused_at_open;
     uint64_t low = descriptors_bit(DESCRIPTOR_LOW_MAX + 1) - 1;
+    /* After an incomplete search, a user may stay unless it is plain and has no new descriptor. Any
+     * other process may stay only if /proc has hidden a descriptor with the right mode. */
     bool may_stay = found.scan == SCAN_PARTIAL && (user ? !is_plain || added : found.refused != 0);
     return (struct closer){.process = process,
                            .kind = may_stay ? CLOSER_MAY_STAY : CLOSER_LEAVES,

@@ -29,9 +29,9 @@ struct handle;
 struct image;
 
 enum user_role {
-    USER_SILENT,
-    USER_ORPHAN,
-    USER_WRITER, /* or it was an orphan when its descendant wrote */
+    USER_SILENT, /* it has the file, and has not written */
+    USER_ORPHAN, /* silent, and left behind by a command that has ended (orphans.h) */
+    USER_WRITER, /* it has written, or was an orphan when its descendant wrote */
 };
 
 /* The numbers are stored. */
@@ -82,7 +82,9 @@ struct users {
     /* The opener had so many descriptors of other handles that count_unclosed in user_search.c
      * misses. Each later FLUSH of another handle by the opener may have closed one. */
     uint32_t others;
-    uint64_t closes; /* of the file at that time, and those since that did not close one */
+    /* open_file.closes when others was counted, plus the later FLUSHes that cannot have closed one
+     * of those descriptors. */
+    uint64_t closes;
 };
 
 /* Makes the opener the first user. The handle begins a file or a rewrite, or joins a rewrite. */

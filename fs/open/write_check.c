@@ -24,7 +24,9 @@ static bool depends_on_version(const struct fs_op *op)
            !image->staging.is_frozen && !save_is_running(&image->save);
 }
 
-/* A database learns of it from fsync, and may use its descriptor again under a new lock. */
+/* Returns true if op is output or an append, and a lock that protects its file is lost. Writes in
+ * place are not refused here: a database learns of the loss from fsync, and may use its descriptor
+ * again under a new lock. */
 static bool is_fenced_output(const struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
@@ -40,10 +42,12 @@ bool write_check_is_doomed(const struct fs_op *op)
     const struct image *image = handle->image;
     if (is_fenced_output(op))
         return true;
+    /* The result of check_version counts only for the base version that it was made for. */
     if (!depends_on_version(op) || image->successor.base != image->file.mod_revision)
         return false;
     if (image->successor.kind != SUCCESSOR_EXTENDS)
         return image->successor.kind == SUCCESSOR_DIFFERS;
+    /* Others have only appended. Output that continues at its own end can follow theirs. */
     struct stat attr;
     image_attr(image, &attr);
     uint64_t size = (uint64_t)attr.st_size;
@@ -59,8 +63,9 @@ static void on_version_found(struct fs_op *op, enum err_code code)
     op->keep.file.next(op, ERR_OK);
 }
 
-/* The store of this host is new enough: a save that is still on its way here could as well have
- * come after the write. */
+/* Looks up the newest version if the store has changed since the last check. Returns true if it has
+ * taken op over. It needs no read barrier: a save that is still on its way to this host could as
+ * well have come after the write. */
 static bool check_version(struct fs_op *op)
 {
     const struct image *image = op->keep.file.handle->image;
