@@ -23,7 +23,8 @@ static struct temporary_name temporary_name(uint64_t folder)
 
 /* ---- the loop ---- */
 
-/* Reading the link sends no request to the mount. Without /proc, the move is trusted. */
+/* Returns true if the notifier's descriptor shows the folder under its temporary name. Reading that
+ * link sends no request to the mount. Without /proc, the move is assumed to have worked. */
 static bool is_aside(const struct aside *aside, pid_t notifier, uint64_t folder)
 {
     char link[32], path[PATH_MAX];

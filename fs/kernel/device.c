@@ -36,7 +36,8 @@ struct out_header {
     uint64_t unique; /* in which this is 0 */
 };
 
-/* Passes the answer among the packets in from on to the kernel. */
+/* Reads what libfuse has written to the pipe from, and sends the response to INIT to the kernel
+ * with the added flags. Packets whose unique is 0 are notifications, and are dropped. */
 static void pass_on(int from, int fd)
 {
     struct {
@@ -47,11 +48,14 @@ static void pass_on(int from, int fd)
         init.flags |= INIT_EXT;
         init.flags2 |= ALLOW_MMAP;
         if (init.header.unique)
-            /* it fails when the mount is gone, which the next read tells */
+            /* This fails if the mount is gone, which the next read reports. */
             (void)!write(fd, &init, (size_t)size);
     }
 }
 
+/* libfuse writes its response to fd itself. So fd is replaced by a pipe while answer runs, and
+ * O_DIRECT keeps each write a packet of its own. If there is no pipe, the response goes to the
+ * kernel unchanged. */
 static void greet(int fd, void (*answer)(void *context), void *context, bool is_first)
 {
     int ends[2], device = fcntl(fd, F_DUPFD_CLOEXEC, 0);
@@ -80,6 +84,7 @@ void device_greet_again(int fd, void (*answer)(void *context), void *context)
     greet(fd, answer, context, false);
 }
 
+/* Replaces fd by a pipe without a reader, for which poll(2) reports an error. */
 void device_disconnect(int fd)
 {
     int ends[2];
@@ -152,6 +157,7 @@ uint64_t device_number_of(struct bytes request, bool *ret_is_resent)
 {
     uint64_t unique = 0;
     read_field(request, UNIQUE_AT, &unique, sizeof(unique));
+    /* The kernel sets the highest bit of the number when it resends a request. */
     *ret_is_resent = unique >> 63U;
     return unique & INT64_MAX;
 }
@@ -182,6 +188,7 @@ int device_wake_poll(int fd, uint64_t poll_id)
 
 int device_invalidate(int fd, uint64_t node, bool with_pages)
 {
+    /* The node, an offset and a length. Offset -1 selects no pages, and length 0 all. */
     const int64_t range[] = {(int64_t)node, with_pages ? 0 : -1, 0};
     return notify(fd, NOTIFY_INVAL_INODE, range, ARRAY_COUNT(range));
 }

@@ -15,7 +15,8 @@ void device_greet(int fd, void (*answer)(void *context), void *context);
 void device_greet_again(int fd, void (*answer)(void *context), void *context);
 /* Returns true if the kernel that has sent this INIT can resend requests. */
 bool device_can_resend(struct bytes init);
-/* Likewise, if device_is_waiting works (Linux 5.2), and if device_expire keeps the name. */
+/* Return true if, on the kernel that has sent this INIT, device_is_waiting works (Linux 5.2), and
+ * if device_expire keeps the name. */
 bool device_can_probe(struct bytes init);
 bool device_can_expire(struct bytes init);
 /* Returns true if the kernel waits for the response to request, of which the header is enough. If

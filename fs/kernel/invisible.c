@@ -78,7 +78,9 @@ static int read_yama_scope(void)
     return digit == EOF ? 0 : digit - '0';
 }
 
-/* Root's other programs may have more capabilities than the daemon, which hides them too. */
+/* Predicts how much of its callers /proc will show to the daemon. Without CAP_SYS_PTRACE, it hides
+ * the descriptors of other users' programs, and even those of root's if they have more capabilities
+ * than the daemon. */
 static enum fs_sight expected_sight(const struct fs *fs)
 {
     bool may_trace = capability_is_effective(getpid(), CAP_SYS_PTRACE) != PROC_NO;

@@ -29,8 +29,8 @@ struct file {
 
 /* The state of a slot in this daemon. */
 struct entry {
-    struct list link;          /* in free or left, or: */
-    struct hash_link by_token; /* in kept */
+    struct list link;          /* while it is in the list free or left */
+    struct hash_link by_token; /* while it is in the table kept */
     const void *token;
     size_t index;
 };
@@ -158,6 +158,8 @@ static bool is_missing(const struct journal *journal, struct bytes request)
     return true;
 }
 
+/* Moves the slots whose requests the kernel still waits for to left. The last request may be only
+ * in the inbox, if the previous daemon died before it had kept it. */
 static void find_left(struct journal *journal)
 {
     LIST_FOR_EACH_SAFE(link, &journal->free) {

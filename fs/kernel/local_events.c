@@ -27,7 +27,8 @@ static bool may_have_shown_old_version(const struct node *node)
     return node->open->is_bypassed || !node->current;
 }
 
-/* The other names of a file with hard links follow in the same revision, and have no node. */
+/* The other names of a file with hard links are reported next, in the same revision, and may have
+ * no node. bypassed_revision makes them get the extra event too. */
 void local_events_on_changed(struct fs *fs, const struct notify_place *place, unsigned changes)
 {
     if (!place->parent)

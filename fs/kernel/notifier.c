@@ -30,7 +30,7 @@ struct notifier {
     pid_t thread_id; /* 0: it has not begun */
     struct queue invalidations, replays, delayed, undecided;
     const struct item *running;
-    kv_rev past;
+    kv_rev past; /* changes up to it were made before this daemon began */
     bool is_stopping, should_pause, is_paused;
     struct {
         enum search_state state;
@@ -235,6 +235,8 @@ static void run(struct notifier *notifier, struct item *item)
     free(item);
 }
 
+/* Runs a SETTLE_ALL item. While earlier changes are undecided, it queues behind them, and makes the
+ * search begin at once. */
 static void step_settle(struct notifier *notifier)
 {
     struct item *item = queue_take_first(&notifier->replays);
@@ -262,6 +264,9 @@ static void step_ordered(struct notifier *notifier, const struct item *move)
     run(notifier, queue_take_first(&notifier->replays));
 }
 
+/* Decides the first replay. Unless it is certainly watched, a search that is due comes first. Then
+ * it is replayed if it is watched, dropped if a search that began after the change has found no
+ * watcher, and otherwise undecided until the next search. */
 static void step_change(struct notifier *notifier, const struct item *item)
 {
     bool is_watched = replay_is_watched(notifier->replay, &item->change);

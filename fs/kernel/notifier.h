@@ -6,6 +6,10 @@
  *                    ^      +-- not known --+
  *                    +------ undecided <----+       until the next search for watchers has ended
  *
+ * The search finds out from /proc which files have inotify watches (watchers.h). A replay is
+ * *ordered* if later invalidations must wait for it, as for the move of a folder. A SETTLE item
+ * only calls back once the earlier items have run.
+ *
  * Invariants
  *   - A replay runs after all earlier invalidations.
  *   - Invalidations overtake replays, except for an ordered one and those before it.
@@ -39,7 +43,7 @@ struct item {
     uint64_t node, parent;
     struct replay_change change; /* its bytes are stored in name */
     bool is_ordered;             /* CHANGE: later invalidations wait for it */
-    uint64_t searches;           /* that had begun when it was queued */
+    uint64_t searches;           /* how many searches had begun when it was queued */
     int64_t due_ms;              /* while it is delayed */
     void (*settled)(void *context);
     void *context;

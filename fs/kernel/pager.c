@@ -18,9 +18,10 @@
 #include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
-#define HANDLE_PAGER UINT64_C(1) /* the id of an open file has a generation in its upper half */
+#define HANDLE_PAGER UINT64_C(1) /* no open file has this id: theirs are above 2^32 */
 #define SIZE_TRIES 4             /* the kernel discards a size that races with a write */
 
+/* One node of a job. size is UINT64_MAX until the job's LOOKUP has reached the node. */
 struct item {
     struct node *node; /* referenced */
     uint64_t node_id, fills;
@@ -61,6 +62,9 @@ static bool has_size(int fd, const struct item *item)
            found.stx_size == atomic_load(&item->size);
 }
 
+/* Opens and closes the node, which has the effects that pager.h lists. If only the size is wanted,
+ * O_PATH is enough, because it sends just the LOOKUP. That is repeated until the kernel has stored
+ * the size. */
 static void visit(const struct beneath *name, struct item *item)
 {
     for (int i = 0; i < SIZE_TRIES && !item->has_size; i++) {

@@ -33,7 +33,7 @@
 
 bool remount_is_dead(const char *path)
 {
-    struct statvfs probe; /* stat may be answered from what the kernel remembers */
+    struct statvfs probe; /* unlike stat, this never comes from the kernel's cache */
     /* ECONNABORTED: it died while this request was waiting for it. */
     return statvfs(path, &probe) != 0 && (errno == ENOTCONN || errno == ECONNABORTED);
 }
@@ -74,7 +74,7 @@ bool remount_abort(const char *mountpoint, unsigned device)
     return abort_by_fusectl(device) || abort_by_force(mountpoint, device);
 }
 
-/* ---- a mount that stands nowhere ---- */
+/* ---- detached mounts ---- */
 
 struct apart {
     const char *mountpoint;
@@ -120,7 +120,7 @@ int remount_clone(const char *path)
                         OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
 }
 
-/* ---- to its place ---- */
+/* ---- attaching them ---- */
 
 static bool move_to(int tree, const char *mountpoint, unsigned how)
 {

@@ -1,4 +1,10 @@
-/* Responds to the requests of a replay from memory, so that they change nothing in the store. */
+/* Responds to the requests of a replay (replay.h) from memory, so that they change nothing in the
+ * store.
+ *
+ * The store already has the change, but the kernel raises an event only for a call that succeeds.
+ * So the responses show the state before the change: a name that is to be made is missing, and one
+ * that is to be removed or moved still exists. A take_ function that returns bool returns true if
+ * it has responded; otherwise the request is served as usual. */
 #include <errno.h>
 
 #include "fs/kernel/notify.h"
@@ -8,8 +14,7 @@
 #define HANDLE_REPLAY 0 /* no open file has that number */
 #define PHANTOM_INO_BIT (UINT64_C(1) << 62)
 
-/* What the request's name is to the replay that runs: neither, what it is about, or where that
- * goes. */
+/* Which name of the running replay a request is for: the changed one, or the target of its move. */
 enum place { PLACE_OTHER = 0, PLACE_FROM = 1 << 0, PLACE_TO = 1 << 1 };
 
 static enum place place_of(struct fs_op *op, const struct replay_change *expected)
@@ -41,8 +46,9 @@ static struct fs_file file_of(const struct node *node)
                             .directory_create_revision = node->told.directory_create_revision};
 }
 
-/* The name has gone, or has another file, and the call that takes it away is to find it once more:
- * the node that was there, or where none was known, one that stands for it. */
+/* Responds to the LOOKUP of a name that is gone or has another file by now, because the replayed
+ * call has to find it once more. It gets the old node, id. If that is unknown, it gets a phantom: a
+ * removed node with an invented inode number. */
 static void take_gone_lookup(struct fs_op *op, uint64_t id, bool is_directory)
 {
     struct nodes *nodes = &op->task.fs->nodes;
@@ -63,7 +69,8 @@ static void take_gone_lookup(struct fs_op *op, uint64_t id, bool is_directory)
     node_unref(nodes, node);
 }
 
-/* Where something was moved to: what stood there before, if that is known, goes with the move. */
+/* Responds to the LOOKUP of the target of a move with the file that the move has replaced, if there
+ * is a known one. */
 static void take_target_lookup(struct fs_op *op, const struct replay_change *expected)
 {
     if (expected->is_exchange || expected->to_node)
@@ -228,8 +235,9 @@ static void answer_node(struct fs_op *op, struct node *node)
     op_answer_alias(op, node, &attr);
 }
 
-/* An alias takes a directory out of its place, so that must be gone. A file without a name reports
- * only its end. */
+/* Returns true if node may be reached by the temporary name in .fs. The kernel moves a directory to
+ * such an alias, so it, or one above it, must have been removed. A file without a name reports only
+ * its end. */
 static bool may_have_alias(const struct node *node, enum replay_verb verb)
 {
     if (!S_ISDIR(node->told.attr.st_mode))
@@ -341,7 +349,7 @@ bool replay_take(struct replay *replay, struct fs_op *op)
     if ((request->kind == KERNEL_RELEASE || request->kind == KERNEL_FLUSH) &&
         request->handle == HANDLE_REPLAY && op->node->kind == NODE_LIVE &&
         S_ISREG(op->node->told.attr.st_mode)) {
-        op_answer_errno(op, 0); /* the end of one comes when nothing is expected any more */
+        op_answer_errno(op, 0); /* this may arrive after the replay has ended */
         return true;
     }
     if (aside_take(&replay->from_aside, op) || aside_take(&replay->to_aside, op))

@@ -7,7 +7,7 @@
 
 #define LABEL_SIZE_MAX 4096
 
-/* The classes are those of the policy. */
+/* The kernel fills the folder "class" only when a policy is loaded. */
 bool selinux_is_enabled(void)
 {
     return access("/sys/fs/selinux/class/filesystem", F_OK) == 0;

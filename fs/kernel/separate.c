@@ -14,6 +14,7 @@ static int open_process(void)
     return (int)syscall(SYS_pidfd_open, getpid(), 0);
 }
 
+/* Tries all three system calls, so that the table is not unshared unless they work. */
 static bool can_borrow(int fd)
 {
     int own = open_process();
