@@ -69,6 +69,8 @@ struct fencing {
     bool is_lost;
 };
 
+/* Makes the transaction require that the key of file's locks still exists, and notes if they are
+ * already known to be lost. file may be NULL. */
 static void add(struct fencing *fencing, const struct locked *file)
 {
     if (!file || !file->held.count)
@@ -81,6 +83,8 @@ static void add(struct fencing *fencing, const struct locked *file)
                  BYTES_EMPTY, KV_COMPARE_CREATE, KV_GREATER, 0);
 }
 
+/* Implements fs->fence for a change of node, which may be NULL, at name in folder. Adds the
+ * compares to tree, unless that is NULL. Returns false if a lock that protects the file is lost. */
 static bool fence(struct fs *fs, struct tree *tree, const struct node *node,
                   const struct node *folder, struct bytes name)
 {
@@ -105,8 +109,9 @@ static bool fence(struct fs *fs, struct tree *tree, const struct node *node,
     return !fencing.is_lost;
 }
 
-/* Locks end with their daemon, but their holder reaches the companions by name on the next mount.
- * A process that has locked the file on this mount is protected by that lock. */
+/* Returns true if name is a companion of a file that thread still has open on the mount of a dead
+ * daemon. Its locks ended with that daemon, but it reaches the companions by name on this mount. A
+ * process that has locked the file here again is protected by that lock. */
 static bool is_orphan(struct fs *fs, pid_t thread, const struct node *folder, struct bytes name)
 {
     struct bytes stem = companion_stem(name);
@@ -121,7 +126,9 @@ static bool is_orphan(struct fs *fs, pid_t thread, const struct node *folder, st
     return process_has_detached(thread, stem) == PROC_YES;
 }
 
-/* A lock that is still being granted does not count: its range may have stale pages. */
+/* Returns true if no other host can change this range of node under a lock of its own: this host
+ * has a write lock on it, or the whole database, or has published no locks. A lock that is still
+ * being granted does not count, because its range may have stale pages. */
 static bool owns_range(struct fs *fs, const struct node *node, uint64_t start, uint64_t size)
 {
     const struct locked *file = table_find(fs->locks, node);

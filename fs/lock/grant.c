@@ -1,3 +1,9 @@
+/* The steps are in reverse order in this file:
+ *
+ *     on_named ─▶ [recognize] ─▶ ask ─▶ on_granted ─▶ coherence_lock or lock_database ─▶ finish
+ *
+ * The table decides the request (table.h). The response then waits until the file has the newest
+ * content. If that fails, the lock is taken back. */
 #include "fs/lock/grant.h"
 
 #include <errno.h>
@@ -37,6 +43,7 @@ static int errno_of(enum err_code code)
     return code == ERR_OK ? 0 : code == ERR_CANCELED ? EINTR : ENOLCK;
 }
 
+/* Returns the error for a lock that cannot be used now. A call that waits must not get EAGAIN. */
 static int errno_busy(const struct fs_op *op)
 {
     return op->locking->sleeps ? ENOLCK : EAGAIN;

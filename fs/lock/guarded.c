@@ -33,6 +33,8 @@ static bool is_written_by_holder(const struct image *image, const struct lock *l
 
 enum guarding { GUARDS_NOTHING, GUARDS_IF_FINISHED, GUARDS_OWN };
 
+/* Returns which of the two cases of guarded.h applies to image, by the write locks that ending
+ * gives up and that were granted before image was opened. */
 static enum guarding guarding_of(const struct image *image, const struct locked *file,
                                  const struct lock *ending)
 {

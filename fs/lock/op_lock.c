@@ -49,6 +49,8 @@ int locks_error(const struct fs_op *op)
     return op->locking ? op->locking->error : 0;
 }
 
+/* A FLUSH ends the POSIX locks of its owner. A RELEASE ends all locks that were taken through its
+ * handle, which owner 0 selects (set.h). */
 void locks_on_close(struct fs_op *op, void (*next)(struct fs_op *op))
 {
     bool is_last = op->request.kind == KERNEL_RELEASE;
@@ -85,7 +87,8 @@ void op_getlk(struct fs_op *op)
         take(op);
 }
 
-/* A writer that becomes a reader lets other readers in, so it publishes too. */
+/* A read lock may replace a write lock, and then lets other readers in. So it first saves as an
+ * unlock does. */
 void op_setlk(struct fs_op *op)
 {
     if (!begin_posix(op))

@@ -1,3 +1,10 @@
+/* A release runs these steps, which are in reverse order in this file:
+ *
+ *     write_back ─▶ save_guarded ─▶ save_next ─▶ lock_table_release
+ *
+ * It has the kernel write back dirty pages, saves the guarded files, and then the locked file and
+ * its companions. Each step handles one image at a time, and locking->after is the number of the
+ * last one. A failure is noted in locking->error, and does not keep the lock from ending. */
 #include "fs/lock/release.h"
 
 #include "fs/lock/fence.h"
@@ -31,6 +38,7 @@ static struct image *next_image(const struct fs_op *op, const struct locked *fil
                                 bool (*wants)(const struct image *image))
 {
     const struct locking *locking = op->locking;
+    /* A database with shared memory is saved only when the host's last lock on it ends. */
     if (file->shared && (locking->keeps_lock || !lock_set_is_within(&file->held, &locking->lock)))
         return NULL;
     bool has_companions = file->shared || (locking->ends_writing && fence_has_companions(file));

@@ -1,4 +1,11 @@
-/* One round of a file (table.h). The steps stand in reverse order. */
+/* One round of a file (table.h). The steps are in reverse order in this file:
+ *
+ *     round_start ─▶ on_read ─▶ decide_all ─▶ publish ─▶ grant ─▶ check_waits ─▶ finish
+ *
+ * A request moves from the list arrived to asking, where it stays while it is blocked, and then to
+ * granting. It gets its lock only when the mount's key is stored; otherwise it returns to asking. A
+ * release moves from released to releasing, and continues at the end of the round. The read and the
+ * put are skipped where no other host needs them. */
 #include <errno.h>
 
 #include "fs/lock/table.h"
@@ -106,8 +113,7 @@ static void fail(struct locked *file)
     finish(file);
 }
 
-/* ---- deadlocks: looked for once a wait is published, so the last one of a circle sees all others
- * ---- */
+/* ---- deadlocks ---- */
 
 static void refuse_deadlocked(struct locked *file, struct lock_set *all)
 {
@@ -149,6 +155,8 @@ static void read_keys(struct locked *file, uint64_t first, uint64_t last, task_s
     task_submit(&file->task, step);
 }
 
+/* Looks for deadlocks among the requests that have begun to wait. Their waits are published by now,
+ * so the last request of a cycle sees all the others. */
 static void check_waits(struct locked *file)
 {
     bool is_needed = false;
@@ -186,7 +194,7 @@ static void grant(struct locked *file)
         grant_one(&file->held, op_at(link));
     file->table->count += file->held.count;
     record_touch(&file->record);
-    /* a writer may be a reader now */
+    /* A grant may have turned a write lock into a read lock, which unblocks waiting requests. */
     file->is_due |= !list_is_empty(&file->granting) && !list_is_empty(&file->asking);
     go_on_all(&file->granting);
     check_waits(file);
@@ -199,13 +207,14 @@ static void on_published(struct fs_task *task, enum err_code code)
     struct locked *file = file_of(task);
     if (code == ERR_OK && task->kv.result.txn.succeeded && file->lease) {
         const struct kv_op *op = task->kv.txn.success;
+        /* Without this key, another host may have had the database in the meantime. */
         if (!file->published.size || !file->is_certain)
             file->caught_up = 0;
         file->is_certain = true;
         buf_assign(&file->published, op->kind == KV_OP_PUT ? op->put.value : BYTES_EMPTY);
         file->lease = file->published.size ? file->lease : 0;
         grant(file);
-    } else if (code == ERR_OK) {
+    } else if (code == ERR_OK) { /* the compare has failed, or the lease is lost: try again */
         take_back(file);
         list_splice_back(&file->released, &file->releasing);
         file->is_due = true;
@@ -216,6 +225,7 @@ static void on_published(struct fs_task *task, enum err_code code)
         take_back(file);
         finish(file);
     } else {
+        /* After an unknown outcome, the key may have either value. */
         file->is_certain = file->is_certain && (err_kind(code) != ERR_KIND_UNKNOWN || !file->lease);
         fail(file);
     }
@@ -265,6 +275,8 @@ static void publish(struct locked *file, kv_rev read)
     const struct mount_lease *lease = &file->table->lease;
     struct buf value = {0};
     encode(file, &value);
+    /* An unchanged value needs no transaction, unless the stored one is uncertain, or a lock is to
+     * be granted under a lease that may have expired. */
     bool is_trusted =
         file->is_certain && (list_is_empty(&file->granting) || fs_now_ms() < lease->certain_ms);
     if (is_trusted && bytes_equal(buf_bytes(&value), buf_bytes(&file->published))) {
@@ -299,6 +311,7 @@ static void answer_test(struct fs_op *op, const struct lock_set *set, const stru
     op_answer_lock(op, &answer);
 }
 
+/* Lets op wait. It can be part of a deadlock only if its owner holds another POSIX lock. */
 static void block(struct locked *file, struct fs_op *op)
 {
     struct locking *locking = op->locking;
@@ -310,13 +323,14 @@ static void block(struct locked *file, struct fs_op *op)
     locking->was_blocked = op->any_signal = true;
 }
 
-/* Decides one request. file->others also has what this round has granted. is_possible: other hosts
- * can be told. */
+/* Decides one request. file->others also has what this round has granted. is_possible is false if
+ * the lock would have to be published, and cannot be. */
 static void decide(struct locked *file, struct fs_op *op, bool is_possible)
 {
     const struct lock *wanted = &op->locking->lock, host = host_lock(file);
     const struct lock *local = lock_set_blocker(&file->held, wanted);
     const struct lock *blocker = local ? local : lock_set_blocker(&file->others, wanted);
+    /* Another host uses this file as shared memory (shared.h). */
     bool is_elsewhere = wanted->kind == LOCK_KIND_POSIX && lock_set_blocker(&file->others, &host);
     if (op->request.kind == KERNEL_GETLK && !is_elsewhere) {
         answer_test(op, local ? &file->held : &file->others, blocker);

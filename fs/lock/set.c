@@ -4,7 +4,7 @@
 
 #include "proto/base/mem.h"
 
-/* waits followed before a circle is looked for no further; Linux has 10 */
+/* The longest chain of waits that is searched for a cycle. Linux has 10. */
 #define DEADLOCK_STEPS_MAX 16
 
 static bool overlaps(const struct lock *a, const struct lock *b)
@@ -82,6 +82,8 @@ void lock_set_grant(struct lock_set *set, const struct lock *wanted)
         if (held->handle != wanted->handle)
             continue;
         join(&joined, held);
+        /* A write lock that is renewed or extended still guards the files opened since its first
+         * grant (guarded.h). */
         if (held->is_write && is_cut_by(held, &joined) && held->opened < joined.opened)
             joined.opened = held->opened;
     }

@@ -47,7 +47,8 @@ void lock_set_grant(struct lock_set *set, const struct lock *wanted);
  * handle. */
 void lock_set_cut(struct lock_set *set, const struct lock *range);
 
-/* Returns true if lock_set_cut would change something; if it would leave nothing. */
+/* The first returns true if lock_set_cut would change something, the second if it would leave
+ * nothing. */
 bool lock_set_meets(const struct lock_set *set, const struct lock *range);
 bool lock_set_is_within(const struct lock_set *set, const struct lock *range);
 /* Returns true if a grant of wanted replaces a part of held. ret: that part, no stronger than
@@ -57,8 +58,8 @@ bool lock_is_replaced(const struct lock *held, const struct lock *wanted, struct
 const struct lock *lock_set_blocker(const struct lock_set *set, const struct lock *wanted);
 /* Returns lock joined with its equal neighbours of all handles, as F_GETLK reports it. */
 struct lock lock_set_extent(const struct lock_set *set, const struct lock *lock);
-/* Returns true if who blocks wanted waits for its owner, through any others. set has held and
- * awaited locks of all files. */
+/* Returns true if the owner that blocks wanted waits for the owner of wanted, directly or through
+ * others. set has the held and awaited locks of all files. */
 bool lock_set_would_deadlock(const struct lock_set *set, const struct lock *wanted);
 
 /* Appends one lock: varints of kind * 4 + awaited * 2 + write, owner, start, and end + 1 (0: the

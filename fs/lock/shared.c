@@ -2,7 +2,8 @@
 
 #include "proto/base/check.h"
 
-/* The ends of the names of one database, its shared memory first. */
+/* Each row is a family: the name suffixes of one kind of database, with that of its shared memory
+ * first. */
 static const char *const families[][3] = {
     {"-shm", "-wal", ""},
     {"lock.mdb", "data.mdb"},
@@ -36,7 +37,7 @@ enum shared_name shared_by_name(const struct node *node)
 
 bool shared_by_content(struct bytes start)
 {
-    const uint32_t magic = 0xBEEFC0DE;
+    const uint32_t magic = 0xBEEFC0DE; /* LMDB's, in the host's byte order */
     return bytes_starts_with(start, bytes_of(&magic, sizeof magic));
 }
 

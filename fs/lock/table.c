@@ -244,7 +244,7 @@ static void on_changed(struct fs *fs, struct bytes key)
     if (lease == fs->locks->lease.id)
         mount_lease_check(&fs->locks->lease);
     if (file && lease == file->lease)
-        file->is_certain = false; /* a txn that had timed out */
+        file->is_certain = false; /* a txn that had timed out may have changed the key */
     if (file)
         wake(file);
 }

@@ -36,7 +36,8 @@
 #include "fs/tree/mount_lease.h"
 
 #define LOCKS_MAX 65536 /* of a mount; then ENOLCK */
-/* a dead host's locks end after it; twice timeo, so elections lose none */
+/* The locks of a dead host end after this time. It is twice the default timeo, so that no lock is
+ * lost during an election. */
 #define LOCK_LEASE_S 10
 
 /* The progress of guarded.c. */
@@ -45,22 +46,25 @@ struct guarded {
     op_step step;         /* NULL: it has not begun */
 };
 
-/* What a request keeps; in its arena. */
+/* The state of one lock request, in its arena. */
 struct locking {
-    struct lock lock;      /* that it wants, or gives up */
-    struct lock *replaced; /* by its grant; the owner gets them back if that is taken back */
+    struct lock lock; /* that it wants, or gives up */
+    /* The owner's locks that the grant has replaced. They return if it is taken back. */
+    struct lock *replaced;
     size_t replaced_count;
-    bool sleeps;
+    bool sleeps;                  /* it waits if it is blocked */
     bool was_blocked, is_checked; /* it has waited; a deadlock was looked for since */
     bool may_deadlock;            /* its owner holds other locks */
     /* Goes on when the lock is held, or the release is published. Errors, and GETLK, are answered
      * by the table. */
     void (*next)(struct fs_op *op);
     int error; /* of the saves before a release */
-    /* grant.c and release.c */
+    /* The rest is the state of grant.c and release.c. keeps_lock: the request is for a read lock,
+     * so its release only saves. ends_writing: it ends a write lock. is_named: it has already tried
+     * to commit a pending name. */
     bool keeps_lock, ends_writing, is_named;
     struct locked *file; /* from the grant to the response */
-    uint64_t after;
+    uint64_t after;      /* the number of the last image or handle that it has dealt with */
     struct image *saving;
     struct guarded guarded;
     void (*recognized)(struct fs_op *op, bool is_shared);
@@ -79,17 +83,17 @@ struct locked {
     uint64_t caught_up;
     struct lock_set held;
     uint32_t unfinished; /* granted locks whose calls have not returned yet */
-    bool is_lost;
-    int64_t lease;   /* under which a key may stand; 0: none does */
-    bool is_certain; /* and its value is: */
+    bool is_lost;        /* their lease has expired */
+    int64_t lease;       /* of the mount's key for this file; 0: there is no key */
+    bool is_certain;     /* that key is known to have the value in published */
     struct buf published;
     /* rounds */
     struct list arrived;  /* ops for the next round that ask */
-    struct list released; /* and that have given something up */
+    struct list released; /* ops for the next round that have released a lock */
     /* ops of this round; asking also has those that wait */
     struct list asking, granting, releasing;
-    bool is_busy, is_due;
-    struct lock_set others;
+    bool is_busy, is_due;   /* a round runs; another one must follow */
+    struct lock_set others; /* the locks of other mounts, as this round has read them */
     struct fs_task task;
     struct fs_timer again;
 };
@@ -101,7 +105,7 @@ struct fs_locks_table {
     struct list all, shared;
     size_t count; /* of held locks */
     uint32_t busy_count;
-    struct fs_timer alone; /* looks whether the member still is */
+    struct fs_timer alone; /* checks whether the member is still alone */
 };
 
 /* Returns the file of node; NULL: it has neither locks nor requests. */
