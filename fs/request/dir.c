@@ -1,3 +1,9 @@
+/* The handle of an open directory: its offsets, sections and chunks, which dir.h explains. An
+ * offset has these bits, from the highest:
+ *
+ *     section + 1 | place in the chunk | hash of the name
+ *
+ * Adding 1 keeps it apart from the small offsets, such as those of "." and "..". */
 #include "fs/request/dir.h"
 
 #include <stdlib.h>
@@ -71,6 +77,7 @@ struct fs_dir *dir_new(struct fs *fs, struct node *node, uint64_t id)
     node_directory(fs, node, &directory);
     struct bytes whole = buf_bytes(&directory);
     size_t at = whole.size;
+    /* A "x%+" lists the names of the directory above it that begin with x. */
     while (node->step == STEP_PARTIAL && at > 0 && whole.data[at - 1] != '/')
         at--;
     if (id)
@@ -200,7 +207,8 @@ static uint32_t section_chunks(uint32_t section)
     return 1u << (shift < SECTION_SHIFT_MAX ? shift : SECTION_SHIFT_MAX);
 }
 
-/* Counts the names up to the begin of the next section, which is known. */
+/* Cuts chunk off after bound, the name after which the next section is already known to begin.
+ * is_last: the listing has reached the end of the directory. */
 static void chunk_bound(struct dir_chunk *chunk, struct bytes bound, bool is_last)
 {
     const struct kv_name *names = chunk->listing.result.names;

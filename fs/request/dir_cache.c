@@ -16,7 +16,9 @@ struct dir_cache {
     unsigned next;
 };
 
-/* An empty name is a name, too, so only the first chunk can be told by an empty "after". */
+/* Only listings of the live tree are kept, and only if the kv reports its changes. A slot is found
+ * by the name after which its chunk begins. That is empty for the first chunk, so a later chunk
+ * that follows an empty name would be mistaken for it. */
 static bool can_be_kept(const struct fs *fs, const struct fs_dir *dir,
                         const struct dir_chunk *chunk)
 {

@@ -1,4 +1,6 @@
-/* Which function answers which request. */
+/* Passes each request of the kernel to its handler. The daemon's own requests, from the pager and
+ * the notifier, are answered first. Control files and old revisions have their own paths, and a
+ * request on a locked file may first have to bring that up to date (fs/open/coherence.h). */
 #include <errno.h>
 
 #include "fs/kernel/local_events.h"
@@ -13,7 +15,7 @@
 #include "fs/special/past_access.h"
 #include "fs/tree/intent.h"
 
-#define REFUSED_MS 100 /* from a refused change to the questions that follow it */
+#define REFUSED_MS 100 /* from a refused change to the stat(2) that follows it */
 
 static void op_not_supported(struct fs_op *op)
 {
@@ -40,7 +42,8 @@ static void (*const op_table[KERNEL_KIND_COUNT])(struct fs_op *op) = {
     [KERNEL_LSEEK] = op_lseek,         [KERNEL_POLL] = op_answer_ready,
 };
 
-/* The control files answer from memory; the locks on them are nobody's. */
+/* Returns the handler for a request on a file in .fs. These are served from memory, and cannot be
+ * written or locked. */
 static void (*control_function(enum kernel_kind kind))(struct fs_op *op)
 {
     switch (kind) {
@@ -79,8 +82,8 @@ static bool is_changing(struct fs *fs, pid_t thread)
     return thread > 0 && thread == fs->refused.thread && now < fs->refused.until_ms;
 }
 
-/* Returns true if the kernel looks at a name, or at the way to it, for a change, which cannot be
- * made without a quorum. With reads=local the look-up succeeds, and the change itself is
+/* Returns true if op resolves a path for a change, and there is no quorum. It then fails at once
+ * with the error of that change. With reads=local the lookup succeeds, and the change itself is
  * refused. */
 static bool is_vain(const struct fs_op *op)
 {

@@ -117,7 +117,8 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     return code;
 }
 
-/* A read-only mount lets the kernel cache names that a writable one does not. */
+/* A read-only mount lets the kernel cache names that a writable one does not, so those are expired
+ * when it becomes writable. */
 void fs_set_read_only(struct fs *fs, bool read_only)
 {
     bool has_cached = fs_caches_local_names(fs) || (fs->options.read_only && fs_needs_lookups(fs));

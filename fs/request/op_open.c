@@ -1,4 +1,16 @@
-/* OPEN and CREATE. */
+/* OPEN and CREATE. fs/open/README.md defines the terms.
+ *
+ * An OPEN waits for the saves of earlier closes, looks the file up, and chooses an image:
+ *
+ *     open_start ─▶ open_on_stat ─▶ open_decide ─▶ open_permitted ─▶ open_answer
+ *
+ * The kernel has checked permissions, and keeps a size and pages, by what it knew of the node. If
+ * that does not fit the file any more, open_decide sends the caller back with ESTALE, and the
+ * kernel resolves the path again. That works only once (fs/open/estale.c), so the second OPEN has
+ * to make do with the version that it has walked to.
+ *
+ * A CREATE with O_EXCL commits the name at once (make.c). Any other makes a pending name, which the
+ * first save commits, or opens a file that has appeared since the kernel's LOOKUP. */
 #include <errno.h>
 
 #include "fs/kernel/notify.h"
@@ -27,7 +39,8 @@ static bool wants_writing(const struct fs_op *op)
     return (op->request.flags & O_ACCMODE) != O_RDONLY;
 }
 
-/* Opens an image that the caller gives. NULL: there are too many handles. */
+/* Opens a handle on given, and takes the caller's reference to that. Returns NULL if there are too
+ * many handles. */
 static struct handle *open_image(const struct fs_op *op, struct node *node, struct image *given)
 {
     struct caller caller = caller_of(op);
@@ -58,7 +71,8 @@ static struct kernel_open open_of(const struct handle *handle)
                                 .no_flush = has_no_writers && !handle->writable};
 }
 
-/* The caller has gone: no RELEASE will come, and nothing was written. */
+/* Closes a handle that the kernel has not received, so that no RELEASE will come. Nothing was
+ * written, and nothing is saved. */
 static void give_up(struct handle *handle)
 {
     handle->image->refused = true;
@@ -82,7 +96,8 @@ void op_open(struct fs_op *op)
         open_start(op, ERR_OK);
 }
 
-/* Whoever waited in vain to begin a change is told as one who begins it later. */
+/* A writer whose wait for a quorum has timed out gets the same error as one that arrives when the
+ * quorum is known to be lost. */
 static void open_fail(struct fs_op *op, enum err_code code)
 {
     if (wants_writing(op) && code == ERR_TIMEOUT)
@@ -122,9 +137,9 @@ static void open_answer(struct fs_op *op, struct handle *handle)
         open_on_told(op, ERR_OK);
 }
 
-/* A file that was replaced between the walk to it and this OPEN, and again between the second walk
- * and the second OPEN: the thread opens what stood there when it looked, as it would have had it
- * been a moment earlier. What it writes becomes a conflict. */
+/* Opens a node whose file is gone. The first time, the thread is sent back. If the file was
+ * replaced again between its second walk and its second OPEN, it opens the version that it has
+ * walked to, as it would have a moment earlier. What it writes becomes a conflict. */
 static void open_replaced(struct fs_op *op)
 {
     struct node *node = op->node;
@@ -154,8 +169,8 @@ static struct image *last_image(const struct node *node)
     return container_of(node->open->images.previous, struct image, of_file);
 }
 
-/* The kernel names a file that is gone (/proc/self/fd/N of an unlinked one): whoever has it open
- * shows what it is. */
+/* Opens a file that has no name any more, as through /proc/self/fd/N. If it is still open, the new
+ * handle shares the image that was opened last. */
 static void open_removed(struct fs_op *op)
 {
     struct node *node = op->node;
@@ -210,7 +225,10 @@ static struct image *image_to_join(const struct fs_op *op)
     return image ? image : coherence_image_for(op);
 }
 
-/* What the kernel was told is no longer so: it is to walk again, once. */
+/* Returns true if the caller must get ESTALE and walk again. code is that of the lookup. The
+ * reasons are: the file is gone; the kernel has an old size, mode or owner; the node has readers of
+ * another version, or a rewrite that the caller does not join; or a reader needs a node of its own.
+ * A thread that has just been sent back is not sent back again. */
 static bool open_sends_back(struct fs_op *op, enum err_code code)
 {
     struct node *node = op->node;
@@ -237,7 +255,7 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     if (!(differs || needs_own_node) || node->kind != NODE_LIVE)
         return false;
     cache_forget_attr(fs, node);
-    if (op->request.pid == 0) /* it would get that reader's size */
+    if (op->request.pid == 0) /* invisible: only if it would get the older reader's size */
         return has_older_reader && !wants_writing(op) &&
                estale_may_answer_invisible(fs->handles, op->task.file.attr.st_ino);
     if (!estale_may_answer(fs->handles, op->request.pid))
@@ -404,7 +422,8 @@ void op_created(struct fs_op *op, struct node *node, struct bytes key)
     create_answer(op, handle);
 }
 
-/* An identity for a file that no revision names yet. */
+/* Returns a random inode number for a file that is not saved yet. It has 63 bits, and is above
+ * 1. */
 static uint64_t draw_file_id(struct handles *handles)
 {
     uint64_t id;
@@ -414,7 +433,8 @@ static uint64_t draw_file_id(struct handles *handles)
     return id;
 }
 
-/* What the file will be once it is saved, as far as that is known. */
+/* Fills op->task.file with the attributes that the new file will have, as far as they are known.
+ * Its revisions are 0, because it has no version in the store yet. */
 static void pending_file(struct fs_op *op, struct bytes key)
 {
     kv_time now = image_now();
@@ -429,7 +449,8 @@ static void pending_file(struct fs_op *op, struct bytes key)
         op->task.file.origin = op->task.file.generation = 0;
 }
 
-/* Lets the staging of a new image begin empty; truncates: that is to be saved. */
+/* Lets the staging of a new image begin empty. With truncates, it also stages a truncation, so that
+ * the save replaces any version. */
 static void create_empty(const struct fs_op *op, struct image *image, bool truncates)
 {
     image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE, true);
@@ -531,7 +552,7 @@ static void create_start(struct fs_op *op, enum err_code code)
     }
 }
 
-/* It came to be between the kernel's lookup and this request: opened as it is. */
+/* Opens a file that was created between the kernel's LOOKUP and this request. */
 static void create_found(struct fs_op *op, struct bytes key)
 {
     struct fs *fs = op->task.fs;

@@ -28,11 +28,11 @@ void op_readlink(struct fs_op *op);
 void op_mknod(struct fs_op *op);
 void op_link(struct fs_op *op);
 void op_rename(struct fs_op *op); /* op_rename.c */
-void op_open(struct fs_op *op);   /* op_file.c */
+void op_open(struct fs_op *op);   /* op_open.c */
 void op_create(struct fs_op *op);
 /* Opens the file that CREATE with O_EXCL has made (make.c): task.file at node, with key. */
 void op_created(struct fs_op *op, struct node *node, struct bytes key);
-void op_read(struct fs_op *op);
+void op_read(struct fs_op *op); /* op_file.c */
 void op_write(struct fs_op *op);
 void op_flush(struct fs_op *op);
 void op_release(struct fs_op *op);
