@@ -12,10 +12,11 @@
 
 #define NO_PROCESS (-1) /* names the share of versions */
 
+/* What the file has for one image, which is found by its number. */
 struct entry {
     uint64_t number;
     bool has_content, is_read, is_outdated; /* of image->content; is_read: version is that */
-    bool is_removed;                        /* the remaining fields are valid */
+    bool is_removed;                        /* only then do the unsaved changes below count */
     bool is_begun, is_pending, is_refused, is_conflict_kept;
     enum staging_kind kind;
     enum image_truncation truncation;
@@ -55,6 +56,7 @@ static char *path_of(const struct fs *fs)
     return mem_xformat("%s/open-files", fs->options.data_path);
 }
 
+/* Returns true if the store cannot supply the version of image any more. */
 static bool lacks_version(const struct image *image)
 {
     return image->content && (image->content->is_kept || image->content->is_outdated);

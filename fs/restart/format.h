@@ -38,7 +38,8 @@ struct image_head {
     kv_rev own_first, own_last;
 };
 
-/* Release 0.3 stored flags where there are states now. */
+/* Images and handles are stored with the flags of release 0.3, from which load.c derives their
+ * states. "unused" fills the position of a field that is gone. */
 struct stored_image {
     struct image *image;
     bool is_apart, is_new, is_provisional, made_here, needs_base, unused;

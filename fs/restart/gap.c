@@ -24,11 +24,11 @@ struct gap {
     struct fs_task task;
     struct fs_timer timer;
     struct history_query query;
-    kv_rev covered; /* the kv's changes up to it are told otherwise */
+    kv_rev covered; /* the changes up to it come from history, so the kv's are ignored */
     bool is_queueing, needs_reset, is_canceled;
     struct buf queue; /* struct history_event */
     struct arena arena;
-    kv_rev reached;
+    kv_rev reached; /* the store's revision in step 2, since reached_ms */
     int64_t reached_ms;
     uint32_t slot;     /* of the next node in step 3 */
     struct node *node; /* that is being read; referenced */
@@ -219,7 +219,9 @@ void gap_take(struct restart *restart, const struct kv_changed *changed, const s
     buf_append(&gap->queue, bytes_of(&event, sizeof(event)));
 }
 
-/* The end of a file is told again. If its node has no name, history does not lead there. */
+/* Reports again that the file of node was removed, because the previous daemon may have died before
+ * its watchers heard of it. If node has no name, history does not lead to it. Otherwise the mark is
+ * only cleared. */
 static void tell_ended(struct restart *restart, struct node *node)
 {
     struct buf key = {0};

@@ -1,3 +1,7 @@
+/* Loading first collects all records by kind, and then restores the kinds in the order of enum
+ * record_kind, so that each finds what it refers to. Nodes, images and handles are sorted by id or
+ * number. A restored object adopts the place of its record, and the other records are dropped. What
+ * a crash has made unusable is collected in losses (lost.h), and applied at the end. */
 #include "fs/restart/load.h"
 
 #include <stdlib.h>
@@ -44,6 +48,8 @@ static size_t count_of(const struct loading *loading, enum record_kind kind)
     return loading->stored[kind].size / sizeof(struct stored);
 }
 
+/* Returns the sort key of a record (format.h): the first field of a node or image, and the second
+ * of a handle, whose fields follow its node id and image number. */
 static uint64_t order_of(enum record_kind kind, struct bytes content)
 {
     struct cursor from = cursor_of(content);
@@ -154,7 +160,8 @@ static struct node *load_node(struct loading *loading, uint64_t id)
     return node;
 }
 
-/* Follows the handles, because opening one changes the inode. */
+/* Restores the state of the kernel's inode. It runs after the handles are restored, because opening
+ * one changes that state. */
 static void finish_node(struct loading *loading, const struct stored *stored)
 {
     struct node *node = stored->object;
@@ -239,6 +246,7 @@ static void load_image(struct loading *loading, struct stored *stored)
         node_remove(&loading->fs->nodes, node);
     if (!node || head.is_gone || (head.is_unsaved && lost_is_scratch(node)))
         return;
+    /* image_new takes the next number, which must be the old one. */
     handles->opened = head.number - 1;
     struct image *image = stored->object = image_new(handles, node, &file, key, 0);
     struct open_file *open = node->open;
@@ -278,6 +286,7 @@ static void load_handle(struct loading *loading, struct stored *stored)
         fs->handles->opened = handle.number;
     if (!node)
         return;
+    /* A handle is lost if it could write the lost data, or has read it since the last save. */
     bool has_used_unsaved =
         image && of_image->is_unsaved &&
         ((handle.flags & O_ACCMODE) != O_RDONLY || handle.saw_unsaved == image->clean_saves + 1);

@@ -15,7 +15,9 @@
 
 #define LOGGED_FILES_MAX 100
 
-/* Values of lost_revision, which is otherwise the last revision at which the file is incomplete. */
+/* A node is "marked" while its file counts as incomplete (lost.h); this is not the mark of
+ * fs/open/mark.h. Its lost_revision is then the last revision at which the file is incomplete, or
+ * one of these values. */
 #define LOST_ALWAYS (-1)   /* at every revision, until it is emptied */
 #define LOST_VANISHED (-2) /* the file was never saved; its name is marked */
 
@@ -197,7 +199,9 @@ static bool changes(const struct fs_op *op)
            op_is_change(op);
 }
 
-/* Its calls only repeat changes for watchers, and must not make them. */
+/* Returns true if op comes from the notifier of the dead daemon, whose thread can outlive it. Its
+ * calls only repeat changes for watchers, and must not make them. Signal 0 checks that the id still
+ * belongs to that process. */
 static bool is_of_previous_notifier(const struct restart *restart, const struct fs_op *op)
 {
     const struct mount_state *previous = &restart->previous;
@@ -231,8 +235,9 @@ static void answer_closed(struct fs_op *op)
     op_answer_errno(op, op->request.kind == KERNEL_RELEASE ? 0 : error);
 }
 
-/* An error would kill the process with SIGBUS. A page that is not in memory is one that SQLite has
- * just added, and the connection's other calls fail. */
+/* Returns true for a page READ of SQLite's shared memory, which gets zeros: an error would kill the
+ * process with SIGBUS. A page that is not in memory is one that SQLite has just added, and the
+ * connection's other calls fail. */
 static bool is_new_wal_index(const struct fs_op *op)
 {
     const struct bytes name = node_name(op->node), ending = BYTES_LITERAL("-shm");
@@ -240,7 +245,8 @@ static bool is_new_wal_index(const struct fs_op *op)
            bytes_equal(bytes_skip(name, name.size - ending.size), ending);
 }
 
-/* A slow script renames its file only after it has closed it. */
+/* Each use of a lost handle starts LOST_NAME_MS again, because a slow script renames its file only
+ * after it has closed it. */
 static void renew_mark(struct restart *restart, struct node *node)
 {
     if (node->lost_revision >= 0)

@@ -33,7 +33,8 @@ static bool is_of_database(const struct fs *fs, const struct node *node)
     return false;
 }
 
-/* Returns true if image is whole after each write. Its writers may never close it. */
+/* Returns true if image may be saved without a close, because it is whole after each write: a log,
+ * an empty lock file or a database. Its writers may never close it. */
 static bool may_save_now(const struct image *image)
 {
     return !image->removed && !image->refused &&
@@ -117,6 +118,8 @@ static bool is_writing(struct fs *fs, pid_t thread)
     return false;
 }
 
+/* Returns true if op would make new unsaved data, and may be held back. A process that is in the
+ * middle of a file is let through, because the upgrade waits for it to finish. */
 static bool begins_writing(const struct fs_op *op)
 {
     const struct kernel_request *request = &op->request;
@@ -155,6 +158,7 @@ static bool can_pass_on(const struct fs_op *op)
            (op->cancel == cancel_held || op->any_signal || notify_is_awaited_by(op));
 }
 
+/* Returns true if nothing is in the way of an upgrade. Also starts the saves that need no close. */
 static bool is_saved(struct fs *fs)
 {
     bool is_all = pager_is_idle(fs);

@@ -1,3 +1,7 @@
+/* Wraps the filesystem's dispatch function and its observer of the kv. So it sees each request
+ * first, for lost.h and pause.c, and can record how far the kernel has been told of the store's
+ * changes. The next daemon continues from there (gap.c). It also commits the touched records to the
+ * table. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -9,7 +13,9 @@
 #include "fs/special/stream.h"
 #include "proto/base/mem.h"
 
-#define TOLD_MS 20 /* watchers may hear of the changes of this time again after a crash */
+/* The time between two updates of state.told. After a crash, watchers may get the events of this
+ * time again. */
+#define TOLD_MS 20
 
 /* ---- the table ---- */
 
@@ -111,7 +117,8 @@ struct restart_facts *restart_facts(struct fs *fs)
 
 /* ---- the changes of the store ---- */
 
-/* Runs between two turns of the loop, when the nodes have followed this mount's own changes too. */
+/* Sets state.told to the revision before the first change that is still queued in the notifier. It
+ * runs between two turns of the loop, when the nodes have followed this mount's own changes too. */
 void restart_note_told(struct restart *restart)
 {
     struct fs *fs = restart->fs;

@@ -6,7 +6,7 @@
 #include "fs/restart/restart.h"
 #include "fs/restart/table.h"
 
-/* RECORD_MOUNT */
+/* The content of RECORD_MOUNT: how far a daemon had come. */
 struct mount_state {
     kv_rev observed; /* no later change was shown; it is never below that of an earlier daemon */
     kv_rev told;     /* kernel and watchers know all changes up to it; 0: perhaps none */
@@ -27,7 +27,7 @@ struct restart {
     struct table *table; /* NULL: it is not kept */
     struct buf scratch;
     bool may_carry; /* the next program reads the file of carry.h */
-    kv_rev heard;   /* the last change that this daemon has passed on, or need not */
+    kv_rev heard;   /* the last change that this daemon has told, or need not tell */
     struct fs_timer told_timer;
 
     /* The filesystem's own, which this module wraps. */
@@ -39,7 +39,8 @@ struct restart {
     struct mount_state previous;
     struct buf requests; /* that were passed on, each after its size */
     struct buf lost;     /* referenced pointers to the nodes that have lost content */
-    /* The store's revision is ahead of what the kv has told, so old changes can follow the gap. */
+    /* The gap has told all changes up to this revision from history. The kv can report some of them
+     * later, and those are ignored. */
     kv_rev covered;
     struct gap *gap; /* NULL: it has caught up */
 

@@ -1,3 +1,10 @@
+/* The table is an array of cells. A block takes a number of cells that its size class gives, and a
+ * place is its first cell and that class.
+ *
+ * A commit is atomic because blocks carry commit numbers. A put or a removal stamps its block with
+ * the next number, and table_commit then stores that number in the header, in one word. A reader
+ * ignores the stamps of a commit that the header does not have. The words that must be atomic have
+ * a hash of their value in the upper bits (with_check), so that damage is detected. */
 #include "fs/restart/table.h"
 
 #include <errno.h>
@@ -22,7 +29,7 @@
 #define CLASS_COUNT (SMALL_CLASSES + 22)
 #define CLASS_BITS 6U                          /* of a place, below its cell */
 #define VALUE_BITS 48U                         /* of a word that has its own check */
-#define FREE (UINT64_C(1) << (VALUE_BITS - 1)) /* plus the class */
+#define FREE (UINT64_C(1) << (VALUE_BITS - 1)) /* in block.added, plus the class */
 
 struct header {
     uint64_t magic;
@@ -211,8 +218,9 @@ static enum finding examine(const struct table *table, uint64_t cell, unsigned *
     return removed && removed <= table->committed ? FOUND_FREE : FOUND_RECORD;
 }
 
-/* After damage, it is not known where blocks begin, so only a checksum ends it. The cells before
- * become free blocks. Returns true if there was damage. */
+/* Visits all records, and rebuilds the free lists. After damage it is not known where blocks begin,
+ * so it advances by single cells, which become free blocks, until a record has a valid checksum.
+ * Returns true if there was damage. */
 static bool scan(struct table *table, void (*visit)(void *, uint64_t, struct bytes), void *context)
 {
     bool is_damaged = false, is_searching = false;
@@ -299,6 +307,7 @@ uint64_t table_put(struct table *table, uint64_t place, struct bytes record)
         table_remove(table, place);
     place = table->is_void ? 0 : take_block(table, record.size);
     if (!place) {
+        /* The table lacks a record now, so no later daemon may accept it. */
         header_of(table)->magic = 0;
         table->is_void = true;
         return 0;
