@@ -1,3 +1,6 @@
+/* Loading a page has two stages. History queries supply candidate revisions (load_snapshots,
+ * load_versions). Then each candidate is looked up and checked for the caller, one after the other
+ * (examine_next), and only those that pass stay in the page. */
 #include "fs/special/past_list.h"
 
 #include <stdlib.h>
@@ -107,7 +110,8 @@ static bool only_finishes(const struct fs_file *earlier, const struct fs_file *l
            !(history_attribute_aspects(&before, &after) & ~(unsigned)HISTORY_MTIME);
 }
 
-/* Such a pair is one version. It has the revision of its content, as in the log. */
+/* Keeps the examined candidate. If the newer one before it only removes its mark, the two are one
+ * version, which is listed under the revision of its content, as in the log. */
 static void keep_examined(struct past_load *load)
 {
     if (load->kept && only_finishes(&load->found, &load->last_kept))
@@ -127,6 +131,7 @@ static kv_rev end_of_version(const struct past_load *load)
 static void examine_on_permitted(struct fs_op *op, enum err_code code)
 {
     struct past_load *load = op->snapshot.load;
+    /* A version that was private at first gets a second chance at its end (versions.h). */
     if (code == ERR_DENIED && op->node->kind == NODE_VERSIONS &&
         op->snapshot.node->revision < end_of_version(load)) {
         load->page.names[load->examined].text = NULL;
@@ -196,6 +201,7 @@ static void examine_next(struct fs_op *op)
         return;
     }
     page->count = load->kept;
+    /* The last version may only finish the first one of the next page (only_finishes). */
     bool may_split_pair =
         page->next && page->count && page->names[page->count - 1].revision == page->next + 1;
     if (may_split_pair) /* the next page begins with that version */

@@ -12,7 +12,8 @@
 
 static void lookup_start(struct fs_op *op, bool has_barrier);
 
-/* The query also finds a pin of a folder above this one. */
+/* The query also finds a pin of a folder above this one, which does not count. A result without a
+ * barrier is used only if it is the pin that the thread has just found behind one. */
 static void lookup_on_found(struct fs_op *op, enum err_code code)
 {
     const struct history_result *result = op->task.kv.history;

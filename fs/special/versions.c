@@ -61,6 +61,8 @@ static void search_on_removal(struct fs_op *op, enum err_code code)
     search_look(op, KV_LIFE_ANY, last, search_on_last_state);
 }
 
+/* If access to a removed file or folder is refused at its last change, finds the revision of its
+ * removal, to check again just before that (versions.h). */
 static void search_on_tested(struct fs_op *op, enum err_code code)
 {
     struct versions_search *search = op->snapshot.search;
@@ -198,6 +200,7 @@ void versions_lookup(struct fs_op *op)
 {
     struct bytes name = op->request.name;
     struct when when = when_parse_name(name);
+    /* Only the form TIME_rREVISION can be a version; a plain number is an ordinary name. */
     if (when.kind == WHEN_REVISION && memchr(name.data, '_', name.size) && !node_is_view(op->node))
         snapshot_find(op, when.revision, version_on_found);
     else
