@@ -104,7 +104,8 @@ static size_t find_run(const struct rope *rope, uint64_t *offset,
     return count;
 }
 
-/* A stream then reuses the same few buffers, and leaves the cache to other readers. */
+/* Drops the cached chunks that the reader has passed. A stream then reuses the same few buffers,
+ * and leaves the cache to other readers. */
 static void drop_behind(const struct rope *rope, uint64_t start, uint64_t end)
 {
     for (size_t i = rope_index(rope, start); i < rope->count; i++) {
@@ -132,6 +133,7 @@ void ahead_on_read(struct ahead *ahead, struct fs *fs, const struct rope *rope, 
         struct piece *pieces[LOAD_PIECES_MAX];
         uint64_t next = ahead->looked;
         size_t count = find_run(rope, &next, pieces);
+        /* A single chunk is left to fetch.h. */
         if (count > 1 && pieces[0]->of->load_count == LOADS_MAX)
             return;
         if (count > 1)

@@ -15,7 +15,7 @@ struct draft {
     uint8_t *memory;     /* NULL: it is empty, or in the spill */
     struct spill *spill; /* NULL: it is in memory */
     uint32_t slot;
-    struct loan *loan; /* not NULL: it has the bytes at */
+    struct loan *loan; /* not NULL: the bytes are at borrowed, in this loan */
     const uint8_t *borrowed;
 };
 
@@ -83,8 +83,8 @@ static void set_capacity(struct draft *draft, size_t capacity)
     draft->capacity = capacity;
 }
 
-/* Twice as much as before where the share has it, so that a file that grows is not copied at each
- * write. */
+/* Doubles the capacity if the share allows it, so that a growing file is not copied at each write.
+ * Otherwise it takes only size. */
 static bool grow_in_memory(struct draft *draft, size_t size)
 {
     size_t twice = 2 * draft->capacity < CAPACITY_MIN ? CAPACITY_MIN : 2 * draft->capacity;

@@ -67,7 +67,9 @@ static uint64_t refer_to_value(struct rope *content, const struct rope *base, st
     return kept;
 }
 
-/* The whole value stays in the store as long as a byte of it is used, so most of it has to be. */
+/* Makes content refer to base, a version that is one value, as a chunk. The whole value stays in
+ * the store while a byte of it is used. So this is done only if content keeps at least half of it,
+ * and has no more new bytes than kept ones. */
 static void adopt_value(struct edit *edit, struct uploads *uploads, struct rope *content,
                         const struct rope *base, kv_rev revision)
 {
@@ -93,6 +95,7 @@ void edit_begin(struct edit *edit, struct uploads *uploads, struct rope *content
     *edit = (struct edit){.has_begun = true, .base_size = base->size};
     if (base->size == 0)
         return;
+    /* A base in chunks begins with a stored chunk or a hole. One value has only local bytes. */
     if (!is_unsaved(&base->extents[0])) {
         edit->base = revision;
         rope_encode(base, &edit->base_list);
@@ -127,6 +130,7 @@ static bool is_better_whole(const struct edit *edit, const struct rope *content)
     uint64_t size = content->size;
     if (size > FILE_SIZE_WHOLE || rope_hole_bytes(content) > EDIT_WHOLE_MAX)
         return false;
+    /* The XOR exceeds size only if base_size has a higher bit, so a power of two lies between. */
     bool has_shrunk = size < edit->base_size && size < (size ^ edit->base_size);
     return size <= EDIT_WHOLE_MAX || has_shrunk || size < 2 * unsaved_bytes(content);
 }

@@ -19,10 +19,10 @@
 /* Zeroed memory is an edit that has not begun. */
 struct edit {
     bool has_begun;
-    kv_rev base;
-    uint64_t base_size, value_id;
-    struct buf base_list, pieces;
-    struct buf encoded; /* the result; empty: the list is put instead */
+    kv_rev base;                  /* the mod revision of the version that it patches; 0: none */
+    uint64_t base_size, value_id; /* value_id: under which a base of one value becomes a chunk */
+    struct buf base_list, pieces; /* the list of that version; the new chunks that it carries */
+    struct buf encoded;           /* the result; empty: the list is put instead */
 };
 
 void edit_release(struct edit *edit);

@@ -7,7 +7,9 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-#define BORROWED_SIZE_MIN (64 * KIB) /* a loan has more memory than the bytes that are counted */
+/* Smaller chunks are copied, because a loan keeps the memory of a whole response, of which only the
+ * chunk is counted. */
+#define BORROWED_SIZE_MIN (64 * KIB)
 
 static struct piece *make(enum piece_state state, struct draft *draft)
 {

@@ -16,7 +16,8 @@
 #include "proto/base/hash_table.h"
 #include "proto/base/list.h"
 
-/* a reader needs one piece at a time; the store has a cache, too */
+/* The cache of a mount can be small: a reader needs one chunk at a time, and the store has a cache
+ * too. */
 #define PIECES_CACHED_MAX (16LL * MIB)
 
 enum piece_state {

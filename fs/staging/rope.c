@@ -270,6 +270,7 @@ uint64_t rope_seek(const struct rope *rope, uint64_t start, bool wants_hole)
                 return start;
             continue;
         }
+        /* first and end become the bounds of this run of zeros, rounded inwards to blocks. */
         uint64_t first = rope->extents[i].start + HOLE_BLOCK_SIZE - 1;
         while (i + 1 < rope->count && !rope->extents[i + 1].piece)
             i++;
@@ -342,6 +343,7 @@ static size_t first_from(const struct rope *rope, uint64_t offset)
     return at < rope->count && rope->extents[at].start < offset ? at + 1 : at;
 }
 
+/* Returns how many extents may begin in the window at this offset; see CROWD_MAX. */
 static uint64_t crowd_allowed(const struct rope *rope, uint64_t window, bool is_edited)
 {
     uint64_t windows = rope->size / PIECE_SIZE + 1;
@@ -359,6 +361,7 @@ bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, boo
         if (to - from <= crowd_allowed(rope, at, is_edited) || to - from <= CROWD_MIN)
             continue;
         const struct extent *tail = &rope->extents[to - 1];
+        /* The last extent is left out if it is a hole, or reaches into the next window. */
         bool takes_tail = tail->piece && tail->start + tail->size <= at + PIECE_SIZE;
         uint64_t start = rope->extents[from].start;
         *ret = (struct extent){.start = start,

@@ -60,7 +60,8 @@ void share_unref(struct share *share)
 
 /* ---- use ---- */
 
-/* Whether size more leave as much free as this share then has. */
+/* Returns true if a share that holds own may take size more: at least as much as it then holds must
+ * remain free. all is held by all shares, of max. */
 static bool is_fair(uint64_t own, uint64_t all, uint64_t max, uint64_t size)
 {
     uint64_t free = max > all ? max - all : 0;
@@ -73,6 +74,7 @@ bool share_take_memory(struct share *share, uint64_t size)
         return true;
     const struct shares *shares = share->of;
     uint64_t max = shares->lacks_spill ? STAGED_BYTES_WITHOUT_DISK_MAX : STAGED_MEMORY_MAX;
+    /* The first STAGED_KEPT_BYTES of each program may come from a reserve beyond max. */
     bool is_small =
         share->memory + share->disk + size <= STAGED_KEPT_BYTES &&
         shares->memory + size <= max + STAGED_KEPT_PROCESSES * (uint64_t)STAGED_KEPT_BYTES;

@@ -30,8 +30,8 @@ struct shares {
     struct spill *spill;    /* NULL: not needed yet, or not possible */
     bool lacks_spill;       /* not possible: all is in memory */
     uint64_t memory, disk;  /* held by all */
-    uint64_t disk_max;      /* what disk may become, as was last measured; */
-    uint64_t disk_measured; /* disk was this then */
+    uint64_t disk_max;      /* the limit of disk, as last measured */
+    uint64_t disk_measured; /* the value of disk at that measurement */
 };
 
 struct share {
@@ -40,7 +40,7 @@ struct share {
     pid_t process; /* 0: those that are not visible from here */
     uint32_t references;
     uint64_t memory, disk;
-    bool was_refused; /* the log has it */
+    bool was_refused; /* a refusal has been logged */
 };
 
 /* ---- life ---- */

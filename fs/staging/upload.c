@@ -8,6 +8,7 @@
 
 #define AGAIN_MS 10
 
+/* One transaction in flight, which puts chunks or deletes abandoned ones. */
 struct shipment {
     struct fs_task task;
     struct uploads *uploads;
@@ -33,7 +34,7 @@ static void on_abandoned(struct pieces *pieces, uint64_t id)
 
 /* ---- the end of a txn ---- */
 
-/* Takes pieces off their list, as code says, and tells who waits. */
+/* Marks pieces as sent, or after an error as unsent, and notifies all who wait. */
 static void finish(struct uploads *uploads, struct list *pieces, enum err_code code)
 {
     LIST_HEAD(waits);
@@ -69,6 +70,7 @@ static bool is_worth_repeating(struct uploads *uploads, enum err_code code)
 static void on_refused(struct shipment *shipment, enum err_code code)
 {
     struct uploads *uploads = shipment->uploads;
+    /* The store may have these chunks. They get new ids, so the old ones are deleted. */
     if (err_kind(code) == ERR_KIND_UNKNOWN)
         LIST_FOR_EACH(link, &shipment->pieces)
             on_abandoned(&uploads->pieces, piece_at(link)->id);
@@ -79,7 +81,7 @@ static void on_refused(struct shipment *shipment, enum err_code code)
         finish(uploads, &uploads->queue, code);
 }
 
-/* Passes over deletes that failed: those pieces go with the lease. */
+/* A failed delete is not repeated: those chunks are deleted with the lease. */
 static void on_shipped(struct fs_task *task, enum err_code code)
 {
     struct shipment *shipment = container_of(task, struct shipment, task);
