@@ -20,7 +20,9 @@ static bool is_in_group(const struct caller *caller, gid_t gid)
     return caller->gid == gid || proc_is_in_group(caller->thread, gid) == PROC_YES;
 }
 
-/* Decides for somebody who is not the owner. The mode's bits for the group are the mask. */
+/* Applies an ACL to a caller who is not the owner, as acl(5) describes. The mode's group bits are
+ * the ACL's mask. A caller in one of its groups is refused unless such a group grants all of
+ * mask. */
 static bool acl_permits(const struct caller *caller, const struct stat *attr, struct bytes acl,
                         mode_t mask)
 {
@@ -53,6 +55,7 @@ bool access_permits(const struct caller *caller, const struct stat *attr, struct
                     int mask)
 {
     bool is_directory = S_ISDIR(attr->st_mode);
+    /* Like the kernel, this ignores an ACL whose mask is empty. */
     bool by_acl = acl.size && caller->uid != attr->st_uid && attr->st_mode & S_IRWXG;
     if (by_acl ? acl_permits(caller, attr, acl, (mode_t)mask)
                : mode_permits(caller, attr, (mode_t)mask))
@@ -60,6 +63,7 @@ bool access_permits(const struct caller *caller, const struct stat *attr, struct
     if (!(mask & W_OK) && (is_directory || !(mask & X_OK)) &&
         has_capability(caller, CAP_DAC_READ_SEARCH, attr))
         return true;
+    /* Not even this capability can execute a file that has no execute bit. */
     bool may_override = is_directory || !(mask & X_OK) || attr->st_mode & 0111;
     return may_override && has_capability(caller, CAP_DAC_OVERRIDE, attr);
 }
@@ -96,8 +100,9 @@ static bool only_clears_set_id(const struct stat *now, const struct access_chang
     return !(differing & ~(mode_t)SET_ID_BITS) && !(differing & change->mode);
 }
 
-/* A chown of a file sends the mode without its set-id bits, as the kernel knew it. The newest mode
- * counts, and the bits that are left in change->mode. */
+/* For a chown of a file, the kernel also sends its cached mode without the set-id bits. That mode
+ * may be old, so they are cleared in the current one instead. Without group execute permission, the
+ * set-gid bit stays, unless the kernel has removed it. */
 static void clear_set_id(const struct stat *now, struct access_change *change)
 {
     mode_t kept = now->st_mode & S_IXGRP ? 0 : S_ISGID;

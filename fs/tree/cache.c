@@ -1,3 +1,5 @@
+/* Decides how long the kernel may cache ("believe") the names and attributes in a response, and
+ * records in each node what it was told. cache.h has the interface. */
 #include "fs/tree/cache.h"
 
 #include "proto/acl.h"
@@ -6,8 +8,9 @@
 
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
 #define PAST_TIMEOUT_NS (86400 * NS_PER_S) /* of directories' names: the past does not change */
-/* well above any live timeout, which begins when the kernel has the answer: the process may stand
- * still before */
+/* How long the kernel may still use something of the live tree. It is well above any timeout,
+ * because that begins only when the calling process has received the response, and the process may
+ * be stopped before. */
 #define BELIEF_MAX_MS 60000
 #define NAME_BELIEF_MS 2000              /* above any timeout of live names */
 #define PAST_BELIEF_MS (2 * KV_ALONE_MS) /* above any timeout of past attributes */
@@ -28,8 +31,8 @@ bool cache_may_believe_names(const struct fs *fs)
     return fs->names_believed_ms && fs_now_ms() < fs->names_believed_ms + BELIEF_MAX_MS;
 }
 
-/* A directory becomes a file only if it has a value of its own. Its name is then not cached, but
- * may have been before the value came. */
+/* Only a directory with a value of its own can become a file, which needs its name dropped. Such a
+ * name is not cached, but may still be for NAME_BELIEF_MS after the value was added. */
 bool cache_spares_name(const struct fs *fs, const struct node *node)
 {
     return fs->kernel->drops_names && S_ISDIR(node->told.attr.st_mode) &&
@@ -178,7 +181,7 @@ void cache_told(struct node *node, const struct fs_file *file)
     node->told.attr = file->attr;
     keep_acl(&node->told.acl, xattr_get(&file->meta, ACL_ACCESS));
     keep_acl(&node->told.default_acl, xattr_get(&file->meta, ACL_DEFAULT));
-    /* those sort last */
+    /* Attributes are sorted, and those of users come last, so the first one decides. */
     node->told.is_plain = file->meta.xattr_count == 0 || xattr_is_user(file->meta.xattrs[0].name);
     node->told.has_own_value = file->has_own_value;
     node->told.is_linked = file->meta.links > 0;
@@ -196,6 +199,8 @@ void cache_lower_floor(struct node *node, uint64_t size)
     inode->next_floor = size < inode->next_floor ? size : inode->next_floor;
 }
 
+/* size_floor is a size that the kernel's inode certainly has at least. A response takes effect only
+ * when its thread runs again, so size waits in next_floor until that thread's next request. */
 void cache_raise_floor(struct node *node, pid_t thread, uint64_t size)
 {
     struct kernel_inode *inode = &node->inode;
@@ -214,6 +219,8 @@ void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr)
     enum kernel_kind kind = op->request.kind;
     if (kind == KERNEL_SETATTR || node->told.is_access_stored)
         node->told.is_access_stored = !access_differs(&node->told.attr, attr);
+    /* The kernel always stores the size of a new inode, and that of a SETATTR. It may discard any
+     * other. */
     bool is_first = (kind == KERNEL_LOOKUP || kind == KERNEL_CREATE) && node->lookups == 1;
     if (is_first || kind == KERNEL_SETATTR)
         node->inode.is_size_certain = true;

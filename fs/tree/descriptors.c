@@ -93,6 +93,7 @@ struct search {
     bool may_resolve;
 };
 
+/* The link count of /proc/PID/task is the number of threads plus 2. */
 static size_t count_threads(pid_t id)
 {
     struct stat attr;
@@ -114,7 +115,8 @@ int descriptor_access(pid_t thread, int number)
     return proc_attributes(thread, name, &link) == PROC_YES ? access_of(&link) : -1;
 }
 
-/* The link itself can be examined without the right to trace the process. */
+/* Rules out a descriptor without reading its fdinfo: by its access mode, which the link shows
+ * without the right to trace, and by a target that is no path, as for epoll (D2). */
 static enum proc_answer may_be_file(const struct search *search, const char *name)
 {
     struct stat link;
@@ -131,7 +133,8 @@ static enum proc_answer may_be_file(const struct search *search, const char *nam
 }
 
 /* Returns the device of the descriptor with this fdinfo, or 0 if it is unknown, as for pipes. The
- * kernel reuses the ids of mounts, so only the harmless result is remembered. */
+ * kernel reuses the ids of mounts, so only matches with the wanted device are remembered: an
+ * outdated one can only count a descriptor too many. */
 static dev_t device_in(const struct search *search, const char *info)
 {
     static struct {
@@ -248,6 +251,7 @@ static size_t list_descriptors(struct search *search, int ret[LISTED_MAX])
     return count;
 }
 
+/* Examines a few of total descriptors, when there are too many for all. */
 static void examine_likeliest(struct search *search, size_t total)
 {
     search->found.scan = SCAN_PARTIAL;
@@ -284,7 +288,8 @@ static void examine_standard(struct search *search)
         search->found.scan = SCAN_EXITING;
 }
 
-/* The entries of an exiting process belong to root. */
+/* Completes the result if /proc has refused something. That also happens when the process is
+ * exiting, because its entries then belong to root. */
 static struct descriptors conclude(struct search *search)
 {
     if (!search->found.refused)

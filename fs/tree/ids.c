@@ -48,6 +48,7 @@ uint64_t ids_add(struct ids *ids, void *item)
         ids->first_free = ids->slots[slot].next_free;
     uint64_t id = (uint64_t)ids->generation << 32U | (slot + 1);
     ids_restore(ids, id, item);
+    /* The wrap skips generation 0, whose ids would be below 2^32 (IDS_ABOVE_32_BITS). */
     ids->generation += ids->generation == UINT32_MAX ? 2 : 1;
     return id;
 }
@@ -75,6 +76,8 @@ void ids_restore(struct ids *ids, uint64_t id, void *item)
     ids->count++;
 }
 
+/* Rounds up to the next multiple of 65536, so that the stored value seldom changes. It adds 1 more,
+ * so that the result is never generation 0. */
 uint32_t ids_reserved(const struct ids *ids)
 {
     return (ids->generation | RESERVED_GENERATIONS) + 2;

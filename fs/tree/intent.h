@@ -44,7 +44,7 @@ enum proc_answer intent_is_open(pid_t thread);
 /* Checks whether thread is in a rename(2). */
 enum proc_answer intent_is_rename(pid_t thread);
 
-/* For tests: the same two, by the text of /proc/TID/syscall. */
+/* For tests: intent_is_change and intent_is_rename, by the text of /proc/TID/syscall. */
 bool intent_in_syscall(const char *text);
 bool intent_renames(const char *text);
 

@@ -26,8 +26,10 @@ static bool has_ordinary_signal(const struct proc_status *status)
            ~(status->caught | status->blocked);
 }
 
-/* own describes a thread that a signal is ending. Threads that have ended already still count in
- * the page faults of the process. */
+/* Decides whether a signal is forcible when /proc hides the exit status. own describes a thread
+ * that the signal is ending. A signal that is neither a core dump nor still pending counts, unless
+ * exit(3) in another thread may have sent it. Threads that have ended still count in the page
+ * faults of the process, so equal counts mean that there never was another. */
 static enum proc_answer infer_from_flags(const struct proc_status *status,
                                          const struct proc_stat *own)
 {

@@ -15,18 +15,20 @@ static void look_on_barrier(struct fs_task *task, enum err_code code);
 static void look_on_found(struct fs_task *task, enum err_code code);
 static void look_below_on_found(struct fs_task *task, enum err_code code);
 
+/* Returns true if the lookup may use local state, without a read barrier. */
 static bool look_is_serializable(const struct fs_task *task, const struct node *node, bool current)
 {
     return !current || node->kind == NODE_PAST || task->is_replay ||
            task->fs->options.reads == FS_READS_LOCAL;
 }
 
-/* No name leads to that root, and no record describes it. */
+/* Returns true for the root of a mount without a prefix, which has no key and no record. */
 static bool has_no_name(const struct fs_task *task, const struct node *node)
 {
     return node_is_root(node) && task->fs->layout.prefix.size == 0;
 }
 
+/* Caches the result, unless the store has changed since the request was submitted. */
 static void look_on_reusable(struct fs_task *task, enum err_code code)
 {
     if (task->look.epoch == task->fs->epoch)
@@ -34,8 +36,8 @@ static void look_on_reusable(struct fs_task *task, enum err_code code)
     task->look.found(task, code);
 }
 
-/* What stands at directory and base, at the revision of look_node. found may run before this
- * returns. */
+/* Looks up task->directory and task->base at the revision of task->look.node, from the cache if
+ * that is allowed. found may run before this returns. */
 static void look_submit(struct fs_task *task, bool serializable, task_step found)
 {
     struct kv_request *request = task_prepare(task, KV_LOOKUP);

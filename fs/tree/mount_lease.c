@@ -80,6 +80,8 @@ static void ask(struct mount_lease *lease, enum kv_kind kind)
     task_submit(&lease->task, on_answer);
 }
 
+/* Handles the response to a grant, a renewal or a revocation. The lease's time is counted from when
+ * the request was sent, because the leader cannot have started it earlier. */
 static void on_answer(struct fs_task *task, enum err_code code)
 {
     struct mount_lease *lease = container_of(task, struct mount_lease, task);

@@ -30,8 +30,8 @@ struct mount_lease {
 
     int64_t id;         /* 0: there is none */
     int64_t certain_ms; /* it cannot expire before then */
-    /* its own */
-    bool is_left;
+    /* private to mount_lease.c */
+    bool is_left; /* to the next daemon */
     int64_t asked_ms;
     bool is_wanted;
     struct fs_task task;

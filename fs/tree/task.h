@@ -30,11 +30,11 @@ struct fs_task {
     struct kv_request kv;
     struct arena arena;
     bool interrupted;
-    /* of the notifier's own system calls (replay.h): local state is enough, and it waits for
-     * nobody */
+    /* The request comes from the daemon's own system calls (fs/kernel/replay.h, pager.h). Local
+     * state is enough for it, and it waits for nobody. */
     bool is_replay;
-    /* its next lookup in the live tree may use lookup_cache.h. One that is repeated must not: it
-     * waits for a change */
+    /* Its next lookup in the live tree may use lookup_cache.h. A repeated lookup must not, because
+     * it is waiting for a change. */
     bool may_reuse;
     bool has_barrier;     /* it has just passed one, so its next task_look_below needs none */
     pid_t thread;         /* that waits for it; 0: none, or an invisible one */

@@ -100,6 +100,7 @@ static bool accept_response(struct unfinished *all, enum err_code code)
     return !code;
 }
 
+/* Continues the scan after a pause. Appending a zero byte gives the first key after key. */
 static void continue_after(struct unfinished *all, struct bytes key)
 {
     buf_assign(&all->next, key);
