@@ -46,9 +46,9 @@ static bool record_decode(const struct history_source *source, const struct stor
            meta_decode(stored->parts[part].bytes, source->arena, &ret->state.meta) == ERR_OK;
 }
 
-/* A record *counts* only for the life of the key that it was written for, and its times only for
- * one version (proto/meta.h). Otherwise the defaults apply. FIFOs, sockets and devices have no
- * value. */
+/* Condenses the value and the record of a file into a side. A record *counts* only for the life of
+ * the key that it was written for, and its times only for one version (proto/meta.h). Otherwise the
+ * defaults apply. FIFOs, sockets and devices (is_node) have only a record, and no value. */
 static struct tree_side file_describe(const struct history_source *source, struct bytes key,
                                       const struct stored *stored)
 {
@@ -116,6 +116,8 @@ static enum err_code read_compared(const struct history_source *source, const st
     return large_read(source->view, head, head->size, source->arena, ret, source->err);
 }
 
+/* Values in the same row are equal without being read. Above FILE_SIZE_WHOLE, only lists of chunks
+ * are compared, so equal content in other chunks counts as different. */
 static enum err_code values_equal(const struct history_source *source,
                                   const struct stored stored[SIDE_COUNT], bool *ret)
 {
@@ -408,6 +410,8 @@ static struct bytes walk_key(const struct walk *walk)
     return bytes_skip(index_cursor_key(&walk->cursor), part_prefix(walk->part).size);
 }
 
+/* Moves to the next key of the scope, and skips the one run of other keys that its interval can
+ * contain (struct scope_interval). */
 static enum err_code walk_next(const struct comparer *comparer, struct walk *walk)
 {
     enum err_code code = index_cursor_next(&walk->cursor, comparer->source.err);

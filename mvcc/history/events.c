@@ -193,6 +193,8 @@ enum err_code events_read(const struct history_source *source, kv_rev after, kv_
         code = change_cursor_next(&changes, source->arena, &row, source->err);
         if (code || row.revision.main > last)
             break;
+        /* From here on, after is the revision of the previous row. A page ends only between two
+         * revisions. */
         if (row.revision.main != after && rows >= HISTORY_PAGE_MAX) {
             ret->next = after;
             break;

@@ -1,3 +1,15 @@
+/* Builds one page of a feed. proto/feed.h defines the items, and the terms seed, jump and return.
+ *
+ * feed_read first finds the *window*: the revisions that rollouts allow this host to show
+ * (feed_window.h). The cursor's phase then selects one of two readers:
+ *
+ *   - read_changes walks the store's changes in the order of revisions, and sends those of the
+ *     prefix. It sends each revision by itself, or merges several into a jump.
+ *   - read_seed walks the keys of the prefix at one revision, in *parts*: values, records of files,
+ *     records of folders, the prefix's own folder, and the times of the folders below it.
+ *
+ * A page can end in the middle of a revision, and even between the pieces of one value. Whatever
+ * the next page needs must therefore be in the cursor, or be read again, like the note. */
 #include "mvcc/history/feed.h"
 
 #include <inttypes.h>
@@ -15,7 +27,7 @@
 #include "proto/base/mutant.h"
 #include "proto/pieces.h"
 
-#define ROWS_MAX 4096 /* that one page looks at */
+#define ROWS_MAX 4096 /* bounds the work for a page whose rows are outside the prefix */
 
 /* The parts of a seed: those of enum key_part, and then these. */
 enum { PART_ROOT = PART_COUNT, PART_FOLDERS };
@@ -33,9 +45,9 @@ struct reading {
     struct arena scratch;        /* of one key */
     struct note_rename *renames; /* of the cursor's revision, with both ends in the prefix */
     size_t rename_count;
-    kv_rev noted;    /* the revision of the last note that was read */
-    unsigned action; /* of that note, like the next */
-    kv_rev reverted;
+    kv_rev noted;      /* the revision of the last note that was read */
+    unsigned action;   /* enum history_action of that note */
+    kv_rev reverted;   /* the revision that its undo or restore names */
     struct buf parent; /* of the last change of a jump, with its '/' */
 };
 
@@ -62,6 +74,7 @@ static kv_rev files_revision(const struct feed_cursor *cursor)
     return cursor->returned_to.revision ? cursor->returned_to.revision : cursor->point.revision;
 }
 
+/* Returns the revision to read the store at. For a pin, that is its special revision number. */
 static kv_rev read_revision(const struct feed_cursor *cursor)
 {
     return cursor->pin ? cursor->pin : files_revision(cursor);
@@ -181,7 +194,8 @@ static struct bytes former_key(struct reading *reading, struct bytes key)
     return key;
 }
 
-/* Makes item refer to a value that the host has already, if a rename or link has brought it. */
+/* Makes item refer to a value that the host has already, if a rename or link has brought it. Such a
+ * version shares the value row of an older one, so its place differs from its own revision. */
 static enum err_code find_same(struct reading *reading, const struct head *head,
                                struct feed_item *item)
 {
@@ -203,7 +217,8 @@ static struct feed_point renewal_point(const struct feed_cursor *cursor)
     return (struct feed_point){cursor->point.revision, cursor->returned_to.time};
 }
 
-/* Renews a key of a return if the host may have another version of it. */
+/* In a return, gives put a new revision and modification time if its key has changed or was deleted
+ * after the confirmed revision, because the host may show that other version now. */
 static enum err_code renew_if_changed(struct reading *reading, struct feed_item *put)
 {
     struct head newest;
@@ -214,7 +229,8 @@ static enum err_code renew_if_changed(struct reading *reading, struct feed_item 
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-/* The cursor's offset is not 0 afterwards if the page became full before the end of the value. */
+/* Sends one version of a key, after the pieces that the host lacks. If the page becomes full among
+ * the pieces, the PUT is not sent yet, and the cursor's offset is not 0 afterwards. */
 static enum err_code emit_put(struct reading *reading, struct bytes key, const struct head *head)
 {
     struct feed_item item = {.kind = FEED_PUT,
@@ -257,7 +273,9 @@ static void emit_folder(struct reading *reading, const struct folder_change *fol
     emit(reading, &(struct feed_item){.kind = FEED_FOLDER, .key = folder->key, .point = point});
 }
 
-/* Sends the times of the folders that a change in a jump may have set. */
+/* Sends the times of the folders that a change in a jump may have set: the key itself, and each
+ * folder above it up to the prefix. Those above are left out if the previous change had the same
+ * parent, because they were sent then. */
 static enum err_code emit_folders(struct reading *reading, struct bytes stored)
 {
     struct folder_change folder;
@@ -334,7 +352,11 @@ static bool changes_again(struct reading *reading, kv_rev revision)
     return may_change;
 }
 
-/* Several revisions up to the window become a jump to its beginning, or else a seed. */
+/* Sends the BEGIN and the renames for row, the first change of the prefix in its revision.
+ *
+ * The host must not show the states before window.low. If several revisions up to there change the
+ * prefix, they become one jump to window.low. If the host takes no jumps, this returns COMPACTED,
+ * and the caller continues with a seed. */
 static enum err_code begin_revision(struct reading *reading, const struct change_row *row)
 {
     struct feed_point point = {row->revision.main, row->time};
@@ -379,8 +401,8 @@ static void end_revision(struct reading *reading)
                                            .returned_to = reading->cursor.returned_to};
 }
 
-/* A put is left out if the same revision changes its key again: its pieces may be gone. So is a
- * deletion that a later revision of a jump makes obsolete. */
+/* Sends row, unless a later change of the same key in this revision or jump replaces it. The pieces
+ * of a replaced put may be gone already. */
 static enum err_code emit_change(struct reading *reading, const struct change_row *row)
 {
     struct feed_cursor *cursor = &reading->cursor;
@@ -426,6 +448,7 @@ static enum err_code read_changes(struct reading *reading)
     struct change_cursor changes;
     struct change_row row;
     bool is_changing = cursor->phase == FEED_CHANGING;
+    /* The revision that is being read. The cursor reaches it when a later one begins. */
     struct feed_point seen = cursor->point;
     kv_rev limit = find_limit(reading);
     enum err_code code = is_changing ? read_note(reading) : ERR_OK;
@@ -452,6 +475,7 @@ static enum err_code read_changes(struct reading *reading)
             continue;
         seen = cursor->point;
         cursor->at = row.revision.main;
+        /* The next page repeats this change if some of its pieces are still unsent. */
         cursor->index = row.revision.sub + !cursor->offset;
         if (is_full(reading))
             break;
@@ -507,6 +531,8 @@ static enum err_code seed_keys(struct reading *reading, enum key_part part)
     return code;
 }
 
+/* Sends the record and the time of the prefix's own folder. Its key has no final '/', so the other
+ * parts do not include it. The empty prefix has no such folder. */
 static enum err_code seed_root(struct reading *reading)
 {
     struct folder_change folder;
@@ -546,6 +572,8 @@ static enum err_code seed_folders(struct reading *reading)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
+/* Sends the SEED. Its files are those of window.high, and are read from the window's pin if it has
+ * one. A return has the same files, but is sent under the revision that was reserved for it. */
 static enum err_code begin_seed(struct reading *reading)
 {
     const struct history_source *source = reading->source;
@@ -588,6 +616,8 @@ static enum err_code read_seed(struct reading *reading)
 
 /* ---- a page ---- */
 
+/* Returns CONFLICT if the host's point cannot be of this store's history: it is in the future, or
+ * this store has another time for that revision. Unknown times are accepted. */
 static enum err_code check_point(const struct history_source *source, struct feed_point point)
 {
     kv_time time = 0;
@@ -600,7 +630,9 @@ static enum err_code check_point(const struct history_source *source, struct fee
                    "the copy has revision %" PRId64 " of another history", point.revision);
 }
 
-/* A revision is continued with the help of the versions before it. */
+/* Returns COMPACTED if the cursor cannot be continued, so that the host needs a new seed. A begun
+ * revision needs the versions before it, and a begun seed from a pin only that pin. After a seed
+ * from a pin, and after a return, only another seed can follow. */
 static enum err_code check_floor(const struct history_source *source,
                                  const struct feed_cursor *cursor)
 {

@@ -1,3 +1,6 @@
+/* A policy applies to a feed if its folder is above the prefix, or at or below it. The window
+ * begins as all revisions, and the record of each such policy narrows it (add_record).
+ * proto/rollout.h describes the fields of a record: confirmed, base, target and returned. */
 #include "mvcc/history/feed_window.h"
 
 #include "mvcc/history/pins.h"
@@ -23,6 +26,9 @@ static struct bytes key_of(const struct search *search, const char *prefix, stru
     return name_joined(search->source->arena, bytes_of_text(prefix), folder);
 }
 
+/* Finds the last revision before the first change of folder that waits for a rollout. That change
+ * has created the folder's mark (mvcc/store/rollout_marks.h). Without a mark, it is the newest
+ * one. */
 static enum err_code find_unchanged(const struct search *search, struct bytes folder, kv_rev *ret)
 {
     const struct history_source *source = search->source;
@@ -109,6 +115,8 @@ static enum err_code add_records_within(struct search *search, struct bytes pref
     return code;
 }
 
+/* Looks for the pin in which the rollout keeps the allowed state. Only a host with a single policy,
+ * whose folder contains the whole prefix, can be served from it. */
 static enum err_code find_pin(struct search *search)
 {
     if (search->policies != 1 || !search->query->takes_jumps ||
@@ -126,6 +134,9 @@ static enum err_code find_pin(struct search *search)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
+/* Ends the window of an admitted host at the target, so that the revision after it stays free for a
+ * return. The window stays wider only if the target is compacted, no pin has it, and the host is
+ * not there already. */
 static enum err_code stop_at_target(struct search *search, const struct feed_cursor *cursor)
 {
     struct feed_window *window = &search->window;
@@ -143,6 +154,9 @@ static enum err_code stop_at_target(struct search *search, const struct feed_cur
     return code;
 }
 
+/* Returns true if a host that is not admitted may have the files of an attempt that has ended
+ * unconfirmed, and the confirmed files can be sent to it now. A seed or revision that was begun is
+ * finished first. */
 static bool is_return_due(const struct search *search, const struct feed_cursor *cursor)
 {
     const struct feed_window *window = &search->window;
@@ -176,7 +190,8 @@ enum err_code feed_window_find(const struct history_source *source, const struct
     return code;
 }
 
-/* It does not depend on the admission, which a member may learn late. */
+/* A state after base is on trial: it belongs to the attempt that has ended, or else to the present
+ * one. The result does not depend on the admission, which a member may learn late. */
 struct feed_trial feed_window_get_trial(const struct feed_window *window,
                                         const struct feed_cursor *cursor)
 {

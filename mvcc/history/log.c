@@ -111,7 +111,8 @@ static void enter_part(struct by_key *walk, enum key_part part)
     seek_start(walk, walk->interval.first);
 }
 
-/* Most keys have one version, and a step is much cheaper than a seek. */
+/* Leaves a version that is too old to matter. Most keys have one version, and a step is much
+ * cheaper than a seek. So it seeks past the remaining versions only at the second one of a key. */
 static void leave_key(struct by_key *walk, struct bytes key)
 {
     if (bytes_equal(buf_bytes(&walk->exhausted), key)) {
@@ -175,6 +176,8 @@ static enum err_code take_turns(struct by_key *keys, struct by_revision *revisio
     return code;
 }
 
+/* Fills ret. next is the highest revision that an incomplete search has not seen completely. It is
+ * left to the next page, like all below it. */
 static void take_result(const struct search *search, kv_rev next, struct history_result *ret)
 {
     const struct latest *latest = &search->latest;

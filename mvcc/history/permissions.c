@@ -86,7 +86,9 @@ static void add_change(struct search *search, struct bytes before, struct bytes 
     search->name->permission_changes = change;
 }
 
-/* A file that gets its first record after its creation had the default permissions. */
+/* Adds the change between two consecutive versions of the record, if it matters (permissions.h). A
+ * record that was written together with the file's creation is no change. A file that gets its
+ * first record later had the default permissions. */
 static enum err_code compare_records(struct search *search, const struct record *older,
                                      const struct record *newer)
 {

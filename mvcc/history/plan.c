@@ -1,3 +1,14 @@
+/* A restore is planned in these stages:
+ *
+ *   1. Compare the current tree with the source, and make a step of each difference (gather_all).
+ *   2. Keep the folders above keys that are skipped because they have a lease.
+ *   3. Decide for each file whether it is changed in place or created again. The names of a file
+ *      with hard links are decided together, as a *group* (decide_groups).
+ *   4. Drop the steps that change nothing, sort the others, and check the limits (finish).
+ *
+ * A pin compares the source with an empty tree, and skips stages 2 and 3. A publish takes its
+ * steps from the client's edits (edits.h). In each pair, "before" is the current state, and "after"
+ * the one to write. */
 #include "mvcc/history/plan.h"
 
 #include <inttypes.h>
@@ -170,6 +181,8 @@ struct gatherer {
     bool has_links;
 };
 
+/* Returns false if the plan has too many steps. If the change sets new times anyway, a file that
+ * differs only in its modification time needs no step. */
 static bool add_step(struct gatherer *gatherer, const struct tree_pair *pair)
 {
     struct arena *arena = gatherer->source->arena;
@@ -238,7 +251,9 @@ enum err_code plan_too_many_keys(const struct history_source *source)
                    source->settings.rename_keys_max);
 }
 
-/* Hard links are decided by all names of a file, so a restore that meets one looks again. */
+/* Fills the steps of ret. Hard links are decided by all names of a file, also by those that are
+ * equal. So if a restore meets one, it compares the trees again, and includes those names.
+ * has_parents: the folders above the scope are added if they are missing. */
 static enum err_code gather_all(const struct history_source *source,
                                 const struct history_change *change,
                                 struct tree_comparison comparison, bool has_parents,
@@ -338,6 +353,8 @@ static void decide_group(struct plan_step **steps, uint32_t size)
         is_same_file &= steps[i]->current_names == size &&
                         current_group(&steps[i]->pair) == current_group(&steps[0]->pair);
     }
+    /* The file is changed in place only if the same names form one file now, and if the change
+     * would not also reach a name that the plan does not have. */
     bool has_other_names = current->state.meta.links > size;
     bool is_in_place = is_same_file && !(aspects & (HISTORY_EXISTENCE | HISTORY_TYPE)) &&
                        (!aspects || !has_other_names);
@@ -380,6 +397,7 @@ static void drop_equal(struct plan *plan)
     plan->count = differing ? kept : 0;
 }
 
+/* The key counts twice: once for the value, and once for the record. */
 uint64_t plan_path_bytes(struct bytes key, bool exists)
 {
     return 2 * (key.size + KEY_PREFIX_GUESS) + (exists ? RECORD_SIZE_GUESS : 0);

@@ -136,6 +136,8 @@ static void page_grow(struct page *page)
     result->differences = grown;
 }
 
+/* A key that is both a file and a folder has two differences. They stay in one page, because the
+ * next page begins after a key. So a page can have limit + 1 of them. */
 static bool page_add(struct tree_visitor *visitor, const struct tree_pair *pair)
 {
     struct page *page = container_of(visitor, struct page, visitor);

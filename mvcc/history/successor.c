@@ -151,8 +151,10 @@ static enum err_code follow_renames(const struct history_source *source, struct 
     }
 }
 
-/* Leaves *ret empty for the steps of an ordinary save, where the file has come from a temporary
- * name: then it is replaced and not deleted, or the next file there is renamed too. */
+/* For a file that was moved aside and then deleted, finds the name that it came from. first is the
+ * revision at which it got life's key. Leaves *ret empty for the steps of an ordinary save, where
+ * the file has come from a temporary name: then it is replaced and not deleted, or the next file
+ * there is renamed too. */
 static enum err_code find_replacement(const struct history_source *source, const struct life *life,
                                       kv_rev first, struct bytes *ret)
 {
@@ -206,7 +208,9 @@ static struct bytes original_name(struct bytes name)
     return BYTES_EMPTY;
 }
 
-/* The swap file of a hidden file has no second dot. */
+/* Finds the key that a backup or swap file is named after. ".a.swp" can belong to "a" or to ".a",
+ * because the swap file of a hidden file gets no second dot. It is ".a" if the store has no version
+ * of "a". */
 static enum err_code find_original(const struct history_source *source,
                                    const struct kv_lookup *lookup, struct bytes *ret)
 {

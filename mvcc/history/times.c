@@ -56,7 +56,8 @@ static kv_rev interpolate(const struct search *search)
     return search->low.revision + (step < 1 ? 1 : step >= width ? width - 1 : step);
 }
 
-/* Every third probe bisects, so a bad distribution of times costs at most three times as much. */
+/* The first probe tries the newest revision. After it, every third probe bisects, so a bad
+ * distribution of times costs at most three times as much. */
 static enum err_code narrow(const struct history_source *source, struct search *search)
 {
     enum err_code code = ERR_OK;

@@ -1,3 +1,14 @@
+/* undo_plan works in these stages (undo.h has the rules):
+ *
+ *   1. List the *touches*: which of the revisions has changed which selected file or folder.
+ *   2. Reverse the renames if possible (undo_moves.c), and drop the touches that this undoes.
+ *   3. For each remaining path, merge base, result and current state into a step or an obstacle.
+ *   4. Check that the steps fit the tree: deleted folders become empty, and created files have
+ *      their parents and a free name.
+ *   5. Decide about hard links (undo_links.c).
+ *
+ * Editors' swap files get special treatment: they are never brought back, cause no overlap, and are
+ * deleted with their folder. */
 #include "mvcc/history/undo.h"
 
 #include <inttypes.h>
@@ -22,7 +33,7 @@ struct touch {
     struct bytes key;
     bool is_directory;
     kv_rev revision;
-    bool is_of_rename; /* the revision has noted one */
+    bool is_of_rename; /* the note of the revision has a rename of selected names */
 };
 
 struct undo {
@@ -32,7 +43,7 @@ struct undo {
     struct plan_paths paths;
     kv_rev first;       /* of all revisions */
     struct buf touches; /* of struct touch */
-    struct buf renames; /* of struct undo_rename: those with a selected name */
+    struct buf renames; /* of struct undo_rename: those with both names selected */
     struct buf
         replaced; /* of struct bytes: files that return once the moves have freed their names */
     struct buf leftovers;  /* of struct plan_step *: they delete swap files with their folders */
@@ -43,6 +54,8 @@ struct undo {
 
 /* ---- what the revisions have touched ---- */
 
+/* Returns true if the undo covers a path: it is in the scope, or in undo->paths. An entry there
+ * with is_directory selects only that folder, and any other entry the whole tree at its key. */
 static bool is_selected(const struct undo *undo, const struct touch *touch)
 {
     if (history_scope_contains(&undo->scope, touch->key))
@@ -216,7 +229,7 @@ static enum err_code plan_renames(struct undo *undo)
 
 /* ---- one file or folder ---- */
 
-/* One that the user has named is an ordinary file. */
+/* Returns true for an editor's swap file, unless the user has named it in the command. */
 static bool is_swap_file(const struct undo *undo, const struct tree_pair *pair)
 {
     return !pair->is_directory && history_is_swap_file(pair->key) &&
@@ -298,7 +311,9 @@ static enum err_code find_interruption(const struct undo *undo, const struct tou
     return code;
 }
 
-/* A folder without a record comes and goes with its keys, also before its own first touch. */
+/* Reads the state of path before first, the revision of its first touch. A folder without a record
+ * exists only through the keys below it, which earlier revisions of the undo may have created or
+ * deleted. So it is read before all of the revisions. */
 static enum err_code read_base(const struct undo *undo, const struct touch *path, kv_rev first,
                                struct tree_side *ret)
 {
@@ -329,7 +344,8 @@ static enum err_code read_states(const struct undo *undo, kv_rev first, struct s
     return code || !is_written ? code : side_at(undo, path, path->revision, &states->result);
 }
 
-/* Returns the aspects of each part of a file that has one of aspects. */
+/* Widens aspects to the parts that are merged as a whole: the content, and the attributes. One of
+ * WHOLE affects both. */
 static unsigned parts_of(unsigned aspects)
 {
     if (aspects & WHOLE)
@@ -373,7 +389,15 @@ static enum err_code add_step(struct undo *undo, const struct tree_pair *pair,
                                                              : ERR_OK;
 }
 
-/* Sets *ret_obstacle, or else pair->after and pair->aspects, which are 0 if nothing is to do. */
+/* Sets *ret_obstacle, or else pair->after and pair->aspects, which are 0 if nothing is to do. It
+ * compares three sets of aspects:
+ *
+ *     own         from base to result: what the revisions have changed
+ *     others      from result to current: what was changed since
+ *     remaining   from current to base: what still differs
+ *
+ * The parts with own changes go back to the base. It is an overlap if others have changed such a
+ * part too, unless it equals the base again. */
 static enum err_code decide(const struct undo *undo, const struct states *states,
                             struct tree_pair *pair, enum history_obstacle *ret_obstacle)
 {
@@ -517,7 +541,8 @@ static int by_step_path(const void *left, const void *right)
     return order ? order : a->after.state.exists - b->after.state.exists;
 }
 
-/* A deletion replaces another step of the same file. */
+/* Adds the deletions of swap files to the steps, in the order of keys. If such a file has a step
+ * already, the deletion sorts first and replaces it. */
 static void merge_leftovers(struct undo *undo)
 {
     struct plan *plan = undo->plan;
@@ -550,6 +575,7 @@ static bool check_remainder(struct tree_visitor *visitor, const struct tree_pair
     return check->found < HISTORY_PAGE_MAX;
 }
 
+/* Reports all that would stay below the folder at key as in the way, except for swap files. */
 static enum err_code check_emptied(struct undo *undo, struct bytes key)
 {
     struct history_scope parent = history_parent_of(key);

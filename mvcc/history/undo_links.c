@@ -90,6 +90,8 @@ static bool has_several_values(struct group group)
     return false;
 }
 
+/* Decides about names that are created again. They join their old file if it survives, and else
+ * form a new one. All of them must get the same state, or it is an overlap. */
 static enum err_code decide_returning(const struct history_source *source, struct plan *plan,
                                       struct group group)
 {

@@ -8,7 +8,7 @@
 #define LOOK_BACK_MAX 64 /* moves among which a rename may continue one */
 
 struct move {
-    struct bytes origin, place; /* its name before the revisions, and after them */
+    struct bytes origin, place; /* its name before the revisions; its name after them */
     kv_rev first;               /* the revision of its first rename */
     kv_rev last;
     struct tree_side current;
@@ -53,6 +53,7 @@ static size_t look_back(const struct moves *moves)
     return moves->count > LOOK_BACK_MAX ? moves->count - LOOK_BACK_MAX : 0;
 }
 
+/* Returns the move that has led to key, or else begins a new one there. */
 static struct move *move_at(struct moves *moves, struct bytes key, kv_rev revision)
 {
     for (size_t i = look_back(moves); i < moves->count; i++)
@@ -62,6 +63,9 @@ static struct move *move_at(struct moves *moves, struct bytes key, kv_rev revisi
     return &moves->items[moves->count++];
 }
 
+/* Extends the moves by one rename. Its target was free if it is an exchange, or if the same
+ * revision has moved that name away; otherwise the store shows whether it has replaced something.
+ * If a file has replaced another and is renamed again, the moves are not reversed. */
 static enum err_code join(struct moves *moves, const struct undo_rename *noted)
 {
     const struct note_rename *rename = &noted->rename;
@@ -179,8 +183,9 @@ static enum err_code check_replacement(struct moves *moves, const struct move *m
     return code ? code : require_equal(moves, move->origin, base, move->place, &move->current);
 }
 
-/* The undo of a replacement renames one file and creates another. Its reverse replaces that again,
- * if it is unchanged. */
+/* Handles a move whose revision has also created a file at the origin. The undo of a replacement
+ * does that: it renames one file and creates another. Reversing the move then replaces the created
+ * file, which must be unchanged. */
 static enum err_code check_refill(struct moves *moves, struct move *move)
 {
     struct tree_side then, now;
@@ -238,6 +243,13 @@ static void add(struct plan *plan, struct move *move, bool is_exchange)
                                     .after = move->current.state};
 }
 
+/* Lists the reverse moves so that each finds its origin free. The *blocker* of a move is the one
+ * that now occupies its origin. There are three cases:
+ *
+ *   - It blocks itself: it has come back to its name, and nothing is to do.
+ *   - It has no blocker: it goes first, and frees the name that the next one of its chain needs.
+ *   - Two block each other: they become one exchange.
+ */
 static void order(struct moves *moves, struct plan *plan)
 {
     plan->moves = ARENA_NEW_ARRAY(moves->source->arena, struct history_difference, moves->count);
