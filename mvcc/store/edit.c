@@ -26,6 +26,8 @@ static struct bytes take_buf(struct arena *arena, struct buf *buf)
 
 /* ---- checking ---- */
 
+/* Reads the list that the patch applies to. If the base is a plain value, the edit must name
+ * value_id: the value becomes that chunk, and counts as a list of one extent. */
 static enum err_code read_base(struct txn *txn, struct edit_plan *plan, struct large_list *ret,
                                struct err *err)
 {
@@ -95,6 +97,7 @@ static enum err_code choose_form(struct txn *txn, struct edit_plan *plan, struct
     if (list.size <= WHOLE_LIST_MAX || base.size <= WHOLE_LIST_MAX)
         return ERR_OK;
     piece_patch_make(base, list, &patch);
+    /* That is, the patch has at most sqrt(PATCH_FACTOR * list.size) bytes (edit.h). */
     if ((uint64_t)patch.size * patch.size <= (uint64_t)PATCH_FACTOR * list.size) {
         if (!old->base_id)
             code = choose_base_id(txn, &plan->new_base_id, err);

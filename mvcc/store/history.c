@@ -51,6 +51,8 @@ enum err_code history_load(struct store *store, struct err *err)
 
 /* ---- applying ---- */
 
+/* Skips count revisions, as the restore of a backup does, and records the *gap*: the revision
+ * before it and the one at its end, 8 bytes each. */
 void history_skip(struct store *store, kv_rev count)
 {
     buf_append_le64(&store->gaps, (uint64_t)store->state.revision);
@@ -82,6 +84,7 @@ struct quota_usage history_usage(const struct store *store)
 
 /* ---- reading; any thread ---- */
 
+/* Finds the first gap that ends above the floor; zeros if there is none. */
 static void gap_find(struct store *store, struct store_history *history)
 {
     pthread_mutex_lock(&store->lock);

@@ -1,5 +1,5 @@
-/* The cluster's level stands in the membership, which the store keeps for the core
- * (schema/member.proto). The rest of that row is none of the store's business. */
+/* Reads the cluster's feature level from the membership, which the store keeps for Raft
+ * (schema/member.proto). The store interprets no other field of that row. */
 #include "mvcc/store/store_internal.h"
 #include "proto/base/wire.h"
 
@@ -14,7 +14,8 @@ unsigned level_of(struct bytes configuration)
     return level;
 }
 
-/* The row stands since the store was made; only its format changes. */
+/* Updates the format number, with which the identity row begins. That row exists since the store
+ * was created. */
 static enum err_code format_put(struct store *store, struct err *err)
 {
     struct bytes row;

@@ -194,6 +194,7 @@ enum err_code links_record_changed(struct txn *txn, struct bytes key, const stru
     return ERR_OK;
 }
 
+/* Makes key a file of its own, with a new id. The other names keep the old file. */
 static enum err_code detach(struct txn *txn, struct bytes key, struct err *err)
 {
     struct name name = {.key = key};
@@ -234,6 +235,8 @@ static enum err_code names_list_all(struct txn *txn, uint64_t file_id, struct na
     return code;
 }
 
+/* Each of the count names adds the shared value to the live bytes. This subtracts it again for all
+ * but one, and stores that correction, so that the next change can take it back. */
 static enum err_code count_once(struct txn *txn, uint64_t file_id, const struct name *source,
                                 uint32_t count, struct err *err)
 {
@@ -248,6 +251,8 @@ static enum err_code count_once(struct txn *txn, uint64_t file_id, const struct 
     return ERR_OK;
 }
 
+/* Copies the value and the record from the name that was changed last to all others. If that name
+ * is gone, the first one is the source. */
 static enum err_code settle(struct txn *txn, const struct touched *file, struct err *err)
 {
     struct name *names = NULL;
@@ -302,6 +307,8 @@ enum err_code links_validate(struct txn *txn, const struct kv_rename *link, uint
     if (meta.links >= LINKS_MAX)
         return err_set(err, ERR_TOO_WIDE, "the file has reached the limit of %d hard links",
                        LINKS_MAX);
+    /* The link count changes, so each name gets a new record. The value is copied only if it is
+     * inline. */
     *ret_bytes = (meta.links + 2) * (sizeof KV_META_PREFIX + link->to.size + from.record.size) +
                  VALUE_INLINE_MAX;
     return ERR_OK;

@@ -10,7 +10,7 @@
  *     lease               its renewal and its end: write to all its keys
  *     compaction, alarm   the role root
  *
- * Both ways of a txn count, on all levels, whichever is taken.
+ * Both branches of a txn are checked, also in nested ones, whichever is taken.
  */
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/store_internal.h"

@@ -184,6 +184,7 @@ static enum err_code piece_head(struct txn *txn, struct bytes key, struct head *
                : code;
 }
 
+/* Adds an owner to a piece. The first one publishes it, by putting it again without its lease. */
 static enum err_code own(struct txn *txn, uint64_t id, struct err *err)
 {
     struct bytes key = piece_key(id, &txn->arena);
@@ -279,6 +280,8 @@ enum err_code pieces_settle(struct txn *txn, struct err *err)
     return ERR_OK;
 }
 
+/* Lists all live pieces without an owner as orphans. KV_PIN_BASE - 1 is the highest ordinary
+ * revision, so this also sees pieces that were written ahead of their revision. */
 static enum err_code find_unowned(struct txn *txn, struct err *err)
 {
     struct index_cursor cursor;

@@ -121,6 +121,7 @@ enum err_code pin_release(struct txn *txn, const struct history_source *source,
         return code;
     txn_note(txn, &(struct note){.action = HISTORY_UNPIN, .pin = change->name});
     struct bytes marker = key_of(txn, pin_marker_append, pin.revision - KV_PIN_BASE);
+    /* The copies are below marker + "/", and "0" is the character after "/". */
     struct kv_delete copies = {.key = marker,
                                .range_end = name_joined(&txn->arena, marker, BYTES_LITERAL("0"))};
     struct kv_delete name = {.key = pin_name_key(&change->scope, change->name, &txn->arena)};

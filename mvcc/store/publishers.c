@@ -73,6 +73,7 @@ static enum err_code check_unused(struct txn *txn, struct bytes key, struct err 
                : err_set(err, ERR_EXISTS, "the piece exists");
 }
 
+/* Allows only plain puts of new pieces, with ids and a lease that belong to the credential. */
 static enum err_code check_staging(struct txn *txn, const struct kv_txn *request, struct err *err)
 {
     enum err_code code = ERR_OK;
@@ -92,6 +93,8 @@ static enum err_code check_staging(struct txn *txn, const struct kv_txn *request
     return code;
 }
 
+/* Allows a publish within the prefix. A restore or an unguard must name one of the credential's own
+ * changes in unchanged_since, and the restore must go back to the state before it. */
 static enum err_code check_change(const struct txn_publisher *publisher,
                                   const struct history_change *change, struct err *err)
 {
@@ -177,7 +180,9 @@ static bool have_same_owner(const struct meta *left, const struct meta *right)
            (!left->has_owner || (left->uid == right->uid && left->gid == right->gid));
 }
 
-/* Without an owner a file would belong to the user of each mount, so it gets the nearest one. */
+/* Returns false unless the user and the group of a new file or folder each belong to a folder above
+ * it. Without an owner it would belong to the user of each mount, so it gets the owner of the
+ * nearest folder. */
 static bool inherit_owner(const struct ancestry *ancestry, struct meta *meta)
 {
     size_t count;
@@ -208,7 +213,8 @@ static uint32_t inherited_bits(const struct ancestry *ancestry, const struct met
     return meta->type == META_DIRECTORY && count ? set_id_bits(&folders[0]) & S_ISGID : 0;
 }
 
-/* An ACL is a permission like the mode, with which it changes. */
+/* Allows an extended attribute that the file has already, and any ACL: that is a permission like
+ * the mode, and changes with it. before is NULL for a new file. */
 static bool may_have_xattr(const struct meta *before, const struct meta_xattr *xattr)
 {
     for (size_t i = 0; before && i < before->xattr_count; i++)
@@ -276,7 +282,8 @@ bool publishers_is_repeated(const struct txn *txn)
     return receipts_find(txn->publisher->receipts, txn->publisher->claim.token) != 0;
 }
 
-/* A new folder would hide the file. */
+/* Returns EXISTS if a file has the name of the prefix's folder, because a new folder would hide
+ * it. */
 static enum err_code check_root(const struct history_source *source,
                                 const struct publisher *publisher)
 {

@@ -25,9 +25,9 @@
 
 /* The publisher of an entry. It lives in the txn's arena. */
 struct txn_publisher {
-    struct kv_publisher claim;
-    struct publisher record;
-    struct bytes receipts;
+    struct kv_publisher claim; /* from the entry: the id, and the token of this change */
+    struct publisher record;   /* the stored credential */
+    struct bytes receipts;     /* token and revision of each of its recent changes */
 };
 
 /* Does nothing for an entry without a publisher. Otherwise it sets txn->publisher, makes txn

@@ -14,10 +14,10 @@
 
 #define RECLAIM_LEAST (64 * MIB) /* less is not worth a pass */
 #define RECLAIM_PIECE (64 * MIB) /* of tables in one step: LevelDB does nothing else meanwhile */
-#define RECLAIM_SHORT_PARTS 16   /* while the disk is short of space, one of them is enough */
+#define RECLAIM_SHORT_PARTS 16   /* divides the threshold while the disk is short of space */
 
 #define PACK_SIZE_MIN (64 * KIB) /* less is not worth the flushes */
-#define PACK_PARTS 8 /* a pack rewrites all tables, so one of so many parts must be unpacked */
+#define PACK_PARTS 8             /* a pack rewrites all tables, so it waits until 1/8 is unpacked */
 #define ROWS_BEGIN BYTES_LITERAL("\x01")
 #define ROWS_END BYTES_LITERAL("\xff")
 

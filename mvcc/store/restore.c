@@ -25,7 +25,8 @@ enum err_code plan_admit(struct txn *txn, enum history_action action, const stru
                        uses_reserve, err);
 }
 
-/* Like plan_admit, but the quota never refuses a rollback (quota.h). */
+/* Like plan_admit, but the quota never refuses a rollback (quota.h), which is the change with
+ * has_new_times. */
 static enum err_code admit_change(struct txn *txn, const struct history_change *change,
                                   const struct plan *plan, struct err *err)
 {
@@ -66,6 +67,8 @@ static enum err_code delete_current(struct txn *txn, const struct tree_pair *pai
     return code;
 }
 
+/* Puts the value. It keeps the lease that it had in the source only if that lease still exists and
+ * has no owner, such as a mount. */
 static enum err_code put_content(struct txn *txn, const struct plan_step *step, struct err *err)
 {
     int64_t lease = step->pair.after.value.lease;
@@ -110,6 +113,8 @@ static enum err_code put_file(struct txn *txn, const struct plan_step *step, boo
     return code ? code : rename_record_put(txn, record_key_of(txn, pair), &meta, err);
 }
 
+/* Writes the record of a folder. It gets the attributes of the source, but keeps its current
+ * times. */
 static enum err_code put_folder(struct txn *txn, const struct plan_step *step, struct err *err)
 {
     const struct tree_pair *pair = &step->pair;
@@ -128,6 +133,9 @@ static enum err_code put_folder(struct txn *txn, const struct plan_step *step, s
     return rename_record_put(txn, record_key_of(txn, pair), &meta, err);
 }
 
+/* Writes the steps in three passes. It deletes what is not changed in place, in reverse order, so
+ * the content of a folder comes before the folder. Then it puts the new states, and last passes new
+ * values on to other hard links. */
 static enum err_code write_plan(struct txn *txn, const struct history_change *change,
                                 const struct plan *plan, struct err *err)
 {

@@ -39,7 +39,9 @@ enum err_code rollback_guards_check(struct txn *txn, const struct history_change
                    change->unchanged_since);
 }
 
-/* A rollback writes any attributes, so a credential must not reach back past another's change. */
+/* Decides whether the new guard takes over the base of the earlier one, so that a rollback undoes
+ * both publishes. A rollback writes any attributes, so a credential may do this only if nobody has
+ * changed the folder in between. */
 static enum err_code may_continue(struct txn *txn, const struct history_source *source,
                                   const struct history_change *change, const struct stored *earlier,
                                   bool *ret)

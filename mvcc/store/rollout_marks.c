@@ -59,6 +59,8 @@ static enum err_code put_mark(struct txn *txn, struct bytes folder, struct err *
     return code;
 }
 
+/* Records this revision as an edit of folder if it changes a file, or is a command with an action,
+ * such as an undo. Any other change only creates the key if that is missing. */
 static enum err_code put_edits(struct txn *txn, struct bytes folder, bool has_file, struct err *err)
 {
     struct bytes key = name_joined(&txn->arena, BYTES_LITERAL(ROLLOUT_EDITS_PREFIX), folder);
@@ -89,7 +91,9 @@ static bool has_kind(const struct txn *txn, size_t place, enum rollout_mark_kind
     return txn->marks.bits[kind][place / 64] >> place % 64 & 1;
 }
 
-/* A change of a transient file may also write its own record, and that of its folder. */
+/* Marks the folder if txn has changed it. A change of a transient file may also write its own
+ * record and that of its folder, so records count as files only if no transient file has
+ * changed. */
 static enum err_code settle_folder(struct txn *txn, struct bytes folder, size_t place,
                                    struct err *err)
 {

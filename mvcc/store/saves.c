@@ -16,6 +16,8 @@ bool store_key_holds_saves(struct bytes key)
            bytes_starts_with(key, BYTES_LITERAL(KV_CONFIG_PREFIX));
 }
 
+/* The deletion of a key with a lease is no save, because the lease may just have ended. A version
+ * that cannot be read counts as one without a lease. */
 static bool is_save(const struct view *view, const struct change_row *row, struct arena *arena)
 {
     struct head previous;
@@ -55,5 +57,6 @@ bool store_has_saves_after(struct store *store, kv_rev revision, kv_time time)
     change_cursor_release(&cursor);
     arena_release(&arena);
     view_release(&view);
+    /* Only the end of the changes proves that there is no save; an error or the limit does not. */
     return code != ERR_NOT_FOUND;
 }

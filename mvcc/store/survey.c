@@ -12,7 +12,8 @@
 
 static_assert(FINDING_ROW_SIZE == VALUE_ROW_SIZE, "a finding names a value row");
 
-/* Its rows may be outdated where a newer table is damaged, so they only tell what to look up. */
+/* Returns an iterator that skips damaged tables. Its rows may be outdated where a newer table is
+ * damaged, so they only tell what to look up. */
 static struct backend_iterator *open_rows(const struct view *view, struct bytes first)
 {
     struct backend_iterator *rows = view->backend->ops->iterator_new(view->backend, view->snapshot);
