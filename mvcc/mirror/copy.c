@@ -1,3 +1,12 @@
+/* Writes the items of a feed (proto/feed.h) into a store.
+ *
+ * copy_apply validates each item and collects it in *pending*. At END, write_pending writes them
+ * all in one batch, so readers see a revision completely or not at all. A seed has no readers yet,
+ * and is written whenever enough is pending. Pieces are too large to collect, so each is written at
+ * once, *ahead* of the revision whose list will refer to it.
+ *
+ * Every batch also stores the *label* (copy.h), which says what the copy contains. While
+ * label.is_complete is false, the copy is still being seeded. */
 #include "mvcc/mirror/copy.h"
 
 #include <inttypes.h>
@@ -38,7 +47,7 @@ struct copy {
     struct store *store;
     struct copy_label label;
     struct buf prefix;
-    int64_t next_sub;
+    int64_t next_sub; /* the next sub-revision for a piece, or for a key of the seed */
     bool keeps_piece_ids, keeps_history;
     bool has_pieces_ahead;   /* of a revision that has not ended */
     struct feed_point point; /* of the unfinished seed or revision; zeros: none */
@@ -117,7 +126,8 @@ static enum err_code label_load(struct copy *copy, struct err *err)
 
 /* ---- batches ---- */
 
-/* Ends the open batch, which went as code says, with label. A batch counts as a log entry. */
+/* Ends the open batch. If code is an error, it drops the batch, and the store takes no more writes.
+ * Otherwise it writes the batch with label. A batch counts as one applied log entry. */
 static enum err_code commit(struct copy *copy, const struct copy_label *label, enum err_code code,
                             struct err *err)
 {
@@ -166,7 +176,8 @@ static enum err_code txn_finish(struct txn *txn, enum err_code code, struct err 
 
 /* ---- pieces ---- */
 
-/* Each extent of the source is a whole piece here. */
+/* Each extent of the source is a whole piece here, whose id is a hash of the extent. It is never 0,
+ * which means a hole. */
 static uint64_t id_of_extent(const struct piece_extent *extent)
 {
     uint64_t id = hash_u64(hash_u64(hash_u64(extent->id) + extent->offset) + extent->size);
@@ -242,6 +253,8 @@ static enum err_code translate_list(const struct copy *copy, struct bytes list, 
     return piece_list_size(list) ? ERR_OK : invalid(err, "a malformed list of pieces");
 }
 
+/* Writes a plain value ahead as pieces, so that it need not stay in memory, and appends their list.
+ * The value gets a made-up id for id_of_extent, which "| 1" keeps from being 0. */
 static enum err_code write_as_pieces(struct copy *copy, const struct feed_item *put,
                                      struct buf *ret_list, struct err *err)
 {
@@ -292,6 +305,8 @@ static enum err_code describe_value(struct txn *txn, const struct feed_item *put
     return code;
 }
 
+/* Writes a version with the source's revisions. If the key has begun a new life there, its old
+ * version is deleted first. */
 static enum err_code write_put(struct txn *txn, const struct feed_item *put, struct err *err)
 {
     struct head room, head = {.create_revision = put->created.revision,
@@ -333,6 +348,7 @@ static enum err_code write_item(struct txn *txn, const struct feed_item *item, s
     return old ? txn_delete_key(txn, item->key, old, false, err) : code;
 }
 
+/* Makes txn write at another revision. The items of a seed or jump each keep their own. */
 static void txn_move(struct txn *txn, struct feed_point point)
 {
     txn->sub = point.revision == txn->main ? txn->sub : 0;
@@ -340,6 +356,8 @@ static void txn_move(struct txn *txn, struct feed_point point)
     txn->time = point.time;
 }
 
+/* Compacts the copy at the end of a jump. The revisions within it have only some of their changes,
+ * so nobody may read them. */
 static enum err_code hide_jump(struct copy *copy, struct err *err)
 {
     copy->store->state.revision = copy->point.revision;
@@ -434,6 +452,8 @@ static bool is_change_of_jump(const struct copy *copy, const struct feed_item *i
     return copy_is_in_jump(copy) && (item->kind == FEED_PUT || item->kind == FEED_DELETE);
 }
 
+/* Returns true if item may come next by the grammar of the feed, and is within the prefix. The
+ * changes of a jump must come in the order of their revisions. */
 static bool is_expected(const struct copy *copy, const struct feed_item *item)
 {
     bool is_seed = !copy->label.is_complete;

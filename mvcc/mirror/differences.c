@@ -1,3 +1,6 @@
+/* One comparison serves all functions but differences_contradict. It walks the keys of both states
+ * in step, or only the keys that have changed if pair->since is set, and calls a visitor for each
+ * stored key whose versions differ. The sections after it have the visitors. */
 #include "mvcc/mirror/differences.h"
 
 #include <stdlib.h>
@@ -32,6 +35,8 @@ struct comparison {
     struct err *err;
 };
 
+/* Compares the lower of the two current keys, and moves past it. One revision with two different
+ * times proves that the histories differ; from then on, every key counts as changed. */
 static enum err_code step(struct comparison *comparison)
 {
     struct index_cursor *before = &comparison->before.keys, *after = &comparison->after.keys;
@@ -128,8 +133,8 @@ struct telling {
     struct buf notes;
 };
 
-/* A folder that was removed and made again stays, for the sake of mounts and working directories.
- */
+/* Notes the event for one stored key. A folder that was removed and made again is not reported as a
+ * new name, so that mounts on it and working directories in it stay valid. */
 static enum err_code note_change(struct comparison *comparison, struct bytes stored,
                                  const struct head *old, const struct head *now)
 {
@@ -172,7 +177,8 @@ static int by_path(const void *left, const void *right)
     return (int)(b->changes & KV_CHANGED_VALUE) - (int)(a->changes & KV_CHANGED_VALUE);
 }
 
-/* Leaves the names that changed shares with previous to that one. */
+/* changed->top is the size of the highest name on the path that has come or gone. This moves it
+ * below the folders that the key shares with previous, whose event has reported those already. */
 static void lower_top(struct kv_changed *changed, struct bytes previous)
 {
     struct bytes key = changed->key;

@@ -43,6 +43,7 @@ static enum err_code apply_page(const struct transfer *transfer, struct bytes pa
     return code;
 }
 
+/* Reads a seed from one copy as a member would, applies it to the other, and makes that durable. */
 static enum err_code run_transfer(const struct transfer *transfer, struct err *err)
 {
     struct feed_query feed = {.prefix = copy_label(transfer->from)->source.prefix,
@@ -76,7 +77,8 @@ static struct fallback_span span_of(const struct copy *copy)
     return (struct fallback_span){seeded < revision ? seeded : revision, revision};
 }
 
-/* A clone counts as a copy too: it keeps the tables that the original replaces. */
+/* Requires space for the fallback and for the return that is built from it. A clone shares its
+ * files at first, but counts in full: it keeps the tables that the original replaces. */
 static enum err_code check_space(struct mirror_slots *slots, struct copy *copy, struct err *err)
 {
     struct store_history history;
