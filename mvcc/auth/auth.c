@@ -134,6 +134,8 @@ static struct edit edit_begin(struct auth *auth, struct batch *batch)
     return (struct edit){auth, auth->current, batch};
 }
 
+/* Adds a written row to the hash for auth_fold. "| 1" keeps it from being 0, which means no
+ * rows. */
 static void fold_row(struct auth *auth, struct bytes key, struct bytes value)
 {
     auth->fold = hash_bytes(hash_bytes(auth->fold, key), value) | 1;
@@ -145,7 +147,7 @@ static void row_key(const char *prefix, struct bytes name, struct buf *ret)
     buf_append(ret, name);
 }
 
-/* value NULL: the row goes. */
+/* Writes a row, or deletes it if value is NULL. */
 static void row_write(struct edit *edit, const char *prefix, struct bytes name,
                       const struct buf *value)
 {
@@ -167,7 +169,8 @@ static void state_write(struct edit *edit)
     buf_release(&row);
 }
 
-/* Ends a change: those who were somebody before may have to show it again. */
+/* Ends a change, and advances the revision of the users and roles, with which credentials are
+ * compared. */
 static enum auth_refusal changed(struct edit *edit)
 {
     edit->table->revision++;
@@ -267,7 +270,8 @@ static enum auth_refusal user_delete(struct auth *auth, struct batch *batch,
     return changed(&edit);
 }
 
-/* Who has a certificate alone gets no password this way. */
+/* A user who was created without a password logs in only by certificate, and gets none here. The
+ * new value of since ends the user's earlier credentials. */
 static enum auth_refusal user_password(struct auth *auth, struct batch *batch,
                                        const struct auth_change *change)
 {
@@ -387,8 +391,8 @@ static bool is_interval(const struct auth_permission *permission)
                                     bytes_compare(permission->key, permission->range_end) < 0);
 }
 
-/* Writes the role with one permission more, in its place, or in place of one for the same interval;
- * or without it. */
+/* Writes the role without its permission for the interval of one. With adds, one takes that place,
+ * and the permissions stay sorted. */
 static void permissions_write(struct edit *edit, const struct auth_role *role,
                               const struct auth_permission *one, bool adds)
 {
@@ -447,7 +451,7 @@ static enum auth_refusal role_revoke(struct auth *auth, struct batch *batch,
 
 /* ---- any change ---- */
 
-/* Nothing is stored: each member keeps tokens in its memory (store_result). */
+/* Validates a login. Nothing is stored: each member keeps tokens in its memory (store_result). */
 static enum auth_refusal token(const struct auth *auth, const struct auth_client *client,
                                const struct auth_change *change)
 {

@@ -33,15 +33,17 @@ void auth_free(struct auth *auth);
 enum err_code auth_load(struct auth *auth, const struct view *view, struct err *err) MUST_USE;
 /* The writer's table; until the next change. */
 const struct auth_table *auth_current(const struct auth *auth);
-/* Applies a change. client NULL: the host of a member asks. What is refused has changed nothing. */
+/* Applies a change. client is NULL if the request comes from a member's own host, which needs no
+ * permission. A refused change has no effect. */
 enum auth_refusal auth_apply(struct auth *auth, struct batch *batch,
                              const struct auth_client *client, const struct auth_change *change);
 /* Advances the revision by count, so that later changes invalidate the tokens of the cluster that
  * this one replaces. */
 void auth_skip(struct auth *auth, struct batch *batch, uint64_t count);
-/* Goes on from hash with the rows that were written since the last call; without any, it stays. */
+/* Returns hash combined with the rows that were written since the last call, or hash itself if
+ * there were none. */
 uint64_t auth_fold(struct auth *auth, uint64_t hash);
-/* The batch was written. */
+/* Shows the writer's table to readers. Call it after the batch was written. */
 void auth_publish(struct auth *auth);
 
 /* The published table; a reference of the caller's. Any thread. */

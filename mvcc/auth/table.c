@@ -164,7 +164,7 @@ static const struct auth_span *span_at(const struct auth_spans *spans, struct by
     return span && (!span->to.size || bytes_compare(key, span->to) < 0) ? span : NULL;
 }
 
-/* The span of all roles together that has key, as far as one of them reaches. */
+/* Returns the span with key that reaches furthest among the user's roles; NULL if none has key. */
 static const struct auth_span *furthest_at(const struct auth_table *table,
                                            const struct auth_user *user, enum auth_right right,
                                            struct bytes key)
@@ -188,7 +188,7 @@ static bool user_may(const struct auth_table *table, const struct auth_user *use
                      enum auth_right right, struct bytes key, struct bytes range_end)
 {
     bool is_open = bytes_equal(range_end, BYTES_LITERAL("\0"));
-    /* or an interval without a key */
+    /* A single key has no range_end. An empty interval is checked like its first key. */
     bool is_point = !is_open && bytes_compare(range_end, key) <= 0;
     struct bytes at = key;
     for (;;) {

@@ -32,7 +32,7 @@ struct auth_span {
     struct bytes from, to;
 };
 
-/* In order; between two of them there is a key. */
+/* Sorted, and merged so that no two touch or overlap. */
 struct auth_spans {
     struct auth_span *items;
     size_t count;
@@ -80,21 +80,22 @@ const struct auth_user *auth_user_find(const struct auth_table *table, struct by
 const struct auth_role *auth_role_find(const struct auth_table *table, struct bytes name);
 bool auth_user_has(const struct auth_user *user, struct bytes role);
 
-/* Takes the entity into the place of one with the same name. */
+/* Adds entity and takes its reference. It replaces an entity with the same name. */
 void auth_set_put(struct auth_set *set, struct auth_entity *entity);
 void auth_set_remove(struct auth_set *set, struct bytes name);
 
 /* ---- judging ---- */
 
-/* Whether the client is who it says, while access is enabled: USER_EMPTY, OLD_REVISION, NO_USER. */
+/* Finds the client's user, and checks that its credential is still valid. Call it only while
+ * authentication is enabled. Refusals: USER_EMPTY, OLD_REVISION, NO_USER. */
 enum auth_refusal auth_identify(const struct auth_table *table, const struct auth_client *client,
                                 const struct auth_user **ret);
-/* Whether it has all these rights (bits) to the keys. range_end as in struct kv_range. USER_EMPTY,
- * OLD_REVISION, DENIED. */
+/* Checks that the client has all of rights, bits of enum auth_right, on the keys. range_end is as
+ * in struct kv_range. Refusals: USER_EMPTY, OLD_REVISION, DENIED. */
 enum auth_refusal auth_check(const struct auth_table *table, const struct auth_client *client,
                              unsigned rights, struct bytes key, struct bytes range_end);
-/* Whether it has the role root; everybody has while access is not enabled. USER_EMPTY,
- * OLD_REVISION, NO_USER, DENIED. */
+/* Checks that the client has the role root. Every client passes while authentication is disabled.
+ * Refusals: USER_EMPTY, OLD_REVISION, NO_USER, DENIED. */
 enum auth_refusal auth_check_root(const struct auth_table *table, const struct auth_client *client);
 
 #endif

@@ -59,7 +59,8 @@ struct value_files {
     bool is_folder_dirty;
     atomic_bool has_retired;
     struct list holds, retired; /* the latter by epoch */
-    uint64_t epoch;
+    uint64_t
+        epoch; /* counts retirements; a hold keeps the files with a higher epoch than its own */
     _Atomic uint64_t unreadable; /* the file that was logged last */
 };
 

@@ -392,6 +392,8 @@ static enum err_code separate(struct values *values, const struct backend_op *op
     return ERR_OK;
 }
 
+/* Syncs the values if the next write to the tables could make LevelDB write a table: its write
+ * buffer is nearly full, or a call between begin_merge and end_merge is running. */
 static enum err_code sync_if_log_may_end(struct values *values, struct err *err)
 {
     if (value_files_are_synced(values->files))
@@ -437,8 +439,9 @@ static enum err_code write_unless_failed(struct values *values, const struct bac
 
 /* ---- ending the log ---- */
 
-/* The first sync does most of the work, while the writer goes on. After a failure the log must not
- * end: the next write reports it. */
+/* Syncs all values, and makes each write sync its own until end_merge, so that the caller may end
+ * LevelDB's log. The first sync does most of the work, while the writer goes on. Returns false
+ * after a failure: the log must not end then, and the next write reports the error. */
 static bool begin_merge(struct values *values)
 {
     struct err err;
@@ -517,7 +520,7 @@ enum err_code values_move(struct values *values, const struct value_move *moves,
     return code;
 }
 
-/* An empty batch brings out an error that the attempt left behind. */
+/* try_checkpoint returns no error. Writing an empty batch reports one that it has left behind. */
 enum err_code values_make_durable(struct values *values, struct err *err)
 {
     for (int i = 0; i < DURABLE_TRIES_MAX; i++) {
@@ -553,7 +556,8 @@ static enum err_code repair(struct backend *backend, const struct backend_op *ro
     return code == ERR_BUSY ? ERR_OK : code;
 }
 
-/* LevelDB merges even a tiny new table with all of its level 1, which has up to 10 MiB. */
+/* Each checkpoint makes a table, and LevelDB merges even a tiny one with all of its level 1, which
+ * has up to 10 MiB. So the larger the tables are, the more values must be written first. */
 static bool is_checkpoint_due(struct values *values)
 {
     struct backend *tables = values->tables;

@@ -34,7 +34,7 @@
 /* Below this, a member that was low still refuses writes, and history may be deleted. */
 #define TIGHT_SPACE (2 * (uint64_t)SPACE_LOW)
 #define TIGHT_DELETED_MIN ((uint64_t)MIB)
-#define TIGHT_GARBAGE_PARTS 16 /* one of them must be garbage; this bounds the cost of copying */
+#define TIGHT_GARBAGE_PARTS 16 /* 1/16 must be garbage; this bounds the cost of copying */
 
 static const uint8_t column_bounds[] = {COLUMN_VALUE, COLUMN_VALUE + 1};
 #define COLUMN_START bytes_of(column_bounds, 1)
@@ -53,7 +53,7 @@ struct candidate {
 /* Zeroed when a pass begins. */
 struct pass {
     enum phase phase;
-    bool is_erasing;
+    bool is_erasing;         /* for values_erase_step: every file with garbage is moved */
     uint64_t first_new;      /* the files from this number on were begun during the pass */
     struct candidate *files; /* ascending */
     size_t count;
@@ -342,6 +342,8 @@ static enum err_code survey_row(struct step *step, struct bytes key, struct byte
     return ERR_OK;
 }
 
+/* A file is wanted if half of it is garbage, if an erasing pass finds any garbage in it, or if it
+ * is one of too many small files. With less garbage it may still be optional. */
 static void choose_files(struct pass *pass)
 {
     size_t small_count = 0;
@@ -435,7 +437,7 @@ static enum err_code advance(struct values *values, enum err_code code, struct e
     if (!code)
         code = collector->pass.phase == PHASE_SURVEY ? survey_step(values, &is_last, err)
                                                      : move_step(values, &is_last, err);
-    if (code == ERR_BUSY) /* values_tend asks for another pass */
+    if (code == ERR_BUSY) /* awaiting one byte makes values_tend start another pass */
         collector->space_awaited = 1;
     if (!code && is_last)
         code = finish_pass(collector, err);

@@ -1,3 +1,7 @@
+/* Compares the store with the lower revision (earlier) with the other (later). If both still have
+ * the change of earlier's last revision, that change decides. Otherwise it was compacted. Then each
+ * folder and each version of later is checked for a contradiction with earlier, and the two must
+ * also share a key. */
 #include "mvcc/home/ancestry.h"
 
 #include "mvcc/index/changes.h"
@@ -51,12 +55,20 @@ static enum ancestry forked_unless(bool agrees)
     return agrees ? ANCESTRY_PRECEDES : ANCESTRY_FORKED;
 }
 
-/* The end is the last change, not the clock of the store, which may stay ahead of all times. */
+/* Returns false if later has a revision after earlier's last one, but with an older time. The end
+ * is the last change, not the clock of the store, which may stay ahead of all times. */
 static bool fits_end(const struct side *earlier, kv_rev revision, kv_time time)
 {
     return revision <= earlier->revision || time >= earlier->change.time;
 }
 
+/* Checks one version of later against earlier. is_newest: later has no newer version of key.
+ *
+ *   - A version after earlier's end, of a key that was created before that end, needs the same
+ *     creation in earlier.
+ *   - A version up to that end must be in earlier too, with the same time, unless earlier may
+ *     have compacted it.
+ */
 static enum ancestry check_version(const struct side *earlier, struct bytes key,
                                    const struct head *head, bool is_newest)
 {

@@ -33,7 +33,8 @@ static bool is_old_in_range(const struct home_rewrite *rewrite, const struct man
            bytes_compare(table->first_key, buf_bytes(&rewrite->to)) < 0;
 }
 
-/* Sets the end of the range and the progress. Returns the size of the tables that begin in it. */
+/* Sets the end of the range and the progress. Returns the size of the tables that begin in it. The
+ * range grows to RANGE_BYTES, but never ends between two tables with the same first key. */
 static uint64_t choose_range(struct home_rewrite *rewrite, struct manifest *manifest)
 {
     uint64_t before = 0, within = 0, after = 0;

@@ -8,10 +8,15 @@
 #include "proto/base/wire.h"
 #include "proto/level.h"
 
-/* A program without generations ignores them, and drops them from the records that it changes.
- * The same holds for the mark of unfinished files. It also ignores the system keys and settings of
- * LEVEL_SAFEGUARDS, and a pending request of LEVEL_RESTARTS. LEVEL_LASTING_KEYS affects only the
- * membership, which no backup has. */
+/* Returns the feature level that a program needs to read a backup of this level. The levels after
+ * LEVEL_MOUNTS add nothing that it must understand:
+ *
+ *   - It ignores generations and the mark of unfinished files, and drops them from the records
+ *     that it changes.
+ *   - It ignores the system keys and settings of LEVEL_SAFEGUARDS, and a pending request of
+ *     LEVEL_RESTARTS.
+ *   - LEVEL_LASTING_KEYS affects only the membership, which no backup has.
+ */
 static unsigned level_to_read(unsigned level)
 {
     return level >= LEVEL_GENERATIONS && level <= LEVEL_RESTARTS ? LEVEL_MOUNTS : level;
@@ -46,6 +51,8 @@ bool restore_keeps_row(struct bytes key)
            !bytes_equal(key, BYTES_LITERAL(META_ALARM));
 }
 
+/* Gives the store its new identity. It skips revisions, and the revisions of users too, so that
+ * neither a revision nor a token of the old cluster is mistaken for one of the new. */
 static enum err_code rewrite(struct store *store, const struct store_options *options,
                              struct err *err)
 {

@@ -68,7 +68,7 @@ enum err_code room_measure(const char *folder, uint64_t *ret_total, uint64_t *re
     return ERR_OK;
 }
 
-/* A copy of the folder may have made holes of it. */
+/* Also checks the allocated blocks: in a copy of the data folder, the file may be sparse. */
 static bool reserve_is_whole(const char *path)
 {
     struct stat found;
@@ -91,7 +91,7 @@ static enum err_code reserve_allocate(const char *path, struct err *err)
     return code;
 }
 
-/* Under another name until it is whole: what a crash leaves half made goes at the next start. */
+/* Allocates the file under another name, so that the next start can delete what a crash leaves. */
 static enum err_code reserve_make(const char *folder, const char *path, struct err *err)
 {
     char *fresh = mem_xformat("%s/" ROOM_RESERVE_UNFINISHED, folder);

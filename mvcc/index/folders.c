@@ -35,6 +35,7 @@ void folder_cursor_init(struct folder_cursor *cursor, const struct view *view, s
     *cursor = (struct folder_cursor){.rows = view_iterator_new(view)};
     name_key_append(&cursor->within, (struct name_parts){prefix, BYTES_EMPTY});
     name_key_append(&cursor->key, name_parts_of(first.size ? first : prefix));
+    /* Without the terminator of the escaped directory, this also matches all folders below it. */
     cursor->within.size -= ESCAPE_END_SIZE;
     view_iterator_seek(cursor->rows, buf_bytes(&cursor->key));
 }

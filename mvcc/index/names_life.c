@@ -1,9 +1,8 @@
-/* The last state of what stood at a name: see kv_lookup.life.
+/* Finds the last state of the file or folder that had a name: see kv_lookup.life.
  *
- * A life is that of one version with a create revision and of those that follow it, up to a
- * tombstone or to a version with another create revision. Of a directory it is the life of its
- * record. The revisions at which a life goes on are one interval, so its end is found by
- * bisection. */
+ * A *life* of a key is a run of versions with the same create revision. It ends at a tombstone, or
+ * at a version with another create revision. For a directory, it is the life of its record. The
+ * revisions of a life are one interval, so its end is found by bisection. */
 #include "mvcc/index/names.h"
 #include "mvcc/index/names_internal.h"
 

@@ -375,6 +375,8 @@ void spans_offer(struct spans *spans, struct bytes from, struct bytes to, kv_rev
     struct span *span = span_at(spans, index);
     bool is_gap = !span || !span_is_before(span->from, to);
     bool is_same = !is_gap && bytes_equal(span->from, from) && bytes_equal(span->to, to);
+    /* A walk becomes a new span only if it lies wholly in a gap, and gives its rows only to a span
+     * with exactly its bounds. Any other offer is ignored. */
     if (is_gap ? takes_span(spans, at) : is_same && rows && takes_rows(spans, span, at)) {
         if (is_gap) {
             span = span_insert(spans, index, from, to);

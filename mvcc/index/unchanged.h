@@ -9,8 +9,9 @@
 /* changes looked at; with more of them, reading the range is as quick */
 #define UNCHANGED_ROWS_MAX 1024
 
-/* *ret: nothing has changed since range->known_revision, for certain. newest and floor: of the
- * view. IO, CORRUPT, BUSY. */
+/* Sets *ret to true if it is certain that no key which the range shows has changed since
+ * range->known_revision. A range that begins outside the system range does not show the keys in it
+ * (system_is_visible). newest and floor are those of the view. Errors: IO, CORRUPT, BUSY. */
 enum err_code range_is_unchanged(const struct view *view, const struct kv_range *range,
                                  kv_rev floor, kv_rev newest, struct arena *arena, bool *ret,
                                  struct err *err) MUST_USE;
