@@ -136,6 +136,7 @@ static const char *time_differs(const struct sim_model *model, const struct oper
 {
     const struct history_result *result = operation->request.history;
     const struct history_point *point = &result->points[0];
+    /* Revision 1 is the empty store, and has no time. */
     kv_rev first = result->floor > 2 ? result->floor : 2;
     kv_rev next = point->revision ? point->revision + 1 : first;
     bool is_final = point->is_final && !sim_model_was_set_back(model);

@@ -6,8 +6,9 @@
 #include "cluster/peer/pacer.h"
 #include "tests/sim/world/clients_internal.h"
 
-/* A heartbeat, and an empty append for a follower that is behind; or the responses. With reports.
- */
+/* What an idle link may carry: two messages of 200 bytes in each heartbeat period. These are a
+ * heartbeat and an empty append for a follower that is behind, or the responses, with their
+ * reports. */
 #define CHATTER_BYTES_PER_S (2 * 200 * 1000 / HEARTBEAT_DEFAULT_MS)
 #define REQUEST_REST_BYTES 800 /* beside the value: keys, headers, responses, the commit index */
 
@@ -137,6 +138,7 @@ static int64_t small_request_ns(const struct world *world)
 /* A slow minority falls behind by all that the others write meanwhile. */
 static bool may_lag(const struct world *world, uint64_t host)
 {
+    /* Hosts are numbered from 1, so all has the bits 1 to host_count. */
     uint64_t slow = sim_slow_hosts(world->params), all = bit(world->host_count + 1) - 2;
     return slow & bit(host) && (slow & all) != all;
 }

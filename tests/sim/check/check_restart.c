@@ -15,7 +15,9 @@ static struct seen_restart *seen_of(struct world *world, const struct sim_host *
     return &checks_of(world)->hosts[host->number - 1].restart;
 }
 
-/* The floor is fixed when the member first shows anything. */
+/* Returns the oldest state that the member may show after its start. That is what it had before, or
+ * only what it had flushed if the store's log is lost and it has no leader. The choice is made when
+ * it first shows anything. */
 static struct seen_point floor_of(struct seen_restart *seen)
 {
     if (!seen->has_shown && seen->has_lost_store_log &&

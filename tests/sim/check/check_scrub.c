@@ -38,7 +38,9 @@ static raft_index entry_around(const uint8_t *segment, size_t offset)
     return 0;
 }
 
-/* A late copy of a request may stand in an entry after the scrub. */
+/* Searches one log segment. A secret in an entry up to the scrub is an error at once, and one in a
+ * later entry is none: a late copy of a request may be there. If its entry is unknown, the end of
+ * the run decides. */
 static void search_file(void *context, const char *name)
 {
     const struct search *search = context;

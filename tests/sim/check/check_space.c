@@ -32,6 +32,8 @@ static int64_t waited_ns(int64_t *total_ns, bool waits, int64_t step_ns)
 
 /* ---- history ---- */
 
+/* Returns true if the leader may believe that member id is short of space: it was so recently that
+ * such a report may still count, or the leader has not heard from it for long. */
 static bool may_lack_space(struct world *world, const struct sim_host *leader, raft_id id)
 {
     const struct common *common = &leader->node->common;

@@ -195,6 +195,7 @@ void ambush_step(struct world *world)
     if (world->now_ns < ambush_next_ns(world))
         return;
     if (ambush->stage == AMBUSH_IDLE) {
+        /* One of the stages from AMBUSH_HOLDER, which is 1, to AMBUSH_LEADER. */
         enum ambush_stage first = AMBUSH_HOLDER + faults_below(world, AMBUSH_LEADER);
         enter(world, PARAM(world->params, read_leases) ? first : AMBUSH_LEADER, STAGE_NS);
         return;
@@ -205,6 +206,7 @@ void ambush_step(struct world *world)
         return;
     }
     ambush->target = 0;
+    /* The parameter is the number of ambushes in a minute. */
     uint64_t gap_ms = 60000 / (uint64_t)PARAM(world->params, ambushes);
     enter(world, AMBUSH_IDLE, faults_ms(world, 1, 2 * gap_ms + 1));
 }

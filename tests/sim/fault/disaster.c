@@ -1,11 +1,13 @@
-/* Rollbacks, clones and recoveries. They break what the other checkers stand on, so one of them
- * ends a run that has made progress, with whatever members, logs and stores the faults have left.
- * It checks:
- *   - an outcast (an older disk, a clone, a member of a replaced cluster) sends no raft message,
- *     ends, and starts no more;
+/* Rollbacks, clones and recoveries. They break the assumptions of the other checkers. So one of
+ * them comes last in a run that has made progress, with whatever members, logs and stores the
+ * faults have left. An *outcast* is a host that must retire: an older disk, a clone, or a member of
+ * a replaced cluster. This file checks:
+ *   - an outcast sends no Raft message, ends, and does not start again;
  *   - no other member ends;
  *   - a recovered member has every confirmed write, the old file ids, and much higher revisions;
- *   - of a recovered copy and a working old majority exactly one side stops, and hides no save. */
+ *   - if a recovered copy meets a working old majority, exactly one side stops, and no save is
+ *     lost without a report.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -180,8 +182,9 @@ static void announce(struct disaster *disaster, struct sim_host *host)
 
 /* ---- rollbacks and clones: of the first voter ---- */
 
-/* The second voter remembers, and is slow to answer. As many others as can be spared were away, and
- * know nothing. */
+/* Copies the disk of the first voter, lets it go on, and then puts the copy back. The second voter
+ * has seen the later state, but its messages to the first are delayed. The voters beyond a majority
+ * were down meanwhile, and know nothing. */
 static void roll_back(struct disaster *disaster)
 {
     struct world *world = disaster->world;
@@ -214,8 +217,8 @@ static void roll_back(struct disaster *disaster)
     faults_count(world, WORLD_rollbacks);
 }
 
-/* A machine comes back with its memory, and has written past what was seen: only its beat is
- * old. */
+/* Models a virtual machine that is resumed from a snapshot of its memory. Its log has grown past
+ * what the others have seen, so only the old beat in its rollback detection reveals it. */
 static void resume_machine(struct disaster *disaster)
 {
     struct sim_host *host = disaster->voters[0];

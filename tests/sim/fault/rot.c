@@ -35,6 +35,7 @@ static void look(struct world *world, const struct sim_host *host)
 
 static void begin_verify(struct world *world, const struct sim_host *host)
 {
+    /* Never 0, which means that no "verify" runs. */
     rot_of(world, host)->token = rand_u64(&world->rand) | 1;
     rot_of(world, host)->verify_ns = world->now_ns;
 }
@@ -101,6 +102,8 @@ static bool may_rot(struct world *world, const struct sim_host *host)
            !(host->node && common_store_is_held(&host->node->common));
 }
 
+/* Each value row may be damaged on only one host, chosen by its hash, so no two members lose the
+ * same value. */
 static bool is_candidate(const struct world *world, const struct sim_host *host, struct bytes row,
                          bool is_value)
 {

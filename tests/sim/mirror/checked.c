@@ -144,6 +144,8 @@ static void turn_shown(struct checked *checked)
     uint64_t content = digest_values(checked, shown);
     bool may_skip_check = checked->hook.outcome != HOOK_NONE || checked->was_on_trial ||
                           copy_label(checked->received->mirror->current)->source.is_pinned;
+    /* New content must be what the last check has accepted. Two ways back need no check: to the
+     * last files on which the commands have succeeded, and to those from before a trial. */
     require(content == checked->content || content == checked->accepted ||
                 (may_skip_check && content == checked->applied) ||
                 ((checked->was_on_trial || is_returning) && content == checked->before_trial),

@@ -218,8 +218,10 @@ uint64_t host_digest(struct host *host, enum digest_detail detail)
     return tree_digest(mirror_kv(host->mirror), run_reads, prefixes[host->prefix], detail);
 }
 
-/* The source knows only its present history. A copy belongs to that if a stream of it has changed
- * or confirmed the copy. */
+/* Compares the mirror with the source's digest of its revision. The source knows only its present
+ * history. Once it has gone back, a copy is compared only while it is connected (is_of_stream),
+ * because it may still be of the old history. A seed from a pin has other revisions, so only its
+ * content is compared. */
 static void check_content(struct host *host, const struct mirror_state *state, bool is_of_stream)
 {
     const struct source *source = host->source;

@@ -107,6 +107,8 @@ static uint64_t first_seed_of(const char *name, char *const *hints, uint64_t fir
     return first;
 }
 
+/* A planted bug is caught if a seed fails with it and passes without it. hints are the arguments of
+ * the form MUTANT=FIRST_SEED. */
 static int run_mutants(const struct series *series, uint64_t first, char *const *hints)
 {
     size_t count = 0, caught = 0;

@@ -178,6 +178,7 @@ void source_append_payload(struct source *source, struct blob *payload, struct s
 void source_append(struct source *source, struct entry_request request)
 {
     request.privileged = true;
+    /* An encoded note whose host is OUTER_WORD, so that the checks notice an author in a feed. */
     request.author = BYTES_LITERAL("\x0a\x05" OUTER_WORD);
     source_append_payload(source, entry_request_encode(&request), NULL);
 }

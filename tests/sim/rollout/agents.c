@@ -51,6 +51,8 @@ static struct gate_state state_of(const struct agent *agent)
 
 /* ---- --on-change ---- */
 
+/* Models --on-change for a new revision. If the files equal those of the last result, that result
+ * extends to the revision. Otherwise the command starts, and its result is due at result_ms. */
 static void examine(struct agent *agent, kv_rev revision)
 {
     struct world *world = agent->world;

@@ -43,6 +43,9 @@ static size_t part_of(const struct agent *agent)
     return strlen(prefixes[own]) > strlen(prefixes[folder]) ? own : folder;
 }
 
+/* The shown state of the agent's part of the folder is named by the entry that has made it. It is
+ * allowed if, at that entry or later, it was the good state, or the target while this agent was
+ * admitted. A return is judged by the revision whose files it has. */
 void judge_shown(struct agent *agent, kv_rev revision)
 {
     struct world *world = agent->world;
@@ -75,6 +78,8 @@ static int64_t first_success_ms(const struct world *world, const struct fact *fa
         const struct agent *agent = &world->agents[i];
         const struct success *successes = (const struct success *)agent->successes.data;
         size_t made = world->facts[fact->target].since[part_of(agent)];
+        /* Go back to the first entry with this content. A host runs no command for a later change
+         * that leaves the content as it is. */
         while (made && world->source.log[made - 1].contents[part_of(agent)] ==
                            world->source.log[made].contents[part_of(agent)])
             made--;

@@ -68,6 +68,9 @@ static void commit(struct world *world, struct proposal *proposal)
     proposal->index = world->source.count;
 }
 
+/* Gives a proposal one chance to move on. It is refused if the disks are full. If it is canceled
+ * (request->state) or times out, it is either lost or may still be committed, later and without a
+ * response. Otherwise it is committed, and gets its response once its member has applied it. */
 static void advance(struct world *world, struct proposal *proposal)
 {
     const struct kv_request *request = proposal->request;

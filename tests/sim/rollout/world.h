@@ -10,7 +10,7 @@
 
 #define AGENT_COUNT 7
 #define PROPOSALS_MAX 16
-#define FINGERPRINT_NONE 1 /* 0 is that of an empty folder */
+#define FINGERPRINT_NONE 1 /* matches no files; 0 is the fingerprint of an empty folder */
 #define CANARY_GROUP "canary"
 /* While it exists, every command fails. If it is not empty, so does every check. */
 #define POISON_KEY "/p/d/poison"

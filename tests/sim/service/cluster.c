@@ -87,6 +87,8 @@ void cluster_stop_member(struct site *site, size_t member, int64_t duration_ms)
         stop_engine(site);
 }
 
+/* Notes that a member is up. If it has just restarted, its hosts' connections count as ended. The
+ * engine starts again with the first member that returns. */
 static void hear_member(struct site *site, size_t number)
 {
     struct site_member *member = &site->members[number];

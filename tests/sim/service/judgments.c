@@ -13,6 +13,7 @@ static unsigned harms_of(const struct machine *machine, const struct attempt *at
     return machine_harms(machine, changes);
 }
 
+/* Returns true if attempt has all changed files of earlier, in the same versions. */
 static bool contains(const struct attempt *attempt, const struct attempt *earlier)
 {
     if (!earlier->changed) /* both may have the same heartbeat */
@@ -31,6 +32,8 @@ static const struct attempt *repeated_by(const struct site *site, const struct a
     return NULL;
 }
 
+/* Returns true if nothing but attempt can explain a failure of machine: its last boot, accident or
+ * outage of the backend was well before the attempt began. */
 static bool is_undisturbed(const struct machine *machine, const struct attempt *attempt)
 {
     int64_t recovered_ms = later(machine->boot_ms, machine->site->backend_up_ms);
@@ -68,7 +71,9 @@ void judge_passed_step(struct site *site, const struct attempt *attempt)
                      "P1: a change that harms all its hosts has passed a step");
 }
 
-/* The leader may not know yet of a host that is just enrolling. */
+/* Returns true for an enrolled host that is not connected, and has not said goodbye since its last
+ * contact. A host that is just enrolling does not count, because the leader may not know of it
+ * yet. */
 static bool has_vanished(const struct machine *machine)
 {
     bool is_new = !machine->contact_ms && machine->site->now_ms - machine->boot_ms <= SECONDS(1);
@@ -86,7 +91,9 @@ static void check_no_effect(struct site *site, const struct attempt *attempt)
     promises_require(site, !has_effect, "P1: a change with an effect was confirmed untested");
 }
 
-/* Only the leader that has seen the victims healthy can know. */
+/* A confirmed change must not starve more than a tenth of the hosts. Only a leader that has seen
+ * the victims healthy before can know that, so the check is skipped after a recent election or
+ * retry. */
 static void check_starvation(struct site *site, const struct attempt *attempt)
 {
     const struct observations *seen = site->seen;
@@ -151,7 +158,9 @@ static bool repeats_unconfirmed(const struct site *site, const struct attempt *a
     return false;
 }
 
-/* Returns true if the accidents of its hosts are a reason for a good change to fail. */
+/* Returns true if the accidents of its hosts are a reason for a good change to fail. Any accident
+ * of an admitted host during the attempt is one, except in the last step for hosts that have only
+ * crashed: those must be at least as many as the hosts that still serve. */
 static bool has_decisive_accident(struct site *site, const struct attempt *attempt)
 {
     size_t serving = 0, crashed = 0;

@@ -77,7 +77,8 @@ static void use_backend(struct machine *machine)
         site->greedy = is_greedy ? machine : NULL;
 }
 
-/* A restart does not postpone a crash, which no bake could then detect. */
+/* With a crashing version, the service dies at once or within the bake time. Starting it again
+ * keeps that time, because no bake could detect a crash that is postponed again and again. */
 void machine_start_service(struct machine *machine)
 {
     struct site *site = machine->site;

@@ -5,28 +5,32 @@
 #include "cluster/fleet/rollout/wait_timer.h"
 #include "tests/sim/service/site.h"
 
-#define RECOVERY_MS SECONDS(35) /* until a repeated command has shown it */
+#define RECOVERY_MS SECONDS(35) /* until a host's repeated commands show that it has recovered */
 #define BREAKING_ATTEMPTS_MAX 2
 #define SHUTDOWNS_MAX 3
 #define PIPELINES_MAX 16
 #define ATTEMPTS_MAX 200
 
+/* One run of a target through the steps of the policy, as the checks have seen it. */
 struct attempt {
     kv_rev target;
     struct files files;
     unsigned changed, withdrawn; /* a bit for each file */
     bool affected[MACHINES_MAX], admitted[MACHINES_MAX];
     bool is_latecomer[MACHINES_MAX]; /* it was admitted during the present bake */
+    /* has_reached: an affected host has loaded its files. */
     bool has_reached, is_in_last_step, has_bake_begun, has_halted_host;
     bool was_withdrawn;  /* as a whole, at any time */
     bool is_in_incident; /* the backend has been down all the time */
     int64_t began_ms, ended_ms;
     bool is_confirmed, has_failed, has_ended_by_withdrawal, has_ended_by_request;
+    /* Plain saves have taken back a part of it; withdrawn counts only while all of it is taken
+     * back (the exceptions of P5). */
     bool has_saved_withdrawal, is_withdrawn_only_as_whole;
     bool is_forgiven;        /* it may leave hosts broken: last step, confirmed, or retried */
     bool may_have_harmed;    /* it has ended unconfirmed, and not only by clean stops */
     bool updates_stale_host; /* as a last resort: one that had not loaded the confirmed files */
-    bool had_no_choice;      /* but to try a host that was broken */
+    bool had_no_choice;      /* the leader had to admit a host that was already broken */
 };
 
 struct last_write {
@@ -40,7 +44,8 @@ struct host_history {
     const struct attempt *attempt; /* whose files it has loaded; NULL: confirmed ones */
     const struct attempt *killer;  /* that its service has died of, or will */
     struct files applied;          /* on which its last probe has passed */
-    bool may_be_lost;
+    bool may_be_lost; /* it was in an unconfirmed attempt, and has not recovered since */
+    /* The last time of each event or state. */
     int64_t reloaded_ms, passed_ms, accident_ms, earlier_accident_ms, unfit_ms, goodbye_ms;
     int64_t unsound_ms; /* like unfit_ms, but being starved does not count */
 };

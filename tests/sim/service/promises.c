@@ -35,6 +35,8 @@ static bool was_confirmed(const struct machine *machine, struct files files)
 
 /* ---- P1: a bad change stops at the step that detects it ---- */
 
+/* Counts the attempts whose files have killed a service that is still dead. Two of them must not be
+ * the same change, and at most BREAKING_ATTEMPTS_MAX may have come since the last confirmation. */
 static void check_breaking_attempts(struct site *site)
 {
     const struct attempt *killers[MACHINES_MAX];
@@ -61,6 +63,8 @@ static void check_breaking_attempts(struct site *site)
                      "P1: three attempts have left hosts broken");
 }
 
+/* If the last two attempts have reached hosts and failed with the same version of a file, the next
+ * must wait. A retry, or a later write of that file, ends the wait. */
 static void check_repeat_delay(struct site *site, const struct attempt *attempt)
 {
     if (attempt - site->seen->attempts < 2)
@@ -77,6 +81,9 @@ static void check_repeat_delay(struct site *site, const struct attempt *attempt)
 
 /* ---- P2: hosts get their confirmed files back ---- */
 
+/* For a host that has the files of an attempt. It must return from them when it is connected and
+ * the attempt has ended, after ISOLATION_MS without a member, and after LOCKOUT_MS if it has had no
+ * contact since the reload. Each limit is extended by REACTION_MS. */
 static void check_return(const struct machine *machine)
 {
     const struct site *site = machine->site;
@@ -150,6 +157,9 @@ bool promises_may_need_retry(struct site *site)
 
 /* ---- P5: a change that was taken back reaches no further host ---- */
 
+/* Updates which files of the running attempt count as taken back, after a write of the files in
+ * written. Taking back all of it always counts. A part does not count in the last step, or if it is
+ * made by saves and SAVED_WITHDRAWALS_MAX attempts have already had such a withdrawal. */
 static void note_withdrawal(struct site *site, enum origin origin, unsigned written)
 {
     struct observations *seen = site->seen;
@@ -200,6 +210,9 @@ static void check_restart(struct site *site, const struct rollout_record *old)
 
 /* ---- attempts ---- */
 
+/* An attempt ends without a confirmation by a failure, a withdrawal or "rollout restart", or
+ * because the leader begins another one at once (is_restart). The last counts as harmless only if
+ * no member was down, and each admitted host has stopped cleanly or is unaffected and fit. */
 static void end_unconfirmed(struct site *site, struct attempt *attempt)
 {
     struct observations *seen = site->seen;
@@ -325,10 +338,10 @@ static void read_rollout(struct site *site, bool ret[MACHINES_MAX])
     buf_release(&value);
 }
 
-/* A lockout of absent hosts goes undetected if another host has succeeded, or if they have said
- * goodbye (check_no_effect). So does a firewall that spares the first step. No correction reaches
- * those hosts, so an operator adapts their network. The same goes for the backend, and for halts.
- */
+/* Makes a confirmed version harmless if it starves, halts or cuts off hosts, as an operator would
+ * repair that by hand. Such a version can be confirmed legitimately: if the hosts that it cuts off
+ * are absent and another host has succeeded, if they have said goodbye (check_no_effect), or if a
+ * firewall spares the first step. No correction could reach those hosts. */
 static void lift_lockouts(struct site *site)
 {
     for (size_t i = 0; i < FILE_COUNT; i++) {

@@ -240,6 +240,7 @@ static void run_events(struct site *site)
             draw(site, event <= EVENT_repeats ? 5 : 2) ? 1 + draw(site, rates[event]) : 0;
     for (int64_t end_ms = site->now_ms + EVENTS_MS; site->now_ms < end_ms; tick(site)) {
         operate(site);
+        /* One lot for each tick of the phase, so an event happens rates[event] times on average. */
         int64_t lot = draw(site, EVENTS_MS / TICK_MS);
         enum event event = 0;
         while (event < EVENT_COUNT && lot >= rates[event])
