@@ -72,4 +72,5 @@ class LockTable:
 
 
 def is_same_family(one: Lock, other: Lock) -> bool:
+    """flock(2) is one family. POSIX and OFD locks, both of fcntl(2), are the other."""
     return (one.kind == "flock") == (other.kind == "flock")

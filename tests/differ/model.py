@@ -67,6 +67,7 @@ class Model:
         self.used.add(process.name[1:])
 
     def check_file(self, file: File) -> None:
+        """Forget the changes once no exclusive lock is left, because unlocking saves them."""
         if file.is_changed:
             file.is_changed = any(lock.exclusive for lock in file.locks.held)
 
@@ -202,6 +203,7 @@ class Model:
     # Rewrites
 
     def begin_rewrite(self, process: Process, opened: OpenFile) -> None:
+        """Apply an O_TRUNC. Without a whole-file lock, it stays private to `opened` for now."""
         file = opened.file
         if process.holds(file, True):
             self.publish(opened)
@@ -297,6 +299,7 @@ class Model:
         require(not file.truncators or opened in file.truncators, "a truncation is not visible yet")
 
     def observe(self, process: Process, opened: OpenFile, start: int, end: int) -> None:
+        """Require a lock for a read. One beyond the end sees the size, and needs it to infinity."""
         file = opened.file
         self.require_visible(file, opened)
         if end > file.size:

@@ -42,6 +42,7 @@ def daemon_of(mount: str) -> int:
 def pick_ports(count: int) -> list[int]:
     """Return free ports below the range that the kernel uses for outgoing connections."""
     ports: list[int] = []
+    # The start depends on the process, so that parallel runs seldom try the same ports.
     for port in range(10000 + os.getpid() % 5000 * count, 32768):
         with socket.socket() as probe, contextlib.suppress(OSError):
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

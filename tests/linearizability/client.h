@@ -8,7 +8,7 @@
 #include "proto/base/rand.h"
 #include "tests/linearizability/history.h"
 
-/* then other names are used, so that each group has a short history */
+/* After each epoch, clients use other names, so that each group of names has a short history. */
 #define EPOCH_NS INT64_C(8000000000)
 #define PATH_SIZE 256
 #define ID_SIZE 64
@@ -23,22 +23,22 @@ struct client {
     struct buf content;
 };
 
-/* Its root; -1: it is dead, or is not there. */
+/* Opens the root of the mount. Returns -1 if the mount is dead or missing. */
 int open_mount(const char *mount);
 int64_t now_ns(void);
 void sleep_us(uint64_t us);
 
 /* ---- the history ---- */
 
-/* One line, as "name ? time what"; and one as "name ! time outcome". */
+/* Each writes one line of the history: "name ? time what", or "name ! time outcome". */
 void write_question(struct client *client, const char *name, int64_t time, const char *what);
 void write_answer(struct client *client, const char *name, const char *outcome);
 /* The same for the client's own name, and the time of the call. */
-/* more: or NULL */
+/* more may be NULL. */
 void ask_about(struct client *client, const char *kind, const char *path, const char *more);
 void ask(struct client *client, const char *what);
 void answer(struct client *client, const char *outcome);
-/* outcome is "none" or "unknown". A dead mount is left. */
+/* Records a failure; outcome is "none" or "unknown". If the mount is dead, its root is closed. */
 void answer_errno(struct client *client, const char *outcome, int error);
 /* The answer to a read. */
 void answer_content(struct client *client);

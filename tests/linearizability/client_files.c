@@ -49,7 +49,8 @@ static unsigned mode_of(const struct stat *stat)
     return ((unsigned)stat->st_mode & 07777) | (stat->st_uid == GUEST ? MODE_OF_GUEST : 0);
 }
 
-/* What was asked at that time and has been answered. */
+/* Records a look at path that began at the time asked, with its result. stat is NULL if there is no
+ * file. */
 static void tell_look(struct client *client, int64_t asked, const char *path,
                       const struct stat *stat, bool has_mode)
 {

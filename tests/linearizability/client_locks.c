@@ -24,7 +24,7 @@ static struct locked {
     uint64_t ino;
 } locked[LOCKED_FILES];
 
-/* Even ones by flock. */
+/* Uses flock for files with an even inode number, and fcntl for the others. */
 static bool change_lock(int file, uint64_t ino, short type)
 {
     struct flock lock = {.l_type = type, .l_whence = SEEK_SET};

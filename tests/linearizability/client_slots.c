@@ -1,10 +1,10 @@
-/* Files that a client of kind "hold" keeps open: open, wait, write, wait, fsync or close, for
- * seconds.
+/* Files that a client of kind "hold" keeps open for seconds, each in a *slot*: open, wait, write,
+ * wait, and fsync or close.
  *
- * Each slot has a name in the history, because its question is not answered before others are
- * asked. This host's programs see what is written before it is saved, and a process with unsaved
- * data has attributes of its own (design 3). So nothing is told of the content and mode of a file
- * that a slot holds. */
+ * Each slot appears in the history as a client of its own, because its write stays unanswered while
+ * the client makes other requests. Programs on this host see unsaved content, and a process with
+ * unsaved data sees its own attributes. So the content and mode of a file are not recorded while a
+ * slot holds it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -70,8 +70,9 @@ static bool may_hold(const struct client *client, const char *path)
            !is_held(stat.st_ino);
 }
 
-/* A file that another slot holds was renamed to this name just before it was opened, and maybe
- * emptied, here. */
+/* Closes a file that turns out to be in another slot, because it was renamed to this name just
+ * before the open. An open with O_TRUNC has emptied it already, so it gets a line, which is
+ * recorded as a save. */
 static void close_held(struct client *client, int64_t asked, int file, enum way way, ino_t ino)
 {
     const char *id = next_id(client);
@@ -121,6 +122,10 @@ static bool put_line(const struct slot *slot, const char *id)
            pwrite(slot->file, line, size, 0) == (ssize_t)size;
 }
 
+/* Records the outcome of the slot's write (history.h). ESTALE is a valid refusal only for a change
+ * in place, after another host has changed the file. Otherwise it is recorded as a definite
+ * response, like ENOENT, which the checker must explain. Any other error leaves the outcome
+ * unknown. */
 static void slot_answer(struct client *client, struct slot *slot, int error)
 {
     /* ESTALE: another host has changed it since, which is a reason to refuse changes in place

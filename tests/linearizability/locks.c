@@ -1,13 +1,13 @@
-/* Locks and conflicts: what the manual promises of them, apart from the order of everything else.
+/* Checks what the manual promises of locks and conflicts, apart from the order of all else.
  *
- *   - On a host that is alone, a lock is held at least from its answer until its unlock is asked
- *     for: two such times do not overlap if one lock is exclusive. Who is refused (EAGAIN) was
- *     refused because of a lock that may have been held then: from its question until its unlock is
- *     answered.
- *   - Where clients of several hosts speak, hosts are killed and cut off, and their locks may end
- *     unseen. Then only the locks of one host are compared, and any may be refused.
- *     tests/mount/88-lock-faults.sh judges locks across hosts.
- *   - A line that was refused with ESTALE is in a conflict of its host. */
+ *   - With one host, a lock is certainly held from its response until its unlock is requested. Two
+ *     such periods must not overlap if one lock is exclusive. A refusal (EAGAIN) needs another lock
+ *     that may have been held then: between its request and the response to its unlock.
+ *   - With several hosts, these are killed and cut off, and their locks may end unnoticed. Then
+ *     only the locks of one host are compared, and any request may be refused.
+ *     tests/mount/88-lock-faults.sh checks locks across hosts.
+ *   - A line that was refused with ESTALE is in a conflict of its host.
+ */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,17 +1,20 @@
-/* Which name has which file, and with which mode: the names of one folder that is renamed, too.
+/* Checks that the operations on names are linearizable: which name has which file, and with which
+ * mode. The names are in one folder, which is itself renamed.
  *
- * Goes through questions and answers by time, and keeps all worlds that explain the answers so far:
- * what each name has, and which pending operations have happened. At an answer its operation must
- * have happened: in a world where it has not, pending ones are tried before it, in every order
- * (Lowe, "Testing for linearizability", 2017: just in time). What only looks, and fits, has
- * happened at once.
+ * The check goes through the requests ("questions") and responses ("answers") in the order of time.
+ * It keeps all *worlds* that explain the responses so far. A world says what each name has, and
+ * which pending operations have taken effect. At its response, an operation must have taken effect.
+ * In a world where it has not, the pending ones are tried before it, in every order (Lowe, "Testing
+ * for linearizability", 2017: just in time). An operation that changes nothing takes effect as soon
+ * as its response fits the world.
  *
- *   - What is of unknown outcome stays pending for ever. Of two worlds with the same names, the one
- *     in which more of them have happened is dropped.
- *   - A path is walked before something is done at its end: an operation at "p/x" that was asked
- *     while p was there is done in that folder, also when it is "q" by then.
- *   - The file that a make of unknown outcome has made is any that no other make was answered
- *     with. */
+ *   - An operation with an unknown outcome stays pending for ever. Of two worlds with the same
+ *     names, the one in which more of those have taken effect is dropped.
+ *   - A path is resolved before the operation at its end. So an operation on "p/x" that began while
+ *     p existed may act in that folder, even if it is called "q" by then.
+ *   - A make with an unknown outcome may have made any file that no other make has returned.
+ *
+ * A *place* is an index into the names, and a *number* one into the pending operations. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -91,7 +94,9 @@ static void grow(const struct tree *tree, struct worlds *worlds)
         link_world(worlds, i, hash_of(tree, &worlds->all[i]));
 }
 
-/* Whether all that can still come of the other world can come of this one. */
+/* Returns true if world makes other needless, because all that can follow from other can follow
+ * from it too. The names and the finished operations are equal, but world has used no more
+ * operations of unknown outcome, and has at least the same choices of renamed folders. */
 static bool covers(const struct tree *tree, const struct world *world, const struct world *other)
 {
     return !memcmp(world->names, other->names, sizeof world->names) &&
@@ -141,6 +146,8 @@ static bool has_folder(const struct tree *tree, const struct world *world, uint3
     return folder == NONE || world->names[folder].file == FILE_FOLDER;
 }
 
+/* Returns true if entry is file, or may be: an unknown file can be any that no make has
+ * returned. */
 static bool is_it(const struct tree *tree, const struct entry *entry, uint32_t file)
 {
     return entry->file == file ||
@@ -170,7 +177,8 @@ static void change_mode(const struct tree *tree, struct world *world,
 
 enum { MAY_READ = 4, MAY_WRITE = 2, MAY_SEARCH = 1 };
 
-/* Whether the guest must have been refused that. Where the mode is not known, wanted says it. */
+/* Returns true if the mode of entry denies the guest the access what. If the mode is unknown, it
+ * returns wanted, the result that fits the response. */
 static bool refuses(const struct entry *entry, uint32_t what, bool wanted)
 {
     uint32_t bits = entry->mode & MODE_OF_GUEST ? entry->mode >> 6 : entry->mode;
@@ -186,7 +194,7 @@ static bool folder_refuses(const struct tree *tree, const struct world *world, u
            refuses(&world->names[folder], what, wanted);
 }
 
-/* Whether the guest has found there what he was answered. */
+/* Returns true if the response that the guest got fits this world. */
 static bool guest_has_seen(const struct tree *tree, const struct world *world,
                            const struct operation *look, uint32_t place)
 {
@@ -293,14 +301,15 @@ static const char *do_operation(const struct tree *tree, struct world *world,
     }
 }
 
+/* Returns true for an operation that changes nothing: a look, or one that was refused. */
 static bool only_looks(const struct operation *operation)
 {
     return operation->kind == OPERATION_LOOK || operation->kind == OPERATION_GUEST_LOOK ||
            operation->outcome == OUTCOME_TOLD;
 }
 
-/* Where place is, if its folder was renamed after the operation had been asked; NONE: it was
- * not. */
+/* Returns the place of the same name in the renamed folder, if that was renamed after the operation
+ * began. Otherwise it returns NONE. */
 static uint32_t place_now(const struct tree *tree, const struct world *world, uint32_t number,
                           uint32_t place)
 {
@@ -312,8 +321,8 @@ static uint32_t place_now(const struct tree *tree, const struct world *world, ui
     return NONE;
 }
 
-/* Whether the pending operation gives its answer when it happens in world between those names; then
- * it has. */
+/* Applies a pending operation to world, with these places, if that gives its recorded response.
+ * Otherwise it returns false, and leaves world unchanged. */
 static bool happen(const struct tree *tree, struct world *world, uint32_t number, uint32_t from,
                    uint32_t to)
 {
@@ -351,7 +360,7 @@ static bool choose(const struct tree *tree, struct world *world, uint32_t number
     return happen(tree, world, number, from, to);
 }
 
-/* Everything pending that only looks, and fits, has happened. */
+/* Lets each pending operation that changes nothing take effect, if its response fits world. */
 static void look_around(const struct tree *tree, struct world *world)
 {
     for (uint32_t i = 0; i < PENDING_MAX; i++) {
@@ -462,7 +471,7 @@ static void find_names(struct tree *tree, const uint32_t *operations, size_t cou
     add_leaves(tree);
 }
 
-/* Its number among the pending ones; PENDING_MAX: there are too many. */
+/* Adds a pending operation, and returns its number; PENDING_MAX if there are too many. */
 static uint32_t on_question(struct tree *tree, const struct operation *operation)
 {
     uint32_t number = 0;

@@ -66,6 +66,9 @@ def lines_beside_orphans(writer: Step) -> set[int]:
 
 
 class Orphans:
+    """Follows one run of a writer. The "second" is the delay after which the mount saves a written
+    rewrite that only orphans have (README.md, 7).
+    """
     def __init__(self, writer: Step, is_new: bool) -> None:
         self.jobs = {step.line: classify(step, writer) for step in walk(writer.children)
                      if step.op == "late" and not is_new}

@@ -165,6 +165,7 @@ def format_lines(steps: Program) -> Iterator[str]:
 
 
 def is_value(kind: str, word: str) -> bool:
+    """A number must be at least 1, except that an OFFSET or LENGTH may be 0."""
     if kind in WORDS:
         return word in WORDS[kind]
     return word.isdecimal() and (kind not in ("OFFSET", "LENGTH")) <= int(word) <= NUMBER_MAX

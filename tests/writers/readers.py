@@ -63,6 +63,7 @@ class Reader:
                            f"got {describe(self.data)}")
 
     def has_caught_up(self) -> bool:
+        """Follow the file like tail: once the size has been 0, read again from the start."""
         self.check()
         if self.data == self.subject.current:
             return True

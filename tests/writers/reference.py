@@ -50,7 +50,7 @@ class Reference(NamedTuple):
 
 
 def traced(steps: Program) -> Program:
-    """Add a report after each step that may change the file."""
+    """Add a report after each step that may change the file, except within pipes and captures."""
     result: list[Step] = []
     for step in steps:
         is_piped = step.op in ("pipe", "capture")

@@ -22,7 +22,12 @@ from .subject import Subject, read_file
 
 
 class Rewrite:
-    """The writer of an existing file, whose output is private until its last user leaves."""
+    """The writer of an existing file, whose output is private until its last user leaves.
+
+    The writer has already run on the local disk (`reference`). Here it runs again, and stops at the
+    same events. At each, `drafts` becomes what the disk had up to there, and the mounts are
+    checked. README.md defines users, strangers, drafts and orphans under "What is excused".
+    """
 
     def __init__(self, writer: Step, reference: Reference, readers: Readers,
                  note_step: Callable[[Step], None], has_outage: bool) -> None:
@@ -38,13 +43,14 @@ class Rewrite:
         self.may_save_drafts = may_save_drafts(self.subject.sight, writer)
         self.may_save_late = may_save_late(self.subject.sight, writer, reference.result)
         self.saved_drafts: list[bytes] = []
-        self.seen_revision = 0  # of the last search for those
-        self.passed: list[Content] = []  # what they have replaced since the last event
+        self.seen_revision = 0  # up to which saved drafts were searched
+        self.passed: list[Content] = []  # the drafts found at this pause, and what preceded
+        # The daemon that an outage kills.
         self.victim = daemon_of(self.subject.mounts[self.host]) if has_outage else None
         self.strangers: set[str] = set()
         self.saves_early = saves_each_write(writer)
-        self.is_first_writer = False  # of the child that crashes
-        self.is_abandoned = False
+        self.is_first_writer = False  # nothing was written before the child that crashes
+        self.is_abandoned = False  # a kill or crash must leave the old version
         self.may_be_abandoned = False
         self.is_finished = False
         self.orphans = Orphans(writer, is_new=self.subject.current is None)
@@ -137,6 +143,11 @@ class Rewrite:
         return any(self.subject.is_same_host(host, self.host) for host in hosts)
 
     def kill(self, step: Step, launch: Launch) -> None:
+        """Kill the writer. A crash signal abandons the rewrite, unless only orphans have it.
+
+        A blind daemon saves a killed writer like any other. One that is refused may take a shell
+        that raises INT again for killed (README.md, 11 and 12).
+        """
         if step.words[0] in CRASH_SIGNALS and self.subject.sight != Sight.BLIND:
             self.is_abandoned = self.orphans.alone == Orphaned.NO
             self.may_be_abandoned = self.orphans.alone == Orphaned.MAYBE
@@ -222,6 +233,11 @@ class Rewrite:
             self.subject.check_conflict(self.host)
 
     def check_result(self) -> None:
+        """Work out the expected content, and compare every host with it.
+
+        A rewrite with output replaces what strangers have saved meanwhile. One without output
+        leaves their saves; if they only appended, it removes the old content before their part.
+        """
         subject, result = self.subject, self.reference.result
         if self.may_be_abandoned:
             subject.await_late_save(self.host)

@@ -119,7 +119,11 @@ class Session:
                *(self.on_disk(step, content).printed for content in contents))
 
     def change_early(self, step: Step, host: str, output: bytes) -> None:
-        """The change comes before the save. In a slow run, the history tells if it did not."""
+        """Change the file on another host, while the save of `output` is still due.
+
+        Normally the change comes first, and finds the old version. In a slow run the save may have
+        come first, and the last two versions of the history tell which order it was.
+        """
         subject, action = self.subject, step.get("ACTION")
         self.on_mount(step, host)
         is_overdue = self.may_be_saved()

@@ -13,9 +13,11 @@ DUPLICATING_FORMS = ("fd3", "moved", "both", "twice")
 
 
 class Sight(enum.Enum):
+    """What a daemon sees of the writers in /proc."""
+
     FULL = enum.auto()
     REFUSED = enum.auto()  # it shows the processes, but not their files
-    BLIND = enum.auto()
+    BLIND = enum.auto()  # it shows none of them: the daemon has its own PID namespace
 
 
 def sight_of(rights: str) -> Sight:

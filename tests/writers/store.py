@@ -64,7 +64,12 @@ def read_keys(mount: str, keys: list[str], revision: int) -> list[tuple[int, byt
 
 
 def marked_revision(revision: int, record: bytes) -> int | None:
-    """Return the revision of the content that a record of `revision` marks as unfinished."""
+    """Return the revision of the content that a record of `revision` marks as unfinished.
+
+    Like the mtime, the mark holds for only one version of the content (proto/meta.h). So it has no
+    revision of its own, and shares the field mtime_for. Without that field, both hold for the
+    content that was written together with the record.
+    """
     fields = integer_fields(record)
     return fields.get(FIELD_MTIME_FOR, revision) if fields.get(FIELD_UNFINISHED) else None
 

@@ -169,7 +169,11 @@ class Subject:
 
     def check_versions(self, drafts: Container[bytes], may_have_drafts: bool,
                        may_finish_drafts: bool, may_repeat_last: bool = False) -> None:
-        """The history has the noted saves, and at most marked `drafts` of a writer between them."""
+        """Check that the history has the noted saves, with at most marked `drafts` between them.
+
+        With `may_have_drafts` false, it has no drafts at all. `may_finish_drafts` also accepts
+        unmarked ones, and `may_repeat_last` a second copy of the last save.
+        """
         wanted, paths = self.unchecked, self.take_versions()
         got = [path.read_bytes() for path in paths]
         if may_repeat_last and got == wanted + wanted[-1:]:
