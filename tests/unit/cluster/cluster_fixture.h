@@ -40,6 +40,7 @@ struct raft *core_of(const struct sim_host *host);
 /* Returns true if host has a store with all that the leader has applied. */
 bool has_caught_up(const struct sim_host *host);
 
+/* Kills the process, without a loss of power. */
 void crash(struct sim_host *host);
 void start(struct sim_host *host);
 /* Loses all messages from and to host, until sim_net_mend_all. */

@@ -71,6 +71,8 @@ static void steady_reads_send_only_renewals(void **state)
     }
     struct kv_read_status reads = reads_of(holder);
     assert_int_equal(reads.lease_reads, 200);
+    /* Each round after the start is a grant. A lease of 400 ms is renewed when half of it has
+     * passed, so these 2 s need the first grant and 9 or 10 renewals. */
     assert_int_equal(reads.rounds, START_ROUNDS + reads.grants);
     assert_in_range(reads.grants, 10, 11);
 }
@@ -184,12 +186,15 @@ static void a_slow_holder_is_excluded_for_longer_each_time(void **state)
         node_hold_commit(holder->node, true);
         write_on(leader);
         node_hold_commit(holder->node, false);
+        /* The write has waited until the holder's fresh grant expired, so it began READ_GRANT_NS
+         * ago. The exclusion began when the holder had lagged for READ_LAG_MAX_NS. */
         int64_t excluded_ns = now_ns - READ_GRANT_NS + READ_LAG_MAX_NS;
         uint64_t grants = reads_of(holder).grants;
         while (reads_of(holder).grants == grants) {
             run_for(50 * NS_PER_MS);
             read_on(holder);
         }
+        /* The time until the next grant, rounded to whole seconds. */
         assert_int_equal((now_ns - excluded_ns + NS_PER_S / 2) / NS_PER_S, seconds[i]);
         assert_int_equal(reads_of(leader).exclusions, i + 1);
     }
@@ -266,7 +271,10 @@ static void a_new_leader_waits_for_a_member_that_its_log_marks(void **state)
     run_for(PROMPT_NS);
     crash(leader);
     start(leader);
+    /* The old leader has sent the entry with the mark, but has not written it to its own log. Only
+     * next has it, so only next can get both of the remaining votes. */
     assert_ptr_equal(await_leader(), next);
+    /* The mark is not applied yet, so the wait below is due to the entry in the log. */
     assert_false(is_marked(missing));
     assert_in_range(time_first_commit(), READ_GRANT_NS, READ_GRANT_NS + PROMPT_NS);
 }

@@ -7,7 +7,7 @@
 #include "tests/unit/mvcc/tree_fixture.h"
 
 #define PIECE_LEASE 9
-#define AUTHOR B("\x0a\x04host")
+#define AUTHOR B("\x0a\x04host") /* an encoded note with the host name "host" */
 
 static inline enum err_code apply(struct tree *tree, struct entry_request request,
                                   struct kv_op_result *ret)

@@ -44,6 +44,7 @@ struct ending {
     uint64_t violations;
 };
 
+/* Checks start followed by each of the endings, which must have that number of violations. */
 static inline void judge_endings(const char *start, const struct ending *endings, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

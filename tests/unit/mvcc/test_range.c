@@ -261,6 +261,8 @@ static void test_what_is_not_certain_is_read_again(void **state)
     assert_false(is_unchanged(&world, range, known)); /* too much to look through */
     known = store_revision(world.store);
     fixture_put(world.store, B("/c"), B("1"));
+    /* This key lies between "." and "/". But a range shows system keys only if it begins among them
+     * (system_is_visible), so the second range below is unchanged too. */
     fixture_put(world.store, B(".concordfs/meta//a"), B(""));
     assert_true(is_unchanged(&world, range, known));
     assert_true(is_unchanged(&world, (struct kv_range){.key = B("."), .range_end = B("/")}, known));

@@ -7,6 +7,7 @@
 #include "proto/base/rand.h"
 #include "tests/unit/fs/op_file_fixture.h"
 
+/* The ids of two simulated processes. */
 #define FIRST 5000100
 #define SECOND 5000200
 
@@ -118,7 +119,7 @@ static inline void compact_all(struct sim_mount *mount)
     kv_direct_compact(&mount->direct, kv_direct_other_put(&mount->direct, "tick", ""));
 }
 
-/* Returns size random letters; borrowed until the next call. */
+/* Returns size letters: 1021 random ones, repeated. The text is borrowed until the next call. */
 static inline const char *letters(struct rand *rand, size_t size)
 {
     static char text[MIB + 1];

@@ -40,6 +40,8 @@ int count_flush(int fd) __asm__("__wrap_fsync");
 int count_data_flush(int fd) __asm__("__wrap_fdatasync");
 int count_filesystem_flush(int fd) __asm__("__wrap_syncfs");
 
+/* Replaces every flush. It runs fixture.race once, and fails with ENOSPC at the flush whose number
+ * is fixture.failing_flush. */
 int count_flush(int fd)
 {
     errno = EBADF;
