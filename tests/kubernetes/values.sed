@@ -9,3 +9,6 @@ s/[;,] 1 offline and ignored$//
 # "publish --rollback" stops at the first failure, however far the other hosts are.
 s/applied on [01] of 3 hosts; [12] failed(, [12] late)?$/<first failure>/
 /^late: /d
+
+# A host tries its addresses in a random order. The page says that one outside may log an internal name first.
+/^concordfs: cannot connect to "concordfs-[0-9]\.concordfs\.default\.svc:2382": the name does not resolve/d
