@@ -19,7 +19,6 @@
 #define MAGIC_LOST "cfsgone1"
 #define START_SIZE 16 /* magic, size and sum of the head */
 #define HEAD_SIZE_MAX (KEY_SIZE_MAX + 4096)
-#define CONTENT_SIZE_MAX (1LL << 30) /* bounds what a damaged head can make a reader allocate */
 #define NEW_PREFIX ".new-"
 
 enum {
@@ -125,7 +124,7 @@ static bool decode(struct bytes head, struct conflict_record *ret, uint32_t *ret
     struct wire_field field;
     while (wire_next(&cursor, &field))
         take_field(&cursor, &field, ret, ret_sum);
-    return !cursor.failed && ret->size <= CONTENT_SIZE_MAX;
+    return !cursor.failed && ret->size <= FILE_SIZE_LIMIT;
 }
 
 /* ---- writing ---- */
@@ -195,8 +194,8 @@ enum err_code conflict_store_write(const char *folder, const char *name,
         code = fail(err, "write", folder, name);
         unlinkat(fd, new, 0);
     } else if (syncs && fsync(fd) != 0) {
+        /* It stays, because it may have replaced the only other copy of the content. */
         code = fail(err, "sync", folder, name);
-        unlinkat(fd, name, 0);
     }
     buf_release(&head);
     close(fd);

@@ -50,8 +50,8 @@ struct conflict_record {
 void conflict_record_release(struct conflict_record *record);
 
 /* Writes record and content as folder/name, and replaces an older one. The folder is created when
- * it is missing. record->size counts for nothing. Errors: NO_SPACE, IO, DENIED; nothing is left
- * behind. */
+ * it is missing. record->size counts for nothing. Errors: NO_SPACE, IO, DENIED; the name then has
+ * what it had before, or the whole new record, which may not be durable. */
 enum err_code conflict_store_write(const char *folder, const char *name,
                                    const struct conflict_record *record, struct bytes content,
                                    struct err *err) MUST_USE;

@@ -4,11 +4,14 @@
 
 #include <dirent.h>
 #include <ftw.h>
+#include <sys/syscall.h>
 
 #include "fs/open/conflict.h"
 #include "fs/open/conflict_store.h"
 #include "fs/open/handles.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
+#include "proto/base/wire.h"
 
 struct lost {
     char data[64], folder[80];
@@ -118,6 +121,59 @@ static void test_damaged_record(void **state)
         assert_err(conflict_store_read(lost->folder, "one", &record, NULL, NULL), CORRUPT);
     }
     close(fd);
+}
+
+static bool fails_folder_sync;
+
+int fsync(int fd)
+{
+    struct stat attr;
+    if (!fails_folder_sync || fstat(fd, &attr) != 0 || !S_ISDIR(attr.st_mode))
+        return (int)syscall(SYS_fsync, fd);
+    errno = EIO;
+    return -1;
+}
+
+/* The new record has replaced the old one by then, so it is the only copy of the content. */
+static void test_record_survives_failed_sync(void **state)
+{
+    struct lost *lost = *state;
+    struct conflict_record record;
+    struct bytes content;
+    write_record(lost, 1, "one", "the bytes");
+    fails_folder_sync = true;
+    enum err_code code = conflict_store_settle(lost->folder, "one", "no quorum", NULL);
+    fails_folder_sync = false;
+    assert_err(code, IO);
+    assert_err(conflict_store_read(lost->folder, "one", &record, &content, NULL), OK);
+    assert_bytes_equal(content, BYTES_LITERAL("the bytes"));
+    conflict_record_release(&record);
+}
+
+/* The record is built by hand, as a sparse file, because writing it would take too long. */
+static void test_record_of_largest_file(void **state)
+{
+    enum { FIELD_SIZE = 10 };
+    struct lost *lost = *state;
+    struct conflict_record record;
+    struct buf head = {0}, start = {0};
+    char path[128];
+    wire_put_u64(&head, FIELD_SIZE, FILE_SIZE_LIMIT);
+    buf_append(&start, BYTES_LITERAL("cfslost1"));
+    buf_append_le32(&start, (uint32_t)head.size);
+    buf_append_le32(&start, crc32c(0, buf_bytes(&head)));
+    buf_append(&start, buf_bytes(&head));
+    write_record(lost, 1, "one", "");
+    snprintf(path, sizeof(path), "%s/one", lost->folder);
+    int fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
+    assert_int_equal(write(fd, start.data, start.size), start.size);
+    assert_int_equal(ftruncate(fd, (off_t)(start.size + FILE_SIZE_LIMIT)), 0);
+    close(fd);
+    assert_err(conflict_store_read(lost->folder, "one", &record, NULL, NULL), OK);
+    assert_int_equal(record.size, FILE_SIZE_LIMIT);
+    conflict_record_release(&record);
+    buf_release(&head);
+    buf_release(&start);
 }
 
 static bool has_said(const struct lost *lost, const char *text)
@@ -392,6 +448,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FOLDER(test_record),
         WITH_FOLDER(test_damaged_record),
+        WITH_FOLDER(test_record_survives_failed_sync),
+        WITH_FOLDER(test_record_of_largest_file),
         WITH_FOLDER(test_torn_files),
         WITH_FOLDER(test_no_quorum),
         WITH_FOLDER(test_refused_write),
