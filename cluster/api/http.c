@@ -96,6 +96,8 @@ static int checks_answer(struct api *api, struct bytes name, struct bytes query,
     for (size_t i = 0; i < ARRAY_COUNT(checks); i++) {
         const struct check *check = &checks[i];
         bool is_named = bytes_equal(name, bytes_of_text(check->name));
+        /* A request for liveness (of_life) runs only the checks of liveness. The parameter
+         * "exclude" applies only if no check is named. */
         if ((of_life && !check->is_of_life) || (name.size && !is_named) ||
             (!name.size && query_has(query, "exclude", check->name)))
             continue;

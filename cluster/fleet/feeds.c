@@ -181,6 +181,9 @@ static void cohort_merge(struct feed_cohort *cohort)
     LIST_FOR_EACH(link, &cohort->group->cohorts) {
         struct feed_cohort *other = container_of(link, struct feed_cohort, link);
         bool may_join = other->read.state == READ_NONE || other->cursor.phase == FEED_CURRENT;
+        /* The other cohort must be in use, with a cursor that the store has checked, and must have
+         * the same cursor and query. Subscribers that keep up do not join a late cohort, whose
+         * reads may have to wait. */
         if (other == cohort || !other->is_checked || !may_join ||
             list_is_empty(&other->subscribers) || (cohort->keeps_up && !other->keeps_up) ||
             other->admitted != cohort->admitted || other->takes_jumps != cohort->takes_jumps ||

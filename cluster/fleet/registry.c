@@ -87,6 +87,9 @@ static void add_members(struct registry *registry, const struct kv_status *statu
     buf_release(&value);
 }
 
+/* Creates the fleet key if it is missing, and updates the records of members. It writes at most
+ * once a tick and one request at a time, only after the records are loaded, and only while this
+ * member belongs to a cluster that has a quorum. */
 static void maintain(struct registry *registry)
 {
     struct kv_status status;

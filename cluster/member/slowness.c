@@ -112,6 +112,8 @@ static void send_reports(struct slowness *slowness, const struct slowness_report
         struct peer_status peer;
         peers_status(common->peers, i, &peer);
         uint64_t rate = slow_rate(&peer.link, now);
+        /* A peer gets a report only if there is something to report: a slow disk, recent progress,
+         * or a slow link to that peer. */
         if (!peer.connected || (own->flush_ns < FLUSH_SLOW_NS && !has_progress && !rate))
             continue;
         struct buf frame = {0};

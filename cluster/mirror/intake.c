@@ -5,6 +5,15 @@
  * changes to the current copy, and builds a seed beside it. It stops while a job runs, before a
  * revision that lies in a gap (proto/gaps.h), and before the end of a revision while the mirror is
  * held. The end of a stream drops the queue and raises intake.number, by which callers notice it.
+ *
+ * The label of a copy stores these fields of its feed_source (proto/feed.h), among others:
+ *
+ *   - returned_to: the copy is a return. It has the confirmed files of that earlier revision, under
+ *     a higher revision that was reserved for this.
+ *   - is_pinned: the copy was read from a pin, or is a return. In both cases its keys have other
+ *     revisions than in the cluster, so changes cannot continue it. Only a seed can follow.
+ *   - is_guarded: the keys that etcd's clients have put are private, which changes the modes that
+ *     their files show. It is unrelated to the guard of a publish.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -80,6 +89,8 @@ void intake_fail(struct mirror *mirror, const struct err *why)
         mirror->scrub_retry_ns = mirror_now(mirror) + SCRUB_RETRY_NS;
     mirror->is_scrubbed = false;
     mirror_set_problem(mirror, why);
+    /* A fault is a problem that no reconnect resolves. A new stream may well succeed after a
+     * malformed one (INVALID), or after one that the mirror has ended itself (CANCELED). */
     if (why->code != ERR_INVALID && why->code != ERR_CANCELED)
         mirror->fault = *why;
     if (feeder)
@@ -99,6 +110,8 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
     buf_assign(&intake->prefix, source->prefix);
     intake->source = *source;
     intake->source.prefix = buf_bytes(&intake->prefix);
+    /* intake->source goes into the label of a new copy. These two describe the cluster at present
+     * and must not be stored, so they are kept beside it. */
     intake->source.rollout = intake->source.scrubbed = 0;
     intake->rollout = source->rollout;
     intake->scrubbed = source->scrubbed;
@@ -128,7 +141,9 @@ static struct copy_label updated_label(const struct intake *intake, const struct
     struct copy_label label = *copy_label(copy);
     label.source.is_guarded = intake->source.is_guarded;
     label.source.level = intake->source.level;
-    if (intake->source.returned_to) { /* from a gate, whose copy may have these files already */
+    /* Only a gate announces a return in its SOURCE. If this copy has those files already, no seed
+     * follows, and the new label alone makes the copy a return. */
+    if (intake->source.returned_to) {
         label.source.returned_to = intake->source.returned_to;
         label.source.is_pinned = true;
     }
@@ -155,6 +170,7 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
         return ERR_OK;
     note_unsaved_change(mirror);
     enum err_code code = copy_relabel(mirror->current, &label, err);
+    /* Modes change with is_guarded although no key does, so the mount must drop its caches. */
     if (!code && stored.is_guarded != label.source.is_guarded)
         serving_tell_reset(mirror);
     return code;
@@ -228,8 +244,10 @@ static enum err_code check_space(struct mirror *mirror, const struct feed_item *
                    (item->remaining + SPACE_MARGIN) / MIB + 1);
 }
 
-/* Returns true if seed has other files than the return old, under the same revision. That happens
- * if a change is confirmed although this host has returned from it. */
+/* Returns true if old is a return, and seed has other files under the same revision. That happens
+ * if a change is confirmed although this host has returned from it. seed is then either no return,
+ * or a return to newer files: confirmed, the cluster's last confirmed revision, is above the one
+ * whose files old has. */
 static bool contradicts_return(const struct copy_label *old, const struct copy_label *seed,
                                kv_rev confirmed)
 {
@@ -251,6 +269,7 @@ static enum err_code take_seed(struct mirror *mirror, const struct feed_item *it
                                .reserved = item->trial.reserved,
                                .confirmed = clock_wall_ns(mirror->options.clock)};
     bool continues_history = false;
+    /* A member sends these two in the SEED item, and not in its SOURCE. */
     label.source.is_pinned |= item->source.is_pinned;
     if (item->source.returned_to)
         label.source.returned_to = item->source.returned_to;
@@ -283,6 +302,8 @@ static enum err_code take_seed_item(struct mirror *mirror, const struct feed_ite
     struct copy_label label = updated_label(&mirror->intake, mirror->seed);
     bool is_end = item->kind == FEED_END;
     mirror->intake.seed_bytes += item->value.size;
+    /* A key whose revision differs between the seed and the copy reveals another history. That test
+     * is skipped if either is pinned, because its revisions differ in the same history too. */
     if (mirror->seed_continues_history && !label.source.is_pinned &&
         !copy_label(mirror->current)->source.is_pinned &&
         differences_contradict(mirror->current, item, label.point.revision))
@@ -387,6 +408,9 @@ static enum err_code take(struct mirror *mirror, const struct feed_item *item, s
     if (!code)
         code = item->kind == FEED_PROGRESS ? take_progress(mirror, item, err)
                                            : take_change(mirror, item, err);
+    /* INVALID and CONFLICT reject what the source has sent, so a later stream can continue the
+     * copy. Any other error means that the copy could not be written, and a seed must replace
+     * it. */
     if (code && code != ERR_INVALID && code != ERR_CONFLICT)
         mirror_break(mirror, err);
     return code;
@@ -483,6 +507,8 @@ struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder 
     mirror->intake.feeder = mirror->is_stopping ? NULL : feeder;
     if (mirror->current && !mirror->adopts_next) {
         const struct copy_label *label = copy_label(mirror->current);
+        /* A return is pinned too, but requests no seed. The source sees from returned_to whether
+         * its files are still the right ones. */
         bool is_from_pin = label->source.is_pinned && !label->source.returned_to;
         position = (struct feed_position){.cluster_id = label->source.cluster_id,
                                           .point = label->point,

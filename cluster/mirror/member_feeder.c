@@ -89,6 +89,7 @@ static enum err_code prepare(struct member_feeder *own, const struct member_feed
     if (tls_require_own_keys(err) != ERR_OK)
         return ERR_NOT_CAPABLE;
     enum err_code loaded = load(own, err);
+    /* With an invitation, a missing or damaged identity is no error, because a new one is made. */
     if (loaded && (!options->invitation.size || (loaded != ERR_NOT_FOUND && loaded != ERR_CORRUPT)))
         return loaded;
     own->earlier = identity->invitation;

@@ -125,6 +125,7 @@ void peers_set_key(struct peers *peers, raft_id id, const struct member_key *key
         struct connection *connection = container_of(link, struct connection, link);
         struct net_keys proved;
         bool is_its_own = connection->state == CONNECTION_OPEN && connection->id == id;
+        /* End the peer's connections on which it has proved keys, but not the new one. */
         if (is_its_own && net_peer_keys(peers->options.net, connection->stream, &proved) &&
             member_key_is_set(key) && !net_keys_have(&proved, key))
             connection_end(connection, false);

@@ -251,6 +251,7 @@ static int read_revisions(struct diff_command *command)
         status = revision_argument_check("diff", "the revision", first, 1);
     if (status == CMD_OK)
         status = operands_find_when(invocation, &has_after);
+    /* A single word that is both a revision and the name of a local file is ambiguous. */
     if (status == CMD_OK && invocation->word_count == 1 && invocation->dash_index <= 0 &&
         !invocation->data && access(first, F_OK) == 0)
         terminal_print_line(stderr,

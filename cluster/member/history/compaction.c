@@ -24,6 +24,8 @@ static bool is_credited(struct store *store, kv_rev revision)
 bool compaction_takes(struct compaction *compaction, struct kv_request *request)
 {
     struct common *common = compaction->common;
+    /* Only a successful physical compaction waits, until its space is credited. Nothing waits on a
+     * member that is stopping. */
     if (request->kind != KV_COMPACT || !request->compact.physical || request->err.code != ERR_OK ||
         is_credited(common->store, request->compact.revision) || common->stopping ||
         compaction->is_over)

@@ -7,7 +7,10 @@ enum {
 
 #define PERIOD_NS (50 * NS_PER_MS)
 #define QUERY_PERIOD_NS (PROPOSAL_PATIENCE_NS / 2)
-#define BULK_GAP_NS (2 * NS_PER_S) /* from the last sign of sending to the first of its entry */
+/* While large (bulk) proposals are open, a link counts as busy for this much longer. That bridges
+ * the pause between the last sign that one is being sent and the first that its entry is
+ * arriving. */
+#define BULK_GAP_NS (2 * NS_PER_S)
 /* Leaders before version 0.5 send no receipts. So the wait on a busy link also ends after this
  * time, plus what the open bulk data needs at the lowest rate. */
 #define BUSY_PATIENCE_NS (10 * NS_PER_S)
@@ -67,6 +70,7 @@ static void apply_receipt(struct retries *retries)
 
 /* ---- repeating ---- */
 
+/* Repeats the open proposals that were sent until before_ns. A before_ns of 0 means all of them. */
 static void repeat_before(struct retries *retries, int64_t now, int64_t before_ns)
 {
     struct common *common = retries->common;
@@ -94,8 +98,13 @@ static int64_t presumed_lost_ns(const struct retries *retries, const struct peer
     int64_t sending_ns = link->sending_ns, receiving_ns = link->receiving_ns[PEER_RAFT];
     int64_t busy_ns = sending_ns > receiving_ns ? sending_ns : receiving_ns;
     uint64_t bulk_bytes = retries->proposer->bulk_open_bytes;
+    /* The leader is still acknowledging a backlog of this member's data. A proposal may be waiting
+     * in that backlog, so none counts as lost, however old it is. */
     if (sending_ns && sending_ns > overdue_ns)
         return INT64_MIN;
+    /* A slow frame is arriving from the leader, or a large proposal has only just left. The entry
+     * may be on its way back, but the traffic may also be that of other entries, so this wait has a
+     * limit. */
     if (busy_ns && busy_ns > overdue_ns - (bulk_bytes ? BULK_GAP_NS : 0))
         return overdue_ns - BUSY_PATIENCE_NS - (int64_t)(bulk_bytes / BULK_RATE_MIN) * NS_PER_S;
     return overdue_ns;

@@ -116,6 +116,9 @@ void witness_before_flush(struct witness *witness, bool has_promises)
     const struct common *common = witness->common;
     bool writes = wal_pending_bytes(common->wal) > 0;
     bool is_owed = witness->keep_ns && (writes || common_now(common) >= witness->keep_ns);
+    /* An owed note joins any write, and is written by itself once keep_ns has come. Besides, a
+     * confirmed member with peers adds a note to each write for which responses wait
+     * (has_promises). */
     if (is_owed || (writes && has_promises && witness->is_confirmed && !common->is_alone))
         append_note(witness, writes && has_promises);
 }
