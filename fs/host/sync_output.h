@@ -65,7 +65,8 @@ struct engine_state sync_output_state(const struct sync_output *self);
  * or stopping. */
 enum err_code sync_output_retry(struct sync_output *self, bool forces, struct err *err) MUST_USE;
 
-/* Begins a clean stop, before SYNC_REFRESHING. why becomes the failure, and may be NULL. */
+/* Begins a clean stop. It must not be called once a stop has begun: stage must be below
+ * SYNC_REFRESHING. why becomes the failure, and may be NULL. */
 void sync_output_leave(struct sync_output *self, const struct err *why);
 /* Ends SYNC_LEAVING before its time limit. */
 void sync_output_abandon_return(struct sync_output *self);

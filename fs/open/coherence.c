@@ -575,6 +575,9 @@ bool coherence_prepare(struct fs_op *op, op_step step)
 void coherence_on_change(const struct fs_op *op, struct image *image)
 {
     struct open_file *file = image->node->open;
+    /* A rewrite that a writer under the lock changes becomes the coherent image, and the joined
+     * handles move to it. It does not displace another rewrite, unless that one has written
+     * nothing. */
     if (!image_is_apart(image) || image->removed || op->request.is_page ||
         !coherence_is_writer(op) || (is_being_rewritten(file) && !image_is_bare(file->coherent)))
         return;

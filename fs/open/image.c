@@ -296,6 +296,8 @@ void image_overlay(struct fs *fs, struct node *node, struct fs_file *file)
     if (node->name_made)
         overlay_folder(fs, node, file);
     const struct image *image = node->open->shared;
+    /* Unsaved changes are shown only over the version on which they were made. Those of the
+     * coherent image, which the holders of a lock share, are shown over any version. */
     if (image && !image->removed && image_is_dirty(image) &&
         (image->file.mod_revision == file->mod_revision || image == node->open->coherent))
         lay_unsaved_over(image, &file->attr);

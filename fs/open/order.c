@@ -45,6 +45,8 @@ static void on_saved(struct fs_op *op, enum err_code code)
 
 bool order_await_earlier(struct fs_op *op, const struct image *image, op_step step)
 {
+    /* A rewrite that has written something need not wait, because it takes effect only when it is
+     * saved. */
     if (op->request.is_page ||
         (image_is_rewrite(image) && !image_is_bare(image) && image->was_changed))
         return false;
@@ -78,6 +80,8 @@ void order_join_appender(struct handle *handle)
 {
     const struct image *image = handle->image;
     struct image *shared = handle->node->open->shared;
+    /* The handle moves only to a shared image of a newer version, and only if it leaves no rewrite
+     * or unsaved change behind. One that has joined a lock's image stays there. */
     if (handle->readable || !(handle->flags & O_APPEND) || handle->is_joined || !shared ||
         shared->removed || shared->file.mod_revision <= image->file.mod_revision)
         return;

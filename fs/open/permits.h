@@ -27,8 +27,10 @@ bool permits_access(struct fs_op *op, const struct node *node, const struct fs_f
                     int mask);
 /* The same for what open(2) asks for with the request's flags. */
 bool permits_open(struct fs_op *op, const struct node *node, const struct fs_file *file);
-/* Whether the caller may change the names in directory, by what its node was told last (compare
- * that: tree_parent_permits), and remove the file removed there; NULL: none is. */
+/* Whether the caller may change the names in directory, and remove from it the file whose
+ * attributes are removed; NULL: no file is removed. This uses the attributes that the kernel was
+ * last given for directory, which may be outdated. So the request's transaction must check that
+ * they still hold, with tree_parent_permits. */
 bool permits_names(struct fs_op *op, struct node *directory, const struct stat *removed);
 /* Whether the setting client_folders allows op to create, remove, link or rename key. If not, the
  * error is EACCES at once, also for root. */

@@ -97,6 +97,10 @@ void mount_remount_forget(const struct mount *mount)
 
 /* ---- the request ---- */
 
+/* Checks a remount. named has the options that mount(8) has passed, and next those that would
+ * result. An rw in named need not be the user's: mount(8) adds it unless the mount's line in fstab
+ * says ro, or without such a line, the kernel's mount table. mount_options_find_of_table detects
+ * that the table was used, by options that only it has, such as user_id. */
 static enum err_code check(const struct mount *mount, const struct mount_options *named,
                            const struct mount_options *next, struct err *err)
 {
@@ -106,10 +110,15 @@ static enum err_code check(const struct mount *mount, const struct mount_options
         return err_set(err, ERR_CONFLICT,
                        "a remount cannot change the option \"%s\"; unmount, and mount again",
                        fixed);
-    /* mount(8) says rw by itself, unless fstab or the mount table says ro. */
+    /* A client mount cannot become writable. That is an error only if the user must have typed the
+     * rw: the mount was started with ro, and the options are not from the table. Any other rw is
+     * ignored (take_flags). */
     if (mount->handover->is_client && now->as_given->fs.read_only && !named->fs.read_only &&
         mount_options_names(named, "rw") && !mount_options_find_of_table(named))
         return err_set(err, ERR_CONFLICT, "a client mount is always read-only");
+    /* A read-only mount with inotify is writable for the kernel, because the calls that replay
+     * events must reach the daemon, which refuses all other changes. So the table says rw, and an
+     * rw that may come from there must not make the mount writable. */
     if (!mount->handover->is_client && now->fs.read_only && !next->fs.read_only &&
         !mount_options_is_kernel_read_only(now) && mount_options_find_of_table(named))
         return err_set(err, ERR_CONFLICT,
@@ -140,7 +149,8 @@ static enum err_code apply(struct mount *mount, const struct mount_options *next
     return ERR_OK;
 }
 
-/* request->program has the options. Without request->token, they are only checked. */
+/* The fields of request are named for an upgrade. Here, program has the mount options as text, and
+ * token is a flag: 0 only checks them, and any other value also applies them. */
 enum err_code mount_remount(struct mount *mount, const struct socket_mount *request,
                             struct buf *ret, struct err *err)
 {

@@ -267,6 +267,8 @@ static void load_image(struct loading *loading, struct stored *stored)
     if (head.is_coherent)
         open->coherent = image;
     bool is_outdated = image->content && image->content->is_outdated;
+    /* The shared image is the one with the newest version among those that others may use. A
+     * rewrite is private until it is saved. */
     if (!image_is_rewrite(image) && !image->removed && !is_outdated &&
         (!open->shared || open->shared->file.mod_revision <= file.mod_revision))
         open->shared = image;

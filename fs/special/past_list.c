@@ -332,6 +332,8 @@ void past_list_load(struct fs_op *op, struct past_list *list, op_step step)
     kv_rev wanted = revision_after(op->request.offset);
     bool is_covered = op->request.offset != 0 && wanted <= list->highest;
     bool has_more = past_list_place(list, op->request.offset) < list->count;
+    /* Nothing is loaded if the listing has passed the oldest possible revision, or if the present
+     * page covers the offset and either has more names or is the last one. */
     if (wanted == 0 || (is_covered && (has_more || list->next == 0))) {
         step(op, ERR_OK);
         return;

@@ -60,6 +60,8 @@ bool access_permits(const struct caller *caller, const struct stat *attr, struct
     if (by_acl ? acl_permits(caller, attr, acl, (mode_t)mask)
                : mode_permits(caller, attr, (mode_t)mask))
         return true;
+    /* This capability allows reading any file, and listing and searching any folder. It does not
+     * allow writing, or executing a file. */
     if (!(mask & W_OK) && (is_directory || !(mask & X_OK)) &&
         has_capability(caller, CAP_DAC_READ_SEARCH, attr))
         return true;
