@@ -176,6 +176,7 @@ static const struct auth_span *furthest_at(const struct auth_table *table,
             continue;
         const struct auth_span *span =
             span_at(right == AUTH_READ ? &role->readable : &role->writable, key);
+        /* An empty "to" means that the span has no end, so it reaches further than any other. */
         if (span &&
             (!ret || !span->to.size || (ret->to.size && bytes_compare(span->to, ret->to) > 0)))
             ret = span;

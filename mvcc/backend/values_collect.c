@@ -244,6 +244,9 @@ static bool choose_group(struct values *values)
     buf_assign(&pass->last_key, COLUMN_START);
     for (struct candidate *file; (file = find_emptiest_wanted(pass, is_tight)); is_empty = false) {
         live += file->live;
+        /* The group's first file may have any size, and only it claims space. Further files join
+         * while all their live values fit into one step and on the disk. Files without live values
+         * need no space. */
         if (!is_empty && live && (live > STEP_BYTES || !has_space(values, live + SPACE_KEPT)))
             break;
         if (is_empty && live && !claim_space(values, live + SPACE_KEPT))

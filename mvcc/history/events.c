@@ -102,6 +102,8 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
         code = find_top(old ? after : before, ret->key, &ret->top, err);
     bool is_replaced = old && now && old->create_revision != now->create_revision;
     bool is_record = bytes_starts_with(stored, part_prefix(PART_RECORD));
+    /* A name has come or gone if one side lacks it (top), if a value was created or deleted, or if
+     * a value or folder was replaced by another. Replacing a file's record changes no name. */
     if (ret->top || (is_value && (!old || !now)) || (is_replaced && !is_record))
         ret->changes |= KV_CHANGED_NAME;
     if (!code && is_record && now)

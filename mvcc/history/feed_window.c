@@ -180,6 +180,8 @@ enum err_code feed_window_find(const struct history_source *source, const struct
         code = add_records_within(&search, query->prefix);
     if (!code && window->high < source->floor)
         code = find_pin(&search);
+    /* Returns apply only to a host that takes them, is under exactly one policy, and has a window
+     * that is not empty. */
     if (code || !query->takes_returns || search.policies != 1 || window->low > window->high)
         window->attempts = (struct feed_attempts){0};
     else if (search.is_admitted)

@@ -72,6 +72,8 @@ static enum err_code try_changes(struct search *search, kv_rev revision)
         code = change_cursor_next(&changes, &arena, &row, search->source->err);
         if (code || row.revision.main != revision)
             break;
+        /* Skip a folder if a file is wanted and the reverse, a key that is deleted at the very
+         * revision where it would have to exist, and a row that changes no file or folder. */
         if (bytes_starts_with(row.key, part_prefix(PART_DIRECTORY)) != search->is_directory ||
             (row.kind == CHANGE_DELETE && search->other_at == revision) ||
             !scope_is_changed_by(&everything, row.key, &key))

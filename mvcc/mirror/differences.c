@@ -201,6 +201,8 @@ static size_t arrange(struct note_of_change *notes, size_t count)
     for (size_t i = 0; i < count; i++) {
         struct kv_changed *changed = &notes[i].changed;
         struct kv_changed *last = kept ? &notes[kept - 1].changed : NULL;
+        /* The note of a file's record is merged into that of its value, which precedes it. A folder
+         * with the same key keeps its own note. */
         if (last && last->changes & KV_CHANGED_VALUE && bytes_equal(last->key, changed->key) &&
             !(changed->changes & KV_CHANGED_DIRECTORY)) {
             last->changes |= KV_CHANGED_META | (changed->changes & KV_CHANGED_UNFINISHED);

@@ -60,7 +60,10 @@ static enum err_code put_mark(struct txn *txn, struct bytes folder, struct err *
 }
 
 /* Records this revision as an edit of folder if it changes a file, or is a command with an action,
- * such as an undo. Any other change only creates the key if that is missing. */
+ * such as an undo. Any other change, such as that of a swap file, only creates the key if that is
+ * missing. The key's create_revision thus shows since when all edits are recorded. The leader uses
+ * the record only if that covers all changes since the rollout's base (read_edits in
+ * cluster/fleet/rollout/folder.c). */
 static enum err_code put_edits(struct txn *txn, struct bytes folder, bool has_file, struct err *err)
 {
     struct bytes key = name_joined(&txn->arena, BYTES_LITERAL(ROLLOUT_EDITS_PREFIX), folder);
@@ -74,6 +77,8 @@ static enum err_code put_edits(struct txn *txn, struct bytes folder, bool has_fi
     bool is_new = code == ERR_NOT_FOUND;
     if (!code && is_edit)
         code = index_value(&txn->view, key, &old, &txn->arena, &stored, err);
+    /* A missing key is always written, so its NOT_FOUND is no error. An existing key is written
+     * only for an edit, which is added to the value that was just read. */
     if (!is_new && (code || !is_edit))
         return code;
     struct rollout_edits edits = rollout_edits_decode(stored);

@@ -1,9 +1,10 @@
 /* The apply rule of rollouts (proto/rollout.h): a revision that changes a folder with a policy also
  * puts that folder's key below ROLLOUT_CHANGED_PREFIX. So no change can reach a feed before it is
  * known to be unconfirmed, whatever has made it. From LEVEL_SAFEGUARDS on, an edit also updates the
- * key below ROLLOUT_EDITS_PREFIX (proto/rollout_edits.h), and any change creates it.
+ * key below ROLLOUT_EDITS_PREFIX (proto/rollout_edits.h), and any change creates it, so that its
+ * create_revision shows how far back the record of edits is complete.
  *
- * The writer's. Errors: IO, CORRUPT.
+ * Only the store's writer calls these functions. Errors: IO, CORRUPT.
  */
 #ifndef MVCC_STORE_ROLLOUT_MARKS_H
 #define MVCC_STORE_ROLLOUT_MARKS_H
