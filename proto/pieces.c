@@ -44,6 +44,8 @@ bool piece_cursor_next(struct piece_cursor *cursor, struct piece_extent *ret)
     cursor->last_id += step >> 1 ^ (0 - (step & 1));
     *ret = (struct piece_extent){offset ? cursor->last_id : 0, offset ? offset - 1 : 0,
                                  size ? size : PIECE_SIZE};
+    /* The file must stay within its limit. An extent of a piece, whose stored offset is not 0, must
+     * also have an id and end within the largest possible piece. */
     if (ret->size > FILE_SIZE_LIMIT - cursor->end || ret->offset > PIECE_SIZE_MAX ||
         (offset && (!ret->id || ret->offset + ret->size > PIECE_SIZE_MAX)))
         list->failed = true;

@@ -21,6 +21,7 @@ static size_t count_edits(struct bytes typed, const char *name, size_t size)
         for (size_t j = 1; j <= size; j++) {
             size_t best = edits[i - 1][j - 1] + (letter != name[j - 1]);
             best = MIN(best, MIN(edits[i - 1][j], edits[i][j - 1]) + 1);
+            /* Two neighbouring letters that are swapped count as one edit. */
             if (i > 1 && j > 1 && letter == name[j - 2] &&
                 tolower(typed.data[i - 2]) == name[j - 1])
                 best = MIN(best, edits[i - 2][j - 2] + 1);

@@ -138,6 +138,7 @@ bool units_ms(struct bytes from, uint64_t bare_ms, uint64_t *ret)
     struct amount amount;
     *ret = 0;
     do {
+        /* Only the last amount may lack a unit. It then counts in units of bare_ms. */
         if (!take_amount(&from, &amount) || is_ambiguous_time(&amount) ||
             (!amount.unit.size && from.size) ||
             !add_amount(&amount, amount.unit.size ? find_factor(times, amount.unit) : bare_ms, ret))
