@@ -12,7 +12,8 @@ static struct sim_file opened_at_end(struct sim_mount *mount, const char *conten
     return file;
 }
 
-/* The mount's view of the store's revision is refreshed every 50 ms. */
+/* Saves "f" as another host, and makes the mount notice at once: it caches the store's revision
+ * for 50 ms. */
 static void other_put(struct sim_mount *mount, const char *value)
 {
     kv_direct_other_put(&mount->direct, "/f", value);
@@ -26,7 +27,8 @@ static void assert_read_at(struct sim_mount *mount, const struct sim_file *file,
     assert_true(sim_data_is(mount, expected));
 }
 
-/* Asks for the size and lets a second pass: who has read up to the end follows the file then. */
+/* Requests the size, and dates that back by more than FOLLOWS_MS. A reader that is at the end
+ * then follows the file, as `tail -f` does (fs/open/catch_up.h). */
 static void wait_at_end(struct sim_mount *mount, const struct sim_file *file)
 {
     assert_int_equal(sim_getattr(mount, file->node, P1), 0);

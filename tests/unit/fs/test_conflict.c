@@ -1,5 +1,6 @@
-/* fs/open: content that could not be saved, in a real folder; and what a simulated mount does with
- * it. */
+/* Conflicts: content that could not be saved, and is kept in the data folder instead
+ * (fs/open/conflict.h). The first tests use the records in a real folder, and the others a
+ * simulated mount. A conflict is unsettled while the outcome of its save is unknown. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include <dirent.h>
@@ -14,7 +15,7 @@
 #include "proto/base/wire.h"
 
 struct lost {
-    char data[64], folder[80];
+    char data[64], folder[80]; /* the data folder, and the folder of conflicts in it */
     struct sim_mount mount;
 };
 
@@ -125,6 +126,7 @@ static void test_damaged_record(void **state)
 
 static bool fails_folder_sync;
 
+/* Replaces the C library's function, so that a test can make the flush of a folder fail. */
 int fsync(int fd)
 {
     struct stat attr;
@@ -153,7 +155,7 @@ static void test_record_survives_failed_sync(void **state)
 /* The record is built by hand, as a sparse file, because writing it would take too long. */
 static void test_record_of_largest_file(void **state)
 {
-    enum { FIELD_SIZE = 10 };
+    enum { FIELD_SIZE = 10 }; /* the number of the field that has the content's size */
     struct lost *lost = *state;
     struct conflict_record record;
     struct buf head = {0}, start = {0};
@@ -181,7 +183,8 @@ static bool has_said(const struct lost *lost, const char *text)
     return memmem(lost->mount.said.data, lost->mount.said.size, text, strlen(text)) != NULL;
 }
 
-/* What a kill leaves behind goes; what cannot be read is named, and stays. */
+/* A start removes the temporary file that a kill has left. It reports an unreadable record, and
+ * keeps it. */
 static void test_torn_files(void **state)
 {
     struct lost *lost = *state;
@@ -263,6 +266,7 @@ static void test_refused_write(void **state)
 {
     struct lost *lost = *state;
     struct sim_file file = write_new(lost, "f", "first");
+    /* A WRITE checks the quorum again only after CHECK_AGAIN_MS. */
     handle_by_id(lost->mount.fs->handles, file.handle)->checked_ms -= 2000;
     lost->mount.direct.has_no_leader = true;
     assert_int_equal(sim_write(&lost->mount, &file, 5, "second"), -EROFS);
@@ -414,7 +418,7 @@ static void test_limit(void **state)
     assert_true(conflicts_get(lost->mount.fs, CONFLICTS_MAX - 1)->is_lost);
 }
 
-/* Makes another conflict of the file of the first one. */
+/* Adds a conflict as a hard link of the record "1", which saves writing its content again. */
 static void link_record(const struct lost *lost, int number)
 {
     char *first = mem_xformat("%s/1", lost->folder),

@@ -33,11 +33,13 @@ static pid_t start_child(int fd, bool redirects)
     close(ready[1]);
     if (child == 0)
         _exit(pause());
-    assert_int_equal(read(ready[0], &byte, 1), 0);
+    assert_int_equal(read(ready[0], &byte, 1), 0); /* waits until the child has closed its end */
     close(ready[0]);
     return child;
 }
 
+/* Ends child with signal, and checks what /proc shows of the zombie. Only SIGKILL is expected to
+ * count as killed. */
 static void end_child(pid_t child, int signal, bool is_killed)
 {
     siginfo_t info;

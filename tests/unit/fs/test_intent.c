@@ -8,6 +8,8 @@
 
 #include "fs/tree/intent.h"
 
+/* Returns true if the system call number with these arguments is meant to change something. The
+ * text imitates /proc/PID/syscall, where 0xffffff9c is AT_FDCWD; 0x7fff stands for any pointer. */
 static bool changes(long number, unsigned long first, unsigned long second, unsigned long third)
 {
     char text[128];

@@ -30,8 +30,9 @@ static long number_of(const char *name)
     return strncmp(name, "stays-", 6) != 0 || strlen(name) != 11 ? -1 : strtol(name + 6, NULL, 10);
 }
 
-/* One READDIR from *offset on, which moves behind its last entry. Counts in seen, and keeps the
- * offset of each "stays-N" in offsets unless that is NULL. False: the end. */
+/* Sends one READDIR for room bytes, and moves *offset past its last entry. For each "stays-N",
+ * it increments seen[N], and stores the offset after it in offsets[N] unless offsets is NULL.
+ * Returns false at the end. */
 static bool read_on(struct sim_mount *mount, uint64_t node, uint64_t handle, off_t *offset,
                     size_t room, unsigned *seen, off_t *offsets)
 {
@@ -80,8 +81,8 @@ static void list_all(struct sim_mount *mount, uint64_t node, size_t count, off_t
     close_directory(mount, node, handle);
 }
 
-/* From behind name number on: exactly the later ones follow; in a listing that changes, earlier
- * ones may. */
+/* Lists from offset, which follows the name with number. Each later name must appear once.
+ * Earlier ones may appear only if the directory changes. */
 static void check_rest(struct sim_mount *mount, uint64_t node, uint64_t handle, size_t number,
                        off_t offset, bool changes)
 {
@@ -183,6 +184,7 @@ static void test_many_names(void **state)
     assert_int_equal(sim_lookup(mount, NODE_ROOT, "d", &d), 0);
     uint64_t before = mount->direct.requests;
     list_all(mount, d, MANY, offsets);
+    /* One request returns DIR_CHUNK_NAMES names, which is 256. */
     assert_true(mount->direct.requests - before < MANY / 256 + 5);
     uint64_t handle = sim_opendir(mount, d, P1);
     for (size_t number = MANY - 1; number > 3001; number -= 3001) {

@@ -13,8 +13,8 @@ static struct sim_file opened(struct sim_mount *mount, int flags)
     return file;
 }
 
-/* A kernel inode stays with the version that is read there; one that is only written holds nothing
- * fast. */
+/* While a program reads a version, its node stays at that version, and a LOOKUP gets another
+ * node. A write-only handle does not hold its node back. */
 static void test_readers_alone_keep_a_version(void **state)
 {
     struct sim_mount *mount = *state;
@@ -82,7 +82,8 @@ static void test_appends_to_an_old_file_are_saved(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
-/* Threads that never came back make room for others, and those that were just sent do not. */
+/* A thread gets ESTALE only once, because the kernel retries only once. When the table of such
+ * threads is full, only an old entry gives way to a new one. */
 static void test_estale_is_remembered_for_a_while(void **state)
 {
     struct sim_mount *mount = *state;

@@ -1,5 +1,6 @@
-/* The past shows the modes of then, and the permissions of today count as well. The files belong to
- * user and group 1000. */
+/* Permissions in .snapshot (fs/special/past_access.h): a file shows its old mode, but its
+ * current permissions apply as well. The files belong to user and group 1000. Each caller has
+ * its uid as its group, and a file is "closed" when a chmod takes access away. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #define OWNER 1000
@@ -216,8 +217,9 @@ static void test_without_a_quorum(void **state)
 
 /* ---- on a distant member (fs/tree/barrier.h) ---- */
 
-/* Sends a request of OTHER while no new barrier can be passed, and P1 has just passed a slow one.
- */
+/* Sends a request of OTHER while no new barrier can be passed, and P1 has just passed a slow
+ * one. So a request that needs its own barrier times out. The slow one ends an hour from now, to
+ * stay recent however long the test takes. */
 static int ask_after_barrier(struct sim_mount *mount, enum kernel_kind kind, uint64_t node,
                              const char *name, pid_t pid)
 {

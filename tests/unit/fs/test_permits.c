@@ -1,6 +1,7 @@
-/* Permissions that another host changes between the kernel's own check and the request. A call that
- * is refused gets ESTALE first, because the kernel then walks again and checks by the newest
- * attributes; here the second call is the test's own. */
+/* Permissions that another host changes between the kernel's own check and the request. A
+ * refused call first gets ESTALE, so that the kernel resolves the path again and checks the
+ * newest attributes. The tests repeat the call themselves. Until the thread has opened
+ * something, it gets no second ESTALE, but the real error. The sim_* calls come from USER. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "fs/open/permits.h"
@@ -68,8 +69,8 @@ static uint64_t found(struct sim_mount *mount, uint64_t parent, const char *name
     return node;
 }
 
-/* Another host writes the record of what stands at key, and with a value that, too. created: of the
- * file that the record is for; 0: it is made now. */
+/* Lets another host write the record of key, and its value unless that is NULL. meta.for_create
+ * is the create revision of the file that the record belongs to; 0: the file is created now. */
 static kv_rev other_writes(struct sim_mount *mount, const char *key, const char *value,
                            struct meta meta)
 {
@@ -184,7 +185,8 @@ static void test_open_of_a_file_that_was_closed(void **state)
     other_changes(mount, "/f", created, 0, 0600);
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -ESTALE);
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -EACCES);
-    found(mount, NODE_ROOT, "f"); /* another's walk: ours was checked before */
+    /* A lookup by someone else refreshes the node, but the kernel checked our open before that. */
+    found(mount, NODE_ROOT, "f");
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -EACCES);
     assert_int_equal(open_as(mount, 0, node, O_RDWR), 0);
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -ESTALE);
@@ -329,7 +331,8 @@ static void test_former_owner_with_unsaved_data(void **state)
     assert_int_equal(mount->attr.st_uid, 0);
 }
 
-/* chmod finds the old file or the new one. */
+/* The first chmod gets ESTALE. If the file is replaced again before the retry, the chmod
+ * succeeds as if it had come first, and the new file keeps its mode. */
 static void test_change_of_a_file_that_was_replaced(void **state)
 {
     struct sim_mount *mount = *state;
@@ -371,7 +374,8 @@ static void test_recent_barriers(void **state)
     assert_false(barriers_has_recent(&barriers, P1 + BARRIER_THREADS, end));
 }
 
-/* Sends GUEST's GETATTR right after a slow barrier. Returns true if it waits for another one. */
+/* Sends GUEST's GETATTR right after a slow barrier. Returns true if it waits for another one.
+ * The slow one ends an hour from now, to stay recent however long the test takes. */
 static bool getattr_waits(struct sim_mount *mount, uint64_t node)
 {
     struct kernel_request request = {

@@ -1,5 +1,5 @@
-/* A quota without room: programs are told by open and write, because few look at what close
- * says. */
+/* A full quota or disk. Programs must get the error from open or write, because few check the
+ * result of close. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "proto/base/limits.h"
@@ -24,6 +24,8 @@ static void test_no_room_is_told_before_close(void **state)
 {
     static const size_t step = 3, enough = 150;
     (void)state;
+    /* left is the free quota in bytes. Odd values try a new file, and even ones an existing
+     * file. */
     for (size_t left = 0; left <= enough; left += step) {
         struct sim_mount mount;
         sim_mount_init(&mount);
@@ -46,6 +48,7 @@ static void test_no_room_for_a_larger_size(void **state)
     kv_direct_other_put(&mount->direct, "/port", "8080\n");
     fill_quota(&mount->direct, 100);
     assert_int_equal(sim_open_path(mount, "port", O_RDWR, P1, &file), 0);
+    /* The 5 bytes of the key "/port" count too, so 95 of the 100 remain for the content. */
     assert_int_equal(sim_truncate(mount, file.node, &file, 96, P1), -ENOSPC);
     assert_int_equal(sim_truncate(mount, file.node, &file, 95, P1), 0);
     assert_int_equal(sim_truncate(mount, file.node, &file, 2, P1), 0);

@@ -1,4 +1,8 @@
-/* The table that outlives a daemon: kills, damage, and its ids. */
+/* The table that outlives a daemon (fs/restart/table.h): kills, damage, and its ids.
+ *
+ * Each commit is one step. What a step does to each of SLOTS records follows from its number,
+ * and slot 0 is written in every step. So slot 0 tells which step was committed last, and the
+ * expected content of all others can be computed from that. */
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -12,12 +16,11 @@
 #define SLOTS 64
 #define RECORD_MAX 3000
 
-/* Step n writes slot 0 and some others, and removes some. A record begins with its slot and step.
- */
+/* The records that a table has. Each begins with its slot and step. */
 struct contents {
-    uint64_t steps[SLOTS]; /* 0: no record */
-    uint64_t places[SLOTS];
-    bool has_wrong_record;
+    uint64_t steps[SLOTS];  /* that wrote each record; 0: there is none */
+    uint64_t places[SLOTS]; /* as table_put has returned them */
+    bool has_wrong_record;  /* result: a slot was found twice, or with wrong bytes */
 };
 
 static uint64_t chance(uint64_t slot, uint64_t step)
@@ -62,6 +65,7 @@ static void take_step(struct table *table, struct contents *contents)
     table_commit(table);
 }
 
+/* Returns the step whose record slot must have after step, or 0 if it must have none. */
 static uint64_t wanted_step(uint64_t slot, uint64_t step)
 {
     while (step > 0 && !is_written(slot, step) && !is_removed(slot, step))
@@ -116,6 +120,7 @@ static void a_kill_leaves_the_last_commit(void **state)
         pid_t child = fork();
         assert_true(child >= 0);
         if (child == 0) {
+            /* SIGALRM kills it at any instruction */
             ualarm(200 + (useconds_t)chance(0, round) % 500, 0);
             for (;;)
                 take_step(table, &contents);
@@ -130,7 +135,8 @@ static void a_kill_leaves_the_last_commit(void **state)
     close(fd);
 }
 
-/* A damaged byte costs records, and says so, or it is in none. It never makes a wrong one. */
+/* A flipped bit is harmless, or makes the open fail, or costs records and is reported. It never
+ * yields a wrong record. */
 static void damage_is_found(void **state)
 {
     (void)state;

@@ -1,5 +1,17 @@
-/* Fixture for the tests of large files, hard links and locks: a simulated mount at LEVEL_KNOWN,
- * whose store is validated at teardown. */
+/* Fixture for the tests of saves, large files, hard links and locks: a simulated mount at
+ * LEVEL_KNOWN, whose store is validated at teardown. The actors are:
+ *
+ *   - processes of this host, which send requests as the kernel would (sim_open, sim_write...).
+ *     The mount is a struct sim_mount (tests/sim/door/sim_mount.h). Ids in the same hundred are
+ *     threads of one process, and sim_process sets what /proc would show of it.
+ *   - another host, whose changes enter the store at once (kv_direct_other_put, other_append).
+ *   - the member, mount->direct. A test sets its hold_*, refuse_* and lose_* fields to delay or
+ *     fail requests.
+ *
+ * Results are in mount->attr and mount->data (the last response), mount->said (the log) and
+ * conflicts_count. assert_value checks what is saved, and assert_reads what one handle shows.
+ * The mount caches the member's status; setting mount->fs->status_ms to 0 makes it read that
+ * again. */
 #ifndef TESTS_UNIT_FILES_FIXTURE_H
 #define TESTS_UNIT_FILES_FIXTURE_H
 
@@ -7,7 +19,7 @@
 #include "proto/base/rand.h"
 #include "tests/unit/fs/op_file_fixture.h"
 
-/* The ids of two simulated processes. */
+/* The ids of two simulated processes, the same as P1 and P2. */
 #define FIRST 5000100
 #define SECOND 5000200
 
@@ -15,11 +27,12 @@ static inline int setup_files(void **state)
 {
     setup(state);
     kv_direct_set_level(&((struct sim_mount *)*state)->direct, LEVEL_KNOWN);
-    sim_mount_expire_timers(*state); /* it looks for leases of an earlier daemon */
+    sim_mount_expire_timers(*state); /* a new mount looks for the leases of an earlier daemon */
     return 0;
 }
 
-/* Opens a file of the root folder, on a member that is not alone. */
+/* Opens a file of the root folder for the thread pid. From now on the member is not alone, so
+ * the mount expects other hosts and stores its locks. */
 static inline struct sim_file open_as(struct sim_mount *mount, const char *name, int flags,
                                       pid_t pid)
 {
@@ -33,7 +46,9 @@ static inline struct sim_file open_as(struct sim_mount *mount, const char *name,
     return file;
 }
 
-/* Appends to a file as another mount does. Its record, if it has one, holds no times. */
+/* Appends to a file as another mount does: its record keeps the generation, which tells readers
+ * that the new version only extends the old one. The record, if the file has one, holds no
+ * times. */
 static inline void other_append(struct sim_mount *mount, const char *key, const char *text)
 {
     struct arena arena = {0};
@@ -48,6 +63,7 @@ static inline void other_append(struct sim_mount *mount, const char *key, const 
                           &arena, &old, &revision, NULL));
     if (old.count)
         assert_ok(meta_decode(old.items->value, &arena, &meta));
+    /* If the record has no generation, or was not written with the value, the value begins one. */
     if (!meta.generation || old.items->mod_revision != file.items->mod_revision)
         meta.generation = file.items->mod_revision;
     meta.for_create = file.items->create_revision;
@@ -65,7 +81,8 @@ static inline void other_append(struct sim_mount *mount, const char *key, const 
     arena_release(&arena);
 }
 
-/* Runs what timers have put off. */
+/* Fires every timer that is set, however distant, and completes the resulting work. It does not
+ * move the clock, so tests date a stored time back where the code compares it. */
 static inline void pass_time(struct sim_mount *mount)
 {
     sim_mount_settle(mount);
@@ -114,6 +131,7 @@ static inline struct store_history history_of(struct sim_mount *mount)
     return history;
 }
 
+/* Discards all history. The put of "tick" supplies a revision after every earlier change. */
 static inline void compact_all(struct sim_mount *mount)
 {
     kv_direct_compact(&mount->direct, kv_direct_other_put(&mount->direct, "tick", ""));

@@ -1,10 +1,14 @@
-/* The rule for locks (fs/open/coherence.h), fencing, and the order of one host's changes. */
+/* The rule for locks (fs/open/coherence.h), fencing (fs/lock/fence.h), and the order of one
+ * host's changes. FIRST usually holds the lock, and SECOND is an unrelated process of the same
+ * host. Content that the mount gives up saving is kept as a conflict, which conflicts_count
+ * shows. */
 #include <sys/file.h>
 
 #include "fs/lock/table.h"
 #include "fs/open/conflict.h"
 #include "tests/unit/fs/files/fixture.h"
 
+/* Sets or removes an fcntl lock for the process of file. Size 0 reaches to the end. */
 static int lock_range(struct sim_mount *mount, const struct sim_file *file, short type, off_t start,
                       off_t size)
 {
@@ -47,7 +51,8 @@ static void a_lock_moves_the_descriptors_of_its_process_only(void **state)
     assert_int_equal(lock(mount, &second, F_UNLCK), 0);
     assert_value(mount, "/f", "New");
 
-    second.pid = bystander.pid = P3; /* it has inherited both */
+    /* P3 has inherited both descriptors, so its lock moves that of the bystander too. */
+    second.pid = bystander.pid = P3;
     assert_int_equal(lock(mount, &second, F_RDLCK), 0);
     assert_reads(mount, &bystander, "New");
 }
@@ -78,6 +83,7 @@ static void a_holder_truncates_for_all_holders_at_once(void **state)
     assert_int_equal(sim_write(mount, &locked, 4, "body"), 0);
     assert_int_equal(sim_getattr(mount, locked.node, P3), 0);
     assert_int_equal(mount->attr.st_size, 8);
+    /* SECOND is no holder, and still sees the size of "old". */
     assert_int_equal(sim_getattr(mount, locked.node, SECOND), 0);
     assert_int_equal(mount->attr.st_size, 3);
     assert_value(mount, "/f", "old");
@@ -158,6 +164,7 @@ static void an_allocation_keeps_what_another_host_writes_behind_it(void **state)
                                      .length = 2};
     assert_int_equal(lock_range(mount, &file, F_WRLCK, 4, 4), 0);
     assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &request)), 0);
+    /* This host only grows the file, so its zeros must not replace the other host's bytes. */
     assert_int_equal(sim_truncate(mount, file.node, &file, 8, FIRST), 0);
     kv_direct_other_put(&mount->direct, "/f", "........BBBB");
     assert_int_equal(lock(mount, &file, F_UNLCK), 0);
@@ -244,11 +251,13 @@ static void the_close_of_a_killed_holder_saves_once(void **state)
     struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
     assert_int_equal(lock(mount, &file, F_WRLCK), 0);
     assert_int_equal(sim_write(mount, &file, 0, "new"), 0);
+    /* The kernel interrupts the FLUSH, as for a killed caller. The save still takes place. */
     mount->kernel.interrupts_next = true;
     assert_int_equal(sim_close(mount, &file), -EINTR);
     assert_value(mount, "/f", "new");
 }
 
+/* A bare truncation is an O_TRUNC after which nothing was written. */
 static void a_bare_truncation_yields_to_a_later_save(void **state)
 {
     struct sim_mount *mount = *state;
@@ -311,7 +320,8 @@ static void appends_through_two_versions_keep_their_order(void **state)
     assert_value(mount, "/f", "123");
 }
 
-/* Each attempt begins before the mount knows of the loss. */
+/* The companions of "db" are SQLite's files beside it, which its lock protects too. Each attempt
+ * begins before the mount knows of the loss. */
 static void a_lost_lock_changes_no_companion(void **state)
 {
     struct sim_mount *mount = *state;
@@ -395,6 +405,7 @@ static void other_files_are_fenced_by_option_only(void **state)
 static void lmdb_is_known_by_the_content_of_its_lock_file(void **state)
 {
     struct sim_mount *mount = *state;
+    /* LMDB's magic number, and a zero that ends it as a string. */
     const uint32_t magic[] = {0xBEEFC0DE, 0};
     kv_direct_other_put(&mount->direct, "/cache.db-lock", (const char *)magic);
     kv_direct_other_put(&mount->direct, "/deploy-lock", "1234");
@@ -407,6 +418,8 @@ static void lmdb_is_known_by_the_content_of_its_lock_file(void **state)
     }
 }
 
+/* The first OPEN gets ESTALE, which makes the kernel resolve the path again. The kernel does
+ * that only once, so the second OPEN has to succeed, with the removed file. */
 static void a_lock_file_that_is_removed_twice_during_an_open_has_no_links(void **state)
 {
     struct sim_mount *mount = *state;
@@ -464,13 +477,15 @@ static void an_unlock_saves_only_what_its_process_began_under_it(void **state)
     assert_value(mount, "/foreign", "old");
 }
 
+/* A lock file is empty, or is locked up to its end and not by another thread of the writer
+ * (fs/lock/guarded.h). expected is the content of the guarded file after the unlock. */
 static void only_the_lock_of_a_lock_file_saves_other_files(void **state)
 {
     struct sim_mount *mount = *state;
     static const struct {
         const char *content;
-        off_t size; /* of the lock */
-        pid_t thread;
+        off_t size;   /* of the lock */
+        pid_t thread; /* that takes the lock; FIRST writes */
         const char *expected;
     } cases[] = {
         {"", 1, FIRST + 1, "new"},       {"4711", 0, FIRST, "new"},

@@ -1,11 +1,15 @@
-/* Closes that may not be the last one (fs/open/verdict.h), and the mark that they leave. */
+/* Closes that may not be the last one (fs/open/verdict.h), and the mark of an unfinished file
+ * that they leave (fs/open/mark.h). The mount is in doubt if /proc hides the descriptors of the
+ * closer, or the whole process. Such an invisible process sends requests with the id 0. */
 #include "fs/open/handles.h"
 #include "fs/open/verdict.h"
 #include "tests/unit/fs/files/rewrite_fixture.h"
 
+/* A negative id is an invisible process that only its lock owner distinguishes from others. */
 #define INVISIBLE_SHELL (-1)
 #define INVISIBLE_CHILD (-2)
 
+/* Returns true if the record of "f" marks its present content as unfinished. */
 static bool is_marked(struct sim_mount *mount)
 {
     struct arena arena = {0};
@@ -30,6 +34,8 @@ static void assert_finished(struct sim_mount *mount, const char *expected)
     assert_int_equal(conflicts_count(mount->fs), 0);
 }
 
+/* Makes pid a child of parent. /proc does not show which file its descriptor 2 refers to, so
+ * that may be the rewritten one. */
 static void refuse_descriptors(struct sim_mount *mount, pid_t pid, pid_t parent)
 {
     mount->fs->sight = FS_SIGHT_NO_DESCRIPTORS;
@@ -37,7 +43,8 @@ static void refuse_descriptors(struct sim_mount *mount, pid_t pid, pid_t parent)
         (struct sim_process){.parent = parent, .scan = SCAN_PARTIAL, .refused = descriptors_bit(2)};
 }
 
-/* Opens the file as a shell does. */
+/* Opens the file as a shell does for `>f`: it closes the first descriptor after dup2. That close
+ * must not save the empty file. */
 static struct sim_file redirect(struct sim_mount *mount, pid_t shell)
 {
     if (shell > 0)
@@ -48,6 +55,7 @@ static struct sim_file redirect(struct sim_mount *mount, pid_t shell)
     return file;
 }
 
+/* Plays `echo text >f` up to a close in doubt, which saves. No RELEASE has arrived yet. */
 static struct sim_file echo(struct sim_mount *mount, pid_t shell, const char *text)
 {
     struct sim_file file = redirect(mount, shell);
@@ -107,6 +115,8 @@ static void a_background_job_is_saved_by_its_own_close(void **state)
     }
 }
 
+/* Only in the variant REFUSED is the close known to be the last: the hidden descriptor was there
+ * before the open. DUPLICATING gains one after it, and OTHER_USER hides all. */
 static void only_a_plain_program_needs_no_mark(void **state)
 {
     struct sim_mount *mount = *state;
@@ -134,8 +144,9 @@ static void an_invisible_writer_opens_after_the_truncation_of_another(void **sta
     struct sim_mount *mount = *state;
     kv_direct_other_put(&mount->direct, "/f", "old");
     struct sim_file first = open_as(mount, "f", O_WRONLY, 0);
-    handle_by_id(mount->fs->handles, first.handle)->checked_ms +=
-        3600000; /* however slow this is */
+    /* The second OPEN waits only for a while for the truncation (fs/open/open_turn.h). A time in
+     * the future keeps it waiting, however slowly the test runs. */
+    handle_by_id(mount->fs->handles, first.handle)->checked_ms += 3600000;
     struct sim_call *second = sim_mount_send(
         mount,
         &(struct kernel_request){.kind = KERNEL_OPEN, .node = first.node, .flags = O_WRONLY});
@@ -194,7 +205,7 @@ static void a_close_in_doubt_reports_its_failure(void **state)
     assert_int_equal(conflicts_count(mount->fs), 1);
 }
 
-/* The larger file gets chunks, which the other save deletes. */
+/* The sizes are 1 and 40,000. The larger file gets chunks, which the other host's save deletes. */
 static void a_marked_rewrite_still_replaces_the_whole_file(void **state)
 {
     struct sim_mount *mount = *state;
@@ -276,6 +287,8 @@ static void a_killed_writer_leaves_the_mark(void **state)
     }
 }
 
+/* An orphan is a child that may still have the file after its parent has exited; here P3. It
+ * delays the end of the rewrite by one second (fs/open/orphans.h). */
 static void orphans_keep_the_mark_for_their_second(void **state)
 {
     struct sim_mount *mount = *state;
@@ -285,12 +298,13 @@ static void orphans_keep_the_mark_for_their_second(void **state)
     assert_int_equal(sim_write(mount, &command, 0, "a"), 0);
     exit_process(mount, &command, P2);
     assert_after_flush(mount, &shell, P1, "a");
-    assert_after_flush(mount, &shell, P1, "a"); /* 2>&1 */
+    assert_after_flush(mount, &shell, P1, "a"); /* a second close, as with 2>&1 */
     assert_true(is_marked(mount));
     pass_time(mount);
     assert_finished(mount, "a");
 
-    struct sim_file log = open_as(mount, "f", O_WRONLY | O_APPEND, P1); /* no relative any more */
+    /* The rewrite has ended, so this open does not join it, and the append is not marked. */
+    struct sim_file log = open_as(mount, "f", O_WRONLY | O_APPEND, P1);
     assert_int_equal(sim_write(mount, &log, 1, "b"), 0);
     pass_time(mount);
     assert_finished(mount, "ab");

@@ -1,5 +1,6 @@
-/* Files in pieces: what they read like, what a change costs, and that no piece is lost or left
- * over. */
+/* Large files, which are stored in chunks ("pieces" in names, proto/pieces.h): what they read
+ * like, what a change costs in the quota, and that no chunk is lost or left over. The tests
+ * apply each write to the file "f" and to the buffer model, and compare the two. */
 #include "fs/open/handles.h"
 #include "proto/pieces.h"
 #include "tests/unit/fs/files/fixture.h"
@@ -26,7 +27,7 @@ static void write_both(struct sim_mount *mount, const struct sim_file *file, siz
     memcpy(model.data + offset, text, size);
 }
 
-/* Opens the file f, and writes so many MiB. */
+/* Empties the model, opens the file f, and writes count MiB. */
 static struct sim_file begin(struct sim_mount *mount, int flags, size_t count)
 {
     struct sim_file file;
@@ -61,6 +62,7 @@ static void pieces_go_ahead_and_appear_at_close(void **state)
     kv_direct_other_put(&mount->direct, "/f", "old");
     struct sim_file file = begin(mount, O_RDWR | O_TRUNC, 4);
     sim_mount_settle(mount);
+    /* The 4 MiB are already uploaded, as chunks of 256 KiB that are attached to a lease. */
     assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, &lease), 16);
     assert_true(history_of(mount).live > 4UL * MIB);
     assert_value(mount, "/f", "old");
@@ -68,6 +70,7 @@ static void pieces_go_ahead_and_appear_at_close(void **state)
     uint64_t before = writes(mount);
     assert_int_equal(sim_close(mount, &file), 0);
     assert_int_equal(writes(mount), before + 1);
+    /* Now that a file refers to them, neither the end of the lease nor a deletion removes them. */
     kv_direct_expire(&mount->direct, lease);
     struct kv_op all = {.kind = KV_OP_DELETE,
                         .del = {.key = BYTES_LITERAL(KV_PIECE_PREFIX),
@@ -98,7 +101,7 @@ static int change_near_quota(struct kernel_request change)
     void *state;
     setup_files(&state);
     struct sim_mount *mount = state;
-    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "33554432");
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "33554432"); /* 32 MiB */
     struct sim_file file = begin(mount, O_RDWR | O_TRUNC, 2);
     sim_mount_settle(mount);
     mount->direct.hold_responses = true;
@@ -107,7 +110,7 @@ static int change_near_quota(struct kernel_request change)
     write_both(mount, &file, model.size, MIB);
     sim_mount_settle(mount);
     assert_true(history_of(mount).live > 4UL * MIB);
-    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "5767168");
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "5767168"); /* 5.5 MiB */
     change.node = file.node;
     change.pid = FIRST;
     change.has_handle = true;
@@ -178,6 +181,7 @@ static void append_during_save(const char *quota, size_t old_size, size_t first_
     while (result == 0 && mount->direct.hold_writes) {
         struct sim_call *call = sim_mount_send(mount, &append);
         sim_mount_settle(mount);
+        /* The first write that has to wait lets the save proceed, and ends the loop. */
         mount->direct.hold_writes &= call->answered;
         result = sim_mount_wait(mount, call);
         if (result == 0)
@@ -252,6 +256,7 @@ static void assert_whole(struct sim_mount *mount, const struct sim_file *file)
         assert_part(mount, file, offset, MIB);
 }
 
+/* Returns the bytes that the mount holds itself, such as copies of compacted versions. */
 static uint64_t kept_bytes(const struct sim_mount *mount)
 {
     return mount->fs->handles->shares.memory + mount->fs->handles->shares.disk;
@@ -353,6 +358,7 @@ static void appends_of_two_writers_stay_a_short_list(void **state)
     assert_int_equal(sim_close(mount, &files[1]), 0);
     pass_time(mount);
     assert_saved(mount);
+    /* The first 2 MiB are 8 chunks. The 200 appends have been merged into a few more. */
     assert_in_range(count_keys(mount, KV_PIECE_PREFIX, NULL), 9, 8 + 24);
 }
 
@@ -466,6 +472,8 @@ static void a_view_follows_the_merge_of_a_running_save(void **state)
     assert_saved(mount);
 }
 
+/* The twin is the mount's copy of the content that the kernel has in mapped pages
+ * (fs/tree/nodes.h). */
 static void the_twin_of_mapped_pages_does_not_keep_saved_bytes(void **state)
 {
     struct sim_mount *mount = *state;
@@ -505,8 +513,9 @@ static void a_sequential_reader_loads_several_pieces_at_once(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
-/* Saves while the txn with this number, of pieces or of the list, is lost, late, or loses its
- * answer. */
+/* Starts a save, lets number of its transactions pass, and then adds a fault. 0: the rest time
+ * out and are not applied. 1: they are applied, but their responses are lost. 2: the program
+ * writes during the save. */
 static void save_with_fault(struct sim_mount *mount, const struct sim_file *file, uint64_t number,
                             uint64_t fault)
 {
@@ -527,7 +536,8 @@ static void save_with_fault(struct sim_mount *mount, const struct sim_file *file
     direct->refuse_writes = direct->lose_answers = ERR_OK;
 }
 
-/* Offsets and sizes are divided by scale. */
+/* Makes one random write, truncation, read, save with a fault, or checked save. Offsets and
+ * sizes are divided by scale. */
 static void step(struct sim_mount *mount, const struct sim_file *file, size_t scale)
 {
     uint64_t what = rand_below(&chance, 40);
@@ -572,9 +582,12 @@ static void random_changes_with_faults_read_like_a_buffer(void **state)
 static void malformed_lists_have_no_size(void **state)
 {
     (void)state;
+    /* A valid list: all of chunk 1, and 5 zeros. Each extent is three varints. */
     assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x01\x00"
                                                    "\x00\x00\x05")),
                      PIECE_SIZE + 5);
+    /* A truncated extent; chunk id 0; an extent beyond the largest chunk; zeros beyond the
+     * largest file. */
     assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x01")), 0);
     assert_int_equal(piece_list_size(BYTES_LITERAL("\x00\x01\x05")), 0);
     assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x02\x80\x80\x40")), 0);

@@ -21,6 +21,7 @@ static int link_to(struct sim_mount *mount, const char *from, const char *to)
     return sim_mount_wait(mount, sim_mount_send(mount, &request));
 }
 
+/* Lets another host rename from, replacing to; or with is_link, make to a hard link of it. */
 static void other_renames(struct sim_mount *mount, const char *from, const char *to, bool is_link)
 {
     struct kv_op op = {
@@ -73,6 +74,7 @@ static void an_append_through_a_new_name_is_not_overwritten(void **state)
     assert_int_equal(conflicts_count(mount->fs), 1);
 }
 
+/* WITH_MOUNT leaves the store at the first feature level, which has no hard links. */
 static void a_mount_of_a_cluster_with_an_old_member_makes_none(void **state)
 {
     struct sim_mount *mount = *state;
@@ -85,9 +87,9 @@ static void a_mount_of_a_cluster_with_an_old_member_makes_none(void **state)
 static const char *const keys[NAMES] = {"/a", "/b", "/c", "/d", "/e"};
 
 struct model {
-    int file[NAMES]; /* 0: no such name */
+    int file[NAMES]; /* the number of the file that each name refers to; 0: none */
     char text[NAMES][2000];
-    int files;
+    int files; /* the last number that was given out */
 };
 
 static void model_copy(struct model *model, int from, int to)
@@ -104,6 +106,8 @@ static int model_links(const struct model *model, int name)
     return count;
 }
 
+/* A save through the mount changes all names of the file. The put of an etcd client makes name a
+ * separate file. */
 static void change_content(struct sim_mount *mount, struct model *model, int name, bool is_client)
 {
     const char *text = letters(&chance, 1 + rand_below(&chance, sizeof model->text[0] - 1));
@@ -123,6 +127,8 @@ static void change_content(struct sim_mount *mount, struct model *model, int nam
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
+/* Links from to a free name, or renames it over another file, or removes it if both names are
+ * the same file. is_other: another host does that. */
 static void change_names(struct sim_mount *mount, struct model *model, int from, int to,
                          bool is_other)
 {

@@ -1,4 +1,6 @@
-/* Locks of a member that is not alone, when leases end and txns fail. */
+/* Locks of a member that is not alone, when leases end and transactions fail. Such a mount
+ * publishes its locks on a file as a key below KV_LOCK_PREFIX, which is attached to its lease.
+ * If the lease expires, the locks are lost. */
 #include <sys/file.h>
 
 #include "fs/lock/table.h"
@@ -35,6 +37,7 @@ static int lock(struct sim_mount *mount, const struct sim_file *file, int how)
     return sim_mount_wait(mount, lock_begin(mount, file, how));
 }
 
+/* Writes the lock key of another mount, whose lease is 7: an exclusive flock, or no lock. */
 static void other_locks(struct sim_mount *mount, const struct sim_file *file, bool holds)
 {
     struct arena arena = {0};
@@ -130,6 +133,7 @@ static void a_lock_that_was_refused_does_not_stay_published(void **state)
     struct sim_file file = open_file(mount);
     assert_int_equal(lock(mount, &file, LOCK_EX), 0);
     assert_int_equal(lock(mount, &file, LOCK_UN), 0);
+    /* The lock is stored, but the response is lost, so the mount has to remove it again. */
     mount->direct.lose_answers = ERR_TIMEOUT;
     mount->direct.lose_count = 1;
     assert_int_equal(lock(mount, &file, LOCK_EX), -ENOLCK);
@@ -167,6 +171,7 @@ static void locks_are_published_when_a_second_member_comes(void **state)
     assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
 }
 
+/* Sets or removes an fcntl lock on the whole file, as SQLite does; lock() uses flock. */
 static int lock_bytes(struct sim_mount *mount, const struct sim_file *file, short type)
 {
     struct kernel_request request = {.kind = KERNEL_SETLK,

@@ -4,6 +4,7 @@
 #include "fs/tree/unfinished.h"
 #include "tests/unit/fs/files/rewrite_fixture.h"
 
+/* Creates "f" anew for P1, and writes text unless it is empty. */
 static struct sim_file create(struct sim_mount *mount, int flags, const char *text)
 {
     struct sim_file file;
@@ -23,7 +24,8 @@ static bool status_has(struct sim_mount *mount, uid_t uid, const char *wanted)
     return has;
 }
 
-/* Lets the writer pause, and searches as a new daemon does. */
+/* Lets the writer pause, which saves a new file. Then searches the store for unfinished files as
+ * a new daemon does, and returns true if "f" is one. */
 static bool is_marked(struct sim_mount *mount)
 {
     pass_time(mount);
@@ -32,6 +34,7 @@ static bool is_marked(struct sim_mount *mount)
     return status_has(mount, 0, "unfinished: \"/f\"");
 }
 
+/* Checks that the last close leaves no mark, and makes exactly so many revisions. */
 static void assert_close_finishes(struct sim_mount *mount, const struct sim_file *file,
                                   kv_rev revisions)
 {
@@ -48,6 +51,7 @@ static void the_last_close_finishes_in_one_revision(void **state)
 {
     struct sim_mount *mount = *state;
     mount->fs->handles->is_clock_off = true; /* or the first save would correct its times */
+    /* Bit 0: O_EXCL instead of O_TRUNC. Bit 1: with content. Bit 2: the writer pauses. */
     for (unsigned variant = 0; variant < 8; variant++) {
         struct sim_file file =
             create(mount, O_WRONLY | (variant & 1U ? O_EXCL : O_TRUNC), variant & 2U ? "a" : "");
@@ -81,6 +85,7 @@ static void a_put_finishes_and_a_reader_does_not(void **state)
     struct sim_file reader = open_as(mount, "f", O_RDWR, P2);
     assert_int_equal(sim_close(mount, &reader), 0);
     assert_true(is_marked(mount));
+    /* User 7 is an ordinary user, who gets the number of such files but not this name. */
     assert_true(status_has(mount, 7, "unfinished: 1 not named here"));
     kv_direct_other_put(&mount->direct, "/f", "other");
     assert_false(is_marked(mount));
@@ -92,6 +97,8 @@ static void a_put_finishes_and_a_reader_does_not(void **state)
 static void a_close_finishes_after_a_running_or_uncertain_save(void **state)
 {
     struct sim_mount *mount = *state;
+    /* Bit 0: O_EXCL instead of O_TRUNC. Bit 1: the save of the pause is still running at the
+     * close, instead of having lost its response. */
     for (unsigned variant = 0; variant < 4; variant++) {
         struct sim_file file = create(mount, O_WRONLY | (variant & 1U ? O_EXCL : O_TRUNC), "a");
         mount->direct.hold_writes = variant & 2U;
@@ -111,7 +118,7 @@ static void a_file_that_has_lost_writes_stays_unfinished_until_a_sync(void **sta
     struct sim_mount *mount = *state;
     struct sim_file file = create(mount, O_WRONLY | O_EXCL, "");
     struct handle *handle = handle_by_id(mount->fs->handles, file.handle);
-    handle->refused = EIO;
+    handle->refused = EIO; /* as after a crash of the daemon that has lost writes */
     users_clear(&handle->users);
     sim_release(mount, &file);
     assert_true(is_marked(mount));

@@ -1,5 +1,7 @@
-/* A new file whose name is saved before its content, here or by another host (fs/open/rewrite.h).
- */
+/* A new file whose name is saved before its content, here or by another host
+ * (fs/open/rewrite.h). P1 creates "f", which at first exists only on this mount. A pause of P1
+ * (pass_time) normally saves its content. But if another host has created the file meanwhile,
+ * that file must stay whole until P1 closes its own. */
 #include "fs/open/conflict.h"
 #include "tests/unit/fs/files/rewrite_fixture.h"
 
@@ -156,6 +158,7 @@ static void writes_without_o_trunc_are_not_mixed_into_it(void **state)
     assert_value(mount, "/f", OTHER);
 }
 
+/* Writes far beyond the largest file size, which fails, and closes file. */
 static void refuse_a_write(struct sim_mount *mount, const struct sim_file *file)
 {
     assert_int_equal(sim_write(mount, file, INT64_MAX / 2, "x"), -EFBIG);
@@ -183,6 +186,7 @@ static void a_refused_write_keeps_what_a_pause_has_saved(void **state)
     assert_value(mount, "/f", "a");
 }
 
+/* The save of the content refers to the revision of the name, so that an undo removes both. */
 static void the_content_continues_the_saved_name(void **state)
 {
     struct sim_mount *mount = *state;

@@ -1,5 +1,10 @@
 /* Which close saves a rewrite (fs/open/closing.h), who takes part in it (rewrite.h), and what
- * readers and writers see of other hosts' saves (catch_up.h, write_check.h). */
+ * readers and writers see of other hosts' saves (catch_up.h, write_check.h).
+ *
+ * P1 opens the file, and P2 and P3 are its descendants or unrelated processes. A user is a
+ * process that still has the rewrite open, and so delays its save. A relative is a user or its
+ * descendant, whose opens join the rewrite; a stranger's do not. An orphan is a child that still
+ * has the file after its parent has exited, and delays the save only briefly (orphans.h). */
 #include "fs/open/catch_up.h"
 #include "fs/open/rewrite.h"
 #include "tests/unit/fs/files/rewrite_fixture.h"
@@ -47,6 +52,8 @@ static void a_descriptor_of_another_handle_does_not_count(void **state)
     assert_after_flush(mount, &file, P1, "a");
 }
 
+/* Once an ordinary program has written, its descendant counts only if the file is one of its
+ * standard descriptors (.number = 1). */
 static void a_background_job_delays_the_save_and_an_idle_fork_does_not(void **state)
 {
     struct sim_mount *mount = *state;
@@ -159,6 +166,7 @@ static void a_relative_joins_and_a_stranger_is_earlier(void **state)
     assert_int_equal(sim_close(mount, &relative), 0);
     assert_int_equal(sim_close(mount, &stranger), 0);
     pass_time(mount);
+    /* The stranger has appended to the old version. The rewrite then replaces that. */
     assert_value(mount, "/f", "oldc");
     assert_after_flush(mount, &file, P1, "ab");
 }
@@ -193,6 +201,8 @@ static void only_the_writing_descriptor_has_the_size_of_the_rewrite(void **state
 {
     struct sim_mount *mount = *state;
     struct sim_file file = begin_rewrite(mount, P1, "longer"), child = file;
+    /* call is the system call that /proc shows: a stat by name, or an fstat of a reading or
+     * writing descriptor. The old version has 3 bytes, and the rewrite 6. */
     sim_process(mount, P1)->call.kind = CALL_STAT_NAME;
     assert_size(mount, &file, 3);
     struct sim_file reader = open_as(mount, "f", O_RDONLY, P1);
@@ -229,6 +239,7 @@ static void a_long_rewrite_is_named_and_can_be_synced(void **state)
     assert_non_null(memmem(mount->said.data, mount->said.size, "\"/f\" by process 5000100", 23));
     assert_true(status_has(mount, 0, "\"/f\" by process 5000100"));
     assert_true(status_has(mount, 7, "rewrites: 1 not named here"));
+    /* The fsync of a user who may not write the file saves nothing. */
     struct kernel_request by_stranger = {.kind = KERNEL_FSYNC,
                                          .node = sync.node,
                                          .has_handle = true,
@@ -243,6 +254,7 @@ static void a_long_rewrite_is_named_and_can_be_synced(void **state)
 
 /* ---- readers ---- */
 
+/* Returns a reader that has waited at the end of the file for FOLLOWS_MS, as `tail -f` does. */
 static struct sim_file begin_following(struct sim_mount *mount, const char *content)
 {
     kv_direct_other_put(&mount->direct, "/f", content);
@@ -266,6 +278,8 @@ static void a_reader_continues_only_in_an_extension(void **state)
     assert_size(mount, &file, 14);
 }
 
+/* The size 0 makes tail begin again at offset 0. A follower that still reads at its old end is
+ * shown the size 1, because the tail of BusyBox ignores 0 (enum handle_reading). */
 static void a_follower_sees_an_empty_file_and_then_the_new_version(void **state)
 {
     struct sim_mount *mount = *state;
@@ -352,6 +366,7 @@ static void output_continues_after_what_another_host_has_appended(void **state)
 static void but_not_after_a_rewrite_that_overtakes_its_save(void **state)
 {
     struct sim_mount *mount = *state;
+    /* The other host's rewrite arrives after each possible number of steps of the save. */
     for (int turns = 0; turns < 8; turns++) {
         size_t conflicts = conflicts_count(mount->fs);
         struct sim_file job = open_as(mount, "f", O_WRONLY | O_CREAT | O_EXCL, P1);

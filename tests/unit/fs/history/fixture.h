@@ -1,5 +1,6 @@
-/* Fixture for the tests of history in a mount: requests by path and user, and listings. Files that
- * kv_direct_other_put makes belong to OWNER. */
+/* Fixture for the tests of history in a mount: requests by path and user, and listings. It
+ * extends files/fixture.h, which describes the simulated mount. Paths are relative to its root.
+ * Each walk leaves the attributes of its last component in mount->attr. */
 #ifndef TESTS_UNIT_HISTORY_FIXTURE_H
 #define TESTS_UNIT_HISTORY_FIXTURE_H
 
@@ -10,12 +11,13 @@
 #include "tests/unit/fs/files/fixture.h"
 
 #define ROOT 0
-#define OWNER 1000
-#define OTHER 54321
+#define OWNER 1000  /* owns the files that kv_direct_other_put makes */
+#define OTHER 54321 /* a user who owns nothing */
 #define LISTED_MAX 400
 
 #define WITH_HISTORY(test) cmocka_unit_test_setup_teardown(test, setup_files, teardown_files)
 
+/* The result of a listing, in the order of READDIR. */
 struct listed {
     size_t count; /* without "." and ".." */
     struct {
@@ -38,6 +40,7 @@ static inline int send_as(struct sim_mount *mount, uid_t uid, struct kernel_requ
     return sim_mount_wait(mount, call);
 }
 
+/* Sends a request for name in the folder node, such as LOOKUP or MKDIR. Results as send_as. */
 static inline int ask_name(struct sim_mount *mount, uid_t uid, enum kernel_kind kind, uint64_t node,
                            const char *name)
 {
@@ -122,6 +125,7 @@ static inline void list_rest(struct sim_mount *mount, uid_t uid, struct kernel_r
             assert_true(ret->count < LISTED_MAX);
             ret->at[ret->count].entry = entry;
             snprintf(ret->at[ret->count].name, WHEN_NAME_SIZE, "%s", name);
+            /* The next entry overwrites a name that begins with a dot. */
             ret->count += name[0] != '.';
             request.offset = entry.next;
             rest = bytes_skip(rest, sizeof(entry) + entry.name_size + 1);
@@ -162,6 +166,7 @@ static inline int list(struct sim_mount *mount, uid_t uid, const char *path, str
     return (int)ret->count;
 }
 
+/* Returns the revision in the listed name at place, such as 7 for "2026-01-01T00:00:00Z_r7". */
 static inline kv_rev listed_revision(const struct listed *listed, size_t place)
 {
     return when_parse_name(bytes_of_text(listed->at[place].name)).revision;

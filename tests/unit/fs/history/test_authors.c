@@ -4,16 +4,18 @@
 #include "proto/author.h"
 #include "tests/unit/fs/history/fixture.h"
 
+/* Intercepts the requests from the mount to the store, and its lookups of processes. A test sets
+ * gone, and reads the counters. */
 static struct {
     struct kv_ops ops;
-    void (*submit)(struct kv *kv, struct kv_request *request);
-    struct author last;
-    unsigned named, anonymous; /* writes */
-    unsigned lookups;          /* of processes */
-    pid_t gone;
+    void (*submit)(struct kv *kv, struct kv_request *request); /* the original function */
+    struct author last;        /* of the last request that had one */
+    unsigned named, anonymous; /* writes with and without an author */
+    unsigned lookups;          /* calls of describe */
+    pid_t gone;                /* a process that has ended, so its program is unknown */
 } spy;
 
-/* The program is the number of the process: "1" for P1. */
+/* Replaces the lookup in /proc. The program is the number of the process: "1" for P1. */
 static struct author describe(pid_t thread, uid_t uid, bool may_resolve)
 {
     (void)may_resolve;

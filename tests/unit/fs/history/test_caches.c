@@ -1,9 +1,8 @@
 /* Lookups and listings that are served from memory, and the changes that end that. */
 #include "tests/unit/fs/history/fixture.h"
 
-#define TRIES                                                                                      \
-    100 /* the barrier of a pin expires with time: one of the tries must be fast enough            \
-         */
+/* The barrier of a pin is shared only briefly, in real time, so one of the tries must be fast. */
+#define TRIES 100
 
 static struct listed listed;
 
@@ -22,6 +21,7 @@ static void test_only_a_member_that_is_alone_skips_the_barrier(void **state)
     kv_direct_other_put(&mount->direct, "/d/f", "1");
     assert_int_equal(requests_of_walk(mount, "d/f"), 0);
     mount->direct.status.alone = false;
+    /* Each of the two LOOKUPs now waits for a barrier. */
     assert_int_equal(requests_of_walk(mount, "d/f"), 2);
     mount->fs->options.reads = FS_READS_LOCAL;
     assert_int_equal(requests_of_walk(mount, "d/f"), 0);
@@ -69,6 +69,7 @@ static void test_a_listing_is_read_once(void **state)
         kv_direct_other_put(&mount->direct, key, "");
     }
     mount->direct.status.alone = false;
+    /* Only the first round reads the names, in two chunks of at most DIR_CHUNK_NAMES. */
     for (uint64_t chunks = 2, round = 0; round < 3; round++, chunks = 0) {
         uint64_t before = mount->direct.requests;
         assert_int_equal(list(mount, ROOT, "d", &listed), 300);
@@ -93,7 +94,8 @@ static void test_a_listing_of_the_past_serves_its_lookups(void **state)
     assert_int_equal(ask_name(mount, ROOT, KERNEL_LOOKUP, folder, "f"), -ENOENT);
 }
 
-/* Returns the result of a lookup of the pin without a quorum, right after one with a quorum. */
+/* P1 looks the pin up with a quorum. Returns the result when thread does so right afterwards
+ * without one, which succeeds only if it shares the barrier of the first lookup. */
 static int look_up_pin_again(struct sim_mount *mount, uint64_t snapshots, pid_t thread)
 {
     const struct kernel_request again = {

@@ -9,6 +9,7 @@
 
 static struct listed listed;
 
+/* Makes a revision with the stamp time. kv_direct advances its clock by 1 ms for each entry. */
 static kv_rev put_at(struct sim_mount *mount, kv_time time, const char *key, const char *value)
 {
     mount->direct.clock = time - NS_PER_MS;
@@ -119,6 +120,7 @@ static void test_only_names_that_open_are_listed(void **state)
     assert_int_equal(list(mount, OTHER, "d/.snapshot", &listed), -EACCES);
     kv_direct_other_put(&mount->direct, "/d/f", "3");
     set_mode(mount, "d", 0755);
+    /* Five changes have left d a folder. In two of them, its mode kept OTHER from listing it. */
     assert_int_equal(list(mount, OWNER, "d/.snapshot", &listed), 5);
     assert_int_equal(list(mount, OTHER, "d/.snapshot", &listed), 3);
 }

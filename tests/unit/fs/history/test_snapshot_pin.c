@@ -1,4 +1,5 @@
-/* Pins in .snapshot. */
+/* Pins: named snapshots of a folder that outlive a compaction. mkdir and rmdir in its .snapshot
+ * make and remove them. Only root and the member's user, here geteuid(), may use them. */
 #include "proto/history.h"
 #include "tests/unit/fs/history/fixture.h"
 
@@ -110,6 +111,7 @@ static void test_other_users(void **state)
 static void test_refusals(void **state)
 {
     struct sim_mount *mount = *state;
+    /* A pin's name must not look like a revision or a time, or begin with "-" or ".". */
     static const char *const names[] = {"812", "2026-12-24", "@1", "15m", "now", "-x", ".git"};
     kv_direct_other_put(&mount->direct, "/d/f", "");
     for (size_t i = 0; i < ARRAY_COUNT(names); i++)

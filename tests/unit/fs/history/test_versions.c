@@ -1,4 +1,4 @@
-/* .snapshot/@history. */
+/* .snapshot/@history, in which each file is a folder that lists its versions, the newest first. */
 #include "fs/special/past_list.h"
 #include "tests/unit/fs/history/fixture.h"
 
@@ -6,6 +6,8 @@
 
 static struct listed listed;
 
+/* Looks up the version of path at revision, with the results of walk. Only the revision in the
+ * name counts, so the time is arbitrary. */
 static int64_t version(struct sim_mount *mount, uid_t uid, const char *path, kv_rev revision)
 {
     return walk(mount, uid, ".snapshot/@history/%s/2026-01-01T00:00:00Z_r%" PRId64, path, revision);
@@ -14,6 +16,7 @@ static int64_t version(struct sim_mount *mount, uid_t uid, const char *path, kv_
 static void test_versions_of_a_deleted_file(void **state)
 {
     struct sim_mount *mount = *state;
+    /* "one" appears twice, because the chmod makes a version too. */
     static const char *const contents[] = {"three", "two", "one", "one"};
     kv_direct_other_put(&mount->direct, "/d/stays", "");
     kv_rev first = kv_direct_other_put(&mount->direct, "/d/f", "one");
@@ -79,6 +82,7 @@ static void test_the_floor(void **state)
     kv_direct_other_put(&mount->direct, "/f", "new");
     kv_direct_other_delete(&mount->direct, "/later");
     kv_direct_announce_compaction(&mount->direct, floor);
+    /* Before and after the compaction has deleted its rows. */
     for (int round = 0; round < 2; round++) {
         assert_int_equal(list(mount, OTHER, ".snapshot/@history/f", &listed), 2);
         assert_int_equal(listed_revision(&listed, 1), floor);
@@ -120,6 +124,7 @@ static void test_permissions_of_files(void **state)
     struct sim_mount *mount = *state;
     kv_rev then = kv_direct_other_put(&mount->direct, "/f", "secret");
     set_mode(mount, "f", 0600);
+    /* Before and after the file is deleted. */
     for (int round = 0; round < 2; round++) {
         assert_int_equal(list(mount, OTHER, ".snapshot/@history/f", &listed), -EACCES);
         assert_int_equal(read_as(mount, OTHER, version(mount, OTHER, "f", then)), -EACCES);

@@ -1,22 +1,26 @@
-/* The ledger, the transcript and the probe's schedule. */
+/* Three parts of fs/hook: the ledger, which records for which files --on-change has run; the
+ * transcript, which condenses the output of a command; and the schedule of --probe. Nothing is
+ * run or written: the ledger's file is a buffer, and the tests pass the time in milliseconds. */
 #include "fs/hook/ledger.h"
 #include "fs/hook/probe_schedule.h"
 #include "fs/hook/transcript.h"
 #include "tests/test.h"
 
 #define PREFIX BYTES_LITERAL("/app/")
-#define SETUP 7
+#define SETUP 7 /* identifies the command; another value makes all files pending */
 
 static const struct hook_status success = {.outcome = HOOK_SUCCEEDED, .first = 5};
 static const struct hook_status failure = {
     .outcome = HOOK_FAILED, .first = 6, .exit_status = 3, .message = "no"};
 
+/* Tells the ledger the present state of key. The fingerprint 0 means that it is absent. */
 static void set(struct ledger *ledger, const char *key, uint64_t fingerprint)
 {
     ledger_set(ledger, bytes_of_text(key), fingerprint);
 }
 
-/* Returns the size of the frame. */
+/* Appends the ledger's next frame to file, or replaces file by it if the ledger says so. Returns
+ * the size of the frame. */
 static size_t save(struct ledger *ledger, struct buf *file)
 {
     struct buf frame = {0};
@@ -137,6 +141,8 @@ static void count_line(void *context, const char *line)
     (*(size_t *)context)++;
 }
 
+/* Feeds output to a transcript repeats times, and checks the message for the host's report.
+ * Returns the number of lines that were logged. */
 static size_t assert_message(const char *output, size_t repeats, const char *wanted)
 {
     size_t count = 0;
@@ -239,6 +245,7 @@ static void test_when_the_probe_runs(void **state)
     assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MAX_MS));
 }
 
+/* Runs a probe that must be due, with result. Returns the outcome that counts afterwards. */
 static enum hook_outcome probe(struct probe_schedule *schedule, const struct hook_status *result,
                                int64_t now_ms)
 {
@@ -251,9 +258,9 @@ static enum hook_outcome probe(struct probe_schedule *schedule, const struct hoo
 static void test_the_grace_after_a_change(void **state)
 {
     static const struct {
-        int64_t option_ms;
+        int64_t option_ms; /* --probe-grace; 0: the default */
         kv_rev rollout;
-        int64_t grace_ms;
+        int64_t grace_ms; /* expected */
     } cases[] = {{0, 0, 3000}, {0, 1, 10000}, {60000, 0, 60000}, {2000, 1, 2000}};
     struct probe_schedule schedule;
     (void)state;
@@ -273,7 +280,8 @@ static void test_a_failure_counts_if_it_lasts_or_recurs(void **state)
     probe_schedule_init(&schedule, 0, 0);
     schedule.rollout = failure.first;
     probe_schedule_begin(&schedule);
-    schedule.test = 1; /* too late for that probe */
+    /* The leader requests a test after this probe has begun, so the probe does not answer it. */
+    schedule.test = 1;
     probe_schedule_record(&schedule, &success, 0);
     assert_int_equal(probe(&schedule, &failure, 0), HOOK_SUCCEEDED);
     assert_int_equal(probe(&schedule, &failure, 9000), HOOK_SUCCEEDED);

@@ -1,4 +1,6 @@
-/* What a program may hold unsaved, and what is counted for it. */
+/* Shares: how much unsaved data each process may hold, in memory and on the disk, and how that
+ * is counted (fs/staging/share.h). The share of process 1 stands for other programs that use up
+ * the space. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "fs/open/handles.h"
@@ -22,7 +24,8 @@ static char *text_of(size_t size, char character)
     return text;
 }
 
-/* A saved file that process rewrites, with so much in it. */
+/* Saves an empty file with number as its name. Then process opens it with O_TRUNC and writes
+ * text, which stays unsaved. Returns the result of the write. */
 static int rewrite(struct sim_mount *mount, int number, pid_t process, const char *text,
                    struct sim_file *ret)
 {
@@ -35,8 +38,8 @@ static int rewrite(struct sim_mount *mount, int number, pid_t process, const cha
     return sim_write(mount, ret, 0, text);
 }
 
-/* Without a disk. One program fills its share, which leaves others theirs; what it holds can be
- * saved. */
+/* The mount has no data folder, so all is in memory. One program fills its share. Others can
+ * still write, and all that it holds can be saved. */
 static void test_leaves_room(void **state)
 {
     struct sim_mount *mount = *state;
@@ -113,7 +116,7 @@ static void test_large_ones_wait(void **state)
     free(large);
 }
 
-/* So many contents are read that none of those before is kept. */
+/* Reads more than the mount's cache of contents holds, so that all earlier ones are evicted. */
 static void forget_contents(struct sim_mount *mount, const char *large)
 {
     static struct sim_file files[CONTENT_BYTES_MAX / MIB + 1];
@@ -130,8 +133,8 @@ static void forget_contents(struct sim_mount *mount, const char *large)
         assert_int_equal(sim_close(mount, &files[i]), 0);
 }
 
-/* What is saved is held for nobody. A program that goes on with its file finds it, wherever that is
- * now. */
+/* Saved data counts in no share. A program that continues to write gets it back, also after its
+ * file was renamed or removed. */
 static void test_goes_on_after_a_save(void **state)
 {
     struct sim_mount *mount = *state;
@@ -279,7 +282,7 @@ static void test_counters(void **state)
     test_folder_remove(folder);
 }
 
-/* Takes what is to be the rest of a share on the disk, to the byte. */
+/* Checks that share can take exactly size more bytes of the disk. */
 static void take_all(struct share *share, uint64_t size)
 {
     assert_true(share_take_disk(share, size - 1));
@@ -303,7 +306,7 @@ static void test_limit_on_the_disk(void **state)
     }
     /* A file of the largest size can wait here until it is known to fit. */
     kv_direct_set_level(&mount->direct, LEVEL_FILES);
-    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "max_file_size", "3221225472");
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "max_file_size", "3221225472"); /* 3 GiB */
     if (spill && spill_room(spill, STAGED_DISK_KEPT) > 2 * STAGED_BYTES_MAX)
         assert_true(share_take_disk(one, fs_file_size_max(mount->fs) - one->disk));
     share_give(one, 0, one->disk);

@@ -1,8 +1,12 @@
-/* An installer for "dir" in a temporary working directory. Flushes are only counted.
+/* An installer for "dir" in a temporary working directory, with its manifest and copies in
+ * "data". A test acts as the cluster with install(), and as a local user with shell(). The terms
+ * are in fs/sync/README.md.
  *
  * Trees are written as words: "f=content", "link>target" and "folder/". A mode other than 644 or
  * 755 follows as ":600".
- */
+ *
+ * The linker wraps the flush calls, so nothing is flushed. They serve to count, to fail, and to
+ * run a command in the middle of an installation. */
 #ifndef TESTS_UNIT_FS_SYNC_INSTALLER_FIXTURE_H
 #define TESTS_UNIT_FS_SYNC_INSTALLER_FIXTURE_H
 
@@ -18,16 +22,19 @@
 #include "tests/test.h"
 
 static struct fixture {
-    char *home, directory[4096];
+    char *home, directory[4096]; /* the working directory; "dir" in it */
     struct scope scope;
-    struct installer_options options;
+    struct installer_options options; /* a test changes them, and then calls restart */
     struct installer *installer;
-    struct err err;
-    struct buf text;
+    struct err err;  /* result: the error of a failed install */
+    struct buf text; /* holds the results of tree_of and take_pending */
+    /* flushes counts those since the last install began. A test sets failing_flush to the number
+     * of one, from 1, that fails in the next install. */
     unsigned flushes, failing_flush;
-    const char *race; /* a command that runs at the next flush */
+    const char *race; /* a test sets it: a command that runs at the next flush */
 } fixture;
 
+/* Runs command with the usual umask. Its failure fails the test, so it serves for checks too. */
 static inline void shell(const char *command)
 {
     mode_t mask = umask(022);
@@ -63,6 +70,7 @@ int count_filesystem_flush(int fd)
     return count_flush(fd);
 }
 
+/* Replaces the installer, as a restart of the client does: only what is on disk remains. */
 static inline void restart(void)
 {
     installer_close(fixture.installer);
@@ -73,7 +81,7 @@ static inline int set_up(void **state)
 {
     (void)state;
     fixture = (struct fixture){.home = test_folder_new()};
-    umask(077);
+    umask(077); /* the installed modes must not depend on it */
     CHECK(chdir(fixture.home) == 0 && mkdir("dir", 0700) == 0);
     snprintf(fixture.directory, sizeof fixture.directory, "%s/dir", fixture.home);
     fixture.options = (struct installer_options){.directory = fixture.directory,
@@ -111,6 +119,7 @@ static inline void parse_word(char *word, struct file_edits *edits)
     file_edits_put(edits, &entry);
 }
 
+/* Installs tree as the whole new set, so the paths that it omits leave the set. */
 static inline enum err_code install(const char *tree)
 {
     struct file_edits edits = {0};
@@ -127,6 +136,7 @@ static inline enum err_code install(const char *tree)
     return code;
 }
 
+/* Returns the number of locally edited or stray files, which the next install repairs. */
 static inline size_t inspect(void)
 {
     size_t count = 0;
@@ -142,6 +152,7 @@ static inline void append_word(struct buf *to, const char *path, mode_t mode, co
         buf_append_format(to, ":%o", mode & 07777);
 }
 
+/* Returns text as a string, and empties the buffer. The bytes stay until the next append. */
 static inline const char *end_text(struct buf *text)
 {
     buf_append_u8(text, '\0');
@@ -174,7 +185,8 @@ static inline void describe(const char *path, size_t root_size)
     free(names);
 }
 
-/* The texts of these two live until the next call. */
+/* Returns the words for all that is on disk below root, sorted by name. The text lives until the
+ * next call of this function or of take_pending. */
 static inline const char *tree_of(const char *root)
 {
     describe(root, strlen(root));

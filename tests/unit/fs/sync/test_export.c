@@ -1,4 +1,5 @@
-/* The export, over a real store. */
+/* The export, which turns the keys below a prefix into a file set (fs/sync/export.h), over a
+ * real store. The test plays the event loop and the worker thread, one step at a time. */
 #include "tests/unit/fs/sync/sets_fixture.h"
 
 #include "fs/sync/export.h"
@@ -12,10 +13,11 @@ struct rig {
     struct scope scope;
     struct export_options options;
     struct exporter *exporter;
+    /* What the exporter waits for: nothing, a response of the store, or the worker. */
     enum { RIG_IDLE, RIG_READING, RIG_OFFLOADED } state;
-    unsigned offloads;
-    char left_out[8];
-    struct err err;
+    unsigned offloads; /* result: how often it has asked for the worker */
+    char left_out[8];  /* result: the one path that it has reported as left out */
+    struct err err;    /* result: of the last update */
 };
 
 static void on_offload(void *context)
@@ -149,6 +151,8 @@ static void names_and_modes_are_those_of_a_mount(void **state)
         kv_direct_other_put(&rig->direct, keys[i], keys[i]);
     put(rig, "/p/link", "d/f", (struct meta){.type = META_SYMLINK});
     put(rig, "/p/run", "", (struct meta){.has_mode = true, .mode = 06755});
+    /* As in a mount, ".." is escaped, "%_" is the empty name, and "%@" is the value of a key
+     * that is also a folder. */
     assert_exports(rig, "%2E%2E/ %2E%2E/x %_ d/ d/%@ d/f link@ run ");
     assert_file(rig, "d/%@", 0640, BYTES_LITERAL("/p/d"));
     assert_file(rig, "link", 0777, BYTES_LITERAL("d/f"));
@@ -159,6 +163,7 @@ static void names_and_modes_are_those_of_a_mount(void **state)
     assert_file(rig, "d/f", 0600, BYTES_LITERAL("/p/d/f"));
 }
 
+/* Checks that each update fails with text, until key is deleted. */
 static void assert_rejects_until_deleted(struct rig *rig, const char *key, const char *text)
 {
     for (int i = 0; i < 2; i++) {

@@ -1,4 +1,7 @@
-/* The rules of fs/sync/installer.h, one situation at a time. */
+/* The rules of fs/sync/installer.h, one situation at a time. installer_fixture.h explains the
+ * notation of trees. The installer copies a local content into "data" before it goes: to
+ * originals/ at a takeover, to adopted/ if it equals the published one, to edits/ after a local
+ * edit, and to deleted/ if it is a stray. */
 #include <sched.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
@@ -8,6 +11,7 @@
 #include "fs/sync/install_state.h"
 #include "tests/unit/fs/sync/installer_fixture.h"
 
+/* Installs tree, and checks that the directory then has exactly result. */
 #define assert_installs(tree, result)                                                              \
     do {                                                                                           \
         if (install(tree))                                                                         \
@@ -15,7 +19,8 @@
         assert_string_equal(tree_of("dir"), result);                                               \
     } while (0)
 
-/* Each level lacks more than the one before. */
+/* Which system calls fail as unsupported, as on an old kernel or a simple filesystem. Each level
+ * lacks more than the one before. */
 static enum { LACKS_NOTHING, LACKS_NEW_CALLS, LACKS_LINKS } lacking;
 
 /* A command that runs before the next renameat2, which adds a file. */
@@ -29,6 +34,7 @@ static void before_call(long number)
     race_at_add = NULL;
 }
 
+/* Defines the linker's wrapper of a system call that is missing from level on. */
 #define OPTIONAL_CALL(level, type, name, parameters, ...)                                          \
     type optional_##name parameters __asm__("__wrap_" #name);                                      \
     type optional_##name parameters                                                                \
@@ -47,6 +53,7 @@ OPTIONAL_CALL(LACKS_NEW_CALLS, int, statx, (int at, char *name, int flags, int m
 OPTIONAL_CALL(LACKS_NEW_CALLS, ssize_t, fgetxattr, (int fd, char *name, void *ret, size_t size), fd,
               name, ret, size)
 
+/* Checks that installing tree fails with code and a message with text, and changes nothing. */
 static void assert_refuses(const char *tree, enum err_code code, const char *text)
 {
     char *before = mem_xstrdup(tree_of("dir"));
@@ -57,6 +64,7 @@ static void assert_refuses(const char *tree, enum err_code code, const char *tex
     free(before);
 }
 
+/* Adds a PATH operand to the scope, and restarts the installer. */
 static void restart_with_path(const char *operand)
 {
     assert_ok(scope_add(&fixture.scope, fixture.directory, operand, NULL));
@@ -68,6 +76,8 @@ static void test_takeover(void **state)
     (void)state;
     shell("cd dir; printf old >a; chmod 640 a; ln a b; printf 1 >same; ln same ../same; mkdir -m "
           "700 d");
+    /* The local mode 640 limits the published modes of a and b. The equal file is not rewritten,
+     * so it stays a hard link. */
     assert_installs("a=1:755 b=1 d/ same=1", "a=1:640 b=1:640 d/:700 same=1");
     shell("[ $(cat data/originals/*) = oldold ] && [ same -ef dir/same ]");
     assert_string_equal(take_pending(), " a b ");
@@ -78,6 +88,7 @@ static void test_takeover(void **state)
     shell("rm dir/a");
     assert_installs("a=2:666", "a=2:640 d/:700");
     shell("printf 1 >dir/late");
+    /* After the first installation, a different local file is taken over only if it is a PATH. */
     assert_refuses("a=3 late=3", ERR_CONFLICT, "dir/late\" exists");
     restart_with_path("late");
     assert_installs("late=2", "a=2:640 d/:700 late=2");
@@ -147,6 +158,7 @@ static void test_local_edits(void **state)
     take_pending();
     sleep(test_repetitions(0, 4)); /* until the stamps are trusted */
     assert_int_equal(inspect(), 0);
+    /* Three edits: a new content with the old size and mtime, a mode, and a removal. */
     shell("cd dir; touch -r a ../time; printf 2 >a; touch -r ../time a; chmod u+s b; rm c");
     assert_int_equal(inspect(), 3);
     assert_installs("a=1 b=1 c=1", "a=1 b=1 c=1");
@@ -201,6 +213,9 @@ static void test_takeover_of_equal_file(void **state)
     shell("rmdir data/adopted");
 }
 
+/* An equal local file that is adopted after the first installation is only borrowed
+ * (fs/sync/install_loans.h). If it leaves the set before installer_confirm, it stays on the
+ * host, with its earlier mode. */
 static void test_late_equal_file_stays_until_confirmed(void **state)
 {
     (void)state;
@@ -229,10 +244,14 @@ static void test_undo_leaves_late_equal_file(void **state)
     assert_installs("a=1 b=1:600 c=2:600 e=1", "a=1 b=1:600 c=2:600 e=1");
     assert_false(installer_status_get(fixture.installer).awaits_confirmation);
     restart();
+    /* unknown_through says that an undo may have deleted any key. Then a borrowed file stays if
+     * it still has its first content, as b does and c does not. */
     installer_set_undos(fixture.installer, &(struct installer_undos){.keys.unknown_through = 1});
     assert_installs("a=1", "a=1 b=1");
 }
 
+/* A rollback gives borrowed files their first content back. The copies of "damaged" and "lost"
+ * are unusable, so these files are removed. */
 static void test_failure_restores_first_content(void **state)
 {
     (void)state;
@@ -343,6 +362,8 @@ static void test_changes_by_the_hook(void **state)
     assert_installs("d/:711 d/key=1:600", "cache=x d/:711 d/key=1:600");
 }
 
+/* Installs tree, and checks that the warning about lost read access has text. NULL: there is
+ * none. */
 static void assert_warns(const char *tree, const char *text)
 {
     assert_ok(install(tree));
@@ -424,6 +445,8 @@ static void test_two_installers(void **state)
     assert_installs("", "d/ d/b=2");
 }
 
+/* Two clients of one source share the directory, each with its own data folder. Each recognizes
+ * the files of the other by an extended attribute (fs/sync/install_peers.h). */
 static void test_two_pods(void **state)
 {
     (void)state;
@@ -432,7 +455,7 @@ static void test_two_pods(void **state)
     assert_ok(install("a=1"));
     fixture.options.data_path = "second";
     restart();
-    fixture.race = "! flock -n dir true";
+    fixture.race = "! flock -n dir true"; /* checks that the installer holds the lock */
     assert_ok(install("a=1 equal=1 missed=1"));
     fixture.options.data_path = "data";
     restart();
@@ -449,13 +472,14 @@ static void test_costs(void **state)
     for (unsigned i = 0; i < test_repetitions(150, 10000); i++)
         buf_append_format(&tree, " %u/ %u/f=1", i, i);
     CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    /* Neither the descriptors nor the flushes may grow with the number of folders. */
     CHECK(setrlimit(RLIMIT_NOFILE, &(struct rlimit){24, limit.rlim_max}) == 0);
     assert_ok(install(end_text(&tree)));
     CHECK(setrlimit(RLIMIT_NOFILE, &limit) == 0);
     assert_in_range(fixture.flushes, 3, 70);
     for (int content = '2'; content <= '4'; content++) {
         take_pending();
-        tree.data[2] = (uint8_t)content;
+        tree.data[2] = (uint8_t)content; /* changes only the content of "f=1" */
         assert_ok(install((const char *)tree.data));
     }
     assert_int_equal(fixture.flushes, 3);

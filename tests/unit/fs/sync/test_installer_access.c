@@ -1,4 +1,9 @@
-/* Root's installer beside an unprivileged user: fs/sync/install_access.h and trusted_path.h. */
+/* Root's installer beside an unprivileged user: fs/sync/install_access.h and trusted_path.h.
+ * USER is the stranger, who replaces paths in order to read private files. The ids 8 and 9 are
+ * services to which root gives access. installer_fixture.h explains the notation of trees.
+ *
+ * The tests named "an_upgrade" remove the recorded owner and ACL from the manifest, to imitate
+ * that of an older release. */
 #include <ftw.h>
 #include <grp.h>
 #include <inttypes.h>
@@ -28,6 +33,8 @@ static void assert_owner(const char *path, uid_t uid, gid_t gid)
     assert_int_equal(about.st_gid, gid);
 }
 
+/* Runs commands as root, and restarts the installer for directory. Skips the test without root
+ * or ACLs. */
 static void begin(const char *commands, const char *directory)
 {
     if (geteuid() != 0 || setgroups(0, NULL) != 0 ||
@@ -226,8 +233,8 @@ static void an_upgrade_keeps_a_chown_and_no_substitute(void **state)
 /* ---- a user who acts between the installer's calls ---- */
 
 static struct rand generator;
-static unsigned calls_per_act; /* 0: the user rests */
-static unsigned leaks;
+static unsigned calls_per_act; /* the user acts before one in so many calls; 0: never */
+static unsigned leaks;         /* result: how often the user could read a secret */
 
 static const char *random_path(char ret[PATH_MAX])
 {
@@ -244,7 +251,8 @@ static const char *random_path(char ret[PATH_MAX])
     return ret;
 }
 
-/* Returns false if the user may not do that. */
+/* Moves a random path away, and puts a file, folder, link, another path or nothing in its place.
+ * Returns false if the user may not do that. */
 static bool replace_something(void)
 {
     /* u::rwx, u:7:rwx, g::rwx, m::rwx, o::--- */
@@ -283,6 +291,7 @@ static int try_to_read(const char *path, const struct stat *about, int kind, str
     return fd < 0 ? 0 : close(fd);
 }
 
+/* Becomes USER, tries to read every file, and then replaces a path if that is wanted. */
 static void act_as_user(bool replaces)
 {
     CHECK(setegid(USER) == 0 && seteuid(USER) == 0);
@@ -307,6 +316,8 @@ INTERLEAVED(linkat, (int at, char *from, int to_at, char *to, int flags), at, fr
 INTERLEAVED(renameat2, (int at, char *from, int to_at, char *to, int flags), at, from, to_at, to,
             flags)
 
+/* Installs a tree that varies with version. Each content that begins with "secret" is private,
+ * by its own mode or by that of its folder. */
 static bool install_version(unsigned version)
 {
     char *tree = mem_xformat(

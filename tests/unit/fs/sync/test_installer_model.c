@@ -5,6 +5,7 @@
 #include "proto/base/rand.h"
 #include "tests/unit/fs/sync/installer_fixture.h"
 
+/* The paths that a tree may have, parents first, each with the index of its parent or -1. */
 static const struct {
     const char *path;
     int parent;
@@ -16,6 +17,8 @@ struct tree {
     struct node {
         mode_t mode; /* 0: absent */
         char content[24];
+        /* On disk: as installed; installed, and then changed or removed locally; never
+         * installed. */
         enum { INSTALLED, EDITED, FOREIGN } origin;
     } nodes[PLACES];
 };
@@ -93,7 +96,8 @@ static void change_locally(struct tree *disk, int place, bool removes)
     }
 }
 
-/* Returns false if a foreign file is in the way. */
+/* Changes disk to what installing source should leave. Returns false if a foreign file is in the
+ * way. */
 static bool predict(const struct tree *source, struct tree *disk)
 {
     for (int i = PLACES - 1; i >= 0; i--) {
@@ -108,6 +112,8 @@ static bool predict(const struct tree *source, struct tree *disk)
     return true;
 }
 
+/* Checks that each changed or repaired path is pending, and that local edits were copied.
+ * is_exact: no other path may be pending, which does not hold after a failed installation. */
 static void check_reloads_and_copies(const struct tree *before, const struct tree *after,
                                      bool is_exact)
 {

@@ -145,6 +145,7 @@ static void a_scope_selects_paths_and_their_parents(void **state)
 
 static void objects_are_verified_repaired_and_collected(void **state)
 {
+    /* The SHA-256 of "abc", which is the name of its object. */
     static const char name[] = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     char *path = mem_xformat("%s/objects", (const char *)*state);
     struct objects *objects = objects_open(path);
@@ -168,6 +169,7 @@ static void objects_are_verified_repaired_and_collected(void **state)
     assert_ok(objects_flush(objects, NULL));
     assert_err(objects_read(objects, &other, &content, NULL), CORRUPT);
     assert_ok(objects_read(objects, &kept, &content, NULL));
+    /* Both successful reads have appended to content: "abcd" and "abc". */
     assert_bytes_equal(buf_bytes(&content), BYTES_LITERAL("abcdabc"));
     buf_release(&content);
     file_set_unref(sets[1]);
@@ -195,6 +197,8 @@ static void a_journal_tells_a_torn_tail_from_damage(void **state)
     assert_ok(frame_log_append(&log, BYTES_LITERAL("b"), NULL));
     assert_ok(frame_log_append(&log, BYTES_LITERAL("c"), NULL));
     assert_ok(file_io_load(log.folder, log.name, &file));
+    /* The file has three frames of equal size. Cut anywhere after the first, it yields its whole
+     * frames. A flipped bit counts as a torn write only in the last frame. */
     for (size_t i = 0, frame_size = log.first_size; i < file.size; i++) {
         buf_clear(&seen);
         code = frame_log_decode(&log, bytes_of(file.data, i), gather, &seen, NULL);

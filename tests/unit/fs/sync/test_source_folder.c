@@ -1,5 +1,8 @@
 /* The invariants of fs/sync/source_folder.h. Each test runs on a disk, on a tmpfs, with a clock
- * that never ticks, and with enough entries for a watch. */
+ * that never ticks, and with enough entries for a watch.
+ *
+ * The folder "published" stands for the cluster's files. "source" is the folder under test, and
+ * shell commands modify it as a --render command might. Nothing may change in "outside". */
 #include "fs/sync/source_folder.h"
 
 #include <fcntl.h>
@@ -15,9 +18,9 @@ static struct {
     char *top;
     struct objects *objects;
     struct source_folder *folder;
-    struct file_set *files;
-    bool is_clock_stopped, is_large;
-    unsigned copies, stats;
+    struct file_set *files;          /* the set that was last read from "published" */
+    bool is_clock_stopped, is_large; /* main sets them for each group of tests */
+    unsigned copies, stats;          /* results: calls of objects_copy and fstatat */
 } the;
 
 static int apply_clock(int result, struct stat *status)
@@ -89,7 +92,7 @@ static int set_up(void **state)
     the.folder = source_folder_new("source", the.objects);
     the.files = NULL;
     read_published();
-    assert_int_equal(prepare(), 4);
+    assert_int_equal(prepare(), 4); /* the regular files a, b, d/c and d/e/f */
     return 0;
 }
 
