@@ -1,5 +1,6 @@
 /* mvcc/store/compact.c: what its steps free, against a simple model; how many rows they touch;
- * walks that an older program began. */
+ * walks that an older program began. A walk is the deletion, in steps, of the rows that a
+ * compaction has made obsolete. */
 #include "mvcc/store/store.h"
 
 #include "mvcc/index/revision.h"
@@ -12,14 +13,14 @@
 #define KEY_SIZE 8
 #define OPS_MAX 12
 
-/* ---- a backend in memory that keeps deleted rows, as LevelDB's tables do, and counts how often an
- * iterator moves, over deleted rows too. Each value begins with a byte: 0 the row is deleted, 1 it
- * is there ---- */
+/* ---- a backend with tombstones ---- */
 
+/* Wraps a backend in memory, and keeps deleted rows ("graves") as LevelDB's tables do. Each
+ * value below begins with a byte: 0 if the row is deleted, else 1. */
 struct graves_backend {
     struct backend backend;
     struct backend *below;
-    uint64_t moves;
+    uint64_t moves; /* result: steps of all iterators, also over deleted rows */
 };
 
 struct graves_iterator {
@@ -216,6 +217,7 @@ static void graves_init(struct graves_backend *graves)
 
 /* ---- the world ---- */
 
+/* The model's record of one put or deletion. is_forgotten: a compaction has removed it. */
 struct change {
     struct revision revision;
     int key;
@@ -229,7 +231,7 @@ struct world {
     struct rand rand;
     struct change changes[CHANGES_MAX];
     size_t count;
-    int newest[KEYS]; /* its change, from 1; 0: none */
+    int newest[KEYS]; /* for each key, the index of its last change plus 1; 0: none */
     kv_rev floor;
 };
 
@@ -272,7 +274,7 @@ static void note(struct world *world, int key, struct revision revision, bool is
     world->newest[key] = (int)world->count;
 }
 
-/* Forgets what a compaction at target does. Returns its bytes. */
+/* Forgets the changes that a compaction at target removes, and returns their bytes. */
 static uint64_t model_compact(struct world *world, kv_rev target)
 {
     bool is_superseded[KEYS] = {0};
@@ -323,7 +325,8 @@ static void random_txn(struct world *world)
         arena_release(&result.arena);
 }
 
-/* Saves the place of the walk as older programs do: one behind the change before it. */
+/* Rewrites the saved position of the walk as older programs store it: just after the previous
+ * change, rather than at the next one. mvcc/FORMAT describes the row _walk. */
 static void age_walk(struct world *world, kv_rev target)
 {
     uint8_t key[] = "m_walk\0\0\0\0\0\0\0\0";
@@ -400,8 +403,8 @@ static void delete_all(struct store *store)
     assert_ok(fixture_op(store, op, NULL));
 }
 
-/* Each step of a compaction moves over the same number of rows, however many others came before
- * it. */
+/* Compacts everything, and checks that the rows which a step passes stay bounded, however many
+ * earlier steps have deleted. The first step is exempt. */
 static void check_steps(struct world *world)
 {
     uint64_t second = 0, steps = 0;
@@ -432,7 +435,7 @@ static void a_step_does_not_pass_what_others_deleted(void **state)
     check_steps(world);
 }
 
-/* As a queue of names that fall: behind each new key stand those that are gone. */
+/* The names descend, so each key sorts directly before all those that were deleted earlier. */
 static void nor_the_keys_behind_a_new_one(void **state)
 {
     struct world *world = *state;

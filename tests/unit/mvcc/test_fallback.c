@@ -1,5 +1,7 @@
-/* mvcc/mirror/fallback, and the packing of a copy, on LevelDB. A store that is closed loses what
- * has had no checkpoint, as in a crash. */
+/* The fallback (mvcc/mirror/fallback.h), a host's second copy with the confirmed files, and the
+ * packing of a copy, on LevelDB. A store that is closed loses what has had no checkpoint, as in
+ * a crash. The current copy is in slot 0, and a return is built in slot 1. The fallback is in
+ * the folder copy-2, and in copy-3 after a scrub. */
 #include "tests/test.h"
 
 #include <errno.h>
@@ -13,7 +15,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
 
-#define SEEDED 5
+#define SEEDED 5 /* the revision at which the copy begins */
 #define FILES 200
 #define SMALL 1000 /* stays in a table */
 #define LARGE 5000 /* is in a value file */
@@ -21,9 +23,9 @@
 static char *folder;
 static struct mirror_slots *slots;
 static struct copy *current;
-static struct fallback_span span;
+static struct fallback_span span; /* result of the last fallback_store or fallback_scrub */
 static struct err err;
-static bool has_links;
+static bool has_links; /* a test clears it to make link(2) fail */
 
 int link(const char *from, const char *to)
 {
@@ -49,6 +51,7 @@ static struct feed_item file_at(unsigned number, kv_rev revision)
                               .created.revision = revision};
 }
 
+/* Applies a revision that rewrites the first count files, without a checkpoint. Returns it. */
 static kv_rev change_files(unsigned count)
 {
     kv_rev revision = copy_label(current)->point.revision + 1;
@@ -101,6 +104,8 @@ static void expect_files(struct copy *copy, kv_rev revision)
     }
 }
 
+/* Checks that the fallback has history from oldest to revision, and that a copy restored from it
+ * has the files of revision. */
 static void expect_return(kv_rev oldest, kv_rev revision)
 {
     struct fallback_span found, expected = {oldest, revision};
@@ -197,6 +202,7 @@ static void an_interrupted_scrub_keeps_the_files_and_is_repeated(void **state)
 {
     (void)state;
     kv_rev confirmed = begin_trial();
+    /* An interrupted scrub leaves an unfinished copy in this slot. */
     copy_close(create_copy(MIRROR_SLOT_SCRUBBED_FALLBACK, confirmed));
     expect_return(SEEDED, confirmed);
     assert_ok(fallback_scrub(slots, &span, &err));
@@ -223,6 +229,8 @@ static void a_pack_is_due_only_after_a_large_change(void **state)
 static void a_manifest_may_span_blocks(void **state)
 {
     (void)state;
+    /* A block has 32,768 bytes, of which a header takes 7. So 32,761 bytes fill exactly one
+     * block, and 65,522 fill two. */
     static const size_t sizes[] = {1, 32761, 32762, 65522, 70000};
     static uint8_t edit[70000];
     for (size_t i = 0; i < sizeof edit; i++)

@@ -37,13 +37,15 @@ static void what_is_not_live_is_history(void **state)
     fixture_put(member->store, B("/b"), B("1"));
     fixture_delete(member->store, B("/b"));
     struct store_history history = history_of(member->store);
+    /* Each version counts with its key and value, and a deletion with its key. */
     assert_int_equal(history.live, 5);
     assert_int_equal(history.used, 4 + 5 + 3 + 2);
     member_reopen(member);
     assert_int_equal(history_of(member->store).live, 5);
 }
 
-/* An earlier program neither reads the count nor writes it. */
+/* An older release changes the quota without updating the row _live (mvcc/FORMAT). The test
+ * makes the two disagree, so the store must count its live bytes again. */
 static void the_count_is_made_again_behind_another_program(void **state)
 {
     struct member *member = *state;
@@ -88,6 +90,7 @@ static void revisions_are_found_by_time(void **state)
     assert_int_equal(found, 100);
     assert_ok(store_revision_at(member->store, 100000, 1000, &found, NULL));
     assert_int_equal(found, 101);
+    /* The search looks at no more than 50 revisions above the floor. */
     assert_ok(store_revision_at(member->store, INT64_MAX, 50, &found, NULL));
     assert_int_equal(found, 150);
 }
@@ -161,7 +164,7 @@ static void the_reason_of_a_compaction_is_kept(void **state)
     member_reopen(member);
     assert_int_equal(history_of(member->store).reason, KV_HISTORY_QUOTA);
     assert_int_equal(history_of(member->store).since, 1000);
-    request.number = 77;
+    request.number = 77; /* an unknown reason */
     request.compact.revision = 3;
     assert_ok(fixture_apply(member->store, &request, &result, NULL));
     fixture_walk(member->store, 3);

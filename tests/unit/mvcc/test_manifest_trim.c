@@ -1,4 +1,7 @@
-/* Flushes a real store until its MANIFEST is replaced, with crashes and failures at each step. */
+/* Flushes a real store until its MANIFEST is replaced (a trim, mvcc/backend/manifest_trim.h),
+ * with crashes and failures at each step. The wrappers of write, fsync and rename see the steps.
+ * Before each step of the first trim, they copy the store as a kill would leave it, and finish
+ * opens all these copies. */
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -24,15 +27,17 @@ static struct rig {
     char *folder;
     struct backend *backend;
     _Atomic unsigned durable; /* the value of the last flush that has succeeded */
+    /* the last step of the running trim; the one that is to fail */
     _Atomic enum step step, failing;
-    _Atomic unsigned trims;
+    _Atomic unsigned trims; /* result: how many have reached their last step */
     struct crash {
         char *folder;
         unsigned durable;
     } crashes[STEP_COUNT]; /* what a kill before each step of the first trim leaves */
 } rig;
 
-static _Thread_local bool is_exempt; /* only LevelDB's thread trims */
+/* Set while a thread's calls are the test's own. Only LevelDB's thread trims. */
+static _Thread_local bool is_exempt;
 
 static char *copy_store(void)
 {
@@ -54,7 +59,8 @@ static char *copy_store(void)
     return copy;
 }
 
-/* Returns false if the step is to fail. Their order is what makes a loss of power harmless. */
+/* Returns false if the step is to fail. Checks the order of the steps, which is what makes a
+ * loss of power harmless. */
 static bool begin_step(enum step step)
 {
     if (is_exempt)
@@ -143,6 +149,7 @@ static void assert_recovers(struct crash crash)
     assert_ok(backend->ops->get(backend, NULL, long_key(), &row, NULL));
     backend_close(backend);
     memcpy(&value, row.data, sizeof value);
+    /* The flush that was running at the crash may or may not have taken effect. */
     assert_in_range(value, crash.durable, crash.durable + 1);
     assert_int_equal(size_of(crash.folder, "*tmp"), -1);
     buf_release(&row);

@@ -1,4 +1,5 @@
-/* mvcc/mirror/copy: the pieces of an abandoned revision. */
+/* mvcc/mirror/copy: the chunks of a revision that a feed has begun but not ended must leave no
+ * trace, neither as keys nor in the quota. */
 #include "tests/test.h"
 
 #include "mvcc/mirror/copy.h"
@@ -35,7 +36,7 @@ static void put_file(struct copy *copy, kv_rev revision, const char *key, uint64
     buf_release(&list);
 }
 
-/* Returns the bytes of all pieces, which are digits, as their sum. */
+/* Returns the sum of all stored chunks, each of which is one digit. */
 static int sum_pieces(struct copy *copy)
 {
     struct kv_request request = {.kind = KV_RANGE,

@@ -3,9 +3,9 @@
 #include "proto/base/limits.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
-#define CLIENT 0
-#define OWNER 77
-#define LEASE 5
+#define CLIENT 0 /* as the owner of a lease: an etcd client */
+#define OWNER 77 /* a mount */
+#define LEASE 5  /* the id of the only lease */
 #define LOCK KV_LOCK_PREFIX "1/5"
 
 static int setup(void **state)
@@ -58,6 +58,7 @@ static size_t count_leases(struct store *store, uint64_t owner)
     return list.id_count;
 }
 
+/* Checks that a client can neither list, read nor revoke the lease. */
 static void assert_hidden(struct store *store)
 {
     struct arena arena = {0};
@@ -130,6 +131,7 @@ static void use_up_the_overdraft(struct store *store)
     assert_int_equal(history_of(store).overdraft, history_of(store).used - before);
 }
 
+/* Sets a quota of 1 MiB, after storing at least excess bytes more than that. */
 static void fill_quota(struct store *store, size_t excess)
 {
     static const uint8_t zeros[256 * KIB];

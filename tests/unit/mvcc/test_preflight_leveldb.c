@@ -1,5 +1,6 @@
-/* A filesystem without hard links, and a LevelDB that does not compress: both stand in front of the
- * real calls here. */
+/* The checks of the filesystem and of LevelDB at a start. This file replaces link and
+ * leveldb_options_create, to imitate a filesystem without hard links and a LevelDB that does not
+ * compress. */
 #include "tests/test.h"
 
 #include <dlfcn.h>
@@ -28,6 +29,7 @@ leveldb_options_t *leveldb_options_create(void)
     return options;
 }
 
+/* Adds 1 for the warning about hard links, and 100 for any unexpected line. */
 static void count_line(void *context, const char *line)
 {
     *(int *)context += strstr(line, "no hard links") ? 1 : 100;
@@ -39,7 +41,7 @@ static void what_is_missing_is_found(void **state)
     int said = 0;
     (void)state;
     snprintf(trial, sizeof trial, "%s/trial", folder);
-    link_error = ENOSPC;
+    link_error = ENOSPC; /* a full disk says nothing about hard links */
     preflight_check(folder, count_line, &said);
     assert_int_equal(said, 0);
     link_error = EPERM;

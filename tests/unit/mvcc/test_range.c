@@ -96,13 +96,16 @@ static size_t name_size(const struct kv_range *range, struct bytes key)
     return 0;
 }
 
+/* With one_of_name, a range returns only the first key below each name. Returns true if key is
+ * skipped for that reason. */
 static bool is_same_name(const struct kv_range *range, struct bytes before, struct bytes key)
 {
     size_t size = name_size(range, before);
     return range->one_of_name && size && key.size >= size && !memcmp(before.data, key.data, size);
 }
 
-/* Leaves in all what the answer holds, and a bit more of it: one item beyond the limit. */
+/* Reduces all to the items of the response, in their order, and returns their number. That
+ * exceeds the limit if the response must say that there are more. */
 static size_t expect(const struct kv_range *range, struct kv_range_result *all, int64_t *ret_total)
 {
     size_t kept = 0;
@@ -209,7 +212,7 @@ static bool is_unchanged(struct world *world, struct kv_range range, kv_rev know
     return ret;
 }
 
-/* Puts or deletes a few random keys. Returns whether one of them is in the range of a and b. */
+/* Puts or deletes a few random keys. Returns true if that has changed a key in range. */
 static bool change_some(struct world *world, const struct kv_range *range)
 {
     bool has_changed = false;

@@ -120,8 +120,9 @@ static struct backend *reopen(struct place *place, struct backend *backend)
     return backend;
 }
 
-/* A snapshot has kept deleted values in the deepest tables, where LevelDB's own compaction never
- * looks at them again. Rows 0, 50, .. are deleted. */
+/* Writes count rows of size bytes and deletes every 50th. Then checks that a rewrite of at least
+ * steps_min steps erases these from the files. A snapshot first keeps the deleted values until
+ * they are in the deepest tables, where LevelDB's own compaction never looks at them again. */
 static void rewrite_erases(unsigned count, size_t size, unsigned steps_min)
 {
     struct place place = place_new(true);

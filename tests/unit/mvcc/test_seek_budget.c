@@ -7,6 +7,7 @@
 
 /* ---- the clock: this function replaces that of the C library ---- */
 
+/* The clock advances only in a seek, by seek_ns, which a test sets. */
 static int64_t clock_ns, seek_ns;
 
 int clock_gettime(clockid_t clock, struct timespec *ret)
@@ -19,7 +20,7 @@ int clock_gettime(clockid_t clock, struct timespec *ret)
 /* ---- tables that count their reads ---- */
 
 static const struct backend_ops *memory_ops;
-static unsigned gets, seeks;
+static unsigned gets, seeks; /* results: reads of the tables by a get, and by an iterator */
 
 static enum err_code count_get(struct backend *tables, const struct backend_snapshot *snapshot,
                                struct bytes key, struct buf *ret, struct err *err)
@@ -85,6 +86,7 @@ static void put(struct backend *backend, const char *key, const char *value)
     assert_ok(backend->ops->write(backend, &op, 1, NULL));
 }
 
+/* Writes a large value, which adds to the budget in proportion to size. */
 static void put_large(struct backend *backend, size_t size)
 {
     uint8_t *value = mem_xzalloc(size);
@@ -114,6 +116,7 @@ static void assert_rows(struct backend *backend)
     assert_read(backend, "z", ERR_NOT_FOUND, "");
 }
 
+/* Reads until the budget is used up, and returns how many of the reads were seeks. */
 static unsigned count_seeks_until_get(struct backend *backend)
 {
     for (gets = seeks = 0; !gets; assert_true(seeks < 1000))
@@ -165,6 +168,7 @@ static void seeks_take_no_more_time_than_values_allow(void **state)
     seek_ns = 5 * NS_PER_MS; /* over many deleted rows */
     put_large(backend, size_for_ms);
     assert_int_equal(count_seeks_until_get(backend), 1);
+    /* That seek has left a debt of 4 ms, which this value only pays off. */
     put_large(backend, 4 * size_for_ms);
     assert_int_equal(count_seeks_until_get(backend), 0);
     put_large(backend, size_for_ms);

@@ -1,4 +1,6 @@
-/* Ranges that use the index of spans: equal to the plain walk, and cheap. */
+/* Ranges that use the index of spans (mvcc/index/spans.h), which remembers the intervals of keys
+ * that earlier ranges have walked. Their results must equal those of the plain walk. Their cost
+ * is measured in steps of the walk, not in time. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -22,7 +24,7 @@ struct world {
     struct rand rand;
     struct store *store;
     struct span_limits limits;
-    uint64_t names; /* in a namespace */
+    uint64_t names; /* how many different ones each folder may have */
     int name_size;
     struct snapshot snapshots[SNAPSHOTS];
     struct arena arena;
@@ -226,7 +228,7 @@ struct pager {
     bool has_failed;
 };
 
-/* A sorted range is never read from the index. */
+/* Compares pages with the same range when it is sorted, which is never read from the index. */
 static void *pager_run(void *context)
 {
     struct pager *pager = context;
@@ -288,6 +290,8 @@ static struct store *pods_new(unsigned count, unsigned namespaces, unsigned vers
     return store;
 }
 
+/* Checks range over the pods at the revision at (0: the newest), and returns its steps. The read
+ * also fills the index, so repeating it costs less. */
 static size_t steps_of(struct store *store, struct kv_range range, kv_rev at)
 {
     struct view view = view_open(store_backend(store));
@@ -342,6 +346,8 @@ static void test_a_full_index_makes_room_for_what_is_read_now(void **state)
     limits_set(store, (struct span_limits){10, 0, 4 * KIB, MIB, 64});
     steps_of(store, (struct kv_range){.count_only = true}, 0);
     assert_true(steps_of(store, tail, 0) >= 40);
+    /* A full index drops the spans that SWEEP_READS (1,024) reads have not used. These are
+     * enough for two sweeps. */
     for (int i = 0; i < 2100; i++)
         steps_of(store, tail, 0);
     assert_int_equal(steps_of(store, tail, 0), 0);

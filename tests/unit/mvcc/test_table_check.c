@@ -12,6 +12,8 @@
 #include "proto/base/mem.h"
 #include "tests/test.h"
 
+/* A LevelDB table ends with four varints, padding, and a magic number of 8 bytes. Each block
+ * before that ends with a byte for its compression and a checksum of 4 bytes. */
 #define FOOTER_SIZE 48
 
 struct rig {
@@ -155,6 +157,8 @@ static void a_wrong_size_in_the_manifest_costs_no_table(void **state)
     struct buf manifest = {0}, table = {0};
     char *path = read_file(rig, "MANIFEST-*", &manifest);
     size_t last = 0;
+    /* Finds the last record. A header has 7 bytes, with the size in bytes 4 and 5. All sizes
+     * here are below 256, so setting byte 5 makes the record reach beyond the file. */
     for (size_t at = 0; at < manifest.size; at += 7 + (size_t)manifest.data[at + 4])
         last = at;
     write_byte(path, last + 5, 1);

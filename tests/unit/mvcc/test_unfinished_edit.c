@@ -1,4 +1,7 @@
-/* Builds the folders that an interrupted flush or compaction leaves, and their damaged twins. */
+/* Builds the folders that an interrupted flush or compaction of LevelDB leaves. Each of these
+ * writes a table, appends an edit to the MANIFEST, and then deletes the files that it has
+ * replaced. While those still exist, the store can open without the edit. The same loss after
+ * their deletion is damage. */
 #include <glob.h>
 #include <unistd.h>
 
@@ -10,6 +13,7 @@
 #define KEY BYTES_LITERAL("key")
 
 enum edit { FLUSH, COMPACTION };
+/* What is lost: the table that the last edit adds, bytes of that edit, or an earlier table. */
 enum loss { NEW_TABLE, EDIT_BEGINNING, EDIT_END, OLD_TABLE };
 enum progress { UNFINISHED, FINISHED };
 
@@ -55,6 +59,7 @@ static void make_store(const char *folder, enum edit edit, enum progress progres
     else
         backend->ops->reclaim(backend, BYTES_LITERAL("a"), BYTES_LITERAL("z"));
     backend_close(backend);
+    /* Brings back the replaced files, as if LevelDB had not deleted them yet. */
     if (progress == UNFINISHED)
         link_files(replaced, folder);
     test_folder_remove(replaced);
@@ -74,6 +79,8 @@ static void lose(const char *folder, enum loss loss)
     glob_t tables = list(folder, "*.ldb"), manifests = list(folder, "MANIFEST-*");
     struct buf edits = read_manifest(folder);
     size_t last = 0;
+    /* Finds the last edit. A header has 7 bytes: a checksum of 4, and then the size, which is
+     * below 256 here. */
     for (size_t at = 0; at < edits.size; at += 7 + (size_t)edits.data[at + 4])
         last = at;
     if (loss == EDIT_BEGINNING)
@@ -120,7 +127,7 @@ static void try_loss(enum edit edit, enum progress progress, enum loss loss,
     make_store(folder, edit, progress);
     lose(folder, loss);
     assert_start(folder);
-    assert_start(folder);
+    assert_start(folder); /* the first start must not change the outcome */
     test_folder_remove(folder);
 }
 

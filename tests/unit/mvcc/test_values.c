@@ -1,5 +1,7 @@
-/* The backend that keeps large values in files beside LevelDB (mvcc/backend/values.h): durability,
- * collection, migration, copies and damage. */
+/* The backend that keeps large values in files beside LevelDB (mvcc/backend/values.h):
+ * durability, collection, migration, copies and damage. The collector copies the live values of
+ * a file with much garbage to a new file, and deletes the old one when no reader needs it. Tests
+ * run it themselves, and observe values_disk_size in multiples of SIZE. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -23,6 +25,7 @@
 
 /* ---- the disk: these functions replace those of the C library ---- */
 
+/* Tests set these: the free space that statvfs reports, and which flushes fail. */
 static _Atomic uint64_t free_bytes = PLENTY;
 static atomic_bool fails_file_sync, fails_folder_sync;
 
@@ -168,6 +171,7 @@ static void assert_range(struct backend *backend, unsigned first, unsigned end)
         assert_row(backend, NULL, number, SIZE, ERR_OK);
 }
 
+/* Reports enough deleted bytes to make a collection due, and runs it to its end. */
 static enum err_code collect(struct backend *backend)
 {
     enum err_code code = ERR_OK;
@@ -223,6 +227,7 @@ static void only_large_values_go_to_files(void **state)
     const size_t sizes[] = {SIZE, 32, VALUES_SIZE_MIN - 1, VALUES_SIZE_MIN, (size_t)MIB};
     for (unsigned i = 0; i < ARRAY_COUNT(sizes); i++) {
         put(backend, i, sizes[i]);
+        /* Only after the first put, so that value stays in the tables despite its size. */
         values_enable(backend);
     }
     assert_int_equal(values_disk_size(backend), VALUES_SIZE_MIN + MIB);
@@ -260,6 +265,7 @@ static void space_returns_when_no_reader_needs_it(void **state)
     assert_false(values_collect_is_due(backend));
     rows->ops->seek(rows, KEY(0));
     assert_true(is_value(rows->ops->value(rows), 40, SIZE));
+    /* The iterator keeps the old file of 100 values, beside the copies of the 10 live ones. */
     assert_int_equal(values_disk_size(backend), 110 * SIZE);
 
     snapshot = backend->ops->snapshot_new(backend, false); /* a later one keeps nothing */
@@ -301,10 +307,12 @@ static void a_tight_disk_gets_back_small_garbage(void **state)
     struct backend_snapshot *snapshot = backend->ops->snapshot_new(backend, false);
     put_range(backend, 11, 20, 0);
     values_note_deleted(backend, MIB);
+    /* The snapshot keeps the old file of 90 values, beside the copies of the 80 live ones. */
     assert_int_equal(size_with_free(backend, SPACE_LOW), (90 + 80) * SIZE);
     put_range(backend, 20, 30, 0);
     assert_ok(collect(backend));
-    assert_int_equal(size_with_free(backend, SPACE_LOW), (90 + 80) * SIZE); /* the reader first */
+    /* Nothing more is copied until the reader has released the old file. */
+    assert_int_equal(size_with_free(backend, SPACE_LOW), (90 + 80) * SIZE);
     backend->ops->snapshot_free(backend, snapshot);
     assert_ok(values_collect_step(backend, NULL));
     assert_int_equal(size_with_free(backend, SPACE_LOW), 70 * SIZE);
@@ -375,6 +383,7 @@ static void damage_costs_only_the_values_concerned(void **state)
     assert_ok(collect(rig->backend)); /* ends the first file */
     put(rig->backend, 10, SIZE);
     flush(rig->backend);
+    /* Damages row 7, cuts row 9 short, and removes the file of row 10. */
     overwrite(path_of(rig->folder, 1), (off_t)(7 * SIZE + 5));
     assert_int_equal(truncate(path_of(rig->folder, 1), (off_t)(10 * SIZE - 1)), 0);
     assert_int_equal(unlink(path_of(rig->folder, 2)), 0);
