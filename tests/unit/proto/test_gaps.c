@@ -1,5 +1,9 @@
 /* Gaps are the revisions in which a file is missing or incomplete because a program is replacing
- * it. These tests feed changes to proto/gaps.h, which has to find them. */
+ * it. These tests feed changes to proto/gaps.h, which has to find them.
+ *
+ * They check the limit: the newest revision that lies in no gap, or NONE if nothing is held
+ * back. Revisions count from 1 through all calls of play in a test. So in "=b -a ?a =a", the gap
+ * of a begins at revision 2, and the limit is 1. */
 #include "proto/base/check.h"
 #include "proto/gaps.h"
 #include "proto/meta.h"
@@ -103,7 +107,9 @@ static void other_changes_do_not_wait(void **state)
 {
     (void)state;
     assert_int_equal(play("-e +x -x ?y =y >y+a !-b -c-d"), NONE);
-    assert_int_equal(play("-a"), 8); /* sed -i has not made it young */
+    /* Replacing a by a rename, as sed -i does, has kept the age of its name. So it does not
+     * count as a temporary file, and its removal begins a gap. */
+    assert_int_equal(play("-a"), 8);
     assert_int_equal(play("+p+q+a +z"), NONE);
     assert_int_equal(limit_after(GAP_YOUNG_MS), NONE);
     assert_int_equal(play("-z"), 11);

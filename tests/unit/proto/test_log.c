@@ -9,7 +9,8 @@
 
 static char got[16384];
 
-/* What log_write writes; in got. */
+/* Returns what log_write writes, which lives until the next call. JOURNAL_STREAM has the device
+ * and inode of the journal; without is_journal, it names another inode. */
 static const char *written(enum log_level level, bool with_time, const char *text, bool is_journal)
 {
     FILE *file = tmpfile();
@@ -81,6 +82,7 @@ static void long_lines_are_whole(void **state)
     memset(text, 'x', sizeof text - 1);
     text[sizeof text - 1] = '\0';
     const char *line = written(LOG_LEVEL_INFO, false, text, false);
+    /* The prefix "concordfs: ", the text, and a newline. */
     assert_int_equal(strlen(line), 11 + 9000 + 1);
     assert_memory_equal(line + 11, text, 9000);
 }

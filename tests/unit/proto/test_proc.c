@@ -9,7 +9,7 @@
 #include "proto/base/check.h"
 #include "proto/base/proc.h"
 
-#define NO_PROCESS 5000100
+#define NO_PROCESS 5000100 /* above the largest process id of Linux */
 
 static void only_a_missing_process_or_entry_is_absent(void **state)
 {
@@ -20,12 +20,14 @@ static void only_a_missing_process_or_entry_is_absent(void **state)
     assert_int_equal(proc_read(NO_PROCESS, "comm", text, sizeof(text)), PROC_NO);
     assert_int_equal(proc_attributes(getpid(), "fd/999", &attr), PROC_NO);
     assert_int_equal(proc_read(0, "comm", text, sizeof(text)), PROC_UNKNOWN);
+    /* A result that does not fit into the buffer is unknown. */
     assert_int_equal(proc_read(getpid(), "status", text, sizeof(text)), PROC_UNKNOWN);
     assert_string_equal(text, "");
     assert_int_equal(proc_read_link(getpid(), "exe", text, 2), PROC_UNKNOWN);
 
     struct rlimit limit;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    /* So is a read that fails for lack of descriptors. */
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
     enum proc_answer answer = proc_read(getpid(), "comm", text, sizeof(text));
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);

@@ -12,7 +12,8 @@ static void only_the_last_deletion_of_a_key_counts(void **state)
     undone_keys_note(&keys, &(struct feed_item){.key = BYTES_LITERAL("a"), .is_ordinary = true}, 8);
     assert_false(undone_keys_may_have(&keys, BYTES_LITERAL("a"), 1));
     assert_true(undone_keys_may_have(&keys, BYTES_LITERAL("b"), 1));
-    assert_false(undone_keys_go_before(&keys, BYTES_LITERAL("b"), 5)); /* as from 0.5 */
+    /* The deletion does not name the revision that was reverted, as in the feeds of release 0.5. */
+    assert_false(undone_keys_go_before(&keys, BYTES_LITERAL("b"), 5));
     assert_true(undone_keys_may_have(&keys, BYTES_EMPTY, 5));
     assert_false(undone_keys_may_have(&keys, BYTES_EMPTY, 6));
 }
