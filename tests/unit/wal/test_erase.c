@@ -9,9 +9,9 @@ struct log {
     struct sim_disk *disk;
     struct wal *wal;
     uint64_t segment_size;
-    raft_index last;
+    raft_index last; /* of the last entry that was appended */
     raft_term term;
-    size_t found;
+    size_t found; /* the result of count_files_with_secret */
 };
 
 static struct wal_recovery log_open(struct log *log)
@@ -90,6 +90,7 @@ static enum err_code erase(struct log *log)
 static void crash_and_open(struct log *log)
 {
     wal_abandon(log->wal);
+    /* Of 1,000 sectors that were not flushed, 500 stay and 100 tear. */
     sim_disk_crash(log->disk, 500, 100);
     struct wal_recovery recovery = log_open(log);
     assert_int_equal(recovery.mark.index + recovery.entry_count, log->last);
@@ -131,6 +132,7 @@ static void a_crash_in_any_call_keeps_the_log(void **state)
 {
     (void)state;
     enum err_code code = ERR_IO;
+    /* Stops the disk at each call of the erasure in turn, until one erasure ends before that. */
     for (uint64_t call = 1; code; call++) {
         struct log log = log_new(SEGMENT_SIZE_MIN);
         sim_disk_stop(log.disk, sim_disk_calls(log.disk) + call);

@@ -1,5 +1,10 @@
 /* Damage in the durable part of a log (FORMAT, section 6): it is skipped where later records
- * replace it, and an accepted log is always exactly the undamaged one. */
+ * replace it, and an accepted log is always exactly the undamaged one.
+ *
+ * Each test writes a log, notes offsets with here(), and then damages the bytes between them.
+ * Adding RECORD_HEADER_SIZE to such an offset skips the FLUSH record that begins the next write.
+ * A "released" log is one as the releases up to 0.3 wrote it: no summary after a MARK repeats
+ * the last state and note. */
 #include "tests/unit/wal/wal_fixture.h"
 
 #include "wal/wal_internal.h"
@@ -12,7 +17,7 @@ struct log {
     struct sim_disk *sim;
     struct wal *wal;
     struct err err;
-    /* what it must add up to */
+    /* What a recovery must find. The helpers below update these as they write. */
     struct hard_state state;
     raft_index mark, last;
     const char *note;
@@ -48,6 +53,7 @@ static void append(struct log *log, size_t size)
     assert_ok(fixture_append(log->wal, ++log->last, 1, 1, size, NULL));
 }
 
+/* Appends an entry and a STATE that commits it, in one flush. */
 static void save(struct log *log)
 {
     append(log, 30);
@@ -83,7 +89,8 @@ static void seal(struct log *log)
     log->wal = NULL;
 }
 
-/* The last flush, which a damaged log may lose, adds nothing. */
+/* Ends the log without a seal. Damage in the last flush would look like a torn write, so a flush
+ * of mere padding comes last. */
 static void kill_log(struct log *log)
 {
     wal_frame(log->wal, RECORD_OPEN, RECORD_OPEN_PADDING, BYTES_EMPTY, BYTES_EMPTY);
@@ -106,7 +113,8 @@ static void zero(struct log *log, const char *name, uint64_t from, uint64_t to)
     free(zeros);
 }
 
-/* Fails if the log is accepted and differs from what was written, or does not name the damage. */
+/* Returns true if a recovery accepts the damaged log. Fails the test if the accepted log differs
+ * from what was written, or if a refusal does not name the damage. */
 static bool is_accepted(struct log *log)
 {
     struct recover recover;
@@ -171,11 +179,14 @@ static void a_clean_stop_needs_only_its_last_mark(void **state)
     mark(log, 1);
     save(log);
     vote(log, 3);
+    /* The last MARK lies from needed to covered. Its summary follows until end, and begins with
+     * an empty record that may be lost. */
     uint64_t needed = here(log) + RECORD_HEADER_SIZE;
     mark(log, 2);
     uint64_t covered = needed + record_size_of(16 + strlen("members")), end = here(log);
     seal(log);
-    assert_int_equal(sweep(log, FIRST, 0, 80), 72); /* not the length of the file */
+    /* The HEAD has 80 bytes. Only the 8 that state the length of the file are needed. */
+    assert_int_equal(sweep(log, FIRST, 0, 80), 72);
     assert_skipped(log, FIRST, 80, needed);
     assert_refused(log, FIRST, needed, covered);
     assert_skipped(log, FIRST, covered, covered + RECORD_HEADER_SIZE);
@@ -233,7 +244,8 @@ static void a_released_log_skips_old_entries_and_states(void **state)
     seal(log);
     assert_skipped(log, FIRST, old, last_state);
     assert_refused(log, FIRST, last_state, last_state + RECORD_STATE_SIZE);
-    assert_refused(log, FIRST, first, old); /* no entry before it shows that it was no note */
+    /* No earlier entry shows that the log grew in this record, so it might have been a note. */
+    assert_refused(log, FIRST, first, old);
     (void)sweep(log, FIRST, 0, first);
     (void)sweep(log, FIRST, last_state, end);
     zero(log, FIRST, old, old + 200); /* may have been a note */
