@@ -14,6 +14,8 @@
 
 /* ---- simple tokens ---- */
 
+/* Returns a token of user at auth revision 7. Its digest is written to digest, and ends in
+ * number. */
 static struct store_token given(const char *user, uint8_t number, uint8_t digest[AUTH_DIGEST_SIZE])
 {
     memset(digest, 0, AUTH_DIGEST_SIZE);
@@ -21,7 +23,7 @@ static struct store_token given(const char *user, uint8_t number, uint8_t digest
     return (struct store_token){{bytes_of_text(user), 7}, bytes_of(digest, AUTH_DIGEST_SIZE), 0};
 }
 
-/* They end when they were not used for a while, not when they are old. */
+/* A token expires after 100 units of time without use, whatever its age. Each find renews it. */
 static void test_tokens(void **state)
 {
     struct tokens tokens;
@@ -43,7 +45,7 @@ static void test_tokens(void **state)
     assert_false(tokens_find(&tokens, a, 1298, &client));
     assert_int_equal(tokens.table.count, 0);
     tokens_add(&tokens, &one, 0, 2000);
-    tokens_add(&tokens, &two, 90, 2000); /* its entry came late */
+    tokens_add(&tokens, &two, 90, 2000); /* its entry came 90 late, so 10 remain */
     assert_false(tokens_find(&tokens, b, 2010, &client));
     assert_true(tokens_find(&tokens, a, 2010, &client));
     tokens_release(&tokens);
@@ -63,6 +65,7 @@ static void test_passwords(void **state)
     assert_false(bytes_equal(buf_bytes(&hash), buf_bytes(&again))); /* each has its salt */
     assert_true(bytes_starts_with(buf_bytes(&hash), B("$2b$04$")));
     assert_true(password_fits(B("secret"), buf_bytes(&hash)));
+    /* As in a file from Windows. */
     assert_true(password_fits(B("\xef\xbb\xbfsecret\r"), buf_bytes(&hash)));
     assert_false(password_fits(B("secret "), buf_bytes(&hash)));
     assert_ok(password_hash(B("secret\r"), PASSWORD_COST_MIN, &again, &err)); /* as 0.2 did */
@@ -282,7 +285,7 @@ static void test_options(void **state)
     assert_err(access_new(&access, &(struct access_options){.token_ttl_s = -1}, &err), INVALID);
 }
 
-/* A simple token is known once its digest was given. */
+/* A simple token is valid only after the entry with its digest was applied. */
 static void test_access(void **state)
 {
     struct access *access;

@@ -16,6 +16,7 @@ static struct tree *guarded_new(void)
     return tree;
 }
 
+/* Closes the store and opens it again. */
 static void again(struct tree *tree)
 {
     store_close(tree->store);
@@ -23,6 +24,7 @@ static void again(struct tree *tree)
     tree->store->level = LEVEL_ACCESS;
 }
 
+/* Returns the credential of user as if it had just logged in. It lives until the next call. */
 static const struct auth_client *as(struct tree *tree, const char *user)
 {
     static struct auth_client client;
@@ -30,7 +32,8 @@ static const struct auth_client *as(struct tree *tree, const char *user)
     return &client;
 }
 
-/* The text of the refusal; "": it was done. client NULL: the host. */
+/* Applies request, and returns the text of its refusal, or "" for success. A NULL client is the
+ * member itself, for which no permissions are checked. */
 static const char *apply_as(struct tree *tree, const struct auth_client *client,
                             struct entry_request request)
 {
@@ -57,7 +60,7 @@ static const char *grant(struct tree *tree, const char *role, const char *key, s
                   .permission = {bytes_of_text(key), end, rights});
 }
 
-/* User root, and user u with role r. */
+/* Enables authentication with two users: root, and u, whose role r has no permissions yet. */
 static void enable(struct tree *tree)
 {
     DO(.action = AUTH_USER_ADD, .user = B("root"), .hash = B(HASH));
@@ -166,8 +169,8 @@ static void test_clients(void **state)
 {
     struct tree *tree = guarded_new();
     (void)state;
-    assert_string_equal(op_as(tree, &NOBODY, put_of("a")), ""); /* not enabled: everybody, */
-    /* but not here */
+    /* Without authentication, everyone may use all keys but those of the system range. */
+    assert_string_equal(op_as(tree, &NOBODY, put_of("a")), "");
     assert_string_equal(op_as(tree, &NOBODY, put_of(KV_CONFIG_PREFIX "history")), DENIED);
     assert_string_equal(op_as(tree, &NOBODY, range_of(KV_CONFIG_PREFIX "history")), DENIED);
     enable(tree);
@@ -201,7 +204,8 @@ static void test_clients(void **state)
     tree_free(tree);
 }
 
-/* What is nested, or would not be done, counts as well (CVE-2026-33343). */
+/* Permissions are also needed for nested operations, and for the branch that is not taken
+ * (CVE-2026-33343). */
 static void test_txns(void **state)
 {
     struct tree *tree = guarded_new();
@@ -235,7 +239,7 @@ static void test_txns(void **state)
     tree_free(tree);
 }
 
-/* Whoever has a lease can delete its keys. */
+/* Revoking a lease deletes its keys. So using one needs write access to all of its keys. */
 static void test_leases(void **state)
 {
     struct tree *tree = guarded_new();
@@ -368,7 +372,7 @@ static void test_batches(void **state)
 {
     struct tree *tree = guarded_new();
     (void)state;
-    tree->group = 3;
+    tree->group = 3; /* three entries form one batch */
     DO(.action = AUTH_USER_ADD, .user = B("u"));
     struct auth_table *before = store_auth_get(tree->store);
     assert_null(auth_user_find(before, B("u")));
@@ -403,8 +407,7 @@ static void test_level(void **state)
     tree_free(tree);
 }
 
-/* ---- intervals: a role's edges are a, a\0, ... of short keys. Between two edges nothing changes.
- * ---- */
+/* ---- random permissions on intervals of KEYS, compared with a model ---- */
 
 static const char *const KEYS[] = {"a", "aa", "ab", "b", "ba", "bb", "c"};
 #define KEY_COUNT ARRAY_COUNT(KEYS)
@@ -430,6 +433,8 @@ static bool model_may_one(const struct model *model, unsigned right, struct byte
     return false;
 }
 
+/* Rights change only at one of KEYS or directly after it, so checking those points covers a
+ * range. */
 static bool model_may(const struct model *model, unsigned right, struct bytes key, struct bytes end)
 {
     if (!model_may_one(model, right, key))
