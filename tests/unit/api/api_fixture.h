@@ -7,9 +7,9 @@
 #include "tests/unit/api/fake_rpc.h"
 
 struct fixture {
-    struct kv_direct direct;
+    struct kv_direct direct; /* the store, which a test may also change directly */
     struct api api;
-    size_t flushes;
+    size_t flushes; /* how often the services have called api.flush */
 };
 
 static inline struct rpc_call *client_call(struct fixture *fixture, const char *path)
@@ -17,20 +17,22 @@ static inline struct rpc_call *client_call(struct fixture *fixture, const char *
     return client_call_of(&fixture->api, path, NULL);
 }
 
+/* has_leader is the value of the request's "hasleader" metadata, or NULL. */
 static inline struct rpc_call *client_call_with(struct fixture *fixture, const char *path,
                                                 const char *has_leader)
 {
     return client_call_of(&fixture->api, path, has_leader);
 }
 
-/* What callbacks ask of watches is answered in a later turn: a few are always enough here. */
+/* Runs the store until it is idle. A request that a callback makes of a watch is served in a later
+ * turn, so it runs at least five. */
 static inline void turn(struct fixture *fixture)
 {
     for (int i = 0; i < 5 || !kv_direct_is_idle(&fixture->direct); i++)
         kv_direct_turn(&fixture->direct);
 }
 
-/* Sends, and waits for the answer. */
+/* Runs a unary call to its end. Free the result with client_free. */
 static inline struct rpc_call *client_ask(struct fixture *fixture, const char *path,
                                           const ProtobufCMessage *message)
 {

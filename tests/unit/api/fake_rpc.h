@@ -11,20 +11,24 @@
 
 #define SENT_MAX 4096
 
+/* The fields from sent to text record what the service has done. The last two are inputs from the
+ * client. */
 struct rpc_call {
     const struct rpc_method *method;
     void *user;
     struct api *api;
     struct buf sent[SENT_MAX]; /* messages */
     size_t count, next;        /* next: the first that the test has not looked at */
-    size_t long_left;          /* of the message that comes in parts */
-    size_t part_max;           /* largest part of one */
-    size_t unsent;
+    size_t long_left;          /* bytes that a message sent in parts still lacks */
+    size_t part_max;           /* the size of the largest such part */
+    size_t unsent;             /* bytes sent since the last client_take */
+    /* is_finished: the service has called rpc_finish, with status and text. has_ended: client_end
+     * has notified the method. is_paused: the service has called rpc_pause. */
     bool is_finished, has_ended, is_paused;
     enum grpc_status status;
     char text[REQUEST_SIZE_MAX / 1024];
-    const char *has_leader;
-    bool is_trusted;
+    const char *has_leader; /* the "hasleader" metadata, or NULL */
+    bool is_trusted;        /* the result of rpc_is_trusted */
 };
 
 /* ---- what rpc.h promises ---- */
@@ -154,6 +158,7 @@ static inline void client_take(struct rpc_call *call)
     }
 }
 
+/* Tells the method that the call is over, as when the client goes away. */
 static inline void client_end(struct rpc_call *call)
 {
     if (!call->has_ended)

@@ -1,6 +1,8 @@
-/* cluster/api/http.c, metrics.c and auth.c. */
+/* cluster/api/http.c, metrics.c and auth.c. The test replaces the HTTP side of rpc.h, and sends
+ * each request with the token 5. */
 #include "tests/unit/api/api_fixture.h"
 
+/* The last response. A status of 0 means that none has come since ask. */
 static int last_status;
 static char *last_type, *last_body;
 
@@ -16,6 +18,7 @@ void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *ty
     last_body = bytes_to_text(body);
 }
 
+/* The handler that has deferred its response. Calling its gone plays a client that leaves. */
 static const struct rpc_http_answerer *kept;
 static void *kept_context;
 
@@ -32,6 +35,7 @@ static void ask(struct fixture *fixture, const char *path, const char *query)
     struct rpc_http request = {
         .method = BYTES_LITERAL("GET"), .path = bytes_of_text(path), .query = bytes_of_text(query)};
     last_status = 0;
+    /* The connection is only passed on to the fakes above, so any pointer will do. */
     api_http(&fixture->api, (struct rpc *)fixture, 5, &request);
     if (!fixture->direct.hold_reads)
         turn(fixture);

@@ -1,4 +1,5 @@
-/* cluster/api/kv.c: etcd's KV service. */
+/* cluster/api/kv.c: etcd's KV service. As in etcd, an empty store is at revision 1, so the first
+ * put makes revision 2. */
 #include "tests/unit/api/api_fixture.h"
 
 static struct rpc_call *put(struct fixture *fixture, const char *key, const char *value)
@@ -10,6 +11,7 @@ static struct rpc_call *put(struct fixture *fixture, const char *key, const char
     return client_ask(fixture, "/etcdserverpb.KV/Put", &request.base);
 }
 
+/* Puts a key, which must succeed. */
 static void give(struct fixture *fixture, const char *key, const char *value)
 {
     struct rpc_call *call = put(fixture, key, value);
@@ -137,7 +139,7 @@ static void test_long_range(void **state)
     client_free(call);
 }
 
-/* So are those of a txn and of a delete. */
+/* The large responses of a txn and of a delete are encoded in parts too. */
 static void test_long_txn_and_delete(void **state)
 {
     enum { KEYS = 12 };
@@ -265,7 +267,7 @@ static void op_put(Kv__RequestOp *op, Kv__PutRequest *put, const char *key)
 static void test_revisions_in_a_txn(void **state)
 {
     struct fixture *fixture = *state;
-    for (int i = 0; i < 126; i++) /* 127 and 128 have other sizes */
+    for (int i = 0; i < 126; i++) /* up to 127: the varint of 128 is a byte longer */
         kv_direct_other_put(&fixture->direct, "x", "");
     Kv__RangeRequest range = KV__RANGE_REQUEST__INIT;
     Kv__DeleteRangeRequest delete = KV__DELETE_RANGE_REQUEST__INIT;
@@ -368,6 +370,7 @@ static void test_too_many_operations(void **state)
         ops[i] = &op;
     Kv__TxnRequest txn = KV__TXN_REQUEST__INIT;
     txn.success = ops;
+    /* Two sizes: 129, which is one too many, and 1000. */
     for (txn.n_success = TXN_OPS_MAX + 1; txn.n_success <= 1000; txn.n_success += 871) {
         struct rpc_call *call = client_ask(fixture, "/etcdserverpb.KV/Txn", &txn.base);
         assert_status(call, GRPC_INVALID_ARGUMENT,
@@ -391,7 +394,7 @@ static void test_malformed(void **state)
     }
 }
 
-/* By a range, by one in a nested txn, and by a compare. */
+/* Checks that reading key is denied to a range, to a range in a nested txn, and to a compare. */
 static void assert_unreadable(struct fixture *fixture, const char *key)
 {
     Kv__RangeRequest range = KV__RANGE_REQUEST__INIT;
@@ -424,7 +427,7 @@ static void assert_unreadable(struct fixture *fixture, const char *key)
     client_free(call);
 }
 
-/* Names that might reach what is the system's own: neither read nor written by any of them. */
+/* A client can neither read nor write keys of the system range, but can use its neighbours. */
 static void test_system_range_is_hidden(void **state)
 {
     struct fixture *fixture = *state;
@@ -486,7 +489,8 @@ static void test_trusted_clients_reach_the_system_range(void **state)
     }
 }
 
-/* Who wants a leader does not wait for one. */
+/* Without a leader, a call with the "hasleader" metadata fails at once, even a serializable
+ * read. */
 static void test_leader_is_wanted(void **state)
 {
     struct fixture *fixture = *state;

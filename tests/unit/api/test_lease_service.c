@@ -148,6 +148,7 @@ static void test_keep_alives_wait_in_their_stream(void **state)
     struct fixture *fixture = *state;
     struct rpc_call *first = client_call(fixture, SERVICE "LeaseKeepAlive");
     struct rpc_call *second = client_call(fixture, SERVICE "LeaseKeepAlive");
+    /* The busy streams share KEEP_ALIVES_MAX (lease_pb.c) equally: all of it, and then half. */
     assert_int_equal(fill(first), 1024);
     assert_int_equal(fill(second), 512);
     client_free(second);
@@ -162,7 +163,7 @@ static void test_keep_alives_wait_in_their_stream(void **state)
     assert_true(first->is_paused);
     client_take(first);
     assert_false(first->is_paused);
-    assert_int_equal(first->count, 2049);
+    assert_int_equal(first->count, 2049); /* 1024 + 1024 + 1 */
     assert_int_equal(fixture->api.busy_keep_alive_streams, 0);
     client_free(first);
 }

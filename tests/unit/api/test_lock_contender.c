@@ -1,5 +1,6 @@
-/* cluster/api/lock_contender.c, lock.c and election.c: locks and elections that etcd's servers do
- * for their clients. */
+/* cluster/api/lock_contender.c, lock.c and election.c: the locks and elections that etcd's servers
+ * run for their clients. A contender is known by its lease. Its key is the name of the lock and
+ * that lease in hex, such as "l/a" for 0xa. */
 #include "proto/schema/api.pb-c.h"
 #include "tests/unit/api/api_fixture.h"
 
@@ -72,7 +73,7 @@ static void test_lock_in_turns(void **state)
     assert_locked(fourth, "l/d");
 }
 
-/* Who waits loses its place with its lease. */
+/* A waiter whose lease has expired fails, but only when its turn comes. */
 static void test_lease_ends_while_it_waits(void **state)
 {
     struct fixture *fixture = *state;
@@ -100,7 +101,7 @@ static void test_lock_without_lease(void **state)
     client_free(call);
 }
 
-/* The client leaves at each moment: no key stays. */
+/* A client that leaves before its request is applied leaves no key behind. */
 static void test_client_leaves(void **state)
 {
     struct fixture *fixture = *state;
@@ -149,7 +150,8 @@ static void assert_leader(struct rpc_call *call, const char *value)
 static struct rpc_call *by_leader(struct fixture *fixture, const char *path, Api__LeaderKey *leader,
                                   const char *value)
 {
-    Api__ProclaimRequest request = API__PROCLAIM_REQUEST__INIT; /* ResignRequest is its beginning */
+    /* Also for Resign, which has only leader. */
+    Api__ProclaimRequest request = API__PROCLAIM_REQUEST__INIT;
     request.leader = leader;
     request.value = binary_of(value);
     return client_ask(fixture, path, &request.base);

@@ -4,6 +4,7 @@
 
 #define SERVICE "/etcdserverpb.Maintenance/"
 
+/* Returns an empty message, which is a valid request of any type. */
 static const ProtobufCMessage *nothing(void)
 {
     static Kv__WatchProgressRequest empty = KV__WATCH_PROGRESS_REQUEST__INIT;
@@ -41,7 +42,7 @@ static void test_status(void **state)
     message_free(status);
 }
 
-/* Both disks that are full, and what etcdctl lists. */
+/* Members 2 and 3 are low on space. Alarm and Status both list a NOSPACE alarm for each. */
 static void test_alarm(void **state)
 {
     struct fixture *fixture = *state;
@@ -61,7 +62,7 @@ static void test_alarm(void **state)
     answer = client_next(call, &api__alarm_response__descriptor);
     assert_int_equal(answer->n_alarms, 2);
     assert_int_equal(answer->alarms[0]->memberid, 2);
-    assert_int_equal(answer->alarms[0]->alarm, 1);
+    assert_int_equal(answer->alarms[0]->alarm, 1); /* NOSPACE */
     message_free(answer);
     client_free(call);
     Api__StatusResponse *status = status_of(fixture);
@@ -125,7 +126,7 @@ static void test_what_is_not_needed(void **state)
     client_free(call);
     static const struct {
         const char *version, *text;
-        unsigned action;
+        unsigned action; /* 0: validate, 1: enable, 2: cancel */
         enum grpc_status status;
     } cases[] = {
         {"3.5", "etcdserver: invalid downgrade target version", 0, GRPC_INVALID_ARGUMENT},
@@ -153,7 +154,7 @@ static void test_health(void **state)
     Api__HealthCheckRequest request = API__HEALTH_CHECK_REQUEST__INIT;
     struct rpc_call *call = client_ask(fixture, "/grpc.health.v1.Health/Check", &request.base);
     Api__HealthCheckResponse *answer = client_next(call, &api__health_check_response__descriptor);
-    assert_int_equal(answer->status, 1);
+    assert_int_equal(answer->status, 1); /* SERVING */
     message_free(answer);
     client_free(call);
     request.service = (char *)"other";
@@ -163,7 +164,7 @@ static void test_health(void **state)
     call = client_call(fixture, "/grpc.health.v1.Health/Watch");
     client_send(call, &request.base);
     answer = client_next(call, &api__health_check_response__descriptor);
-    assert_int_equal(answer->status, 3);
+    assert_int_equal(answer->status, 3); /* SERVICE_UNKNOWN */
     assert_false(call->is_finished);
     message_free(answer);
     client_free(call);

@@ -3,7 +3,7 @@
 
 #include "tests/unit/api/api_fixture.h"
 
-#define SOME (RANGE_CACHE_SIZE_MIN + 1)
+#define SOME (RANGE_CACHE_SIZE_MIN + 1) /* a size that is worth caching */
 
 static void keep(struct range_cache *cache, const char *request, kv_rev revision, size_t size)
 {
@@ -12,6 +12,7 @@ static void keep(struct range_cache *cache, const char *request, kv_rev revision
     blob_unref(body);
 }
 
+/* Returns the revision of the cached response to request; 0: there is none. */
 static kv_rev kept(struct range_cache *cache, const char *request)
 {
     const struct range_cache_entry *answer = range_cache_find(cache, bytes_of_text(request));
@@ -25,6 +26,7 @@ static bool is_wanted(struct range_cache *cache, const char *request, kv_rev new
     return range_cache_is_wanted(cache, bytes_of_text(request), &answer, size);
 }
 
+/* A response is worth caching only when the same request has had the same result before. */
 static void test_only_what_was_given_before_is_wanted(void **state)
 {
     (void)state;
@@ -69,7 +71,7 @@ static void put(struct fixture *fixture, const char *key, char value)
     client_free(call);
 }
 
-/* What the two keys of /a/ begin with, by a range that is always the same. */
+/* Reads /a/, always with the same request, and checks the first byte of both values. */
 static void assert_range(struct fixture *fixture, char first, char second, kv_rev revision)
 {
     Kv__RangeRequest request = KV__RANGE_REQUEST__INIT;
@@ -118,7 +120,7 @@ static void test_a_kept_answer_is_always_the_right_one(void **state)
     range_cache_free(fixture->api.range_cache);
 }
 
-/* It is thrown away while the member looks whether it still holds. */
+/* The cached response is evicted while the member checks whether it is still current. */
 static void test_an_answer_that_goes_meanwhile_is_read_again(void **state)
 {
     struct fixture *fixture = *state;

@@ -147,6 +147,7 @@ static void test_compaction_ends_a_stream(void **state)
     struct rpc_call *call = open_stream(*state, &request);
     write_ahead(*state);
     Kv__CompactionRequest compact = KV__COMPACTION_REQUEST__INIT;
+    /* One above the stream's revision, since the first put has made revision 2. */
     compact.revision = KEY_COUNT + 2;
     client_free(client_ask(*state, "/etcdserverpb.KV/Compact", &compact.base));
     assert_ends(*state, call, GRPC_OUT_OF_RANGE,

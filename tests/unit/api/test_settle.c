@@ -1,8 +1,9 @@
-/* What a client changes is answered once programs on this host see it; what it reads is answered at
- * once. */
+/* The response to a write waits until the mount on this host has invalidated its caches, so that
+ * programs see the change. That is called settling. A read does not wait. The test plays the
+ * mount. */
 #include "tests/unit/api/api_fixture.h"
 
-static struct settle_wait *waiting;
+static struct settle_wait *waiting; /* the last wait that the API has begun */
 
 static bool settle(void *context, struct settle_wait *wait)
 {

@@ -71,6 +71,7 @@ static void assert_nothing(const struct rpc_call *call)
     assert_int_equal(call->next, call->count);
 }
 
+/* Creates a watch, and expects it to get this id. */
 static void create_now(struct fixture *fixture, struct rpc_call *call,
                        Kv__WatchCreateRequest *create, int64_t id)
 {
@@ -185,7 +186,7 @@ static void test_resume_and_compacted(void **state)
     client_free(call);
 }
 
-/* The store still has what a client has compacted, but does not tell it. */
+/* After a client's compaction, the store still has the history, but hides it from clients. */
 static void test_compacted_by_a_client(void **state)
 {
     struct fixture *fixture = *state;
@@ -229,7 +230,7 @@ static void test_filters(void **state)
     create.filters = filters;
     create.n_filters = 1;
     create_now(fixture, call, &create, 0);
-    /* the same, not packed; and NODELETE */
+    /* A second watch of "a", with the filter NODELETE in the unpacked encoding. */
     client_send_bytes(call, BYTES_LITERAL("\x0a\x05\x0a\x01"
                                           "a\x28\x01"));
     turn(fixture);
@@ -352,7 +353,8 @@ static void test_slow_client(void **state)
     client_free(quick);
 }
 
-/* A txn of several large values is cut for who wants that, and for nobody else. */
+/* The events of one large txn are split only for watch 1, which asks for fragments. The responses
+ * of the two watches may come in either order. */
 static void test_fragments(void **state)
 {
     struct fixture *fixture = *state;
@@ -549,11 +551,12 @@ static void test_quota(void **state)
     struct rpc_call *call = open_stream(fixture), *trusted = open_stream(fixture);
     Kv__WatchCreateRequest create = on("a", "b");
     trusted->is_trusted = true;
+    /* A watch counts the 2 bytes of its key and end, so only one fits. */
     fixture->api.quota_bytes = WATCH_QUOTA_BYTES - 3;
     create_now(fixture, call, &create, 0);
     send_create(call, &create);
     assert_refused(call, "etcdserver: too many watches on this member");
-    fixture->api.quota_bytes = 2;
+    fixture->api.quota_bytes = 2; /* now only the number of watches is at its limit */
     fixture->api.quota_watches = WATCH_QUOTA_WATCHES;
     send_create(call, &create);
     assert_refused(call, "etcdserver: too many watches on this member");
@@ -569,7 +572,7 @@ static void test_requests_without_reading(void **state)
     struct fixture *fixture = *state;
     struct rpc_call *call = open_stream(fixture);
     call->unsent = RPC_UNSENT_LOW + 1;
-    for (int i = 0; i < 4096; i++)
+    for (int i = 0; i < 4096; i++) /* UNREAD_REQUESTS_MAX */
         send_cancel(call, 1);
     assert_false(call->is_finished);
     send_cancel(call, 1);
@@ -584,6 +587,7 @@ static void test_leader_is_lost(void **state)
     struct rpc_call *other = open_stream(fixture);
     assert_false(call->is_finished);
     fixture->direct.status.has_quorum = false;
+    /* Only streams with the "hasleader" metadata end, and not for a loss as brief as this one. */
     fixture->direct.status.quorum_lost_ns = 100 * NS_PER_MS;
     struct rpc_call *moved = client_call_with(fixture, "/etcdserverpb.Watch/Watch", "true");
     assert_false(moved->is_finished);
