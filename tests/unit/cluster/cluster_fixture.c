@@ -105,6 +105,7 @@ void form(void (*prepare)(struct sim_host *host))
                                                             .world_now_ns = &now_ns,
                                                             .net = net,
                                                             .log_size_max = 65536});
+        /* A flush and a job each take 10 to 200 microseconds. */
         hosts[i].costs = (struct sim_host_costs){10000, 200000, 10000, 200000};
         if (prepare)
             prepare(&hosts[i]);
@@ -135,7 +136,7 @@ int teardown(void **state)
 static void on_changed(struct node_change *change, enum err_code code)
 {
     assert_ok(code);
-    change->done = NULL;
+    change->done = NULL; /* change_membership waits for this */
 }
 
 void change_membership(enum raft_change_type type, const struct sim_host *host)
@@ -170,7 +171,7 @@ int64_t call(struct sim_host *host, struct kv_request request)
     int64_t began_ns = now_ns;
     request.done = on_done;
     kv_submit(node_kv(host->node), &request);
-    AWAIT(!request.owner, PATIENCE_NS);
+    AWAIT(!request.owner, PATIENCE_NS); /* a request has an owner until it ends */
     return now_ns - began_ns;
 }
 

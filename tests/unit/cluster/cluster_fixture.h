@@ -12,6 +12,8 @@
 #define HOSTS_MAX 5
 #define CLUSTER_TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
+/* hosts[i] has the member id i + 1. The first HOSTS are the voters, and the others run only after
+ * join. A host's node is NULL while it is down. */
 extern struct sim_host hosts[HOSTS_MAX];
 extern struct sim_net *net;
 extern int64_t now_ns;
@@ -33,8 +35,10 @@ void run_for(int64_t span_ns);
         if (now_ns >= await_end_ns)                                                                \
     fail_msg("not in time: %s", #condition)
 
+/* Returns the leader, and first runs the cluster if it has none. */
 struct sim_host *await_leader(void);
-/* Returns follower 1 or 2 among the first members. */
+/* Returns the host that is number places after the leader among the first HOSTS, in a circle. So 1
+ * and 2 are the followers, and 0 is the leader. */
 struct sim_host *follower(size_t number);
 struct raft *core_of(const struct sim_host *host);
 /* Returns true if host has a store with all that the leader has applied. */

@@ -1,4 +1,5 @@
-/* cluster/write/apply where the store is ahead of the queue: it came from another member. */
+/* cluster/write/apply, after the store was replaced by one from another member that is ahead of the
+ * queue of committed entries. */
 #include "tests/test.h"
 
 #include "cluster/write/apply.h"
@@ -7,7 +8,8 @@
 #include "tests/sim/door/sim_worker.h"
 #include "tests/sim/door/home_memory.h"
 
-/* One voter, and a store that applies what it committed. */
+/* A Raft core with one voter, and its applier. That begins with stores[0], and stores[1] plays the
+ * fetched store. After setup, entry 1, the leader's empty one, is applied. */
 struct fixture {
     struct mem mem;
     struct raft_storage storage;
@@ -143,7 +145,7 @@ static void what_a_fetched_store_holds_is_passed_over(void **state)
     assert_int_equal(store_applied(fixture->stores[0]), 2);
 }
 
-/* Of what is queued it holds a part. */
+/* Entries 2 to 5 are queued, and the fetched store has those up to 3. */
 static void the_rest_of_the_queue_is_applied(void **state)
 {
     struct fixture *fixture = *state;

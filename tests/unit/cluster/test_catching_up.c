@@ -25,7 +25,7 @@ static void a_queued_change_is_not_applied_on_top_of_a_snapshot(void **state)
     (void)state;
     struct sim_host *host = follower(1), *learner = &hosts[HOSTS];
     struct node *node = host->node;
-    token_take(&node->applier.token);
+    token_take(&node->applier.token); /* from now on, host applies nothing */
     change_membership(RAFT_CHANGE_ADD_LEARNER, learner);
     AWAIT(node->applier.count, NS_PER_S);
     isolate(host);
@@ -58,7 +58,8 @@ static void a_moved_learner_is_found_by_a_leader_that_it_does_not_know(void **st
 
 /* ---- a new address, and a store that cannot be opened ---- */
 
-/* No peer knows the new address, and the store had theirs. */
+/* Damages the store of host, and restarts it at a new address. Its peers do not know that address,
+ * and it cannot read theirs from the store. It must catch up nevertheless. */
 static void expect_repair_elsewhere(struct sim_host *host)
 {
     run_for(NS_PER_S);

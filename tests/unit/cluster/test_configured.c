@@ -6,6 +6,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
+/* Plus NAME: the default data folder of NAME.conf. */
 #define UNIT_DATA "/var/lib/concordfs-members/"
 
 static void put(const char *folder, const char *name, const char *text)

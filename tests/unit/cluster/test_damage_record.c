@@ -15,6 +15,7 @@ static struct damage_record example(void)
         .broad.has_tables = true,
         .broad_in_check.has_unlisted = true,
         .cause.text = "a block is damaged"};
+    /* Adds the values 0 to 6 out of order. The record sorts them. */
     for (uint8_t i = 0; i < 7; i++) {
         struct damaged_value value = value_of(i * 3 % 7);
         damage_record_add(&record, &value);
@@ -30,7 +31,7 @@ static void values_are_found_and_pruned(void **state)
     for (uint8_t i = 0; i < 7; i++)
         assert_int_equal(damage_record_values(&record)[i].crc, i);
     assert_null(damage_record_find(&record, damaged_value_row(&eight)));
-    damage_record_find(&record, damaged_value_row(&three))->size = 0;
+    damage_record_find(&record, damaged_value_row(&three))->size = 0; /* marks it for pruning */
     assert_int_equal(damage_record_prune(&record), 1);
     assert_null(damage_record_find(&record, damaged_value_row(&three)));
     assert_int_equal(damage_record_count(&record), 6);

@@ -1,5 +1,5 @@
-/* cluster/member/kv/requests.c: a txn that deletes ranges is proposed up to so many keys, and
- * refused above. */
+/* cluster/member/kv/requests.c: a txn that deletes ranges is proposed if they contain at most
+ * delete_keys_max keys, and refused otherwise. */
 #include "cluster/member/node_internal.h"
 #include "tests/unit/cluster/node_fixture.h"
 
@@ -88,7 +88,8 @@ static void ranges_of_a_txn_add_up(void **state)
     assert_value(fixture, "/k000001", NULL);
 }
 
-/* While a worker counts, it may be canceled, and the member may stop: nothing was proposed. */
+/* While a worker counts the keys, the request can be canceled and the member can stop. In both
+ * cases nothing has been proposed yet. */
 static void a_counted_delete_ends_like_any_request(void **state)
 {
     struct fixture *fixture = *state;

@@ -26,7 +26,8 @@ static void vote(struct sim_host *host, const struct sim_host *candidate)
     assert_true(raft_is_electing(core_of(host)));
 }
 
-/* Returns when host has noticed it. The test then plays the part of its peers. */
+/* Kills both peers of host, and returns when it has noticed that it has no leader. The test then
+ * plays their part. */
 static void kill_peers(const struct sim_host *host)
 {
     for (size_t i = 0; i < HOSTS; i++)
@@ -35,6 +36,8 @@ static void kill_peers(const struct sim_host *host)
     AWAIT(raft_leader(core_of(host)) == RAFT_NOBODY, TICK_NS);
 }
 
+/* Each failed election doubles the timeout (ticks.h). A leader is then known so briefly that no
+ * tick sees it. Still, the next election must time out after the normal time. */
 static void a_leader_between_two_ticks_ends_the_back_off(void **state)
 {
     (void)state;

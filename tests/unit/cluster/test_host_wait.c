@@ -10,7 +10,8 @@ static struct report_entry entries[HOSTS];
 static struct survey_host hosts[HOSTS];
 static struct survey survey = {.hosts = hosts, .host_count = HOSTS};
 
-/* Every other host has a message of its own. */
+/* 990 hosts have failed, and 10 are absent. Those with even numbers share a message that needs
+ * escaping, and each of the others has its own. */
 static int set_up(void **state)
 {
     static struct survey_prefix prefix;

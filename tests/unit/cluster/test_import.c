@@ -38,6 +38,7 @@ static void loaded_rows_make_a_valid_store(void **state)
     uint64_t used, limit, keys;
     int64_t id = 0;
     (void)state;
+    /* Leases 5 and 6 lose their only keys again, so only 7 and -1 remain in use. */
     put(load, "/a/b", 2000, 9, 7);
     put(load, "/a/c", 2000, 9, -1);
     put(load, "/a", 10, 4, 5);
@@ -59,6 +60,7 @@ static void loaded_rows_make_a_valid_store(void **state)
     assert_int_equal(store_revision(store), 12 + RESTORE_REVISION_GAP);
     assert_int_equal(store_watch_floor(store), 12 + RESTORE_REVISION_GAP);
     store_quota_get(store, &used, &limit, &keys);
+    /* Three keys, their values and two leases. */
     assert_int_equal(used, 4 + 4 + 2 + 3 * 2000 + 2 * LEASE_BYTES);
     assert_int_equal(limit, 3 * QUOTA_DEFAULT);
     assert_int_equal(keys, 3);
@@ -80,7 +82,8 @@ static size_t count_below(struct bytes key)
     return low;
 }
 
-/* Reads all items, each of size bytes, as from etcd. Checks that each comes once, and the cost. */
+/* Plays etcd for the pager, with items of size bytes, and checks that each is read once. etcd
+ * counts all keys of a range whatever the limit, so the sum of those counts is the cost. */
 static void read_all(size_t size)
 {
     struct pager pager;

@@ -1,4 +1,6 @@
-/* Invitations: once, within an hour, by the name they are for. And the line that carries one. */
+/* A member's invitation can be used once, within an hour, and only under the name that it was made
+ * for ("": any name). The second part tests its text form, the ticket. A number stands for the hash
+ * of an invitation's secret. */
 #include "cluster/membership/invitation.h"
 #include "cluster/membership/ticket.h"
 #include "tests/test.h"
@@ -137,8 +139,8 @@ static void test_ticket(void **state)
     buf_release(&text);
 }
 
-/* Each part of the line, and each line with one letter changed, is refused or is another sound
- * one. */
+/* A truncated line is refused. A line with one byte changed is refused, or is another well-formed
+ * ticket. */
 static void test_damaged_tickets(void **state)
 {
     struct ticket ticket;

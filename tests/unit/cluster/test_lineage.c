@@ -1,9 +1,12 @@
-/* What is in a disk's past, and the bytes of notes and reports. */
+/* Which points are in the past of a disk (cluster/member/rollback/lineage.h), and the encodings of
+ * notes and reports. */
 #include "tests/test.h"
 
 #include "cluster/member/rollback/lineage.h"
 #include "wal/wal.h"
 
+/* Returns true if a peer can have seen this point of a member that is now in start 9, at position
+ * 900 and beat 5. */
 static bool contains(const struct lineage *lineage, uint64_t start, uint64_t position,
                      uint64_t beat)
 {
@@ -15,15 +18,16 @@ static void only_the_own_past_is_contained(void **state)
 {
     struct lineage lineage = {0};
     (void)state;
+    /* Start N ends at position N * 100. Only the last LINEAGE_STARTS are remembered. */
     for (uint64_t start = 1; start <= 9; start++) {
         lineage_advance(&lineage, start, start * 100 - 50);
         lineage_advance(&lineage, start, start * 100);
     }
     for (uint64_t start = 0; start <= 9; start++)
         assert_true(contains(&lineage, start, start * 100, 5));
-    assert_true(contains(&lineage, 8, 800, 1000));
+    assert_true(contains(&lineage, 8, 800, 1000)); /* beats count only in the present start */
     assert_false(contains(&lineage, 8, 801, 0));
-    assert_false(contains(&lineage, 77, 750, 0));
+    assert_false(contains(&lineage, 77, 750, 0)); /* a start that this disk never had */
     assert_false(contains(&lineage, 9, 901, 5));
     assert_false(contains(&lineage, 9, 900, 6));
 }

@@ -66,6 +66,7 @@ static void take_lock(struct fixture *fixture)
     assert_ok(put(fixture, LOCK, 1, LEASE));
 }
 
+/* Checks that the lease does not exist for a client without its owner number, and revokes it. */
 static void check_protection(struct fixture *fixture)
 {
     assert_err(lease(fixture, KV_LEASE_TIME_TO_LIVE, 0), NOT_FOUND);
@@ -86,6 +87,8 @@ static void leases_are_protected_before_and_after_the_upgrade(void **state)
     check_protection(at_level(state, LEVEL_MOUNTS));
 }
 
+/* Stores 78 values of 16 KiB, and lowers the quota below that. Locks then write twice as much as
+ * they may overdraw, which works only if their history is compacted. */
 static void locks_go_on_working_with_a_full_quota(void **state)
 {
     struct fixture *fixture = at_level(state, LEVEL_MOUNTS);
@@ -148,6 +151,8 @@ static void a_value_above_the_limit_is_an_error(void **state)
     const struct kv_op ops[] = {{.kind = KV_OP_RANGE, .range.key = BYTES_LITERAL("/a")},
                                 {.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/b")}};
     assert_err(ask(fixture, txn_of(ops, 1)), TOO_BIG);
+    /* This txn has also written, so it must not look refused. SESSION_LOST says that the request
+     * may have taken effect. */
     assert_err(ask(fixture, txn_of(ops, 2)), SESSION_LOST);
     assert_value(fixture, "/b", "");
 }
@@ -201,7 +206,7 @@ static void a_read_ends_at_once_unless_it_would_overtake(void **state)
     assert_false(look_up(fixture, &late, "a"));
     settle(fixture);
     assert_true(earlier.ended && late.ended);
-    assert_false(found.ended || missing.ended);
+    assert_false(found.ended || missing.ended); /* a read that ends at once gets no callback */
     kv_request_release(&found.request);
     kv_request_release(&missing.request);
     kv_request_release(&earlier.request);

@@ -35,6 +35,8 @@ static const char *const actions[] = {"list", "show", "drop"};
 
 /* The results of the last run. */
 static struct sample sample;
+/* operands has the index of the action (-1: none), and then the other operands. output has both
+ * stdout and stderr. */
 static char operands[64], output[1024];
 
 static int keep(void *state, struct command_line *line)
@@ -51,6 +53,7 @@ static COMMAND(sample, CMD_GROUP_KEYS, "", "", "before\n" OPTIONS_HELP "after\n"
 static COMMAND(place, CMD_GROUP_KEYS, "", "", OPTIONS_HELP, options, keep, CMD_STATE(struct sample),
                CMD_PLACE);
 
+/* Runs command with the words of line, captures its output, and returns its exit status. */
 static int run(const struct command *command, const char *line)
 {
     static char text[256];
@@ -190,6 +193,7 @@ static void the_help_lists_the_table(void **state)
                                 "after\n");
 }
 
+/* Returns true if row can be added to options. An invalid table aborts, hence the child process. */
 static bool is_valid_beside_the_sample(struct option_row row)
 {
     const struct option_row rows[] = {{.group = options}, row, {0}};

@@ -11,7 +11,8 @@ struct put {
     enum err_code code;
 };
 
-/* Static, because the teardown ends the requests that are still open. */
+/* own is the follower's put that a test observes, and other is any other traffic. They are static,
+ * because the teardown ends the requests that are still open. */
 static struct put own, other;
 
 static void on_put(struct kv_request *request, enum err_code code)
@@ -52,6 +53,7 @@ static void limit_link(const struct sim_host *from, const struct sim_host *to, i
 
 /* ---- lost proposals ---- */
 
+/* The leader then refuses a second large proposal while the first is uncommitted. */
 static void limit_capacity(struct sim_host *host)
 {
     host->uncommitted_bytes_max = LARGE_BYTES * 3 / 2;
@@ -69,6 +71,8 @@ static int setup_busy(void **state)
     return 0;
 }
 
+/* Checks that own has not reached the log, and is repeated although further puts keep the link
+ * busy. Version 1 shows that it took effect once. */
 static void expect_repeat_on_busy_link(void)
 {
     raft_index last = raft_last_index(core_of(await_leader()));
@@ -93,7 +97,7 @@ static void a_lost_proposal_is_repeated_on_a_busy_link(void **state)
 {
     (void)state;
     sim_net_on_frames(net, frame_measure);
-    sim_net_set_faults(net, &(struct sim_net_faults){.frame_lost = 1000});
+    sim_net_set_faults(net, &(struct sim_net_faults){.frame_lost = 1000}); /* of 1000 frames */
     begin_put(&own, follower(1), "/own", 1);
     AWAIT(follower(1)->node->proposer.open_count, NS_PER_S);
     sim_net_set_faults(net, &(struct sim_net_faults){0});
@@ -182,6 +186,8 @@ static void a_compacted_response_does_not_end_the_session(void **state)
     AWAIT(host->node->transfer.in.state == IN_INSTALLING, 10 * NS_PER_S);
     begin_put(&other, host, "/later", 1);
     AWAIT(own.is_done && other.is_done, 3 * NS_PER_S);
+    /* own was applied, but the previous value for its response is compacted. That must fail only
+     * this request, and not the next one of the same session. */
     assert_err(own.code, SESSION_LOST);
     assert_ok(other.code);
     assert_int_equal(version_of("/later"), 1);

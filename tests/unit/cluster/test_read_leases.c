@@ -43,6 +43,7 @@ static struct kv_read_status reads_of(struct sim_host *host)
     return status.reads;
 }
 
+/* Returns true if the leader's membership lists host as one that may hold a read lease. */
 static bool is_marked(const struct sim_host *host)
 {
     return membership_is_lease_reader(node_membership(await_leader()->node), host->number);

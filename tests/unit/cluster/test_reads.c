@@ -1,7 +1,7 @@
 /* cluster/member/reads: a long read holds up neither the loop nor the short ones. */
 #include "tests/unit/cluster/node_fixture.h"
 
-#define KEYS (READ_SHORT_STEPS + TXN_OPS_MAX)
+#define KEYS (READ_SHORT_STEPS + TXN_OPS_MAX) /* more than a short read may visit */
 #define FULL_MEMBER(test) cmocka_unit_test_setup_teardown(test, setup_full, teardown)
 
 static void put_many(struct fixture *fixture, int first)
@@ -62,7 +62,8 @@ static void assert_counted(struct call *call)
     kv_request_release(&call->request);
 }
 
-/* Begins the next job of the lane, as a thread does that takes long for it. */
+/* Takes the next read job without running it, as if a thread were busy with it. The test calls its
+ * run and done later. */
 static struct worker_job *begin_read(struct fixture *fixture)
 {
     struct list *link = list_pop_front(&fixture->worker.queues[WORKER_READ]);
@@ -115,6 +116,7 @@ static void a_range_without_a_total_is_answered_at_once(void **state)
     kv_request_release(&call.request);
 }
 
+/* All three reads turn out to be long. The first then runs, and the other two wait for it. */
 static void a_long_read_that_waits_ends_with_its_caller_or_the_member(void **state)
 {
     struct fixture *fixture = *state;

@@ -10,6 +10,7 @@ static const struct status_report *transmit(struct status_report *report)
     struct buf frame = {0};
     struct socket_response response = {.kind = SOCKET_STATUS, .report = report};
     socket_response_encode(&response, &frame);
+    /* Skips the frame's length. */
     struct bytes message = arena_copy(report->arena, bytes_skip(buf_bytes(&frame), 4));
     buf_release(&frame);
     assert_ok(socket_response_decode(message, report->arena, &response, NULL));
@@ -17,6 +18,8 @@ static const struct status_report *transmit(struct status_report *report)
     return response.report;
 }
 
+/* Checks that the transmitted fields equal those parsed from the text, and that there are
+ * field_count of them. */
 static void check_status(const struct kv_status *status, size_t field_count)
 {
     struct arena arena = {0};

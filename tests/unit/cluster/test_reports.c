@@ -5,6 +5,8 @@
 
 #define HOST BYTES_LITERAL("host")
 
+/* The reports of two members. The host is connected to feeder by stream, and observer fetches
+ * copies from feeder. */
 static struct reports *feeder, *observer;
 static struct reporter stream;
 

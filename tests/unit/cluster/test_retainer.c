@@ -1,4 +1,6 @@
-/* A member that compacts by itself: for age, for the quota, and for writes that wait for room. */
+/* A member that compacts by itself: for age, for the quota, and for writes that wait for space.
+ * Most tests set a quota of 1 MiB, which holds 17 values of SIZE. A floor of 0 means that nothing
+ * was compacted. */
 #include "tests/unit/cluster/node_fixture.h"
 
 #include "cluster/member/node_internal.h"
@@ -67,7 +69,8 @@ static void a_file_is_written_many_times_the_quota(void **state)
     assert_true(history.used > history.limit / 2); /* what fits stays */
 }
 
-/* Refused at once, and the history that is left stays. */
+/* No compaction could make such a write fit, so it is refused at once, and the remaining history
+ * stays. */
 static void live_data_that_does_not_fit_is_refused(void **state)
 {
     struct fixture *fixture = *state;
@@ -160,6 +163,8 @@ static void a_short_history_without_a_unit_waits_ten_minutes(void **state)
     assert_int_equal(history_of(fixture).floor, history_of(fixture).revision);
 }
 
+/* Fills the quota with ever smaller files. A refused write does not get the last of the history
+ * (proto/quota_room.h), so the old version of /edited stays. */
 static void a_little_history_is_kept_from_writes(void **state)
 {
     struct fixture *fixture = *state;
@@ -249,11 +254,13 @@ static void a_compaction_says_what_it_freed(void **state)
     settle(fixture);
     assert_true(call.ended);
     assert_ok(call.code);
+    /* 19 old versions, each with 2 bytes of key and 1 of value. */
     assert_int_equal(call.request.freed_bytes, 19 * 3);
     kv_request_release(&call.request);
 }
 
-/* Until its compaction is applied, and not walked yet. */
+/* Submits a compaction, and runs the member until that is applied but has not yet deleted its
+ * rows. */
 static void submit_compact(struct fixture *fixture, struct call *call)
 {
     put_now(fixture, "/a", "1");

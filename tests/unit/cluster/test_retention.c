@@ -1,4 +1,5 @@
-/* What is compacted when: the policy, and times as people type them. */
+/* The retention policy (cluster/member/history/retention.h), times as people type them, and the
+ * default quota. */
 #include "cluster/member/history/retention.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/write/setting_units.h"
@@ -8,6 +9,10 @@
 
 #define GIB ((uint64_t)1024 * MIB)
 
+/* Returns a quota of 2 GiB with so many bytes of live data and history, and 8000 revisions above
+ * the floor 1000. A step that frees a part of the history takes that part of the revisions, at
+ * least an eighth, plus one. So an eighth ends at 2001, a seventh at 2143, a quarter at 3001, and
+ * half at 5001. */
 static struct store_history sample(uint64_t live, uint64_t history)
 {
     return (struct store_history){
@@ -16,6 +21,8 @@ static struct store_history sample(uint64_t live, uint64_t history)
 
 static const struct retention_demand steady = {.level = DEMAND_STEADY};
 
+/* Expects a compaction at revision (0: none) for reason, with steady writers. aged is the newest
+ * expired revision, and for_disks the bytes that disks want freed. */
 static void assert_step(const struct store_history *history, kv_rev aged, uint64_t for_disks,
                         kv_rev revision, enum kv_history_reason reason)
 {
@@ -75,9 +82,12 @@ static void revisions_that_a_restore_skipped_are_one_step(void **state)
 static void in_a_nearly_full_quota_history_shrinks_to_its_share(void **state)
 {
     (void)state;
+    /* With 1 GiB live, the quota is nearly full above 7/8 GiB of history, whose share is 3/4
+     * GiB. */
     struct store_history below = sample(GIB, GIB / 8 * 7), above = sample(GIB, GIB / 8 * 7 + 1);
     assert_step(&below, 0, 0, 0, 0);
     assert_step(&above, 0, 0, 2143, KV_HISTORY_QUOTA); /* a seventh is above the share */
+    /* The share is three quarters of the 200 MiB that live data leaves. */
     struct store_history within = sample(2 * GIB - 200 * MIB, 150 * MIB);
     assert_step(&within, 0, 0, 0, 0);
     within.used++;
@@ -117,6 +127,9 @@ static kv_rev change(struct observed *store, uint64_t written, uint64_t deleted)
     return retention_decide(&store->history, &store->demand, store->ages, 0).revision;
 }
 
+/* Deletions alone compact nothing. Any write displaces history that is older than a day. The last
+ * day goes only for writers that replace or recreate files, after they have used half of the 100
+ * MiB that were free. */
 static void only_steady_writers_displace_the_last_day(void **state)
 {
     (void)state;
@@ -224,6 +237,7 @@ static void steps_end_with_room(void **state)
 
 /* ---- times ---- */
 
+/* seconds is -1 for a text that must be refused. */
 static void assert_time(const char *text, int64_t seconds)
 {
     uint64_t got = 0;
@@ -300,6 +314,7 @@ static void a_txn_is_copied_where_a_time_is_put(void **state)
 static void the_default_quota_follows_the_smallest_disk(void **state)
 {
     (void)state;
+    /* The arguments are the smallest disk, the present quota and the live data. */
     assert_int_equal(space_quota_for(8 * GIB, 0, 0), 2 * GIB);
     assert_int_equal(space_quota_for(259 * GIB, 2 * GIB, GIB), 25 * GIB);
     assert_int_equal(space_quota_for(40 * GIB, 25 * GIB, GIB), 4 * GIB);

@@ -1,4 +1,8 @@
-/* One member whose disk is short of space or inodes: its history, its alarm and its backups. */
+/* One member whose disk is short of space or inodes: its history, its alarm and its backups.
+ *
+ * The numbers follow from cluster/member/storage/shortage.h. A disk is low below 96 MiB, and has
+ * enough at 192 MiB. A low one wants what it lacks plus 16 MiB of slack, so with 92 MiB free it
+ * wants 116. A tight one wants at most half of what the history exceeds its space above 96 MiB. */
 #include "tests/unit/cluster/node_fixture.h"
 
 #include "cluster/member/node_internal.h"
@@ -31,6 +35,7 @@ static void put_files(struct fixture *fixture, int count, bool are_different)
     }
 }
 
+/* Sets the free space of the disk, and lets so many seconds pass. */
 static void leave(struct fixture *fixture, uint64_t bytes, int64_t seconds)
 {
     home_memory_set_free(fixture->home, bytes);
@@ -66,6 +71,8 @@ static void a_disk_wants_only_history_that_helps(void **state)
 
 /* ---- what a majority wants; this member is one of three ---- */
 
+/* Delivers the first size bytes of a report from member from about its disk. A report has 10 bytes,
+ * and a later release may append more. */
 static void report(struct fixture *fixture, raft_id from, uint8_t state, uint64_t free_mib,
                    size_t size)
 {
@@ -81,6 +88,7 @@ static void only_a_majority_gets_history(void **state)
     const struct shortage *shortage = &fixture->node->shortage;
     report(fixture, 8, DISK_LOW, 92, 10);
     assert_int_equal(shortage_wanted(shortage, 1000 * MIB64), 0);
+    /* Both are ignored: one is too short, and the other has an unknown state. */
     report(fixture, 9, DISK_LOW, 42, 9);
     report(fixture, 9, DISK_LOW + 1, 42, 10);
     assert_int_equal(shortage_wanted(shortage, 1000 * MIB64), 0);
@@ -167,6 +175,7 @@ static void rounds_that_free_nothing_become_rare(void **state)
                          0);
     }
     assert_int_equal(count, 5);
+    /* The pause begins at 5 s, and grows fourfold (disk_round.h). */
     assert_memory_equal(began_s, ((int64_t[]){0, 5, 25, 105, 425}), 5 * sizeof(int64_t));
     leave(fixture, 0, 2); /* another need is met at once */
     assert_true(disk_round_step(&round, &fixture->node->shortage, &history, 500 * NS_PER_S) > 0);

@@ -6,6 +6,7 @@
 
 enum { CLUSTER = 9, NOW_MS = 1000000 };
 
+/* Members 1 and 2 are up to date, and member 3 has been silent for a minute. */
 static const struct report_page members = {
     .source_count = 3,
     .sources = {{.id = 1, .complete_ms = NOW_MS, .heard_ms = NOW_MS},
@@ -22,7 +23,8 @@ static struct report_entry *add(struct report_table *table, uint64_t member_id, 
     return entry;
 }
 
-/* Returns the number of pages. */
+/* Copies the changes of member 1's hosts since the cursor of page, in pages of about 100 bytes. The
+ * sender's clock is at NOW_MS, and the receiver's at 5000. Returns the number of pages. */
 static int copy_changes(const struct report_table *from, struct report_page *page,
                         struct report_table *to)
 {
@@ -85,6 +87,9 @@ static void malformed_pages_are_refused(void **state)
 #define REJECTED(from, to, cluster)                                                                \
     .rejection = {HOOK_FAILED, from, .last = (to)}, .rejected_cluster_id = (cluster)
 
+/* Each report begins with its cluster, revision and through: the host shows revision, whose files
+ * are still current at through. A hook has its outcome, and the first and last revision for which
+ * that holds. */
 static void standings_follow_reports(void **state)
 {
     static const struct {
@@ -198,6 +203,7 @@ static void metrics_have_a_bounded_number_of_groups(void **state)
     const char *in_time = strstr(all, "concordfs_hosts_late{group=\"g_0\"} 0\n");
     assert_non_null(in_time);
     assert_non_null(strstr(in_time, "concordfs_hosts_late{group=\"g_0\"} 1\n"));
+    /* Of the 64 groups that are listed, one is that of the member's own mount: 100 - 63 remain. */
     assert_non_null(strstr(all, "concordfs_hosts_connected{group=\"(other)\"} 37\n"));
     buf_release(&text);
     report_table_release(&table);

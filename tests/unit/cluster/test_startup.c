@@ -47,8 +47,8 @@ static void start_others(void)
             start(&hosts[i]);
 }
 
-/* Kills host after a change and starts it, until its store lacks that change. Returns its revision.
- */
+/* Makes a change on host, kills it and starts it again. Repeats that until the crash has left its
+ * store without the change, and returns the revision of the change. */
 static kv_rev restart_behind(struct sim_host *host, kv_rev (*change)(struct sim_host *host))
 {
     for (int attempt = 0; attempt < 100; attempt++) {
@@ -204,6 +204,7 @@ static void a_learner_loses_nothing_with_or_without_voters(void **state)
     assert_int_equal(read_locally(learner), revision);
 }
 
+/* A client mount that records the revision of its seed, or the error that ends its feed. */
 struct mount {
     struct feed_subscriber subscriber;
     kv_rev seed;
@@ -312,7 +313,8 @@ static void commit(struct sim_host *host, struct fleet_txn *txn)
     fleet_txn_release(txn);
 }
 
-/* The last checkpoint has the mount's record. */
+/* Enrols the mount, takes a checkpoint, and deletes the mount's record. A store that falls back to
+ * the checkpoint therefore has the record again. */
 static kv_rev enrol_and_revoke(struct sim_host *host)
 {
     uint8_t hash[INVITATION_HASH_SIZE];

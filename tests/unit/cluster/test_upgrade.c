@@ -14,6 +14,7 @@ static unsigned level_of(const struct fixture *fixture)
     return status.level;
 }
 
+/* Restarts the member after a crash, as a program that knows the feature levels up to level. */
 static void kill_and_start(struct fixture *fixture, unsigned level)
 {
     node_abandon(fixture->node);
@@ -61,7 +62,8 @@ static void pin_level(struct fixture *fixture, const char *value)
     kv_request_release(&call.request);
 }
 
-/* After each kill, the setting is only in the log. */
+/* The member is killed after each change, so the setting is then only in the log. Neither an
+ * invalid value nor a lower one changes the level. */
 static void the_level_rises_only_up_to_its_pin(void **state)
 {
     static const struct {
@@ -82,8 +84,8 @@ static void the_level_rises_only_up_to_its_pin(void **state)
     }
 }
 
-/* The level is in the tables before an entry uses it: what is lost by a kill does not bring the old
- * program back. */
+/* A new level is durable in the store before any entry uses it. So even after a crash, an older
+ * program cannot open the store. */
 static void a_program_that_is_too_old_is_refused(void **state)
 {
     struct fixture *fixture = *state;
