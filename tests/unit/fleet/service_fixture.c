@@ -130,6 +130,7 @@ void pass(int64_t ns)
 {
     the.elapsed_ns += ns;
     the.direct.clock = time_ns(NULL);
+    /* The store's clock is the stamp of its last entry, so it advances only with a write. */
     (void)kv_direct_other_put(&the.direct, "/time", "");
     the.direct.status.clock = the.direct.clock;
     settle();

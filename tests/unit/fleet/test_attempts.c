@@ -16,6 +16,7 @@ static struct history_difference changed(const char *key, unsigned aspects)
                                        .after.exists = true};
 }
 
+/* content is a digest: equal numbers stand for equal content. */
 static struct history_difference saved(const char *key, uint64_t content)
 {
     struct history_difference difference = changed(key, HISTORY_CONTENT | HISTORY_MTIME);
@@ -41,6 +42,9 @@ static struct extent *fill(size_t place, struct history_difference *differences,
 }
 
 #define LIST(...) ((struct history_difference[]){__VA_ARGS__})
+/* TARGET is the extent of an attempt, and LATER that of a newer state. Both list differences from
+ * the confirmed state, so a file that LATER omits is back at that state. Each use overwrites the
+ * previous extent of its kind. */
 #define TARGET(...)                                                                                \
     fill(0, LIST(__VA_ARGS__), sizeof LIST(__VA_ARGS__) / sizeof(struct history_difference))
 #define LATER(...)                                                                                 \
@@ -120,6 +124,8 @@ static void any_correction_of_many_files_ends_the_wait(void **state)
     }
 }
 
+/* Adds a revision to the stored edits, and returns them as decoded. Their last_of_others is the
+ * last revision of an earlier job. A job ends with a pause, a publish or another session. */
 static struct rollout_edits add(struct buf *stored, kv_rev revision, kv_time time, struct note note)
 {
     struct rollout_edits edits = rollout_edits_decode(buf_bytes(stored));

@@ -39,6 +39,8 @@ static void a_repeated_stop_waits_and_may_be_outdated(void **state)
     for (unsigned host = 1; host <= 3; host++) {
         leave(join(host, hello(1)), true);
         leave(join(host, hello(1)), true);
+        /* The second admission has cleared the first stop, and the second stop waits for the
+         * pause. */
         assert_stored(host, FLEET_STOP_NONE);
     }
     leave(join(2, hello(1)), false);

@@ -1,4 +1,5 @@
-/* The invariants of cluster/fleet/ephemeral.h, in simulated time. */
+/* The invariants of cluster/fleet/ephemeral.h, in simulated time. A "pod" is an ephemeral host. It
+ * is removed after ten minutes of absence, so the tests look after 9 and after 11. */
 #include "cluster/fleet/ephemeral.h"
 #include "proto/rollout.h"
 #include "tests/unit/fleet/service_fixture.h"
@@ -17,6 +18,8 @@ static struct peer *join_pod(unsigned host, char name)
     return join(host, request);
 }
 
+/* Advances in small steps, because the member takes a long gap for a time in which it did not
+ * run. */
 static void pass_minutes(int minutes)
 {
     for (int i = 0; i < minutes * 6; i++)
@@ -27,6 +30,7 @@ static void an_absent_pod_returns_its_use(void **state)
 {
     (void)state;
     (void)invite(2, "web", 1, 1);
+    /* Host 9 is not ephemeral, so it stays. */
     leave(join(9, hello(2)), true);
     uint64_t invitation = invite_pods(3);
     leave(join_pod(1, 'a'), false);
@@ -42,6 +46,9 @@ static void an_absent_pod_returns_its_use(void **state)
     assert_refused(join_pod(4, 'd'), "used up");
 }
 
+/* No event below lets the absence reach ten minutes: a step of the wall clock is ignored, and the
+ * others begin it again. While the other member is silent, pod 1 may be connected to it, so only
+ * pod 2, which has stopped cleanly, is removed. */
 static void unknown_time_is_no_absence(void **state)
 {
     (void)state;
@@ -70,6 +77,8 @@ static void unknown_time_is_no_absence(void **state)
     assert_false(is_enrolled(1));
 }
 
+/* A rollout lists pod 1 as lost. Pod 2 has the same name, and can take over its use of the
+ * invitation once pod 1 is disconnected. */
 static void a_lost_pod_stays_and_its_successor_enrols(void **state)
 {
     struct member_key id = id_of(1);

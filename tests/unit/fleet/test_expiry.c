@@ -25,6 +25,7 @@ static void pass_days(int64_t days)
     pass(HOUR_NS);
 }
 
+/* host enrols with the invitation of this secret, and disconnects. */
 static void visit(unsigned host, uint8_t secret)
 {
     leave(join(host, hello(secret)), false);
@@ -41,6 +42,8 @@ static struct kv_range_result read_range(const char *key, const char *end, struc
 
 /* ---- announcements ---- */
 
+/* Returns the number of invitations and credentials whose end is announced now. For one of 90 days,
+ * that begins after 81. */
 static size_t count_due(void)
 {
     struct arena arena = {0};
@@ -66,6 +69,7 @@ static void a_full_list_keeps_what_is_due_first(void **state)
 {
     struct expiry_list list = {0};
     (void)state;
+    /* i * 77 % 200 yields each number below 200 once, out of order. */
     for (int64_t i = 0; i < 200; i++)
         expiry_list_add(&list, &(struct expiry_item){.validity = {i * 77 % 200, i * 77 % 200}});
     assert_int_equal(list.count, EXPIRY_LIST_MAX);
@@ -96,6 +100,7 @@ static void a_replacement_counts_until_the_old_one_is_used_again(void **state)
     (void)invite(1, "pods", 5, 90);
     visit(1, 1);
     pass_days(85);
+    /* Neither replaces it: one is for another group, and the other ends earlier. */
     (void)invite(2, "other", 5, 90);
     (void)invite(3, "pods", 5, 1);
     assert_int_equal(count_due(), 1);
@@ -116,6 +121,7 @@ static void an_invitation_for_a_day_is_due_only_if_it_is_used_late(void **state)
     assert_int_equal(count_due(), 0);
     visit(2, 1);
     assert_int_equal(count_due(), 1);
+    /* It has now been expired for longer than it was valid. */
     pass(26 * HOUR_NS);
     assert_int_equal(count_due(), 0);
 }
@@ -145,6 +151,7 @@ static void receipts_show_that_a_replaced_credential_is_in_use(void **state)
 
 /* ---- absent hosts ---- */
 
+/* Checks the numbers of the two kinds of record in cluster/fleet/lockout.h. */
 static void assert_records(size_t expired_count, size_t refused_count)
 {
     struct arena arena = {0};
@@ -169,6 +176,8 @@ static void remove_absent_hosts(unsigned count)
     assert_false(is_enrolled(0));
 }
 
+/* host returns with an old copy and the expired invitation. It claims another name, which
+ * assert_records must not find in a record. */
 static struct peer *come_back(unsigned host)
 {
     struct host_request request = hello(1);
@@ -193,6 +202,8 @@ static void a_returning_host_is_recorded_once_and_a_stranger_never(void **state)
     assert_records(39, 0);
 }
 
+/* Of two removed hosts, only host 0 tries. Its refusal is kept for 7 days after its last attempt,
+ * and each record of a removal for 365 days after its last write. */
 static void the_records_last_while_the_host_tries(void **state)
 {
     (void)state;

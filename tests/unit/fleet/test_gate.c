@@ -9,6 +9,9 @@
 
 #define FOLDER "/p/" /* the prefix of the host */
 
+/* source is the cluster. host has the mirror that receives each state. checked has the gate and the
+ * mirror that is shown: a test sets its accepts, which plays --check, and reads its content, the
+ * digest of the shown files. */
 struct fixture {
     struct sim_clock clock;
     struct rand rand;
@@ -71,6 +74,7 @@ static void strict_reads_wait_until_the_first_state_after_a_start_is_stored(void
     fixture.checked.accepts_all = true;
     publish(&fixture, "shown");
 
+    /* Without the gate, the next state is received but not shown. */
     host->checked = NULL;
     publish(&fixture, "only received");
     host->checked = &fixture.checked;
@@ -96,7 +100,8 @@ static bool reject_any(struct checked *checked)
     return !accept_any(checked);
 }
 
-/* Returns the digest of what the host shows then. */
+/* Writes value, and reports outcome as the result of --on-change. Returns the digest of what the
+ * host shows then, which is the previous one if the check has rejected value. */
 static uint64_t apply(struct fixture *fixture, const char *value, enum hook_outcome outcome)
 {
     put(fixture, value);
@@ -258,6 +263,7 @@ static void a_test_is_reported_with_all_its_results(void **state)
         .revision = 5, .through = 9, .hook = {.outcome = HOOK_SUCCEEDED, .first = 4, .last = 4}};
     self_test_report(&gate, false, &report); /* --on-change is behind */
     report.hook.last = 9;
+    /* Test 7 is not reported while the probe or the check still runs either. */
     self_test_report(&gate, true, &report);
     gate.is_testing = true;
     self_test_report(&gate, false, &report);

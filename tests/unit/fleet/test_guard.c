@@ -31,6 +31,7 @@ static void a_record_survives_encoding_unless_it_is_too_large(void **state)
     assert_string_equal(decoded.exclusions.patterns[1], "cache/");
     assert_int_equal(guard_record_find(&decoded, 7)->flags, GUARD_HOST_WAS_FAILING);
     assert_null(guard_record_find(&decoded, 4));
+    /* A publish must be later than its base. */
     item.mod_revision = BASE;
     assert_false(guard_record_decode(&item, &arena, &decoded));
 
@@ -73,11 +74,14 @@ static enum standing after_run(struct guard_host *host, const char *version, kv_
     return judge(host, &presence);
 }
 
+/* host keeps its flags from call to call. LATE: it has no result for the publish yet. APPLIED after
+ * a failure: it is excused. */
 static void only_a_failure_on_the_base_excuses_a_host(void **state)
 {
     struct guard_host host = {0};
     (void)state;
     assert_int_equal(after_run(&host, "0.4.0", BASE + 1, HOOK_FAILED), STANDING_LATE);
+    /* In 0.3, files change while the command runs, so this failure may be due to the publish. */
     assert_int_equal(after_run(&host, "0.3.0", BASE, HOOK_FAILED), STANDING_LATE);
     assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_FAILED);
     assert_int_equal(after_run(&host, "0.4.0", BASE - 1, HOOK_FAILED), STANDING_LATE);
@@ -170,6 +174,7 @@ static void a_host_outside_the_folder_neither_causes_nor_prevents_a_rollback(voi
     }
 }
 
+/* Expects a query for the differences since that revision, and answers it with one key. */
 static void take(struct rollback *rollback, kv_rev since, const char *key, bool more)
 {
     struct history_query query;
@@ -204,6 +209,7 @@ static void excluded_paths_are_kept_since_the_base(void **state)
     assert_false(history_edit_next(&edits, &edit));
 
     rollback_reset(&rollback);
+    /* The pattern "cache/" excludes only a folder, so this is a change by someone else. */
     take(&rollback, PUBLISHED, "/d/cache", true);
     assert_true(rollback.is_superseded && !rollback_next_query(&rollback, &query));
     rollback_reset(&rollback);

@@ -1,4 +1,9 @@
-/* Returns to the confirmed files, with real feeds and a real mirror. The tests play the leader. */
+/* Returns to the confirmed files, with real feeds and a real mirror. The tests play the leader, by
+ * writing the records of a rollout into the store of member.
+ *
+ * A host is "on trial" while it shows unconfirmed files. It keeps the confirmed ones in a second
+ * copy, the fallback. Without a member, it returns to them by itself after FIRST_S, or after
+ * LATER_S if a new connection has succeeded since its reload. */
 #include "tests/test.h"
 
 #include "cluster/mirror/mirror_internal.h"
@@ -105,6 +110,7 @@ static kv_time expect_file(const char *key, const char *value)
     return time;
 }
 
+/* Reports the result of --on-change. Returns true if the mirror then wants a new connection. */
 static bool report_reload(enum hook_outcome outcome)
 {
     kv_rev shown = state_of_host().revision;
@@ -136,6 +142,7 @@ static void store_record(void)
     buf_release(&admitted);
 }
 
+/* Writes value to conf, and admits the host to an attempt with it. */
 static void try_change(const char *value)
 {
     record.base = record.base ? record.base : store_revision(member.store);
@@ -162,6 +169,7 @@ static void end_attempt(bool is_confirmed)
 
 /* ---- tests; each begins with a host on trial ---- */
 
+/* Modification times: of a file that the change leaves alone, and of conf before and with it. */
 static kv_time kept_time, good_time, bad_time;
 
 static int set_up(void **state)
@@ -218,6 +226,7 @@ static void expect_return(kv_rev revision)
     assert_false(has_fallback());
 }
 
+/* Expects the host to return by itself after so many seconds, give or take three. */
 static void expect_return_after(int seconds)
 {
     run(seconds - 3);
@@ -285,6 +294,7 @@ static void it_returns_to_a_change_whose_confirmation_it_has_missed(void **state
     try_change("worse");
     cut_off();
     run(FIRST_S + 3);
+    /* The change of set_up is now the confirmed one, despite its name. */
     expect_file(FOLDER "conf", "bad");
 }
 

@@ -1,4 +1,6 @@
-/* Enrolment, revocation, limits and expiry in the hosts' service. */
+/* Enrolment, revocation, limits and expiry in the hosts' service. In join(2, hello(1)), host 2
+ * connects with the invitation whose secret is 1. A host that has received "inside" was admitted
+ * and fed (service_fixture.h). */
 #include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/expiry.h"
 #include "proto/publisher.h"
@@ -23,13 +25,14 @@ static void a_repeated_enrolment_spends_no_use(void **state)
 {
     (void)state;
     (void)invite(1, "web", 2, 1);
+    /* The enrolment is stored, but the service does not learn that. */
     the.direct.lose_answers = ERR_TIMEOUT;
     assert_int_equal(join(1, hello(1))->status, GRPC_UNAVAILABLE);
     the.direct.lose_answers = ERR_OK;
     uint64_t writes = the.direct.writes;
     struct peer *first = join(1, hello(1));
     assert_true(has(join(1, hello(1)), "inside"));
-    assert_int_equal(first->status, GRPC_ABORTED);
+    assert_int_equal(first->status, GRPC_ABORTED); /* the host's newer stream has displaced it */
     assert_int_equal(the.direct.writes, writes);
     assert_true(has(join(2, hello(1)), "inside"));
     assert_refused(join(3, hello(1)), "used up");
@@ -41,6 +44,8 @@ static void hosts_withdraw_at_once_and_each_refunds_one_use(void **state)
     (void)state;
     withdrawal.hello.withdraws = clone.hello.withdraws = true;
     clone.hello.machine[0] = 2;
+    /* Hosts 0 to 39 withdraw, twice. Host 40 is revoked first, and a clone tries to withdraw host
+     * 41. So 40 uses are refunded. */
     uint64_t invitation = invite(1, "web", 42, 1);
     for (unsigned i = 0; i < 42; i++)
         (void)begin(i, hello(1));
@@ -67,6 +72,7 @@ static void hosts_withdraw_at_once_and_each_refunds_one_use(void **state)
     struct buf value = {0};
     (void)fleet_refunds_key(invitation, key);
     assert_true(kv_direct_value(&the.direct, key, &value));
+    /* The record of the refunds is deleted with its invitation, which takes two sweeps. */
     pass(40 * FLEET_DAY_NS);
     pass(FLEET_DAY_NS);
     assert_false(kv_direct_value(&the.direct, key, &value));
@@ -117,6 +123,7 @@ static void a_revoked_host_gets_no_later_change(void **state)
     (void)state;
     uint64_t invitation = invite(1, "web", 9, 1);
     struct peer *revoked = join(1, hello(1)), *other = join(2, hello(1));
+    /* The later change is committed before the service hears of the revocation. */
     kv_watch_pause(&the.direct.kv, the.records);
     revoke_host(1, invitation);
     (void)kv_direct_other_put(&the.direct, "/app/file", "later");
@@ -135,6 +142,8 @@ static void a_revocation_at_any_step_of_the_admission_counts(void **state)
 {
     (void)state;
     uint64_t invitation = invite(1, "web", 99, 1);
+    /* steps is also the number of the host. It is revoked after 0 to 5 turns of its second
+     * admission, which comes either at once or two minutes after the first. */
     for (unsigned steps = 0; steps < 12; steps++) {
         (void)join(steps, hello(1));
         the.elapsed_ns += steps % 2 ? 120 * NS_PER_S : 0;
@@ -204,6 +213,7 @@ static void a_host_that_hangs_is_disconnected(void **state)
     (void)state;
     (void)invite(1, "web", 9, 1);
     promise.hello.sends_keepalives = true;
+    /* old has promised no keepalives, so its silence is no fault. */
     struct peer *old = join(1, hello(1)), *alive = join(2, promise), *hung = join(3, promise);
     pass((int64_t)2 * HOST_SILENCE_MAX_MS * NS_PER_MS); /* the member was frozen */
     assert_int_equal(hung->status, RUNS);
@@ -233,6 +243,7 @@ static void a_quiet_stream_skips_only_repetitions(void **state)
     (void)state;
     accepting.hello.accepts_quiet = true;
     uint64_t invitation = invite(1, "web", 999, 1);
+    /* Only streams beyond the first HOST_QUIET_ABOVE become quiet, and only if they accept it. */
     for (unsigned i = 0; i < HOST_QUIET_ABOVE; i++)
         (void)begin(10 + i, accepting);
     settle();
@@ -280,7 +291,8 @@ static void only_an_admitted_peer_may_send_much(void **state)
     rpc_free(http);
 }
 
-/* tear_down looks for the bytes. */
+/* Each revision is claimed with and without the id of this cluster. tear_down checks that no host
+ * has received the file outside the prefix. */
 static void no_position_reaches_outside_the_prefix(void **state)
 {
     static const kv_rev revisions[] = {0, 1, 2, 3, 4, 5, 1000, -1, KV_PIN_BASE + 2, INT64_MAX};
@@ -319,6 +331,7 @@ static void a_flooding_or_stalled_host_delays_nobody(void **state)
     size_t before = stalled->received.size;
     stalled->is_stalled = false;
     carry(stalled);
+    /* Of the 2,000 KiB that were written, the member has queued only a small part for it. */
     assert_in_range(stalled->received.size - before, 1, 300 * KIB);
     settle();
     settle();
@@ -326,6 +339,7 @@ static void a_flooding_or_stalled_host_delays_nobody(void **state)
     free(large);
 }
 
+/* Stores the record of a "host adopt" that was run on the cluster with this id. */
 static void adopt(uint64_t cluster_id)
 {
     struct buf value = {0};
@@ -357,6 +371,7 @@ static void a_copy_is_chosen_only_without_the_original(void **state)
 {
     (void)state;
     struct cluster_choice choice = {0};
+    /* Two addresses: that of a restored copy, which declines, and that of the original. */
     size_t copy = 0, other = 1;
     assert_false(cluster_choice_note(&choice, CLUSTER_DECLINED, 2, &copy));
     assert_false(cluster_choice_note(&choice, CLUSTER_REACHED, 2, &other)); /* without a quorum */
@@ -403,6 +418,7 @@ static void absent_hosts_expire(void **state)
     uint64_t writes = the.direct.writes;
     pass(EXPIRY_INTERVAL_MS * NS_PER_MS);
     assert_int_equal(the.direct.writes, writes);
+    /* A sweep deletes by the time of the sweep before it (expiry.h), so this takes two. */
     pass(100 * FLEET_DAY_NS);
     assert_true(is_enrolled(99));
     pass(EXPIRY_INTERVAL_MS * NS_PER_MS);
@@ -418,6 +434,8 @@ static void expired_credentials_go_with_their_receipts(void **state)
     char key[PUBLISHER_KEY_SIZE];
     struct buf value = {0};
     (void)state;
+    /* Credential i / 2 has two keys, its record and its receipts. Only credential 0 never expires.
+     * The number is the first byte of the hash, and so the highest byte of the id. */
     for (unsigned i = 0; i < 2 * COUNT; i++) {
         struct publisher record = {.hash = {(uint8_t)(i / 2)},
                                    .name = "ci",

@@ -1,4 +1,12 @@
-/* The rules of cluster/fleet/rollout/steps.h. tests/sim/rollout has them together with faults. */
+/* The rules of cluster/fleet/rollout/steps.h. tests/sim/rollout has them together with faults.
+ *
+ * A rollout of /a/ takes 20 hosts, h0 to h19, from the revision BASE to TARGET. Its steps are 1, 5
+ * and 20 hosts. A test changes the hosts' reports and the time, and calls decide, which plays the
+ * leader. Most assertions compare the set of admitted hosts, with bit i for host i: 1 is h0, 2 is
+ * h1, 3 is both, and 0x1f is the five hosts of the second step.
+ *
+ * Within the names below, a "test" is the leader's request that hosts run their commands on the
+ * files that they have. A "lost" host is one that a failed attempt has left broken (losses.h). */
 #include <stdio.h>
 
 #include "cluster/command/fleet/policy_text.h"
@@ -9,22 +17,23 @@ enum { CLUSTER = 9, BASE = 10, TARGET = 12, HOSTS = 20, START_MS = 100000 };
 
 struct fleet {
     struct rollout_record record;
-    struct extent extent;
-    struct buf folders, admitted;
-    struct report_entry entries[HOSTS];
-    struct roster_host hosts[HOSTS];
+    struct extent extent;               /* the files that the change touches */
+    struct buf folders, admitted;       /* as in steps_input; decide updates admitted */
+    struct report_entry entries[HOSTS]; /* set by the test: what each host reports */
+    struct roster_host hosts[HOSTS];    /* likewise, its record and its connection */
     char names[HOSTS][8];
     struct steps_clock clock;
     struct health health;
     int64_t now_ms;
-    struct steps_decision decision;
+    struct steps_decision decision; /* the result of the last decide */
     struct report_page members;
     struct roster_view roster;
-    bool has_safeguards, has_probes;
-    kv_rev revision;
-    uint64_t test;
+    bool has_safeguards, has_probes; /* LEVEL_SAFEGUARDS; all hosts have --probe */
+    kv_rev revision;                 /* the store's; each input advances it */
+    uint64_t test;                   /* the last one that the leader has requested */
 };
 
+/* Lets host report that it shows revision, and that its command had this outcome on it. */
 static void report(struct fleet *fleet, size_t host, kv_rev revision, enum hook_outcome outcome)
 {
     fleet->entries[host].report = (struct host_report){
@@ -97,7 +106,8 @@ static struct steps_input input_of(struct fleet *fleet)
                                 .has_safeguards = fleet->has_safeguards};
 }
 
-/* Returns a bit for each admitted host. */
+/* Runs one decision, and stores its results as the leader does. Returns a bit for each admitted
+ * host. */
 static unsigned decide(struct fleet *fleet)
 {
     struct steps_input input = input_of(fleet);
@@ -115,6 +125,7 @@ static unsigned decide(struct fleet *fleet)
     return bits;
 }
 
+/* The first count hosts report a success with TARGET. */
 static void succeed(struct fleet *fleet, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -163,6 +174,8 @@ static void a_tolerated_failure_is_no_success(void **state)
 static void hosts_that_cannot_judge_the_change_are_passed_over(void **state)
 {
     struct fleet *fleet = *state;
+    /* h0 is absent, h1 fails already, the change does not touch h2, and the prefix of h3 also
+     * contains the folder of another policy. */
     fleet->hosts[0].presence.is_connected = false;
     report(fleet, 1, BASE, HOOK_FAILED);
     fleet->hosts[2].prefix = BYTES_LITERAL("/a/db/");
@@ -257,6 +270,7 @@ static void hosts_are_awaited_while_others_return(void **state)
         decide(fleet);
         assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
     }
+    /* A host that leaves and returns a second time does not prolong the wait for h0. */
     fleet->hosts[1].presence.is_connected = false;
     fleet->hosts[1].presence.seen_ms = fleet->now_ms;
     decide(fleet);
@@ -344,7 +358,8 @@ static void a_key_with_the_name_of_the_folder_is_no_change(void **state)
 
 /* ---- LEVEL_SAFEGUARDS ---- */
 
-/* Begins an attempt that sets one file to content, and a second one unless other is 0. */
+/* Begins a new attempt that sets one file to content, and a second file to other unless that is 0.
+ * The numbers are digests, so an attempt with the same number repeats that change. */
 static void begin(struct fleet *fleet, uint64_t content, uint64_t other)
 {
     struct history_difference files[] = {{.key = BYTES_LITERAL("/a/web/conf"), .digest = content},
@@ -408,7 +423,8 @@ static void stop(struct fleet *fleet, size_t host)
     decide(fleet);
 }
 
-/* The losses pass through the stored form, as for another leader. */
+/* Ends the attempt unconfirmed, which lists its hosts as lost. The record is encoded and decoded,
+ * as if another leader read it. */
 static void end_attempt(struct fleet *fleet)
 {
     struct steps_input input = input_of(fleet);
@@ -420,7 +436,8 @@ static void end_attempt(struct fleet *fleet)
     buf_release(&stored);
 }
 
-/* host is the only one admitted. It fails, and also after its return. */
+/* Asserts that only host is admitted, lets it fail with the target, and expects verdict. It goes on
+ * failing after its return to the confirmed files, so it stays lost. */
 static void lose_with(struct fleet *fleet, size_t host, unsigned verdict)
 {
     assert_int_equal(answer(fleet, 0), 1U << host);
@@ -438,6 +455,7 @@ static void lose(struct fleet *fleet, size_t host)
 static void a_host_tests_the_confirmed_files_first(void **state)
 {
     struct fleet *fleet = *state;
+    /* h0 and h1 would be first, but do not answer. h2 is admitted when their time is up. */
     assert_int_equal(answer(fleet, 2), 0);
     assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_TESTS);
     report(fleet, 0, BASE, HOOK_FAILED);
@@ -465,6 +483,7 @@ static void a_success_needs_a_round_trip_after_the_bake(void **state)
     answer(fleet, 0);
     fleet->now_ms += 1000;
     decide(fleet);
+    /* All hosts but h0 answer the test that follows the bake. */
     assert_int_equal(answer(fleet, 1), 1);
     assert_int_equal(fleet->decision.progress.applied, 1);
     assert_int_equal(answer(fleet, 0), 0x1f);
@@ -544,6 +563,7 @@ static void a_host_that_is_cut_off_blocks_only_its_change(void **state)
     decide(fleet);
     assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
     end_attempt(fleet);
+    /* This target contains the change that has cut h0 off. The next one does not. */
     begin(fleet, 1, 7);
     assert_int_equal(answer(fleet, 0), 0);
     assert_string_equal(fleet->record.losses.lost_hosts, "h0: not connected");
@@ -575,6 +595,7 @@ static void after_two_losses_a_lost_host_must_succeed(void **state)
     assert_int_equal(show_target(fleet, 1, HOOK_FAILED), 3);
     assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_LOST);
     assert_int_equal(show_target(fleet, 1, HOOK_SUCCEEDED), 3);
+    /* The second step: five hosts besides h0, which fails. */
     assert_int_equal(answer(fleet, 0), 0x3f);
 }
 
@@ -628,6 +649,7 @@ static void a_host_that_has_recovered_is_first_again(void **state)
 static void a_percentage_is_of_the_admitted_hosts(void **state)
 {
     struct fleet *fleet = *state;
+    /* Of 10 admitted hosts: one failure, but not two. */
     fleet->record.policy.max_failures_percent = 19;
     set_steps(fleet, "10,100%");
     answer(fleet, 0);
@@ -734,6 +756,8 @@ static void the_clean_stops_of_release_0_5_block_nothing(void **state)
     struct buf stored = {0};
     rollout_record_encode(&fleet->record, &stored);
     for (size_t host = 0; host < 2; host++) {
+        /* A Loss of proto/schema/rollout.proto as 0.5 wrote it: target 11, the kind "clean stops",
+         * and one host, whose number follows. */
         buf_append(&stored, BYTES_LITERAL("\xc2\x01\x0e\x08\x0b\x20\x01\x1a\x08"));
         buf_append_be64(&stored, host + 1);
         stop(fleet, host);
@@ -798,8 +822,8 @@ static void add_probes(struct fleet *fleet)
         report(fleet, i, BASE, HOOK_SUCCEEDED);
 }
 
-/* The first host succeeds, while the last count hosts fail. Returns the hosts of the second step.
- */
+/* The first host succeeds with the change, while the last count hosts begin to fail without it, as
+ * if it took their resources (health.h). Returns the hosts of the second step. */
 static unsigned starve(struct fleet *fleet, size_t count)
 {
     assert_int_equal(answer(fleet, 0), 1);
@@ -831,13 +855,14 @@ static void victims_are_next_also_in_an_early_repeat(void **state)
     struct fleet *fleet = *state;
     add_probes(fleet);
     for (uint64_t other = 1; other <= 2; other++) {
+        /* Three of 20 is more than a tenth, so the second step has these victims, h0 and h1. */
         assert_int_equal(starve(fleet, 3), 7U << (HOSTS - 3) | 3);
         show_target(fleet, HOSTS - 1, HOOK_FAILED);
         assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
         fleet->now_ms += other == 1 ? HEALTH_KEPT_MS : HEALTH_KEPT_MS + 1;
         begin(fleet, 1, other);
     }
-    assert_int_equal(starve(fleet, 3), 0x1f);
+    assert_int_equal(starve(fleet, 3), 0x1f); /* it is forgotten that they were healthy */
 }
 
 static void a_repeat_in_an_incident_is_inconclusive(void **state)
@@ -852,6 +877,7 @@ static void a_repeat_in_an_incident_is_inconclusive(void **state)
 
 /* ---- sync clients ---- */
 
+/* Like show_target, for a sync client whose output is still that of BASE. */
 static unsigned show_no_effect(struct fleet *fleet, size_t host, enum hook_outcome outcome)
 {
     report(fleet, host, fleet->record.target, outcome);
@@ -896,6 +922,7 @@ static void a_change_without_effect_needs_no_bake_and_one_test(void **state)
     assert_int_equal(fleet->decision.progress.unaffected, HOSTS - 1);
 }
 
+/* The last two hosts vanish and all others are unaffected, so nobody has tried the change. */
 static void hold_for_two_hosts(struct fleet *fleet)
 {
     answer(fleet, 0);
@@ -935,7 +962,7 @@ static void no_change_is_held_for_ephemeral_hosts(void **state)
 static void a_sync_client_precedes_a_mount(void **state)
 {
     struct fleet *fleet = *state;
-    fleet->entries[2].report.output_changed = BASE;
+    fleet->entries[2].report.output_changed = BASE; /* only sync clients report this */
     assert_int_equal(answer(fleet, 0), 4);
 }
 

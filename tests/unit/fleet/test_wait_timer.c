@@ -7,7 +7,8 @@
 #define BAKE_S 600
 #define DAY_S 86400
 
-/* Polls once a second, and returns the second of the timeout. */
+/* Polls once a second, and returns the second of the timeout. play fills in the record of the
+ * rollout as it is in that second. A new target is a restart. */
 static int timeout_s(void (*play)(struct rollout_record *record, int second))
 {
     struct wait_timer timer;
@@ -57,7 +58,7 @@ static void play_slow_rollouts(struct rollout_record *record, int second)
 static void each_new_point_is_progress(void **state)
 {
     (void)state;
-    assert_int_equal(timeout_s(play_slow_rollouts), 500 + TIMEOUT_S);
+    assert_int_equal(timeout_s(play_slow_rollouts), 500 + TIMEOUT_S); /* the last event */
 }
 
 static void play_repeated_bake(struct rollout_record *record, int second)
@@ -82,6 +83,8 @@ static void timed_waits_postpone_the_timeout_but_not_for_ever(void **state)
 {
     (void)state;
     assert_int_equal(timeout_s(play_repeated_bake), 3 * BAKE_S + SILENCE_S + TIMEOUT_S);
+    /* The allowance is WAIT_TIMER_ATTEMPTS attempts of two steps, and for new files 60 s. The last
+     * poll that postpones the timeout is one second before its end. */
     assert_int_equal(timeout_s(play_endless_bake),
                      WAIT_TIMER_ATTEMPTS * (2 * BAKE_S + SILENCE_S) - 1 + TIMEOUT_S);
     assert_int_equal(timeout_s(play_new_files), 59 + TIMEOUT_S);
