@@ -1,4 +1,6 @@
-/* A store with notes, and short forms of the requests of proto/history.h. */
+/* A store in which each revision has a note of its author, and short forms of the requests of
+ * proto/history.h. The state of a test is a struct tree, which applies entries directly, without
+ * Raft. The teardown validates the store. */
 #ifndef TESTS_UNIT_HISTORY_FIXTURE_H
 #define TESTS_UNIT_HISTORY_FIXTURE_H
 
@@ -6,7 +8,7 @@
 #include "proto/pieces.h"
 #include "tests/unit/mvcc/tree_fixture.h"
 
-#define PIECE_LEASE 9
+#define PIECE_LEASE 9            /* holds a chunk from its upload until a file refers to it */
 #define AUTHOR B("\x0a\x04host") /* an encoded note with the host name "host" */
 
 static inline enum err_code apply(struct tree *tree, struct entry_request request,
@@ -155,7 +157,8 @@ static inline struct history_result query(struct tree *tree, struct history_quer
     return result;
 }
 
-/* Takes at most steps of the waiting compaction walks. */
+/* Runs at most steps steps of the pending compactions. Like the leader, it then applies the entry
+ * that credits the freed bytes to the quota. */
 static inline void walk(struct tree *tree, size_t steps)
 {
     for (bool is_done = false; !is_done && steps-- > 0;) {
@@ -169,6 +172,7 @@ static inline void walk(struct tree *tree, size_t steps)
     }
 }
 
+/* Applies a compaction at revision. The rows are deleted only by walk. */
 static inline enum err_code announce(struct tree *tree, kv_rev revision)
 {
     return apply(tree,

@@ -1,4 +1,5 @@
-/* The rule for commands, and their log. The client's requests go directly to a store. */
+/* The rule that groups revisions into commands (one process without a pause), and the log of
+ * commands. The test replaces the client's requests, so that they go directly to a store. */
 #include "cluster/command/history/command_log.h"
 #include "cluster/command/history/command_rule.h"
 #include "cluster/command/history/command_summary.h"
@@ -21,6 +22,8 @@ static struct note note_of(const char *program, uint32_t process)
     return note;
 }
 
+/* Returns true if two revisions with these notes belong to one command, when they are pause and
+ * distance revisions apart. */
 static bool joins_over(struct note earlier, struct note later, kv_time pause, kv_rev distance)
 {
     return command_includes(&(struct command_step){10 + distance, 100 * SECOND + pause, &later},
@@ -53,6 +56,7 @@ static void a_command_has_one_writer(void **state)
 static void a_pause_ends_a_command(void **state)
 {
     (void)state;
+    /* For an editor, and if the process is unknown, a much shorter pause ends the command. */
     struct note rm = note_of("rm", 7), brief[] = {note_of("vim", 7), note_of("rm", 0)};
     assert_true(joins_over(rm, rm, 60 * SECOND, COMMAND_GAP_MAX));
     assert_false(joins_over(rm, rm, 61 * SECOND, 1));
@@ -122,8 +126,8 @@ static void swap_files_are_those_of_editors(void **state)
 
 static struct {
     struct tree *tree;
-    bool is_old; /* of release 0.3 */
-    size_t request_count;
+    bool is_old;          /* set by the test: respond as release 0.3 does */
+    size_t request_count; /* requests that it has received */
 } member;
 
 enum err_code client_query_history(struct client *client, const struct history_query *query,
@@ -171,7 +175,7 @@ static kv_rev run(const char *program, uint32_t process, struct kv_op op)
     struct note note = note_of(program, process);
     struct buf author = {0};
     note_encode(&note, &author);
-    member.tree->clock -= SECOND - MS;
+    member.tree->clock -= SECOND - MS; /* tree_apply adds a second */
     struct entry_request request = {.kind = ENTRY_TXN,
                                     .privileged = true,
                                     .author = buf_bytes(&author),
@@ -206,7 +210,8 @@ static struct kv_op renaming(const char *from, const char *to)
         .rename = {.from = bytes_of_text(from), .to = bytes_of_text(to), .replace = true}};
 }
 
-/* Appends at most limit entries of the scope at key to text. Returns the log. */
+/* Appends at most limit entries of the scope at key to text, newest first, and returns the log.
+ * Each is "PROGRAM*REVISIONS SUMMARY;", with a "+" after the number if the entry is partial. */
 static struct command_log *read_log(const char *key, struct command_query query, size_t limit,
                                     struct buf *text)
 {
@@ -296,6 +301,7 @@ static void an_entry_has_the_net_effect(void **state)
     struct tree *tree = begin(state);
     run("rsync", 1, put("/d/.f.Xa3k9"));
     run("rsync", 1, renaming("/d/.f.Xa3k9", "/d/f"));
+    /* A save as vim does it. 4913 is the file with which it tests the folder. */
     run("vim", 2, put("/d/.f.swp"));
     run("vim", 2, put("/d/4913"));
     run("vim", 2, removal("/d/4913", ""));

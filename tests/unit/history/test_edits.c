@@ -7,7 +7,8 @@
 #define MODEL_SIZE 6000
 #define STEPS 400
 
-/* The source of each byte of a file. */
+/* The expected content of a file, with the chunk and the offset in it from which each byte
+ * comes. */
 struct model {
     struct {
         uint64_t id; /* 0: a hole */
@@ -15,7 +16,7 @@ struct model {
         uint8_t byte;
     } at[MODEL_SIZE];
     size_t size;
-    bool is_in_pieces;
+    bool is_in_pieces; /* false: it is stored as one plain value */
 };
 
 static struct rand chance;
@@ -26,6 +27,7 @@ static size_t below(size_t bound)
     return (size_t)rand_below(&chance, bound);
 }
 
+/* Appends the list of chunks (proto/pieces.h) that the store must have for model. */
 static void model_list(const struct model *model, struct buf *ret)
 {
     uint64_t last_id = 0;
@@ -47,6 +49,7 @@ static bool model_is(const struct model *model, struct bytes value)
     return is_equal;
 }
 
+/* Sets a range to random bytes of the chunk id, or to a hole if id is 0. Copies them to ret. */
 static void model_fill(struct model *model, size_t start, size_t size, uint64_t id, uint8_t *ret)
 {
     for (size_t i = 0; i < size; i++) {
@@ -111,6 +114,7 @@ static void edit(struct tree *tree, const char *key, struct model *model, size_t
                  size_t count)
 {
     struct buf base = {0}, list = {0}, patch = {0}, pieces = {0};
+    /* The first edit of a plain value turns that value into a chunk, with this id. */
     uint64_t value_id = model->is_in_pieces ? 0 : ++last_piece;
     for (size_t i = 0; value_id && i < model->size; i++)
         model->at[i].id = value_id;
@@ -267,7 +271,7 @@ static void wrong_edits_change_nothing(void **state)
 {
     struct tree *tree = *state;
     assert_ok(put_large(tree, "/other", B("other")));
-    uint64_t taken = tree->index - 1;
+    uint64_t taken = tree->index - 1; /* the id of the chunk of /other */
     assert_ok(put_file(tree, "/f", B("hello")));
     kv_rev revision = newest(tree);
     /* The value becomes chunk 100, and chunk 101 is appended. */
@@ -275,14 +279,15 @@ static void wrong_edits_change_nothing(void **state)
                                     piece_list_hash(B("\xc8\x01\x01\x05\x02\x01\x01")),
                                     B("\x05\xca\x01\x01\x01"), B("\x65\x01!")};
     struct piece_edit bad[] = {good, good, good, good, good, good, good, good};
-    bad[0].base--;
-    bad[1].value_id = 0;
+    bad[0].base--;       /* an outdated version */
+    bad[1].value_id = 0; /* no id for the plain value */
     bad[2].list_hash++;
-    bad[3].patch = B("\x06");
-    bad[4].pieces = B("\x65\x01!\x66\x01?");
-    bad[5].pieces = B("");
-    bad[6].patch = B("\x05\xca\x01\x01\x02");
+    bad[3].patch = B("\x06");                 /* keeps 6 of 5 bytes */
+    bad[4].pieces = B("\x65\x01!\x66\x01?");  /* also carries chunk 102, which is unused */
+    bad[5].pieces = B("");                    /* lacks chunk 101 */
+    bad[6].patch = B("\x05\xca\x01\x01\x02"); /* takes 2 bytes of a chunk of 1 */
     bad[6].list_hash = piece_list_hash(B("\xc8\x01\x01\x05\x02\x01\x02"));
+    /* The value is to become a chunk whose id is in use. */
     const uint8_t list[] = {(uint8_t)(2 * taken), 1, 5};
     bad[7] =
         (struct piece_edit){revision, taken, piece_list_hash(bytes_of(list, 3)), B("\x05"), {0}};

@@ -226,6 +226,7 @@ static void check_version(const struct run *run, const struct version *now, bool
 
 static void take_step(struct run *run)
 {
+    /* A change that is listed more often is chosen more often. */
     static bool (*const changes[])(struct run *) = {
         append,      append,      append,         append,          rewrite,
         change_mode, publish,     rename_or_link, rename_or_link,  put_by_client,
@@ -241,6 +242,8 @@ static void take_step(struct run *run)
         *now = version_at(run, i, 0);
         if (now->exists)
             check_version(run, now, keeps_generation);
+        /* append and change_mode write the record themselves. Any other new record is the work of
+         * the store. */
         bool is_saved = i == run->target && (make_change == append || make_change == change_mode);
         if (!has_level && !is_saved && now->file.meta_mod_revision > before)
             assert_int_equal(now->file.meta.generation, 0);

@@ -3,6 +3,7 @@
 #include "proto/rollout.h"
 #include "tests/unit/history/fixture.h"
 
+/* Publishes edits in /d, on condition that it is unchanged since the revision since. */
 static enum err_code publish(struct tree *tree, kv_rev since, const struct history_edit *edits,
                              size_t count)
 {
@@ -128,6 +129,8 @@ static void the_settings_limit_it(void **state)
 
 /* ---- guards ---- */
 
+/* Publishes key with a guard, the record from which the leader can roll back to a base revision.
+ * continues: if the folder has a guard already, keep the base of that one. */
 static enum err_code publish_guarded(struct tree *tree, const char *key, bool continues)
 {
     struct buf edits = {0};
@@ -143,6 +146,7 @@ static enum err_code publish_guarded(struct tree *tree, const char *key, bool co
     return code;
 }
 
+/* Returns the revision to which the guard of /d would roll back; 0: there is no guard. */
 static kv_rev guard_base(struct tree *tree)
 {
     return rollout_guard_base(value_at(tree, B(ROLLOUT_GUARD_PREFIX "/d/"), 0), newest(tree));
@@ -166,13 +170,14 @@ static void a_guard_keeps_only_the_base_of_one_that_exists(void **state)
     assert_ok(publish_guarded(tree, "/d/a", true));
     assert_ok(publish_guarded(tree, "/d/b", true));
     assert_int_equal(guard_base(tree), good);
+    /* That publish no longer has the guard, so this changes nothing. */
     assert_ok(unguard(tree, good + 1));
     assert_int_equal(newest(tree), good + 2);
     assert_ok(publish_guarded(tree, "/d/c", false));
     assert_int_equal(guard_base(tree), good + 2);
     compact_all(tree);
     assert_ok(publish_guarded(tree, "/d/d", true));
-    assert_int_equal(guard_base(tree), good + 3);
+    assert_int_equal(guard_base(tree), good + 3); /* the earlier base is compacted */
     assert_ok(unguard(tree, newest(tree)));
     assert_int_equal(guard_base(tree), 0);
     assert_ok(publish_guarded(tree, "/d/e", true));

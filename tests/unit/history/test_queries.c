@@ -162,6 +162,8 @@ static void put_batches(struct tree *tree, const char *folder, int count, int ke
 static void a_search_that_reaches_its_bound_can_be_continued(void **state)
 {
     struct tree *tree = *state;
+    /* So many keys in the folder, and so many later revisions outside it, that one query gives up
+     * before its first result. */
     put_batches(tree, "/wide", 1300, 100);
     kv_rev last = newest(tree);
     put_batches(tree, "/other", 41000, 1);

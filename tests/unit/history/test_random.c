@@ -16,6 +16,7 @@ static const char *const keys[] = {"/a",   "/d",     "/d.x",   "/d/a", "/d/b", "
                                    "/d/s", "/d/s/a", "/d/s/b", "/e",   "/e/a", "/e/b"};
 #define KEY_COUNT ARRAY_COUNT(keys)
 
+/* What lookups show of each key at one revision. */
 struct image {
     struct {
         bool is_file, is_folder;
@@ -29,10 +30,10 @@ struct image {
 struct run {
     struct tree *tree;
     struct rand rand;
-    struct image images[REVISIONS_MAX];
-    kv_rev noted;
+    struct image images[REVISIONS_MAX]; /* by revision */
+    kv_rev noted;                       /* the last revision that has an image */
     struct {
-        kv_rev revision, source;
+        kv_rev revision, source; /* of the pin (0: unused), and of the state that it keeps */
         const char *folder;
     } pins[PIN_COUNT];
 };
@@ -81,6 +82,8 @@ static bool is_in(const char *folder, size_t i)
     return history_scope_contains(&scope, bytes_of_text(keys[i]));
 }
 
+/* Checks that both have the same files and folders in folder, and that the same pairs of names are
+ * hard links. The ids themselves may differ. */
 static void assert_equal_in(const char *folder, const struct image *left, const struct image *right)
 {
     for (size_t i = 0; i < KEY_COUNT; i++) {
@@ -244,7 +247,9 @@ static bool has_links(const struct run *run, size_t i, kv_rev since)
     return false;
 }
 
-/* Undoes a run of revisions. Only others' changes can overlap with it. */
+/* Undoes up to four consecutive revisions, from base + 1 to last. That may conflict only if there
+ * are later ones. A file that they have not changed must stay, and one that nobody has changed
+ * since must return to its state at base. */
 static void undo_and_check(struct run *run)
 {
     struct tree *tree = run->tree;
@@ -430,6 +435,8 @@ static bool file_differs(const struct image *left, const struct image *right, si
     return left->at[i].file != right->at[i].file || left->at[i].links != right->at[i].links;
 }
 
+/* Compares the diff between from and to with the images. source is the revision of the image for
+ * from, which differs from it for a pin. */
 static void check_diff(struct run *run, const char *folder, kv_rev from, kv_rev source, kv_rev to)
 {
     struct history_query diff = {

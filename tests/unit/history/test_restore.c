@@ -99,7 +99,7 @@ static void only_differing_keys_count_towards_the_limit(void **state)
     assert_ok(restore(tree, "/d/1", then));
     assert_ok(restore(tree, "/d", then));
     assert_bytes_equal(value_at(tree, B("/d/3"), 0), filled('a', 100000));
-    assert_true(usage(tree).used < used + 1000);
+    assert_true(usage(tree).used < used + 1000); /* the content is shared, not copied */
 }
 
 static void a_lease_is_kept_only_while_it_exists(void **state)
@@ -136,9 +136,11 @@ static void a_repeated_restore_takes_effect_once(void **state)
     struct entry_request request = {
         .kind = ENTRY_HISTORY,
         .change = {.action = HISTORY_RESTORE, .scope = scope_of("/a"), .revision = newest(tree)}};
-    assert_err(tree_apply(tree, &request, NULL), DENIED);
+    assert_err(tree_apply(tree, &request, NULL), DENIED); /* it is not privileged */
     assert_ok(tree_apply(tree, &(struct entry_request){.kind = ENTRY_SESSION_OPEN}, NULL));
     uint64_t session = tree->index;
+    /* The same request of one session arrives twice, each time after a put from outside it. The
+     * repeat reports success, but leaves the second put. */
     tree->number = tree->lowest_open = 1;
     for (int i = 0; i < 2; i++) {
         tree->session = 0;
@@ -263,7 +265,8 @@ static void new_times_go_to_the_files_that_are_written(void **state)
     assert_int_equal(newest(tree), restored);
 }
 
-/* It is larger than the reserve, which must stay for the writes that free space. */
+/* has_new_times makes a restore a rollback, which may exceed the quota. This one is larger than the
+ * reserve, which must stay for the writes that free space. */
 static void a_rollback_overdraws_the_quota(void **state)
 {
     struct tree *tree = *state;

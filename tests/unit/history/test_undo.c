@@ -72,6 +72,8 @@ static enum err_code undo(struct tree *tree, const char *key)
     return code;
 }
 
+/* Checks that the plan of the undo ends with this obstacle at key, and that the undo changes
+ * nothing. It fails for an overlap, and otherwise only skips the key. */
 static void assert_obstacle(struct tree *tree, const char *key, enum history_obstacle wanted)
 {
     struct buf set = {0};
@@ -137,6 +139,7 @@ static void content_and_attributes_merge_without_privileges(void **state)
     assert_ok(undo(tree, ""));
     assert_value(tree, "/a", "other");
     assert_int_equal(meta_of(tree, "/a").mode, 0600);
+    /* Undoing this chmod would make content that someone else has written set-user-ID. */
     set_mode(tree, "/a", 04755);
     set_mode(tree, "/a", 0777);
     command.count = 0;

@@ -1,4 +1,6 @@
-/* The grammar of revisions, times and pins. */
+/* The grammar of revisions, times and pins. A "name" is a path component below .snapshot, and an
+ * "argument" is typed for a command. main sets the time zone to CET, so local midnight is EVE -
+ * HOUR, and in summer two hours before that of UTC. */
 #include <time.h>
 
 #include "proto/base/limits.h"
@@ -10,6 +12,7 @@
 #define HOUR 3600LL
 #define NOW ((EVE + 12 * HOUR) * NS_PER_S)
 
+/* A text, and the time since the epoch that it must mean. */
 struct example {
     const char *text;
     int64_t seconds, nanoseconds;
