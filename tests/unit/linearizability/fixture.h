@@ -7,8 +7,9 @@
 #include "proto/base/mem.h"
 #include "tests/linearizability/check.h"
 
-static struct verdict verdict;
+static struct verdict verdict; /* of the last call of judge */
 
+/* Checks the history in text, and returns its number of violations. */
 static inline uint64_t judge(const char *text)
 {
     struct history history = {0};
@@ -23,6 +24,7 @@ static inline uint64_t judge(const char *text)
     return verdict.violations;
 }
 
+/* Returns true if the checker's last report contains what. */
 static inline bool says(const char *what)
 {
     struct buf *text = &verdict.text;

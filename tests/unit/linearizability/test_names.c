@@ -1,5 +1,10 @@
-/* The judge of names, permissions, locks and conflicts: each planted history differs from a good
- * one by what is named. */
+/* The history checker on names, permissions, locks and conflicts. Each test has a common start and
+ * several endings, each with the number of violations that the checker must find.
+ *
+ * A line "b ? 9 look p/x" says that client b begins an operation at time 9, and "b ! 10 ok #1:644"
+ * that it ends at time 10 with that result. #1 is the identity of a file, :644 its mode, / a
+ * folder, and - a missing name. After "unknown:", the operation may have taken effect, and after
+ * "none:" it has not. */
 #include "tests/unit/linearizability/fixture.h"
 
 static void test_names(void **state)
