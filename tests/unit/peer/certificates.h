@@ -22,8 +22,9 @@ static inline void certificate_add(X509 *to, X509 *issuer, int kind, const char 
     X509_EXTENSION_free(extension);
 }
 
-/* A certificate for a common name and hosts ("DNS:two"; NULL: an authority's), signed by issuer
- * (NULL: by itself), that ends so many seconds from now. */
+/* Returns a certificate with the common name name, valid from an hour ago until seconds from now.
+ * hosts has its alternative names, such as "DNS:two"; NULL makes it a certificate authority. It is
+ * signed by issuer, or by itself if that is NULL. */
 static inline struct certificate certificate_make(const char *name, const char *hosts,
                                                   const struct certificate *issuer, long seconds)
 {

@@ -1,20 +1,23 @@
-/* A host that writes frames to member 1 by hand. */
+/* The "stranger" is a simulated host without a peer layer: the test writes its frames to member 1
+ * by hand, and inspects the responses. Include peer_fixture.h first. */
 #ifndef TESTS_UNIT_PEER_STRANGER_H
 #define TESTS_UNIT_PEER_STRANGER_H
 
 #include "tests/unit/peer/peer_fixture.h"
 
-#define STRANGER 9 /* a host that speaks by hand */
+#define STRANGER 9 /* its number in the simulated network */
 
-static uint64_t stranger_host = STRANGER;
+static uint64_t stranger_host = STRANGER; /* a test may change it, to connect from another host */
 
+/* The connection, and what member 1 has sent on it. stranger_hello resets it. Only tests in which
+ * the stranger accepts connections use listener and accepted. */
 static struct {
     struct net_stream *stream; /* NULL: ended */
     struct net_listener *listener;
     struct frame_reader reader;
-    uint32_t kind; /* of the last frame */
-    struct frame_hello hello;
-    uint32_t why;
+    uint32_t kind;            /* of the last frame */
+    struct frame_hello hello; /* the last FRAME_HELLO */
+    uint32_t why;             /* with text: the last FRAME_REFUSED */
     char text[ERR_TEXT_SIZE];
     size_t frames, accepted;
 } stranger;
@@ -59,10 +62,11 @@ static void stranger_write(struct buf *bytes)
     run_ms(5);
 }
 
+/* The hello of member 2. In peer_fixture.h, a generation is 1000 plus the id. */
 static const struct frame_hello good_hello = {
     .version = FRAME_VERSION, .cluster_id = CLUSTER, .from = 2, .to = 1, .generation = 1002};
 
-/* Says hello to member 1. */
+/* Opens a new connection to member 1, and sends hello. */
 static void stranger_hello(const struct frame_hello *hello)
 {
     const struct net_handler handler = {&stranger_events, NULL};

@@ -10,11 +10,12 @@
 #include "proto/base/mem.h"
 #include "tests/sim/door/sim_net.h"
 
+/* One end of a stream, and what its callbacks have recorded. */
 struct talker {
     struct net *net;
     struct net_stream *stream; /* NULL after closed */
     struct buf got;
-    int connected, closed;
+    int connected, closed; /* numbers of callbacks */
     struct err why;
 };
 
@@ -26,7 +27,7 @@ struct world {
     struct talker here, there; /* the client's end and the server's */
     struct certificate authority, other_authority;
     int64_t now;
-    char said[512];
+    char said[512]; /* the server's last line for the log */
 };
 
 /* ---- both ends ---- */
@@ -170,6 +171,8 @@ static void dial(struct world *world, const char *name, const char *authority)
     assert_ok(net_connect(world->client, "two:1", &handler, &world->here.stream, &err));
 }
 
+/* Writes size bytes of a pattern that depends on first. assert_heard checks for the same
+ * pattern. */
 static void say(struct talker *talker, size_t size, uint8_t first)
 {
     struct buf from = {0};
@@ -217,7 +220,8 @@ static void test_what_is_written_arrives(void **state)
     assert_int_equal(world->there.why.code, ERR_CLOSING);
 }
 
-/* Nobody reaches the acceptor, and the operator reads why. */
+/* Checks that no stream reaches the acceptor, and that the server logs why. If why is NULL, it is
+ * the client that refuses the certificate. */
 static void assert_refused(struct world *world, const char *why)
 {
     run(world);
@@ -271,7 +275,8 @@ static void test_a_server_with_another_name(void **state)
     assert_non_null(strstr(world->here.why.text, "ostname mismatch"));
 }
 
-/* A file that is replaced counts from the next stream on; one that is no good does not. */
+/* A replaced certificate file is used from the next stream on. An invalid one is logged, and the
+ * previous certificate stays in use. */
 static void test_a_renewed_certificate(void **state)
 {
     struct world *world = *state;
@@ -375,6 +380,7 @@ static void test_the_queue_serves_clients_that_will_wait(void **state)
     assert_int_equal(clients[0].connected, 1);
     assert_int_equal(clients[1].connected + clients[2].connected, 0);
 
+    /* Clients 1 and 2 have now waited so long that a newcomer is served before them. */
     slow_clock_ms += TLS_BUSY_HANDSHAKE_MAX_MS / 2;
     join_queue(world, &clients[3]);
     net_tls_turn(world->server);

@@ -8,11 +8,14 @@
 #define FRAME_BYTES 1200
 #define MARKS_MAX 1024
 
+/* A link with a queue in front of it, and the pacer of its sender. A test sets rate and
+ * round_trip_ns. A mark is a frame that the receiver acknowledges; marks is the ring of those in
+ * flight. */
 struct link {
     uint64_t rate; /* bytes per second */
     int64_t round_trip_ns;
     int64_t now_ns, free_ns; /* free: all that was written has left the queue */
-    int64_t queue_max_ns;
+    int64_t queue_max_ns;    /* result: the longest delay in the queue during saturate */
     struct pacer pacer;
     struct {
         uint64_t position;
@@ -85,7 +88,7 @@ static void a_link_is_filled_and_its_queue_is_short(void **state)
         struct link link = {.rate = (uint64_t)megabits[i / 3] * 125000,
                             .round_trip_ns = round_trips_ms[i % 3] * NS_PER_MS,
                             .now_ns = NS_PER_S};
-        saturate(&link, 10);
+        saturate(&link, 10); /* lets the pacer find the rate */
         assert_in_range(saturate(&link, 20), 75, 101);
         assert_in_range(link.queue_max_ns, 0, 100 * NS_PER_MS + 3 * link.round_trip_ns);
         assert_in_range(pacer_round_trip_ns(&link.pacer), link.round_trip_ns,
@@ -164,6 +167,7 @@ static void delivered_bytes_halve_in_each_half_life(void **state)
 {
     (void)state;
     struct flight flight = {0};
+    /* 1024 bytes at time 1000, with a half-life of 100. The decay is linear within a half-life. */
     flight_note_delivery(&flight, 1024, 100, 1000);
     assert_int_equal(flight_allowance(&flight, 100, 1000), 1024);
     assert_int_equal(flight_allowance(&flight, 100, 1050), 768);

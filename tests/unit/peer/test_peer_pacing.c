@@ -71,6 +71,7 @@ static void heartbeats_and_votes_pass_a_large_append(void **state)
     run_ms(200);
     assert_heard(2, 2, RAFT_MSG_APP, 1);
     assert_heard(2, 3, RAFT_MSG_APP, 2);
+    /* This message has not passed the appends: it keeps its place behind them. */
     assert_heard(2, 4, RAFT_MSG_TIMEOUT_NOW, 4);
     assert_true(status_of(1, 2).link.sending_ns > 0);
     assert_true(status_of(2, 1).link.receiving_ns[PEER_RAFT] > 0);
@@ -138,6 +139,7 @@ static void each_kind_of_traffic_arrives_whole_and_in_its_order(void **state)
     buf_release(&sent);
 }
 
+/* Appends a frame from member 2 to member 1, for stranger_write. */
 static void append_stranger_frame(struct buf *to, uint32_t kind, struct bytes body)
 {
     size_t begin = frame_begin(to);

@@ -1,10 +1,13 @@
-/* Members that know each other's keys, and others who come to their port. */
+/* Members that know each other's keys, and unauthenticated peers that connect to their port.
+ * Members 1 to 3 have keys. In members[id] (peer_fixture.h), strangers counts the unauthenticated
+ * peers that the member has refused, and why is the reason with which it was last refused
+ * itself. */
 #include "tests/unit/peer/trust_fixture.h"
 
 #include "cluster/peer/peer_internal.h"
 #include "proto/level.h"
 
-/* The member has a key pair of its own; number tells pairs apart. */
+/* Gives member id a key pair, which is derived from number. */
 static void give_key(raft_id id, uint8_t number)
 {
     const struct key_secret secret = {{number, 7}};
@@ -42,7 +45,7 @@ static void test_members_prove_their_keys(void **state)
     assert_int_equal(members[1].strangers + members[2].strangers, 0);
 }
 
-/* Who connects checks the key before it says anything. */
+/* The connecting member checks the key before it sends its hello. */
 static void test_another_key_at_a_known_address(void **state)
 {
     (void)state;
@@ -188,7 +191,7 @@ static void test_a_stranger_in_plain_text(void **state)
     struct frame_header header;
     trust(1, 2);
     run_ms(20);
-    /* Even who knows all ids. */
+    /* Even a hello with all the right ids is refused, and the refusal reveals none of them. */
     frame_hello_encode(&(struct frame_hello){.version = FRAME_VERSION,
                                              .level = LEVEL_KNOWN,
                                              .cluster_id = CLUSTER,

@@ -1,4 +1,8 @@
-/* Members whose certificates are renewed with new keys, on the simulated net. */
+/* Members whose certificates are renewed with new keys, on the simulated net.
+ *
+ * A member proves two keys: the "handshake" key of its certificate, and a "lasting" key, which
+ * survives renewals through the keyring in its data folder. keys[id] is the one that the cluster
+ * has recorded for member id. In most tests, member 2 renews and member 1 observes. */
 #include "tests/unit/peer/certificates.h"
 #include "tests/unit/peer/trust_fixture.h"
 
@@ -21,7 +25,9 @@ static const struct tls_files earlier = {"earlier.crt", "earlier.key", "ca.crt"}
 static char folder[] = "/tmp/concordfs-renewal-XXXXXX";
 static struct certificate authority;
 static time_t clock_shift_s;
-static struct keyring rings[4], saved[4]; /* by the number of a data folder */
+/* The keyring of each data folder, in memory and as last saved. Folders 1 and 2 are the members'
+ * own, and 3 is a copy or a new one. */
+static struct keyring rings[4], saved[4];
 static bool is_disk_full;
 
 /* Replaces libc's function, also for OpenSSL. */
@@ -42,6 +48,7 @@ static void install(const struct certificate *made, bool is_key, const char *pat
     assert_int_equal(utime(path, &(struct utimbuf){.modtime = ++count}), 0);
 }
 
+/* Writes a new certificate and key to files, valid for so many seconds. Returns the key. */
 static struct member_key issue(const struct tls_files *files, long seconds)
 {
     struct certificate made = certificate_make("member", "DNS:member", &authority, seconds);
@@ -61,6 +68,7 @@ static enum err_code save(struct keyring *ring, struct err *err)
     return ERR_OK;
 }
 
+/* Starts or restarts member id with the saved keyring of data_folder, and returns its keys. */
 static struct net_keys start(raft_id id, uint8_t data_folder, struct tls_member own)
 {
     if (members[id].peers)
@@ -166,6 +174,7 @@ static void test_a_failed_reload_is_repeated(void **state)
     const struct member_key renewed = issue(&two, HOUR_S);
     (void)state;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    /* With this limit, the renewed files cannot be opened. */
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
     const struct net_keys shown = net_own_keys(nets[2]);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
@@ -346,6 +355,7 @@ static void shake_hands(struct tls_identity *identity, struct end ends[2])
         ends[i] = (struct end){.ssl = tls_identity_begin(identity)};
         tls_pipe_connect(&ends[i].pipe, ends[i].ssl);
     }
+    /* The ends take turns. The first call of each still waits for the other, and returns -1. */
     for (int step = 0; step < 4; step++) {
         struct end *self = &ends[step % 2], *other = &ends[1 - step % 2];
         self->pipe.in = buf_bytes(&other->pipe.out);
@@ -370,6 +380,7 @@ static void test_a_proof_holds_only_at_the_other_end(void **state)
         struct net_keys proved;
         tls_identity_prove(identity, ends[from].ssl, &proof);
         for (size_t to = 0; to < ARRAY_COUNT(ends); to++)
+            /* The connections are ends 0 and 1, and 2 and 3, so from ^ 1 is the other end. */
             assert_int_equal(tls_identity_verify(ends[to].ssl, &proof, &proved), to == (from ^ 1));
     }
     for (size_t i = 0; i < ARRAY_COUNT(ends); i++) {

@@ -1,4 +1,5 @@
-/* Adds members with keys to peer_fixture.h. The test fills in nets and keys. */
+/* Adds members with keys to peer_fixture.h. For each member id, the test sets nets[id] to a TLS
+ * net, which teardown_keys frees, and keys[id] to the key of that net. */
 #ifndef TESTS_UNIT_TRUST_FIXTURE_H
 #define TESTS_UNIT_TRUST_FIXTURE_H
 
@@ -8,7 +9,7 @@
 
 static struct member_key keys[MEMBERS + 1];
 
-/* Both know the other's key, and accept nothing else. */
+/* Gives a and b each other's address and key, and makes both require encryption. */
 static void trust(raft_id a, raft_id b)
 {
     acquaint(a, b);
@@ -18,6 +19,7 @@ static void trust(raft_id a, raft_id b)
     peers_set_encryption(members[b].peers, ENCRYPTION_REQUIRE);
 }
 
+/* Closes the peer layer of a member, so that the test can start it again. */
 static void end_peers(raft_id id)
 {
     peers_close(members[id].peers, on_peers_closed, &members[id]);
