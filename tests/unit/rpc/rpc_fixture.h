@@ -14,39 +14,42 @@
 
 #define ANSWERS_MAX 20000
 
-/* One request, and what came for it. */
+/* One stream. The first four fields are the request, and the others record the response. */
 struct answer {
     struct buf request;
-    size_t sent;
-    bool ends; /* the client half-closes behind request */
-    bool is_deferred;
+    size_t sent;      /* bytes of request that nghttp2 has taken */
+    bool ends;        /* the client half-closes behind request */
+    bool is_deferred; /* nghttp2 waits for more of request */
+    /* The headers :status, content-type, grpc-status, grpc-message and grpc-accept-encoding. */
     char status[8], type[40], grpc_status[8], text[200], encodings[20];
     struct buf data;
     size_t header_frames;
     bool is_closed;
-    uint32_t error;
+    uint32_t error; /* the HTTP/2 code with which the stream was closed */
 };
 
+/* Both ends of one connection. A test may set piece, now_ms and is_deaf. The fields after those
+ * record results. */
 struct client {
-    struct rpc *rpc;
+    struct rpc *rpc; /* the server's end, which is under test */
     nghttp2_session *session;
     struct answer *answers; /* by stream id / 2 */
-    size_t piece;           /* 0: whatever there is */
+    size_t piece;           /* bytes per call of rpc_receive; 0: all at once */
     int64_t now_ms;
-    bool is_deaf; /* it does not read */
-    bool is_gone_away;
+    bool is_deaf;      /* it does not read */
+    bool is_gone_away; /* it has received a GOAWAY */
     uint32_t goaway_error;
     enum err_code code; /* of rpc_receive */
-    size_t pings;
+    size_t pings;       /* that the server has sent */
 };
 
-/* What the methods saw. */
+/* What the server's methods have recorded since client_open. */
 static struct seen {
-    size_t begun, messages, half_closed, drained, ended, served;
-    struct buf last;
-    struct rpc_call *call;
+    size_t begun, messages, half_closed, drained, ended, served; /* numbers of callbacks */
+    struct buf last;                                             /* the last message */
+    struct rpc_call *call; /* the newest call, until it ends */
     size_t largest_unsent;
-    int64_t time_left;
+    int64_t time_left; /* this and token: of the newest call, when it began */
     char token[20];
 } seen;
 
@@ -67,7 +70,7 @@ static void on_begin(struct rpc_call *call)
 static void on_ended(struct rpc_call *call)
 {
     seen.ended++;
-    rpc_send(call, BYTES_LITERAL("dropped"), NULL);
+    rpc_send(call, BYTES_LITERAL("dropped"), NULL); /* output after the end must be ignored */
     rpc_finish(call, GRPC_OK, NULL);
     free(*rpc_user(call));
     if (seen.call == call)
@@ -114,7 +117,7 @@ static void on_refused(struct rpc_call *call, struct bytes message)
     rpc_finish(call, GRPC_NOT_FOUND, "100% \303\244\n");
 }
 
-/* Answers when it has a place. */
+/* Sends a large response, once rpc_enter has given the call one of the RPC_LARGE_MAX places. */
 static void on_turn(struct rpc_call *call)
 {
     static const uint8_t answer[100000];
@@ -242,6 +245,7 @@ static ssize_t client_on_read(nghttp2_session *session, int32_t stream_id, uint8
 
 /* ---- the client ---- */
 
+/* host may be NULL, for a server with the methods above. */
 static void client_open(struct client *client, const struct rpc_host *host)
 {
     nghttp2_session_callbacks *callbacks;
@@ -318,6 +322,7 @@ static nghttp2_nv header_of(const char *name, const char *value)
                         NGHTTP2_NV_FLAG_NONE};
 }
 
+/* Appends message with the prefix of gRPC: a byte for "not compressed", and the size. */
 static void append_message(struct buf *to, struct bytes message)
 {
     uint32_t size_be = htobe32((uint32_t)message.size);

@@ -5,6 +5,8 @@
 
 #define LIMIT ((size_t)4 * MIB)
 
+/* Plays a connection that has charged so many bytes. The flags record the callbacks of the
+ * budget. */
 struct holder {
     struct budget_share share;
     size_t charged;
@@ -67,7 +69,7 @@ static void test_slow_connection_makes_room(void **state)
     assert_false(budget_has_room(&waiting.share, BUDGET_SMALL + 1));
     assert_int_equal(budget_run(budget, 0), BUDGET_PATIENCE_MS);
     assert_false(slow.is_evicted);
-    fast.share.moved += MIB;
+    fast.share.moved += MIB; /* only fast makes progress */
     assert_int_equal(budget_run(budget, BUDGET_PATIENCE_MS), INT64_MAX);
     assert_true(slow.is_evicted && !fast.is_evicted && waiting.is_resumed);
     assert_true(budget_admit(&waiting.share, false));
@@ -102,7 +104,7 @@ static void test_calls_wait_for_the_budget(void **state)
     assert_int_equal(seen.drained, 1);
     rpc_send(seen.call, bytes_of(text, sizeof(text)), NULL);
     pump(&client);
-    assert_string_equal(answer_of(&client, id)->grpc_status, "14");
+    assert_string_equal(answer_of(&client, id)->grpc_status, "14"); /* UNAVAILABLE */
 
     budget_leave(&other.share);
     (void)budget_run(budget, 0);

@@ -1,4 +1,8 @@
-/* Calls of a client by nghttp2: unary and streams, their ends, and what is refused. */
+/* Calls of an nghttp2 client: unary calls and streams, their ends, and what is refused. The methods
+ * are those of rpc_fixture.h.
+ *
+ * Values of grpc-status: 0 OK, 5 NOT_FOUND, 7 PERMISSION_DENIED, 8 RESOURCE_EXHAUSTED, 12
+ * UNIMPLEMENTED, 13 INTERNAL, 16 UNAUTHENTICATED. */
 #include "tests/unit/rpc/rpc_fixture.h"
 
 #include <zlib.h>
@@ -15,7 +19,7 @@ static void test_unary(void **state)
         assert_string_equal(answer->grpc_status, "0");
         assert_string_equal(answer->text, "");
         assert_message(answer, BYTES_LITERAL("hello"));
-        assert_int_equal(answer->header_frames, 2);
+        assert_int_equal(answer->header_frames, 2); /* headers and trailers */
         assert_true(answer->is_closed);
         assert_int_equal(answer->error, NGHTTP2_NO_ERROR);
         assert_int_equal(seen.ended, i + 1);
@@ -50,6 +54,7 @@ static void test_stream(void **state)
     client_send(&client, id, BYTES_LITERAL(""), false);
     pump(&client);
     assert_int_equal(seen.messages, 2);
+    /* Each has a prefix of 5 bytes and a ">". */
     assert_int_equal(answer_of(&client, id)->data.size, 5 + 4 + 5 + 1);
     client_send(&client, id, BYTES_LITERAL("three"), false);
     pump(&client);
@@ -102,7 +107,7 @@ static void test_compression(void **state)
 
     int32_t id = client_begin(&client, "/t/Echo", NULL, NULL);
     client_send(&client, id, BYTES_LITERAL("x"), true);
-    answer_of(&client, id)->request.data[0] = 1;
+    answer_of(&client, id)->request.data[0] = 1; /* flagged as compressed, without an encoding */
     pump(&client);
     assert_string_equal(answer_of(&client, id)->grpc_status, "13");
     client_close(&client);
@@ -118,7 +123,7 @@ static struct answer *call_gzip(struct client *client, const char *path, size_t 
     assert_int_equal(deflate(&stream, Z_FINISH), Z_STREAM_END);
     int32_t id = client_begin(client, path, "grpc-encoding", "gzip");
     client_send(client, id, bytes_of(packed, stream.total_out - cut), true);
-    answer_of(client, id)->request.data[0] = 1;
+    answer_of(client, id)->request.data[0] = 1; /* the flag "compressed" */
     deflateEnd(&stream);
     free(plain);
     pump(client);
@@ -228,6 +233,8 @@ static void test_many_headers(void **state)
 static struct rpc_call *held;
 static bool refuses;
 
+/* The server's admit callback. It denies the call if refuses is set, and otherwise holds it until
+ * the test calls rpc_admit. */
 static bool hold(void *context, struct rpc_call *call, const struct rpc_method *method)
 {
     (void)context, (void)method;
@@ -245,7 +252,8 @@ static void leave(void *context, struct rpc_call *call)
     held = NULL;
 }
 
-/* What came meanwhile comes in its order, also the end; a message may be in pieces. */
+/* What arrives for a held call is delivered in order after its admission, including the end of the
+ * stream. The second round feeds the server 7 bytes at a time. */
 static void test_held(void **state)
 {
     static const struct rpc_host host = {.find = find_method, .admit = hold, .left = leave};

@@ -54,6 +54,7 @@ static const struct rpc_method *find(void *context, struct bytes path)
 
 /* ---- the client ---- */
 
+/* One call, and what the client has received for it. ended counts the callbacks. */
 struct heard {
     struct rpc_ask ask;
     struct buf got;
@@ -65,7 +66,7 @@ struct heard {
 struct joined {
     struct rpc *server;
     struct rpc_client *client;
-    size_t piece;
+    size_t piece; /* pump delivers at most so many bytes at once */
 };
 
 static void on_message(struct rpc_ask *ask, struct bytes message)

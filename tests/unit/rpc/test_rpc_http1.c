@@ -10,10 +10,10 @@
 
 static struct fixture {
     struct rpc *rpc;
-    struct buf seen; /* "METHOD path?query [authorization] body;" */
-    bool is_late;    /* the answer comes later, for token */
-    uint64_t token;
-    struct buf answers;
+    struct buf seen;    /* "METHOD path?query [authorization] body;" */
+    bool is_late;       /* set by the test: on_http does not respond */
+    uint64_t token;     /* of the last request */
+    struct buf answers; /* all bytes that the server has sent */
 } fixture;
 
 static void append(struct buf *to, const char *before, struct bytes text)
@@ -110,7 +110,7 @@ static void test_last_body(void **state)
     end();
 }
 
-/* The next request waits for the answer; an answer that nobody waits for is passed over. */
+/* The next request waits for the response. One with a wrong or used token is ignored. */
 static void test_late_answer(void **state)
 {
     (void)state;
@@ -146,6 +146,7 @@ static void refuse(const char *request, const char *status)
     send_pieces(request, 1000);
     assert_int_equal(fixture.seen.size, 0);
     assert_true(fixture.answers.size > 12);
+    /* After "HTTP/1.1 ". */
     assert_bytes_equal(bytes_of(fixture.answers.data + 9, 3), bytes_of_text(status));
     assert_true(rpc_is_over(fixture.rpc));
     end();

@@ -1,4 +1,8 @@
-/* Large messages, slow clients, deadlines, and clients that flood. */
+/* Large messages, slow clients, deadlines, and clients that flood. The methods are those of
+ * rpc_fixture.h.
+ *
+ * A message has a prefix of 5 bytes, and /t/Chat adds one byte to each. Values of grpc-status: 0
+ * OK, 4 DEADLINE_EXCEEDED, 8 RESOURCE_EXHAUSTED. */
 #include "tests/unit/rpc/rpc_fixture.h"
 
 static struct buf text_of(size_t size)
@@ -41,7 +45,7 @@ static void test_large_messages(void **state)
     buf_release(&text);
 }
 
-/* Whatever was left of the window by the messages before. */
+/* A large message gets through, however much of the window the earlier ones have left. */
 static void test_large_messages_of_a_stream(void **state)
 {
     (void)state;
@@ -80,7 +84,7 @@ static void test_too_large(void **state)
 
 /* ---- clients that do not read ---- */
 
-/* It gets no further requests through than its window has room for, and drained runs when it reads
+/* Flow control stops the requests of a client that does not read, and drained runs when it reads
  * again. */
 static void test_deaf_client(void **state)
 {
@@ -105,6 +109,7 @@ static void test_deaf_client(void **state)
     buf_release(&text);
 }
 
+/* While so much is unsent on a connection, a new call on it is refused. */
 static void test_unread_answers(void **state)
 {
     (void)state;
@@ -165,6 +170,7 @@ static void test_message_in_parts(void **state)
 
 /* ---- ends ---- */
 
+/* Returns the milliseconds that a call with this grpc-timeout has. INT64_MAX: it was ignored. */
 static int64_t left_of(const char *timeout)
 {
     struct client client;
@@ -296,7 +302,7 @@ static void test_large_answers_take_turns(void **state)
     pump(&client);
     assert_int_equal(seen.messages, ARRAY_COUNT(ids));
     assert_int_equal(seen.served, RPC_LARGE_MAX);
-    /* Who waits, and who has a place, may leave. */
+    /* Canceling a waiting call frees no place. Canceling one that is served admits the next. */
     assert_int_equal(nghttp2_submit_rst_stream(client.session, NGHTTP2_FLAG_NONE,
                                                ids[RPC_LARGE_MAX], NGHTTP2_CANCEL),
                      0);
@@ -384,7 +390,7 @@ static void test_floods(void **state)
     flood(0, NGHTTP2_DATA, 1, true);
 }
 
-/* Calls above the limit, of a client that has not heard of it. */
+/* The client ignores the server's limit of concurrent streams. request is as in flood. */
 static void test_too_many_calls(void **state)
 {
     (void)state;

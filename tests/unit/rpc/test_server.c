@@ -11,12 +11,13 @@
 #define CLIENTS 3
 #define ASKS 4
 
+/* Client i is host i + 2 of the simulated network, and the server is host 1. */
 static struct client {
     struct net *net;
     struct net_stream *stream; /* NULL: closed */
     struct rpc_client *rpc;    /* NULL: it says nothing */
     struct rpc_ask asks[ASKS];
-    size_t ended[ASKS], bytes;
+    size_t ended[ASKS], bytes; /* how often each call has ended; bytes received */
     enum grpc_status status[ASKS];
 } clients[CLIENTS];
 
@@ -24,7 +25,7 @@ static struct sim_net *sim;
 static struct rpc_server *server;
 static int64_t now_ns, alarm_ms;
 static bool wants_flush, is_closed;
-static size_t begun, ended;
+static size_t begun, ended;   /* calls, as the server counts them */
 static struct rpc_call *held; /* the last call of Hold */
 
 /* ---- the server ---- */
@@ -128,6 +129,7 @@ static void on_ask_ended(struct rpc_ask *ask, enum grpc_status status, struct by
             }
 }
 
+/* Begins call j of client i, and sends one message. */
 static void ask(size_t i, size_t j, const char *path, bool is_last)
 {
     clients[i].asks[j] = (struct rpc_ask){.message = on_message, .ended = on_ask_ended};
