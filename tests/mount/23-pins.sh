@@ -67,6 +67,7 @@ fails_with 'permission denied' plain ls
 fails_with 'permission denied' plain stat --cached=always sub
 cd /
 
+# A pin cannot have a name that could mean a revision or a time, nor a hidden one.
 for name in 99999999999999 2200-01-01 15m .hidden; do
     fails_with invalid mkdir "$mnt/d/.snapshot/$name"
 done
@@ -147,9 +148,11 @@ kill_hosts c
 cp -a "$work/tree" "$(at a)/t"
 mkdir "$(at a)/t/.snapshot/kept"
 rm -r "$(at a)"/t/*
+# The command fails because it cannot reach c, but the other two have scrubbed.
 ends 1 "$program" compact --data "$(at a)" --scrub --yes
 start c
 until_serves c "$(now_ms)"
+# A data folder has this file only after its store was replaced.
 [ -f "$(data_of c)/current" ] || wrong "c has received no store"
 pin=$(at c)/t/.snapshot/kept
 assert_pin "after a state transfer"

@@ -15,6 +15,7 @@ with open(sys.argv[1], sys.argv[2], 0) as file:
     print(s.st_atime_ns, s.st_mtime_ns, s.st_ctime_ns)' "$1" "$2" "${3-text}"
 }
 times_of() { stat -c "${2-%.9X %.9Y %.9Z}" "$1" | tr -d .; }
+# Writes a file on c. After the close, both c and a must show the times that the writer saw before it.
 keeps() { # NAME MODE [TEXT]
     shown=$(write "$(at c)/$1" "$2" "${3-text}")
     for host in c a; do is "the times on $host after $*" "$(times_of "$(at $host)/$1")" "$shown"; done

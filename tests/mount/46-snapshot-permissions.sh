@@ -1,5 +1,7 @@
 #!/bin/sh
 # A snapshot checks every folder from the root of the mount down, wherever .snapshot is entered.
+# A user needs permission both at the old revision and now. fs/special/past_access.h has all rules. Here, a file is
+# "open" if user 1000 may read it, and "closed" otherwise.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_command setpriv setfacl
@@ -26,6 +28,7 @@ check_imported() {
     is "the versions of an imported file" "$(versions edited)" "first second"
     is "those of a removed one" "$(versions sub/removed)" first
     echo third >import/private/key
+    # "first" existed only while its folder was closed. "second" was still the content when the folder was opened.
     is "those that were readable at some time" "$(versions private/key)" "second third"
 }
 
@@ -46,6 +49,7 @@ check_folders() {
     as 1000 mkdir -p moved/a/b
     chmod 700 closed_later
 
+    # These folders were closed at $old. It does not help that their paths are open now.
     for name in opened moved acl; do
         denied cat "$mnt/.snapshot/$old/top/$name/a/b/key"
         denied cat "$name/a/.snapshot/$old/b/key"
@@ -109,6 +113,19 @@ check_listed() {
 }
 
 # Closing a file or its folder also closes the other names that its content has had.
+# Each case has a word of its own as its content, and "readable" lists the words that the user finds in any old version.
+#
+#   secret-        its other names                                      is closed by
+#   sed            the temporary files of sed -i, and "sed" itself      chmod of its last name, "renamed"
+#   acl            the temporary files of sed -i                        an ACL that excludes the user
+#   vim            those, a backup and a swap file                      chown and chmod
+#   .hidden        a swap file                                          chmod
+#   aside          "previous", under which it was deleted               chmod of the next file at "aside"
+#   linked         its first link, which is removed                     chmod of its other link, "second"
+#   staged         staged/f, in a folder that stays open                chmod of the folder to which it was moved
+#   tree/f         the old name of its folder                           chmod of the renamed folder
+#   removed        the same, but it was deleted before the rename       the same
+#   open           the temporary files of sed -i                        nothing
 check_former_names() {
     mkdir "$mnt/former" "$mnt/former/staged" "$mnt/former/dir" "$mnt/former/tree"
     cd "$mnt/former"
@@ -129,18 +146,35 @@ check_former_names() {
     (umask 077 && echo private >tmp) && mv tmp private
     rm first
     readable() { as 1000 sh -c 'grep -rhos "^[a-z]*-[a-z./]*" .snapshot/*_r*/ .snapshot/@history' | sort -u | xargs; }
+    # The ten words of the table, and public-first.
     is "what is open" "$(readable | wc -w)" 11
     chmod 600 renamed aside second .hidden
     chown 1 vim && chmod 640 vim
     setfacl -m u:1000:- acl
     chmod 700 dir moved
     is "what stays open" "$(readable)" "public-first secret-open"
+    # The file was not written while it was closed, so its old versions open again.
     chmod 644 renamed
     is "what is opened again" "$(readable)" "public-first secret-open secret-sed"
     cd /
 }
 
-# A version stays closed to the users who had no access when the file was written.
+# If a file is closed, written and opened again, the write may have removed a secret. So its earlier versions stay closed
+# to the users who had lost access. As above, each case has a word. Those with "secret-" must stay closed:
+#
+#   sed, key       closed by chmod; key was put by a client, and had only the default mode
+#   acl            closed by an ACL
+#   owner          the user owned it with mode 600, and has lost it by chown. Only the owner after a change is exempt
+#   moved          closed while it had another name
+#   swap, typed    its swap file stays open, and is written while the file is closed
+#
+# Those with "public-" must be open again:
+#
+#   unwritten      it was not written while it was closed
+#   own            the same, and the user was its owner all the time
+#   narrowed       mode 604 never excluded the user
+#   mktemp, new    replaced by a private file. The mode with which a file arrives at a name is no change
+#   dir/f          only its folder was closed, and the rule does not apply to folders
 check_reopened() {
     mkdir "$mnt/reopened" "$mnt/reopened/dir"
     cd "$mnt/reopened"
@@ -153,20 +187,25 @@ check_reopened() {
     cp swap .swap.swp
     mv moved aside
     readable() { as 1000 sh -c 'grep -rhos "^[a-z]*-[a-z./]*" .snapshot/*_r*/ .snapshot/@history' | sort -u | xargs; }
+    # The six secret and five public words so far.
     is "what is open at first" "$(readable | wc -w)" 11
+    # Close the files.
     chmod 600 sed swap key aside unwritten
     chmod 700 dir
     chmod 000 own
     chmod 604 narrowed
     chown 1 owner
     setfacl -m u:1000:- acl
+    # Write most of them.
     echo secret-typed >>.swap.swp && rm .swap.swp
     mv aside moved
     sed -i 's/.*/clean/' sed swap key moved acl owner dir/f
     (umask 077 && echo public-new >tmp) && mv tmp mktemp && chown 1 mktemp
+    # Open all of them again.
     setfacl -b acl
     chmod 644 sed swap key moved acl owner own narrowed mktemp unwritten
     chmod 755 dir
+    # Root fills the caches of the kernel, which must not let the user in.
     ls -lR .snapshot/*_r*/ >/dev/null
     is "what is open again" "$(readable)" \
         "public-dir/f public-mktemp public-narrowed public-new public-own public-unwritten"

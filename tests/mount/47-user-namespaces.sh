@@ -8,6 +8,7 @@ need_command python3 setpriv unshare setfattr getfattr
 seed=${SEED:-1}
 count=1
 [ -z "$FULL" ] || count=10
+# An id map: the ids 0 to 999 of the container are 100000 to 100999 outside.
 container='0 100000 1000'
 
 # The source and build folders may be private.

@@ -34,7 +34,7 @@ for line in second third; do
     echo "$line" >>"$log_file"
     wait_for "$line"
 done
-# Who has waited at the end for a second follows a truncation.
+# A reader follows a truncation only if it has waited at the end of the file for a second.
 sleep 2
 cp "$log_file" "$log_file.1"
 : >"$log_file"

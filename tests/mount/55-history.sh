@@ -27,6 +27,7 @@ for limit in max_file_size rename_keys rename_bytes; do
     "$program" publish "$work/build" "$mnt/app" 2>&1 | grep -q "$limit" || wrong "$limit was not checked"
     concordfs del ".concordfs/config/$limit" >"$work/out"
 done
+# Each of the three settings was put and deleted. The publishes have made no revision.
 is "revisions of refused publishes, with those of the settings" "$(($(revision) - newest))" 6
 cp "$work/build/dump" "$mnt/many/dump"
 cmp "$work/build/dump" "$mnt/many/dump" || wrong "a file that was sent at its close differs"
@@ -63,6 +64,7 @@ round=0
 while [ "$round" -lt 12 ] && cp "$work/source" "$mnt/more$round" 2>"$work/err"; do
     round=$((round + 1))
 done
+# The quota of 1 MiB holds ten files of 100 kB.
 is "files that fit beside the first two" "$round" 8
 grep -qi "no space left" "$work/err" || wrong "the refusal: $(cat "$work/err")"
 

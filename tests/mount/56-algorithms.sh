@@ -6,6 +6,8 @@
 # shellcheck source=tests/mount/client.sh
 . "$(dirname "$0")/client.sh"
 need_command openssl
+# Three configurations of OpenSSL: some.cnf loads withhold.c, which offers all algorithms but $WITHHOLD; none.cnf offers
+# none; and strong.cnf sets a security level for which Ed25519 is too weak.
 module=$(compiled withhold.so)
 printf '%s\n' 'openssl_conf = init' '[init]' 'providers = providers' '[providers]' 'withhold = withhold' '[withhold]' \
     "module = $module" 'activate = 1' >"$work/some.cnf"
@@ -26,6 +28,7 @@ without() { # ALGORITHM ARGUMENT..
     # shellcheck disable=SC2086
     env $variables ASAN_OPTIONS=detect_leaks=0 timeout 60 "$program" "$@"
 }
+# The command must fail without ALGORITHM, and name what it misses.
 lacks() { # ALGORITHM ARGUMENT..
     case $1 in
     all) named=SHA256 ;;
@@ -83,6 +86,7 @@ for command in "user add root:pw" "user grant-role root root" "auth enable"; do
 done
 ends 0 "$program" put --endpoints 127.0.0.1:2379 --user root:pw /key 1
 stop_mount
+# When the module is preloaded, it replaces crypt_r by one that always fails, like a crypt(3) without bcrypt.
 MOUNT_ENV="LD_PRELOAD=$module ASAN_OPTIONS=verify_asan_link_order=0"
 start_source --listen-client 127.0.0.1:2379
 refused "has no bcrypt" get --endpoints 127.0.0.1:2379 --user root:pw /key

@@ -5,6 +5,7 @@
 
 # The helper leaves its clients to its exit.
 limits() { ASAN_OPTIONS=detect_leaks=0 "$(compiled limits)" "$@" >"$work/limits" 2>&1 || wrong "$*: $(cat "$work/limits")"; }
+# Runs limits.c, whose output must match the pattern WANTED.
 gives() { # WANTED WHAT..: "limits WHAT.." ends with that word, or these
     wanted=$1
     shift
@@ -50,6 +51,7 @@ ends 0 concordfs put /put - <whole
 ends 1 concordfs put /put - <"$work/large"
 grep -q '1048577.*max_file_size.*1048576' "$work/err" || wrong "a value that is too large: $(cat "$work/err")"
 ends 0 concordfs del .concordfs/config/max_file_size
+# A request can have 1.5 MiB, or 1572864 bytes. The first value is 100 KiB below that, and the second one byte above.
 letters 1470464 >"$work/largest"
 ends 0 concordfs put /put - <"$work/largest"
 letters 1572865 >"$work/largest"
@@ -63,10 +65,12 @@ setfattr -n user.large -v "$(letters 65000)" attributes
 fails_with 'no space' setfattr -n user.more -v "$(letters 1000)" attributes
 setfattr -x user.large attributes
 if [ -n "$FULL" ]; then # each call saves all attributes again
+    # Each name takes 11 bytes of a list that can have 65536.
     gives 'no space' xattr "$mnt/attributes" 5957
     is 'attributes without a value' "$(tail -n 1 "$work/limits")" '5957 listed'
 fi
 
+# Each pair is SET:STORED. Times are 64-bit nanoseconds, which reach from 1677 to 2262.
 for year in 1500:1677 2261:2261 2300:2262; do
     touch -d "${year%:*}-06-01" attributes
     is "a time in ${year%:*}" "$(date -r attributes +%Y)" "${year#*:}"
@@ -81,11 +85,13 @@ rm -r txn
 
 gives '^ok' request "$data" 1572864
 gives 'the request has .*1572864' request "$data" 1600000
+# One rename can move 20,000 keys. Beyond that it fails with EXDEV, upon which mv would copy.
 gives '^ok' fill "$data" 20001
 gives 'cross-device' rename "$mnt/many" "$mnt/moved"
 ends 0 concordfs del /many/0020000
 gives '^ok' rename "$mnt/many" "$mnt/moved"
 gives '^ok' rename "$mnt/moved" "$mnt/many"
+# One request can delete 100,000 keys. The last argument of "delete" is the first key that stays.
 gives '^ok' fill "$data" 100002
 gives '100000' delete "$data" /many/0100001
 is 'keys after a refused delete' "$(concordfs get --prefix /many/ --count-only)" 100002

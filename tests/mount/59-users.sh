@@ -30,7 +30,9 @@ is "a new file" "$(attributes new)" "0 644"
 chmod 640 "$mnt/secret"
 is "a key with a mode of its own" "$(attributes secret)" "0 640"
 
-# Keys: /x, which nobody but root may.
+# Each word is METHOD or METHOD=REQUEST, with the protobuf message in hexadecimal (asks.c). $x is field 1 with the key /x,
+# which only root may access. Field 1 is the number 1 in 0801, the number 60 in 083c, and "root" in 0a04726f6f74.
+# An ordinary user is denied the requests of $keys and $admin. Those of $users need only a login.
 x=0a022f78
 keys="etcdserverpb.KV/Range=$x etcdserverpb.KV/RangeStream=$x etcdserverpb.KV/Put=${x}120176 etcdserverpb.KV/DeleteRange=$x
  etcdserverpb.KV/Txn=12060a04$x etcdserverpb.KV/Compact=0801 v3lockpb.Lock/Lock=$x v3lockpb.Lock/Unlock=$x
@@ -49,7 +51,8 @@ users="etcdserverpb.Cluster/MemberList etcdserverpb.Maintenance/Status etcdserve
  etcdserverpb.Lease/LeaseKeepAlive=0801 etcdserverpb.Lease/LeaseRevoke=0801"
 watch=etcdserverpb.Watch/Watch=0a04$x
 
-# All lines are METHOD TEXT, one for each method.
+# Calls each METHOD, and checks that its result matches TEXT. That begins with the gRPC status: 0 is OK, 3 INVALID_ARGUMENT,
+# 7 PERMISSION_DENIED and 16 UNAUTHENTICATED.
 all_say() { # TEXT TOKEN METHOD..
     text=$1
     shift
@@ -69,7 +72,7 @@ all_say ".*rpc error: code = InvalidArgument desc = etcdserver: user name is emp
 all_say ".*rpc error: code = Unauthenticated desc = etcdserver: invalid auth token" nonsense "$watch"
 all_say ".*rpc error: code = PermissionDenied desc = etcdserver: permission denied" u:pw "$watch"
 
-# What a user may, and root.
+# The permissions of a user, and of root.
 is "a put with the right to it" "$(ctl --user u:pw put /app/a 1)" OK
 is "a range with the right to it" "$(ctl --user u:pw get /app/ --prefix | xargs)" "/app/a 1"
 fails_with "permission denied" ctl --user u:pw get / --prefix
@@ -102,7 +105,7 @@ ends 0 ctl --user root:pw user grant-role u r
 ends 0 ctl --user root:pw user grant-role certified r
 stop_mount
 
-# A certificate names its user; a token counts more. Signed tokens work as others do, also after a restart.
+# A certificate names its user; a token takes precedence. Signed tokens work as others do, also after a restart.
 if optional openssl; then
     (
         cd "$work"

@@ -92,6 +92,8 @@ say "a salvage names each file that differs"
 sums() { (cd "$1" && xargs cksum <"$work/files" 2>/dev/null | sort); }
 (cd "$mnt" && find tree -type f) >"$work/files"
 sums "$mnt" >"$work/sums"
+# Mounts the damaged backup. Each file that is wrong must be named as not verified, and at most NAMED_MAX may be named;
+# 999 allows all.
 salvage() { # WHAT NAMED_MAX
     ends 0 "$program" snapshot mount --salvage "$backup" "$old"
     sed -n 's,^not verified: /,,p' "$work/err" >"$work/named"
@@ -105,6 +107,8 @@ salvage() { # WHAT NAMED_MAX
 }
 damage_at() { cp "$work/whole" "$backup" && printf damaged | dd of="$backup" bs=1 seek="$1" conv=notrunc status=none; }
 offset_of() { grep -aboP "$1" "$work/whole" | head -n 1 | cut -d : -f 1; }
+# The backup is mostly the content of tree/large, so this offset is in one of its chunks. The other places are found by
+# the key of a row (mvcc/FORMAT).
 damage_at 1500000 && salvage "a chunk" 1
 damage_at $(($(offset_of k/tree/many/150) - 8)) && salvage "the sizes of a row" 60
 damage_at $(($(offset_of 'd/tree/many/\x00\x00150') + 15)) && salvage "a name" 60

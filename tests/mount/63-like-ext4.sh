@@ -16,6 +16,8 @@ fi
 start_mount -o allow_other
 python3 "$table" "$mnt" >"$work/ours"
 
+# Each line is a row of operations.py: the user, and the statements. In rename2, 4 is RENAME_WHITEOUT. In allocate, 8 is
+# FALLOC_FL_COLLAPSE_RANGE and 1 FALLOC_FL_KEEP_SIZE.
 cat >"$work/known" <<'END'
 0 rename2('file', 'second', 4)
 0 close(open('empty', O_TMPFILE + O_RDWR))

@@ -9,6 +9,7 @@ chmod 755 "$work"
 count=2 # of packages, and of commits
 [ -z "$FULL" ] || count=10
 
+# Each run_NAME works in the mounts $a, $b and $c and in the local folder $local. Any command that fails is a failure.
 run_dpkg() {
     mkdir -p "$a/root/var/lib/dpkg/updates" "$a/root/var/lib/dpkg/info"
     touch "$a/root/var/lib/dpkg/status"
@@ -75,6 +76,7 @@ run_copies() {
     rsync -aHAXc "$local/tree/" "$b/copied"
     cp -al "$b/copied" "$b/tuesday"
     rm -r "$c/copied"
+    # The large file has two names in each of monday and tuesday.
     [ "$(cat "$a/monday/key" "$a/tuesday/key" | xargs) $(stat -c %h "$a/monday/large")" = "key new 4" ]
 
     # An ACL counts on the other hosts at once, and in snapshots.

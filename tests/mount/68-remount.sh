@@ -72,6 +72,7 @@ writes 5
 umount "$work/bind"
 
 say "a remount that bypasses the daemon is reported when it stops events"
+# A watch for IN_CREATE (0x100). "mount -i" then changes the flags without calling mount.concordfs.
 python3 -c 'import ctypes, sys, time
 libc = ctypes.CDLL(None)
 libc.inotify_add_watch(libc.inotify_init(), sys.argv[1].encode(), 0x100)

@@ -32,6 +32,8 @@ serves_around_bad_sectors() {
     silent "a save" cp "$work/1" "$mnt/new"
 }
 
+# Finds the page of the file STORED that has the middle of CONTENT, and flips a bit in each copy of that page in the
+# image.
 damage() { # STORED CONTENT
     python3 -c "
 import mmap, sys

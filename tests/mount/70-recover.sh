@@ -23,6 +23,7 @@ cut_power() {
     mv "$work/cut" "$work/image"
     mount -o loop "$work/image" "$work/disk"
 }
+# Makes a the only member, and lets b join again. The arguments are a command that runs before a starts.
 recover() {
     ends 0 "$program" recover --yes --data "$(data_of a)"
     "$@"

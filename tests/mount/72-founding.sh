@@ -72,6 +72,8 @@ done
 
 # A member's folder loses files. Nothing clears it, and it works again when they are back.
 lost=$work/lost
+# No command may found a cluster in $lost, and each names what it has found there. 78 is SUPERVISOR_PERMANENT, which
+# tells systemd not to restart the member.
 keeps_its_data() { # WHAT-IS-FOUND
     is_refused "no file .identity. but holds $1.*put the file back" "$lost"
     is_refused "$1" "$lost" --listen 127.0.0.1:1 --join 127.0.0.1:2
@@ -86,6 +88,7 @@ has_its_data() {
 ends 0 "$program" mount --data "$lost" "$mnt"
 echo precious >"$mnt/file"
 ends 0 "$program" umount "$mnt"
+# The file "restoring" marks a restore that has not finished. Beside an identity, it is only a leftover.
 touch "$lost/restoring"
 has_its_data
 [ ! -e "$lost/restoring" ] || wrong "a start leaves the mark of a finished restore"

@@ -39,6 +39,7 @@ names=$(grep -oE '\b(etcd|concordfs|grpc|process)_[a-z_]+' "$SRCDIR/contrib/moni
 for name in $names; do
     grep -q "^${name}[ {]" "$work/metrics" || wrong "an alert uses $name, which is not exported"
 done
+# Each of the two has two peers.
 is "connections of a and b" "$(total etcd_network_active_peers)" 4
 is "a complete history" "$(total concordfs_history_cut_short)" 0
 

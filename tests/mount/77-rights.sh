@@ -5,8 +5,11 @@
 need_command python3
 need_command setpriv
 
+# Prints the size of each stored version of a file, oldest first.
 sizes() { stat -c %s "$mnt/.snapshot/@history/$1"/* | xargs; }
 
+# A rewrite is discarded if its writer dies of KILL or SEGV, and saved after TERM. The writer has 2,000 groups, which
+# make its /proc/PID/status very long.
 check_signals() { # PREFIX
     for signal in KILL SEGV TERM; do
         file=$mnt/$1$signal
@@ -18,6 +21,7 @@ check_signals() { # PREFIX
     is "$1: files after KILL, SEGV and TERM" "$(cat "$mnt/$1KILL" "$mnt/$1SEGV" "$mnt/$1TERM" | xargs)" "old old half"
 }
 
+# A child that outlives its shell still has the file open. Later commands must see the new content all the same.
 check_leftovers() { # FILE
     echo old >"$mnt/$1"
     # With a pipe as its output, the access modes do not show that the shell has closed the file.
@@ -38,6 +42,7 @@ echo old >"$mnt/jobs"
 bash -c 'mkfifo "$1"; { echo a; { read -r <"$1"; echo b; } &
     for _ in $(seq 520); do sleep 600 >/dev/null & idle+=" $!"; done; } >"$0"
     kill $idle; wait $idle; echo >"$1"; wait' "$mnt/jobs" "$work/fifo" 2>"$work/err"
+# "old", and then both lines in one version.
 is "the versions beside many children" "$(sizes jobs)" "4 4"
 fails_with 'unhealthy: .*/proc is not mounted' \
     unshare -m sh -c 'mount -t tmpfs none /proc && exec "$0" health "$1"' "$program" "$mnt"
@@ -67,10 +72,13 @@ is "its undo" "$(cat "$mnt/conf" "$mnt/conf.other" | xargs)" "a b c other"
 # More versions than one page of a listing has. The chmod shifts the pairs of revisions against the pages.
 for number in $(seq 70); do echo "$number" >"$mnt/count"; done 2>"$work/err"
 chmod 600 "$mnt/count"
+# 70 saves and the chmod.
 is "the versions of echo" "$(sizes count | wc -w)" 71
 for unit in --revisions --commands; do
     is "the entries of log $unit" "$("$program" log $unit "$mnt/count" | grep -c '^revision')" 71
 done
+# Without CAP_SYS_PTRACE, this echo makes two revisions: a save that marks the file as unfinished, and the removal of
+# that mark (fs/open/mark.h). An undo must take both back, whichever is named.
 for named in none first second; do
     first=$(($(revision) + 1))
     echo wrong 2>"$work/err" >"$mnt/count"
@@ -86,6 +94,7 @@ echo linked 2>"$work/err" >"$mnt/count"
 is "the versions of a hard link" "$(cat "$mnt/link") $(sizes link)" "linked 6 7"
 printf 'a\nb\nc\n' >"$mnt/conf"
 
+# During a rewrite, only the writer sees the new size.
 is "the sizes of a reader, of the name and of the writer" "$(python3 -c 'import os, sys
 reader = os.open(sys.argv[1], os.O_RDONLY)
 with open(sys.argv[1], "wb", buffering=0) as writer:
@@ -94,6 +103,7 @@ with open(sys.argv[1], "wb", buffering=0) as writer:
     os.close(reader)
     print(os.stat(sys.argv[1]).st_size, os.fstat(writer.fileno()).st_size)' "$mnt/conf")" "6 6 3"
 
+# 8 is IN_CLOSE_WRITE.
 silent "a watcher that the daemon cannot read gets an event" python3 -c 'import ctypes, select, subprocess, sys
 libc = ctypes.CDLL(None)
 events = libc.inotify_init()

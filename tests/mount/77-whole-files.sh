@@ -89,6 +89,7 @@ until_true "the mount serves" grep -q serving "$log"
 file=/proc/$daemon/root$mnt/old
 exec 3<"$file"
 start_writer "$file"
+# The name still shows the old version, "whole" and a newline.
 is "size and content during an invisible rewrite" "$(stat -c %s "$file") $(cat "$file")" "6 whole"
 end_writer
 is "the size after it" "$(stat -c %s "$file")" 13

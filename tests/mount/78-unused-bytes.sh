@@ -18,6 +18,8 @@ except OSError as error:
     print(errno.errorcode[error.errno])
 END
 }
+# Holes consist of whole blocks of 4096 bytes. The offsets are the bounds of the blocks that the three writes below
+# touch.
 assert_holes() {
     is "the data of $1" "$(ranges "$1")" "0 4096 4997120 5001216 8388608 8396800 ENXIO"
     [ "$(du -k "$1" | cut -f 1)" -le 16 ] || wrong "du counts the holes of $1: $(du -k "$1")"

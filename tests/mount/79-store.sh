@@ -45,6 +45,7 @@ writer_c=$!
 exec 7>"$work/to-b" 8>"$work/to-c"
 cat "$work/part" >&7
 cat "$work/part" >&8
+# Each has written 2 MiB, which are 8 chunks.
 until_true "both hosts upload" has_pieces 16
 is "the leases that a client sees" "$(on a lease list)" "found 0 leases"
 kill_hosts c

@@ -17,6 +17,7 @@ for round in $(seq "$rounds"); do
     large write 2>"$work/writer" &
     writer=$!
     while [ "$(wc -l <"$work/ledger")" -lt $((lines + 2)) ] && kill -0 "$writer"; do sleep 0.05; done
+    # The pause differs between rounds, but is the same in each run.
     sleep "$(echo "$round" | cksum | awk -v most="$longest_ms" '{ print $1 % most / 1000 }')"
     kill -0 "$writer" || die "round $round: the writer has failed: $(cat "$work/writer")"
     kill_mount

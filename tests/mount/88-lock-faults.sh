@@ -19,6 +19,7 @@ for host in a b c d e; do
     python3 "$SRCDIR/tests/mount/locker.py" until "$FLEET/$host/counter" "$work" "$host" >"$work/$host.turns" &
     lockers="$lockers $!"
 done
+# A turn is one locked increment of the counter. HOSTS is a pattern for the names of hosts.
 # shellcheck disable=SC2086 # a pattern
 turns() { cat "$work"/$1.turns | wc -l; }
 has_turns() { [ "$(turns "$1")" -ge "$2" ]; }

@@ -32,6 +32,7 @@ for change in "touch $web/new" "rm $web/file" "mkdir $web/new" "chmod 600 $web/f
     # shellcheck disable=SC2086
     fails_with "Read-only" $change
 done
+# A lock on a client mount excludes programs on that mount, but not those on a member.
 ends 1 flock "$web/file" flock -n "$web/file" true
 ends 0 flock "$web/file" flock -n "$app/file" true
 for command in undo "rollout status" "rollout abort" "rollout set"; do

@@ -13,7 +13,9 @@ has_failed() { ! concordfs wait --timeout "${WAIT_S}s" >"$work/out" 2>&1 && grep
 shows() { [ "$(cat "$web/$1")" = "$2" ]; }
 runs() { wc -l <"$work/$1"; }
 
-# The commands read the mount point. They wait while the file NAME.waits exists.
+# One script serves as all three commands; its argument NAME is check, reload or probe. Each run appends what it sees in the
+# mount point to $work/NAME, and then waits while NAME.waits exists. The check fails if the candidate's conf contains "bad",
+# and the probe if $work/down exists. The options for them are kept in "$@".
 cat >"$work/command" <<'END'
 echo "$(cat "$web/conf") $(ls "$web/local") $(cat "$work/bound/conf")" >>"$work/$1"
 while [ -e "$work/$1.waits" ]; do sleep 0.02; done
@@ -128,6 +130,7 @@ applied
 touch "$app/tree/end"
 for name in stepped streamed; do until_true "the watcher ends" grep -q 'CREATE end' "$work/$name"; done
 is "the events of a step" "$(sort -u "$work/stepped")" "$(sort -u "$work/streamed")"
+# Deleted: gone, gone/deep, gone/deep/file and removed. Created: new, kept/new and end. The folder new has no watch.
 is "the number of names that came or went" "$(grep -c -e CREATE -e DELETE "$work/stepped")" 7
 id=$(field "$plain" host)
 ends 0 "$program" umount "$plain"
@@ -228,6 +231,7 @@ same "$app" "$web"
 exec 3<"$web/conf"
 ends 1 "$program" umount "$web" 3<&-
 says "is in use"
+# sleep inherits descriptor 3, and so uses the mount for a moment longer.
 sleep 0.2 &
 exec 3<&-
 ends 0 "$program" umount "$web"

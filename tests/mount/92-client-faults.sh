@@ -16,6 +16,8 @@ write_pairs() {
         printf '\nput /app/a %s\nput /app/b %s\n\n\n' "$i" "$i" | concordfs txn >/dev/null
     done
 }
+# Round 1 only kills the client mount. Rounds 2 and 3 also drop data that it has not flushed (tests/lossy). It then
+# starts without a network, and must show one whole revision that is no older than its last durable one.
 lossy=$work/lossy
 mkdir "$lossy"
 for round in 1 2 3; do
@@ -64,6 +66,7 @@ ip link set lo up
 caught_up "$web"
 has_one_copy() { [ "$(find "$own" -name 'copy-*' | wc -l)" = 1 ]; }
 until_true "the old copy is removed" has_one_copy
+# The first copy, and the one after the compaction.
 is "seeds" "$(grep -c 'fetched a new copy' "$own/log")" 2
 same "$app" "$web"
 silent "a large file that is open" cmp "$work/large" - <&3

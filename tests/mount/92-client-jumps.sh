@@ -8,6 +8,7 @@ plain=$work/plain checked=$work/checked
 export work
 start_source
 rollout() { ends 0 "$program" rollout "$@" "$app"; }
+# The step is a group that has no hosts, so all hosts stay at the confirmed files until a promote or abort.
 hold() { rollout set --steps nobody --bake 0; }
 applied() { ends 0 concordfs wait --timeout "${WAIT_S}s"; }
 seeds() { grep -c 'a new copy at revision' "$(field "$1" data)/log"; }

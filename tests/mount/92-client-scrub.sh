@@ -19,6 +19,8 @@ join() {
     shift
     mount_client "$work/$name" --join "$invitation" --data "$work/$name.data" --name "$name" "$@"
 }
+# leak stores a secret in a small file and in the middle of a large one. remove deletes the first, and overwrites the secret
+# in the second.
 leak() {
     secret=$1
     echo "$secret" >"$app/small"

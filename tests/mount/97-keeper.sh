@@ -1,5 +1,7 @@
 #!/bin/sh
 # The keeper: what a crash costs, how a kept mount ends, and what happens when a restart fails.
+# fs/restart/lost.h lists what a crash loses, and the errors that programs get for it. $daemon is the keeper, if there is
+# one; the process id of the real daemon is in $data/lock.
 # shellcheck disable=SC2016,SC2317
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -41,6 +43,8 @@ say "open files survive, but unsaved data gives errors and is not saved"
 mkdir "$mnt/stage"
 : >"$mnt/stage/temporary"
 for name in read unsaved removed renamed; do echo "$name" >"$mnt/$name"; done
+# At the crash, 4 and 7 have unsaved data, because their writer is still alive. 8 reads a deleted file whose data was
+# never saved. These three are lost. 3, 5 and 6 have nothing unsaved, and must still work.
 exec 3<"$mnt/read" 4>"$mnt/unsaved" 5<"$mnt/removed" 6>>"$mnt/renamed" 7>"$mnt/stage/temporary"
 python3 -c 'import os, signal, sys
 os.write(4, b"half"); os.write(7, b"half"); open(sys.argv[1], "w"); signal.pause()' "$work/written" &
@@ -65,12 +69,15 @@ kill "$writer"
 exec 3<&- 4>&- 5<&- 6>&- 7>&-
 is "the file whose rewrite was lost" "$(cat "$mnt/unsaved")" "unsaved"
 is "a renamed file that is open for appending" "$(xargs <"$mnt/new-name")" "renamed more"
+# A file that has lost data may be incomplete. Neither it nor its folder can be renamed until it is rewritten; an append
+# does not count.
 fails_with "Input/output error" mv "$mnt/stage" "$mnt/live"
 echo tail >>"$mnt/stage/temporary"
 fails_with "Input/output error" mv "$mnt/stage/temporary" "$mnt/file"
 echo whole >"$mnt/stage/temporary"
 silent "a rename after a rewrite" mv "$mnt/stage" "$mnt/live"
 logged 'unsaved changes of "/unsaved" may be lost'
+# A crash leaves a conflict without content, whose size is "-", for each such file.
 lost_files() { concordfs conflicts | awk -F '\t' '$2 == "-" && $4 ~ /crashed/ { print $3 }' | sort | xargs; }
 is "the conflicts of a crash" "$(lost_files)" "/stage/temporary /unsaved"
 lost=$(cd "$mnt/.fs/conflicts" && echo *-unsaved)
@@ -120,7 +127,9 @@ os.kill(int(sys.argv[2]), signal.SIGKILL)' "$mnt" "$(cat "$data/lock")"
 echo footer >>"$mnt/fresh"
 echo footer >>"$mnt/log"
 crash
+# "scratch" was deleted, so it has no conflict. That of the file with two links may have either name.
 is "the conflicts of all kinds of writes" "$(lost_files | sed 's/linked/link/')" "/fresh /link /live/temporary /log /next/b"
+# The Python call is a rename with RENAME_EXCHANGE (2), which has the incomplete file as its target. -100 is AT_FDCWD.
 for name in fresh next link log; do
     fails_with "Input/output error" mv "$mnt/$name" "$mnt/$name.done"
     fails_with "Input/output error" python3 -c 'import ctypes, os, sys
@@ -135,6 +144,7 @@ done
 say "only a rewrite makes a file whole again, also for a slow writer"
 mkdir "$mnt/before"
 : >"$mnt/before/moved"
+# In the long form, the writer keeps its lost files open for 62 s, which is longer than LOST_NAME_MS.
 python3 -c 'import os, signal, sys, time
 os.chdir(sys.argv[1])
 files = [os.open(name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC) for name in ("before/moved", "touched")]
@@ -152,6 +162,8 @@ done
 
 say "the close of a child saves the file if the parent has closed it"
 echo old >"$mnt/handed"
+# The close by echo must not save, because the forked child still has the file. The close by that child must have saved
+# when it returns, because the daemon is killed next.
 is "the file before and after that close" "$(python3 -c 'import os, signal, subprocess, sys
 daemon, (reader, writer) = int(sys.argv[2]), os.pipe()
 file = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
@@ -290,6 +302,8 @@ fi
 
 say "the daemon is killed while its notifier waits for a request"
 stop_mount
+# stall.c holds back the invalidation for the deleted key ("note"), and then the response to a mkdir in the same folder.
+# When the invalidation is released, it waits in the kernel (state D) for that mkdir.
 STALL=$work/stall
 MOUNT_ENV="STALL=$STALL LD_PRELOAD=$BUILDDIR/tests/mount/stall.so ASAN_OPTIONS=verify_asan_link_order=0" start_kept
 echo 1 >"$mnt/sound/known"
@@ -304,6 +318,7 @@ rm "$STALL.notes"
 until_true "the notifier waits" sh -c 'grep -q "^State:.D" /proc/$0/task/*/status' "$(cat "$data/lock")"
 crash
 rm "$STALL.answers"
+# The mkdir was committed, but its response was lost. So it times out, although the folder exists.
 ! wait "$maker" || wrong "mkdir has succeeded without a response"
 grep -q "timed out" "$work/made" || wrong "mkdir: $(cat "$work/made")"
 is "the folder" "$(cd "$mnt/sound" && echo *)" "name new"

@@ -80,6 +80,8 @@ umount "$work/bound"
 
 if [ -z "${IS_OLD_KERNEL-}" ]; then
     say "a request that the daemon has only just read"
+    # older.c kills the daemon when it has read this name. That is the fourth crash of this mount, and the next daemon
+    # must still respond.
     fails_with "No such file" stat "$mnt/killed-after-this-read"
     is "the restarts" "$(field "$mnt" restarts)" 4
 fi

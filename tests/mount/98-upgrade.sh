@@ -26,6 +26,7 @@ upgrade_in_use() {
     is "the process and the upgrades" "$(cat "$data/lock") $(field upgrades)" "$before 1"
     runs_next "$before" || wrong "the daemon runs the old program"
     until_true "the keeper runs the new program" runs_next "$daemon"
+    # The second word is empty, because the other program still waits for the lock.
     is "the open file, and the lock" "$(cat <&3) $(cat "$work/locked")" "1 "
     exec 3<&- 4<&-
     echo 2 >"$mnt/file"
@@ -99,6 +100,7 @@ fails_with "the program is on the mount" "$mnt/program" upgrade "$mnt"
 say "commands take turns"
 for _ in 1 2 3; do "$program" upgrade "$mnt" >/dev/null & echo $!; done >"$work/commands"
 while read -r command; do wait "$command" || wrong "one of three upgrades"; done <"$work/commands"
+# These three, and the two that have succeeded since this mount was started.
 is "the upgrades" "$(field upgrades)" 5
 
 say "the new program sees that it could not start"
@@ -129,6 +131,7 @@ if optional openssl; then
 fi
 
 say "SIGTERM during an upgrade unmounts"
+# The delays aim at different moments of the upgrade.
 for delay in 0.01 0.015 0.02 0.025 0.03 0.04; do
     for restart in on off; do
         start_mount -o "restart=$restart"

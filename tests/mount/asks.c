@@ -7,7 +7,7 @@
 #include "proto/base/wire.h"
 #include "tests/mount/asking.h"
 
-/* The printable part of a message, from the first of its longer words on. */
+/* Prints the texts in a protobuf message: each run of at least 12 printable bytes. */
 static void answer_print(struct bytes message)
 {
     for (size_t i = 0, start = 0; i <= message.size; i++) {

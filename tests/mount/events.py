@@ -17,6 +17,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+# A *replay* is how the daemon causes an event for a change that the kernel has not seen
+# (fs/kernel/README.md). Each situation begins in a new folder with the file conf.
 WORDS = {0x2: "modify", 0x4: "attrib", 0x8: "close_write", 0x40: "moved_from", 0x80: "moved_to",
          0x100: "create", 0x200: "delete", 0x400: "delete_self"}
 HEAD = struct.Struct("iIII")
@@ -72,7 +74,7 @@ class Watch:
 
 
 def settle() -> None:
-    """A command returns after all earlier events."""
+    """Waits until the events of all earlier changes are delivered, which a put waits for too."""
     sh(f"{sys.argv[2]} put --data {MOUNT} /settle 1")
 
 
@@ -96,6 +98,8 @@ def rewriting(name: str) -> Iterator[None]:
 
 
 def check_reload(name: str, look: Callable[[], object], old: object) -> None:
+    """A service that calls look during a rewrite gets the result old. So it must get events again
+    when the file is saved, or it would never load the new content."""
     folder, file = Watch(os.path.dirname(name)), Watch(name)
     with rewriting(name):
         expect("during the rewrite", look(), old)
@@ -202,7 +206,8 @@ def elsewhere(command: str) -> None:
 
 @contextmanager
 def backlog() -> Iterator[None]:
-    """Replays wait behind a search for watchers."""
+    """Delays all replays until the block ends. A change in an unwatched folder makes the daemon
+    search for watchers, stall.c holds that search, and later replays wait behind it."""
     hold, held = Path(sys.argv[4] + ".searches"), Path(sys.argv[4] + ".search")
     elsewhere("mkdir -p ../unwatched")
     os.stat("../unwatched")
@@ -247,6 +252,8 @@ def late_rename_spares_next_file() -> None:
 
 
 def check_mount_stays(command: str, event: str) -> None:
+    """Mounts on new/below before the change that made this folder is replayed. The replay must
+    cause event, and must not remove that mount."""
     watch = Watch(".")
     with backlog():
         elsewhere(f"{command}; mkdir end")
@@ -291,6 +298,7 @@ def unexposed_tree_costs_nothing() -> None:
     sh("for i in $(seq 60); do echo >tree/$i; done; mkdir end", source())
     watch.take_until("create end")
     requests = count_requests() - before
+    # Fewer than one for each of the 60 files, so they were not replayed.
     assert requests < 60, f"{requests} requests"
 
 

@@ -25,7 +25,9 @@ def read(name: str) -> bytearray:
 
 
 def rewrite(name: str) -> None:
+    # From 1 MiB to the maximum, evenly on a logarithmic scale. One in six has the maximum.
     size = int(MIB * int(sys.argv[4]) ** min(1, 1.2 * chance.random()))
+    # The period is MIB + 1, so that no two chunks are equal.
     content = (chance.randbytes(MIB + 1) * (size // MIB + 1))[:size]
     note("begun", name, content)
     with open(f"{folder}/{name}", "wb") as file:
@@ -56,6 +58,7 @@ def write() -> None:
 
 
 def check(name: str) -> None:
+    # States are SIZE:CRC, and the file begins empty.
     allowed = ["0:0"]
     with open(ledger) as file:
         for word, of, state in map(str.split, file):

@@ -27,8 +27,9 @@
 
 #include "tests/fill.h"
 
-/* Tells how step number step of count ended; text: why it failed, NULL: errno says it. Returns
- * false where nothing more is to be done. */
+/* Returns true if the caller should make another step. Steps 0 to count - 1 are within the limit,
+ * and a failure of one ends the program. Step count is beyond it, and its result is printed. text
+ * is the reason of a failure, or NULL for errno. */
 static bool went_on(long step, long count, bool is_done, const char *text)
 {
     if (is_done && step < count)
@@ -83,6 +84,7 @@ static bool lock_byte(int fd, long at)
     return fcntl(fd, F_SETLK, &lock) == 0;
 }
 
+/* Locks every second byte, because adjacent locks would merge into one. */
 static void lock_bytes(const char *path, long count)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC);
@@ -117,7 +119,7 @@ static void set_attributes(const char *path, long count)
     if (size < 0)
         puts(strerror(errno));
     else
-        printf("%zd listed\n", size / 11);
+        printf("%zd listed\n", size / 11); /* each name has 11 bytes with its NUL */
 }
 
 /* Asks for one key. */

@@ -29,6 +29,7 @@ def add_one(path: str, kind: str, before_save: Callable[[], None]) -> None:
 
 def count(path: str, times: int, kind: str, before_save: Callable[[], None] = lambda: None) -> None:
     for _ in range(times):
+        # A fault can fail any call, so a turn is repeated for at least two minutes.
         for tries_left in reversed(range(2400)):
             try:
                 add_one(path, kind, before_save)
@@ -54,6 +55,8 @@ def count_until_stopped(path: str, folder: str, name: str) -> None:
 
 
 def judge(path: str, logs: list[str]) -> None:
+    """Each line of a log is a turn: the number that it saved, the time when it had the lock, and
+    the time when it began to save. Turns must have different numbers, and must not overlap."""
     turns = sorted([float(word) for word in line.split()] for log in logs for line in open(log))
     for before, after in zip(turns, turns[1:]):
         if before[0] == after[0] or before[2] > after[1]:

@@ -3,6 +3,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/restarts.sh"
 
+# Appends a line and over 1 MiB, so that the log is due for rotation.
 fill() { { echo "$1"; seq 200000; } >>"$data/log"; }
 says() { # word
     echo "$1" >"$mnt/word"

@@ -27,6 +27,7 @@ SET_TIME = 1_000_000
 USER = 1000
 ACL, DEFAULT_ACL = "system.posix_acl_access", "system.posix_acl_default"
 
+# An id map has lines "INSIDE OUTSIDE COUNT"; see user_namespaces(7).
 CONTAINER = ("0 100000 1000", "0 200000 1000")
 # The kernel returns this map in two reads, and the ids of the files are in the second.
 GAPS = "".join(f"{2000 + i} {3000 + 2 * i} 1\n" for i in range(200))
@@ -88,11 +89,14 @@ def set_capabilities(effective: int) -> None:
     header = ctypes.create_string_buffer(struct.pack("Ii", CAPABILITY_VERSION, 0))
     sets = (ctypes.c_uint32 * 6)()
     checked(libc.capget(header, sets))
+    # The first two words are the effective and the permitted set of capabilities 0 to 31.
     sets[0] = sets[1] & effective
     checked(libc.capset(header, sets))
 
 
 def acl_for(user: int) -> bytes:
+    """Encodes the ACL user::rw-, user:USER:rw-, group::---, mask::rw-, other::--- as its xattr. An
+    entry is a tag, the permissions and an id; 2 is the version."""
     entries = [(1, 6, -1), (2, 6, user), (4, 0, -1), (16, 6, -1), (32, 0, -1)]
     return struct.pack("I", 2) + b"".join(struct.pack("HHi", *entry) for entry in entries)
 
@@ -173,6 +177,7 @@ def generate(rng: random.Random, namespace: str, operation: str) -> Case:
     files = {name: (rng.choice(UIDS), rng.choice(GIDS), rng.choice(modes))
              for name, modes in [("f", FILE_MODES), ("g", FILE_MODES), (".", FOLDER_MODES)]}
     ids = [0, 1, 1, 999, 999, 5000]
+    # Most cases have all capabilities. The others lack a random set of those for files.
     capabilities = ~(0 if rng.random() < 0.7 else rng.randint(1, FILE_CAPABILITIES))
     if namespace == "none":
         # Only root keeps set-id bits when it writes to a mount; on a disk, CAP_FSETID does.

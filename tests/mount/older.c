@@ -16,13 +16,15 @@
 #ifndef MOVE_MOUNT_BENEATH
 #define MOVE_MOUNT_BENEATH 0x200
 #endif
+/* Offsets in struct fuse_init_in. */
 #define INIT_MINOR_AT 4
 #define INIT_FLAGS2_AT 16
 #define FATAL_NAME "killed-after-this-read"
-#define MINOR_VERSION 37
-#define ENTRY_FLAGS_AT 28
+#define MINOR_VERSION 37  /* of the FUSE protocol in Linux 6.1 */
+#define ENTRY_FLAGS_AT 28 /* in the notification INVAL_ENTRY, counted with its header */
 #define FLAG2_HAS_RESEND 0x80U
 
+/* Edits the INIT request, so that the kernel seems older. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 ssize_t read(int fd, void *data, size_t size)
 {
@@ -46,6 +48,7 @@ ssize_t read(int fd, void *data, size_t size)
     return got;
 }
 
+/* Clears the flags of each INVAL_ENTRY, so that the name is dropped instead of expired. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 ssize_t writev(int fd, const struct iovec *parts, int count)
 {

@@ -20,6 +20,7 @@ from typing import Callable, Iterator
 
 OWNER, MEMBER, OTHER, GROUP = 1001, 1002, 1003, 2001
 ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
+# The time of all names before an operation, so that describe sees which ones it has changed.
 OLD = 10**9
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -80,6 +81,8 @@ def forked(action: Callable[[], object]) -> str:
         return pipe.read() if status == 0 else f"broken row, status {status}"
 
 
+# The statements that create each name. They belong to OWNER and GROUP. MEMBER is in that group, and
+# OTHER is not.
 NAMES = {
     "file": "put('file')",
     "second": "put('second', b'second')",
@@ -108,6 +111,10 @@ def each(users: list[int], text: str, *choices: str) -> Iterator[tuple[int, str]
 
 
 def rows() -> Iterator[tuple[int, str]]:
+    # Flags of rename2: 1 NOREPLACE, 2 EXCHANGE, 4 WHITEOUT; 3 and 8 are invalid.
+    # Modes of allocate: 1 KEEP_SIZE, 3 PUNCH_HOLE with it, 8 COLLAPSE_RANGE, 16 ZERO_RANGE.
+    # Protections of mmap: 1 read, 3 read and write.
+    # Sizes and offsets lie around a chunk (262144 bytes) and the largest file without chunks (1048576).
     root, everybody = [0], [0, OWNER, MEMBER, OTHER]
     makers = "close(open(p, O_CREAT + O_WRONLY, 0o2666))|mkdir(p)|mkfifo(p)|symlink('x', p)"
     yield from each(root, "rename2('{}', '{}', {})", "file|twin|full|symlink|missing", "second|twin2|empty|full|full/new|new", "0|1|2")
@@ -171,6 +178,8 @@ def paths() -> list[str]:
 
 
 def describe(path: str, inodes: list[int]) -> str:
+    """Leaves out what differs between filesystems: an inode number becomes the position of its
+    first name, and a time of this run becomes "now"."""
     status = os.lstat(path)
     inodes.append(status.st_ino)
     is_recent = OLD < status.st_mtime < 3 * OLD

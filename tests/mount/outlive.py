@@ -75,6 +75,7 @@ def main() -> int:
             status_of(root, "restarts")
         loads.wait_for_progress()
         counted = status_of(root, action.replace("kill", "restart") + "s") - before
+        # A daemon that is killed while it takes over may not have counted its restart.
         assert count <= counted <= count + starting, f"status counts {counted}"
     finally:
         failures = loads.finish()

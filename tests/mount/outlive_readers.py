@@ -148,6 +148,7 @@ def watch(loads: Loads, is_watching: threading.Event) -> None:
 
     for _ in loads.rounds(0.05):
         listen()
+    # The event of the file "watched" has no name.
     wanted = {"", "old", *map(str, all_changes())}
     try:
         wait_until("inotify reports all changes", lambda: listen() >= wanted)
@@ -212,6 +213,7 @@ def start(loads: Loads, root: Path, bind: Path, locks_reach_source: bool) -> Non
     loads.start(follow, ["cat", str(root / ".fs/watch")], has_all_events)
     is_watching.wait()
     loads.start(change)
+    # loads.done belongs to the load that was started last.
     wait_until("the first changes", lambda: loads.done.value >= EARLY_CHANGES)
     loads.start(read_paths)
     loads.start(read_below, bind, "d1")

@@ -38,6 +38,8 @@ def save(path: os.PathLike[str], flags: int, parts: list[bytes]) -> None:
 
 
 def rewrite(loads: Loads, lines: int, renames: bool) -> None:
+    """Each version repeats its number in lines of 10 bytes. On both hosts, the file must be one
+    whole version, and no older than the last save that succeeded."""
     name = f"rewritten-{lines}-{renames}"
 
     def write(number: int) -> None:

@@ -16,6 +16,7 @@ cat "$snapshot"/folder/* >/dev/null
 exec 3<"$mnt/folder/7" 4<"$snapshot/folder/8"
 concordfs del --prefix /folder/ >/dev/null
 
+# Puts the clocks of the daemon ahead by more than an hour (tests/soak/shifted_clock.c).
 printf '\0\20' 1<>"$work/clock" # 4,096 seconds
 concordfs put /key value >/dev/null
 ! can_prune || until_true "the nodes are freed" has_fewer_nodes 20

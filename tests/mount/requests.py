@@ -36,7 +36,8 @@ OPERATIONS = {
     "rm": ("mkdir new && cp tree/* new", "cd new && rm $NAMES"),
 }
 
-# In the order of OPERATIONS; a place that is read-only ends early.
+# The expected requests for each file, in the order of OPERATIONS. The list of a read-only place ends
+# before the operations that write.
 COUNTS = {
     "alone": [6, 1, 0, 2, 8, 1, 7, 6, 10, 10, 3, 1],
     "follower": [6, 1, 0, 5, 11, 1, 8, 6, 10, 11, 5, 3],
@@ -72,6 +73,7 @@ def read_counter(mount: str, name: str = "requests") -> int:
 def measure(name: str, mount: str) -> float:
     preparation, command = OPERATIONS[name]
     run(preparation)
+    # Reading the counter causes requests too. Two reads in a row show how many.
     first, second = read_counter(mount), read_counter(mount)
     run(command)
     requests = read_counter(mount) - second - (second - first)
@@ -89,6 +91,7 @@ def measure_until(limit: float, name: str, previous: str, mount: str, deadline: 
         ended = time.monotonic()
         if count > limit and ended - began >= CACHE_S:
             print(f"{name}: this try took {ended - began:.1f} s, so cached names have expired")
+        # A slow try counts only after the deadline.
         tries += ended - began < CACHE_S or ended > deadline
         if count <= limit or tries == TRIES:
             return count

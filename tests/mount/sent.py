@@ -16,6 +16,7 @@ import time
 from pathlib import Path
 from typing import Callable
 
+# Each has a letter of its own, so that a mix of two is noticed.
 VERSIONS = [b"s" * 900, b"m" * 14000, b"l" * 210000]
 SHORT, MEDIUM, LONG = VERSIONS
 WRITTEN, READ, SCRATCH = map(Path, sys.argv[1:4])
@@ -60,6 +61,7 @@ def replace(path: Path, data: bytes) -> None:
 
 
 def publish(change: Change, name: str, data: bytes) -> None:
+    """Changes a file, and waits until READ shows the change."""
     change(WRITTEN / name, data)
     while not (READ / name).exists() or (READ / name).read_bytes() != data:
         time.sleep(0.005)

@@ -52,6 +52,7 @@ int OSSL_provider_init(const OSSL_CORE_HANDLE *handle, const OSSL_DISPATCH *in,
     return 1;
 }
 
+/* Fails as crypt_r does for a method that it lacks. */
 const char *crypt_r(const char *password, const char *setting, void *data);
 const char *crypt_r(const char *password, const char *setting, void *data)
 {
