@@ -33,8 +33,7 @@ void sleep_us(uint64_t us);
 /* Each writes one line of the history: "name ? time what", or "name ! time outcome". */
 void write_question(struct client *client, const char *name, int64_t time, const char *what);
 void write_answer(struct client *client, const char *name, const char *outcome);
-/* The same for the client's own name, and the time of the call. */
-/* more may be NULL. */
+/* The same with the client's own name and the current time. more may be NULL. */
 void ask_about(struct client *client, const char *kind, const char *path, const char *more);
 void ask(struct client *client, const char *what);
 void answer(struct client *client, const char *outcome);
@@ -70,6 +69,7 @@ int open_name(struct client *client, const char *path, int flags, struct stat *r
 
 /* ---- client_slots.c ---- */
 
+/* Returns true if this client keeps the file open in one of its slots. */
 bool is_held(ino_t ino);
 /* Holds a file that was just made. False: there is no room. */
 bool hold_made(struct client *client, int file, ino_t ino);
@@ -80,7 +80,7 @@ void hold_end(struct client *client);
 
 /* ---- client_guest.c ---- */
 
-/* Before files are opened. */
+/* Forks the process of the guest. Call it before any file of the mount is opened. */
 void guest_begin(const struct client *client);
 /* What a user without privileges may open, and may make. */
 void guest_look(struct client *client, const char *path);

@@ -170,7 +170,7 @@ static mode_t draw_mode(struct client *client, mode_t least)
     return least | (mode_t)rand_below(&client->rand, 0100);
 }
 
-/* Of the file that is opened at path. */
+/* Opens path, and changes the owner of that file if owner is true, or else its mode. */
 static void change_access(struct client *client, const char *path, bool owner)
 {
     struct stat stat;
@@ -223,7 +223,8 @@ static void put(struct client *client, const char *path)
     int error = errno;
     close(file);
     const char *name = strerrorname_np(error);
-    /* it goes into the folder that was opened */
+    /* A new file is saved in the folder that was opened, even after a rename. So these errors are
+     * faults, and get a name that the checker cannot explain. */
     bool is_wrong = error == ENOENT || error == ESTALE;
     char *text = is_done    ? mem_xformat("ok #%llu", (unsigned long long)stat.st_ino)
                  : is_wrong ? mem_xformat("%s-after-open", name)
@@ -266,7 +267,8 @@ static void rename_folder(struct client *client, unsigned group)
     rename_name(client, from, to, false);
 }
 
-/* With names of this epoch's group. */
+/* Does one operation on path or folder. what is a random number below 100, which selects it. The
+ * guest makes only names inside the folder p or q, so the last letter of folder is not compared. */
 static void names_step(struct client *client, const char *path, const char *folder, uint64_t what)
 {
     if (what < 20)

@@ -41,6 +41,7 @@ static bool try_lock(struct client *client, int file, uint64_t ino, bool exclusi
     free(what);
     bool is_locked = change_lock(file, ino, exclusive ? F_WRLCK : F_RDLCK);
     const char *error = strerrorname_np(errno);
+    /* The checker must explain these refusals. Any other error is recorded as having no effect. */
     bool says_something = errno == EAGAIN || errno == EACCES || errno == ENOLCK;
     what = is_locked ? mem_xstrdup("ok")
                      : mem_xformat("%s%s", says_something ? "" : "none:", error ? error : "?");
@@ -148,6 +149,7 @@ void read_conflicts(struct client *client)
 {
     int folder = openat(client->root, ".fs/conflicts", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *all = folder < 0 ? NULL : fdopendir(folder);
+    /* Records that the conflicts were read, even if there are none; check_conflicts needs that. */
     ask_about(client, "kept", ".fs/conflicts", NULL);
     answer(client, "ok -");
     for (struct dirent *entry; all && (entry = readdir(all));)

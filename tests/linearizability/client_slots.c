@@ -96,6 +96,7 @@ static void slot_open(struct client *client, struct slot *slot)
     char path[PATH_SIZE];
     struct stat stat;
     unsigned group = (unsigned)rand_below(&client->rand, GROUPS);
+    /* Group 0 is only appended to, so it gets one of the ways before WAY_SAVE. */
     enum way way = (enum way)rand_below(&client->rand, group ? WAY_COUNT : WAY_SAVE);
     draw_path(client, group, path);
     int64_t asked = now_ns();
@@ -128,8 +129,6 @@ static bool put_line(const struct slot *slot, const char *id)
  * unknown. */
 static void slot_answer(struct client *client, struct slot *slot, int error)
 {
-    /* ESTALE: another host has changed it since, which is a reason to refuse changes in place
-     * alone. */
     bool is_in_place = slot->way == WAY_EXTEND || slot->way == WAY_OVER;
     const char *name = strerrorname_np(error), *outcome = "unknown:";
     if (error == ESTALE)
@@ -152,7 +151,7 @@ static void slot_close(struct client *client, struct slot *slot)
 
 static void slot_write(struct client *client, struct slot *slot)
 {
-    /* an unlock would save the emptied file */
+    /* WAY_SAVE takes no lock: its open has emptied the file, and an unlock would save that. */
     if (slot->way != WAY_SAVE && rand_chance(&client->rand, 1, 4))
         lock_briefly(client, slot->file, slot->ino);
     const char *id = next_id(client);

@@ -14,7 +14,11 @@
  *     p existed may act in that folder, even if it is called "q" by then.
  *   - A make with an unknown outcome may have made any file that no other make has returned.
  *
- * A *place* is an index into the names, and a *number* one into the pending operations. */
+ * A *place* is an index into the names, and a *number* one into the pending operations.
+ *
+ * OUTCOME_TOLD means that an operation was refused, with an error that the model must explain.
+ * "Untold" means unknown: FILE_UNTOLD and MODE_UNTOLD stand for a file or mode that no response has
+ * reported. The *guest* is the user without privileges; all other operations are root's. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,7 +29,7 @@
 #define NAMES_MAX (2 * GROUP_NAMES_MAX) /* each one in two folders */
 #define PENDING_MAX 64
 #define NONE UINT32_MAX
-#define FILE_UNTOLD (UINT32_MAX - 2) /* of a make of unknown outcome */
+#define FILE_UNTOLD (UINT32_MAX - 2) /* the file of a make with an unknown outcome */
 #define MODE_MADE 0644U
 #define FOLDER_MODE_MADE 0755U
 #define BIT(place) (UINT64_C(1) << (place))
@@ -42,8 +46,8 @@ struct entry {
 
 struct world {
     struct entry names[NAMES_MAX];
-    uint64_t done;   /* pending operations that have happened */
-    uint64_t walked; /* whose folder was renamed since they were asked */
+    uint64_t done;   /* a bit for each pending operation that has taken effect */
+    uint64_t walked; /* a bit for each one whose folder was renamed since its request */
 };
 
 struct worlds {
@@ -55,7 +59,7 @@ struct worlds {
 
 struct pending {
     const struct operation *operation; /* NULL: free */
-    uint32_t from, to;
+    uint32_t from, to;                 /* places; they are equal unless it is a rename */
 };
 
 struct tree {
@@ -64,8 +68,8 @@ struct tree {
     uint32_t name_count;
     bool *is_made; /* files that a make was answered with, by number of path */
     struct pending pending[PENDING_MAX];
-    uint64_t unknown; /* pending ones of unknown outcome */
-    struct worlds now, tried;
+    uint64_t unknown;         /* pending ones of unknown outcome */
+    struct worlds now, tried; /* the possible ones; those that on_answer is searching */
 };
 
 /* ---- sets of worlds ---- */
@@ -154,6 +158,7 @@ static bool is_it(const struct tree *tree, const struct entry *entry, uint32_t f
            (entry->file == FILE_UNTOLD && file < FILE_UNTOLD && !tree->is_made[file]);
 }
 
+/* Returns true if the file and mode that look has reported fit entry. An unknown mode fits any. */
 static bool has_seen(const struct tree *tree, const struct entry *entry,
                      const struct operation *look)
 {
@@ -161,6 +166,9 @@ static bool has_seen(const struct tree *tree, const struct entry *entry,
            (look->mode == MODE_UNTOLD || entry->mode == MODE_UNTOLD || entry->mode == look->mode);
 }
 
+/* Applies a chmod or chown to its file, under whichever name that is now. A chown changes only the
+ * bit MODE_OF_GUEST, and a chmod the bits below it. If an entry only may be that file, its mode
+ * becomes unknown. */
 static void change_mode(const struct tree *tree, struct world *world,
                         const struct operation *operation)
 {
@@ -177,8 +185,9 @@ static void change_mode(const struct tree *tree, struct world *world,
 
 enum { MAY_READ = 4, MAY_WRITE = 2, MAY_SEARCH = 1 };
 
-/* Returns true if the mode of entry denies the guest the access what. If the mode is unknown, it
- * returns wanted, the result that fits the response. */
+/* Returns true if the mode of entry denies the guest the access what. The guest gets the bits of
+ * the owner or of others, never those of the group. wanted is true if the recorded response was a
+ * refusal. An unknown mode must fit any response, so the result is then wanted. */
 static bool refuses(const struct entry *entry, uint32_t what, bool wanted)
 {
     uint32_t bits = entry->mode & MODE_OF_GUEST ? entry->mode >> 6 : entry->mode;
@@ -199,6 +208,7 @@ static bool guest_has_seen(const struct tree *tree, const struct world *world,
                            const struct operation *look, uint32_t place)
 {
     const struct entry *entry = &world->names[place];
+    /* True if the guest was refused. Then the modes must refuse too, and otherwise permit. */
     bool wanted = look->outcome == OUTCOME_TOLD;
     bool is_refused = folder_refuses(tree, world, place, MAY_SEARCH, wanted) ||
                       (entry->file != FILE_NONE && refuses(entry, MAY_READ, wanted));
@@ -228,7 +238,7 @@ static void move_folder(const struct tree *tree, struct world *world, uint32_t f
     }
 }
 
-/* Makes what was answered, or some file. */
+/* Creates the file that the response names, or FILE_UNTOLD if there was no response. */
 static void make_entry(struct entry *entry, const struct operation *operation)
 {
     bool is_folder = operation->kind == OPERATION_MKDIR;
@@ -240,7 +250,8 @@ static void make_entry(struct entry *entry, const struct operation *operation)
                                                      : FILE_UNTOLD;
 }
 
-/* Does it, and returns NULL or the error. */
+/* Applies an operation other than a look to world. Returns the name of the error that it gives
+ * there, or NULL if it succeeds. */
 static const char *do_operation(const struct tree *tree, struct world *world,
                                 const struct operation *operation, uint32_t from, uint32_t to)
 {
@@ -261,7 +272,8 @@ static const char *do_operation(const struct tree *tree, struct world *world,
     case OPERATION_MKDIR:
     case OPERATION_MAKE:
     case OPERATION_GUEST_MAKE:
-        /* Of two reasons to refuse, the file and the folder's mode, either may be told. */
+        /* If the name exists in a folder that the guest may not write, both EEXIST and EACCES are
+         * correct. So the right to write is checked first only if the response was EACCES. */
         if (is_guest && folder_refuses(tree, world, from,
                                        is_denied ? MAY_SEARCH | MAY_WRITE : MAY_SEARCH, is_denied))
             return "EACCES";
@@ -293,7 +305,7 @@ static const char *do_operation(const struct tree *tree, struct world *world,
         *entry = *other;
         *other = kept;
         return NULL;
-    default:
+    default: /* OPERATION_CHMOD and OPERATION_CHOWN; only a missing name explains a refusal */
         if (operation->outcome == OUTCOME_TOLD)
             return is_there ? NULL : "ENOENT";
         change_mode(tree, world, operation);
@@ -340,6 +352,7 @@ static bool happen(const struct tree *tree, struct world *world, uint32_t number
             return false;
     } else {
         const char *error = do_operation(tree, &next, operation, from, to);
+        /* A refused operation must give the recorded error, and any other must succeed. */
         if (operation->outcome == OUTCOME_TOLD ? !error || strcmp(error, operation->error) != 0
                                                : error != NULL)
             return false;
@@ -389,8 +402,9 @@ static void try_changes(struct tree *tree, size_t number)
     }
 }
 
-/* Keeps the worlds in which the pending operation has happened. False: there are too many to
- * try. */
+/* Keeps the worlds in which the pending operation has taken effect, and frees its number. The
+ * search is breadth first: try_changes appends to the list that the loop goes through. Returns
+ * false if there are more than worlds_max worlds to try. */
 static bool on_answer(struct tree *tree, uint32_t number, size_t worlds_max)
 {
     struct worlds before = tree->now;
@@ -456,6 +470,8 @@ static void add_leaves(struct tree *tree)
         }
 }
 
+/* Collects the names, and finds out which are folders. Both names of a move are folders if one is.
+ * The operation that shows this may come after the move, hence the second pass. */
 static void find_names(struct tree *tree, const uint32_t *operations, size_t count)
 {
     for (int pass = 0; pass < 2; pass++)
@@ -526,6 +542,7 @@ static void conclude(const struct tree *tree, const struct operation *operation,
     print_world(tree, last, &text);
     buf_append_u8(&text, 0);
     verdict_wrong(verdict, tree->history, operation, (const char *)text.data);
+    /* verdict_wrong has counted a violation. A search that gave up is only undecided. */
     verdict->violations -= !is_decided;
     verdict->undecided += !is_decided;
     buf_release(&text);
