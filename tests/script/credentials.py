@@ -10,6 +10,7 @@ from typing import Any
 FOLDER, ADDRESS, MODE = Path(sys.argv[1]), sys.argv[2], sys.argv[3]
 EMPTY, INVALID = "user name is empty", "invalid auth token"
 OLD, DENIED = "revision of auth store is old", "permission denied"
+# The bcrypt hash of the password "new". Keys are in base64: "aw==" is "k", and "ay8x" is "k/1".
 HASH_OF_NEW = b"$2b$04$K1tB955qGmj1IAOnxXTdRuuMXTxxak62FHG/E7Ex6c1q3JXRQilnm"
 KEY = {"key": "aw=="}
 NAME = {"name": "aw=="}
@@ -67,6 +68,7 @@ def expect_passwords(name: str, valid: list[str]) -> None:
 
 
 def sign(secret: bytes = b"not so secret", **claims: Any) -> str:
+    """Returns a JWT for root, with claims added or replaced."""
     def encode(data: bytes) -> str:
         return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
@@ -120,6 +122,7 @@ def check_hashes(root: str) -> None:
     for body, valid in changes:
         change("auth/user/changepw", {"name": "h", **body}, root)
         expect_passwords("h", valid)
+    # Not base64; the base64 of "new", which is no hash; a hash without base64.
     for wrong in ("!", "bmV3", HASH_OF_NEW.decode()):
         response = call("auth/user/changepw", {"name": "h", "hashedPassword": wrong}, root)
         expect(wrong, response, "not a bcrypt hash")

@@ -125,6 +125,7 @@ def fill(names: Names, files: Files) -> None:
     items = list(files.items())
     for part in (items[::2], items[1::2]):
         require(not start(names, first_options), "a start without damage has failed")
+        # This setting is refused until the cluster has reached the feature level that has it.
         until("the newest level", lambda: run(names[0], "put", ".concordfs/config/verify", "7d")[0] == 0)
         gateway = Gateway(names[0])
         for key, value in [(key, b"old" * 900) for key, _ in part[:5]] + part:
@@ -185,6 +186,7 @@ def flip(draw: random.Random, name: str, may_hit_log: bool) -> list[str]:
     for kind in chosen:
         path = draw.choice(sorted(folder.glob(kinds[kind])))
         with open(path, "r+b") as file:
+            # A segment of the log is filled with zeros after its last record.
             size = len(file.read().rstrip(b"\0")) if kind == "log" else path.stat().st_size
             place = draw.randrange(max(size, 1))
             file.seek(place)
@@ -202,6 +204,7 @@ def damage_and_start(draw: random.Random, names: Names, victims: Names) -> tuple
     is_running = draw.randrange(3) == 0
     if is_running:
         require(not start(names), "a start without damage has failed")
+    # Only one log is damaged, and only that of a stopped member.
     kinds = [flip(draw, name, not is_running and name == victims[0]) for name in victims]
     description = ("running " if is_running else "stopped ") + " ".join("+".join(k) for k in kinds)
     return {} if is_running else start(names), description
@@ -255,6 +258,7 @@ def try_sole(draw: random.Random, files: Files) -> tuple[str, str]:
             until("the damaged history is gone", lambda: "damaged" not in must(SOLE, "status"))
         check_whole([SOLE], files)
         return "sole: whole" + (" after compact" if "old values" in output else ""), description
+    # The member must still know of the damage after a restart, or refuse to start.
     for _ in range(2):
         status, output = run(SOLE, "health")
         require(status == 1 and "the store is damaged" in output, f"health says: {output}")

@@ -16,6 +16,7 @@ import threading
 PREFACE_SIZE = 24
 FRAME_HEADER_SIZE = 9
 DATA = 0
+# The five bytes of a gRPC message header, and a WatchRequest with an empty field 3.
 PROGRESS_REQUEST = b"\0\0\0\0\2\x1a\0"
 
 

@@ -27,6 +27,8 @@ def decompress(data: bytes) -> bytes:
     total, at = read_varint(data, 0)
     out = bytearray()
     while at < len(data):
+        # The low bits of a tag: 0 is a literal, and 1 to 3 copy earlier output. Both have size + 1
+        # bytes. In a literal, 60 to 63 mean that the size follows in 1 to 4 bytes.
         kind, size, at = data[at] & 3, data[at] >> 2, at + 1
         if kind == 0:
             if size >= 60:
@@ -38,6 +40,7 @@ def decompress(data: bytes) -> bytes:
         distance, at = int.from_bytes(data[at:at + width], "little"), at + width
         if kind == 1:
             distance, size = distance | size >> 3 << 8, (size & 7) + 3
+        # A copy that is longer than its distance repeats those bytes.
         out += (out[-distance:][:size + 1] * (size // distance + 1))[:size + 1]
     assert len(out) == total
     return bytes(out)
@@ -47,10 +50,12 @@ def read_block(table: bytes, handle: bytes) -> bytes:
     offset, at = read_varint(handle, 0)
     size, _ = read_varint(handle, at)
     block = table[offset:offset + size]
+    # The byte after a block names its compression; 1 is Snappy.
     return decompress(block) if table[offset + size] == 1 else block
 
 
 def values(block: bytes) -> Iterator[bytes]:
+    """Yields the values of a block, which ends in a list of 4-byte offsets and their count."""
     at, end = 0, len(block) - 4 * (int.from_bytes(block[-4:], "little") + 1)
     while at < end:
         _, at = read_varint(block, at)
@@ -62,6 +67,7 @@ def values(block: bytes) -> Iterator[bytes]:
 
 def data_blocks(table: bytes) -> Iterator[bytes]:
     footer = table[-FOOTER_SIZE:]
+    # The footer has two handles, each an offset and a size. The second is that of the index.
     at = read_varint(footer, read_varint(footer, 0)[1])[1]
     for handle in values(read_block(table, footer[at:])):
         yield read_block(table, handle)

@@ -16,6 +16,7 @@ def main() -> int:
     for _ in range(int(count)):
         peers.append(socket.create_connection(("127.0.0.1", int(port)), 30))
         if kind == "stalled":
+            # The type and version of a TLS record, without its length.
             peers[-1].sendall(b"\x16\x03\x01")
     return subprocess.call(command)
 

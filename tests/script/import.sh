@@ -4,6 +4,7 @@
 client() { python3 "$SRCDIR/tests/script/import_client.py" "$@"; }
 from() { c "$@" --endpoints "${at[source]}"; }
 
+# Starts a relay to the source that fails after 100,000 bytes: "cut" closes the connection, and "stall" hangs.
 start_relay() { # mode
     rm -f "$work/$1"
     python3 "$SRCDIR/tests/script/import_client.py" relay "${at[$1]}" "${at[source]}" 100000 "$1" \
@@ -54,6 +55,7 @@ check_copy() { # number of keys
 
     say "revisions continue higher, and older ones are compacted"
     revision=$(from get -w fields /none | awk '/"Revision"/ { print $3 }')
+    # An import skips a billion revisions.
     holds "the next revision" "$(c put -w fields --endpoints "${at[copy]}" /large/0 small)" \
         "\"Revision\" : $((revision + 1000000001))"
     refused compacted get --endpoints "${at[copy]}" --rev "$revision" /large/0

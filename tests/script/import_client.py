@@ -60,6 +60,7 @@ def commit(operations: list[Message]) -> None:
 def fill(count: int) -> None:
     for lease in range(1, LEASES + 2):  # the last one gets no keys
         call("lease/grant", ID=str(lease), TTL=str(3600 + lease))
+    # About a quarter of the keys get one of the leases 1 to LEASES; 0 means none.
     commit([put(name(n), b"%d," % n * (400 if n % 50 == 0 else 3), n % 199 * (n % 199 <= LEASES))
             for n in range(count)])
     commit([put(name(n), b"second") for n in range(1, count, 23)])
@@ -90,6 +91,8 @@ def dump(keys: dict[str, Message]) -> str:
 
 
 def churn(path: str, command: list[str]) -> None:
+    """The source compacts its history, so it cannot be read at the imported revision later. Each
+    change is therefore recorded with its result, and those up to that revision are replayed."""
     keys = read_keys()
     unleased = [base64.b64decode(key) for key, item in keys.items() if "lease" not in item][20::7]
     changes: list[tuple[int, bytes, list[Message]]] = []

@@ -15,10 +15,13 @@ from typing import Union
 
 
 def field(number: int, value: bytes) -> bytes:
+    """Encodes a protobuf field of fewer than 128 bytes."""
     return bytes([number << 3 | 2, len(value)]) + value
 
 
 def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
+    """Encodes an HTTP/2 frame. Kinds: 0 DATA, 1 HEADERS, 4 SETTINGS. Flags: 1 END_STREAM, 4
+    END_HEADERS."""
     head = len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big")
     return head + payload
 
@@ -40,9 +43,12 @@ def post(path: bytes, body: bytes) -> bytes:
 
 def unread(address: tuple[str, int], path: str, command: list[str]) -> int:
     one, everything = field(1, b"/big/1"), field(1, b"/big/") + field(2, b"/big0")
+    # A watch from revision 1. own is the same range in the protocol of the member's socket, and
+    # json is that range in base64.
     watch = field(1, everything + b"\x18\x01")
     own = field(1, everything)
     json = b'"key":"L2JpZy8=","range_end":"L2JpZzA="'
+    # Each row has the number of connections, their target, and what each one sends.
     kinds: list[tuple[int, Union[tuple[str, int], str], bytes]] = [
         (20, address, grpc(b"KV/Range", everything, 100)),
         (4, address, grpc(b"KV/Range", one, 500)),

@@ -16,6 +16,7 @@ is_repeatable() {
     esac
     return 1
 }
+# Escapes the pattern characters of EXPECTED, so that only "..." is a wildcard.
 text_matches() { # EXPECTED ACTUAL
     local pattern=${1//\\/\\\\}
     pattern=${pattern//\*/\\*}
@@ -33,6 +34,7 @@ mask_values() {
 drop_progress() { # COMMAND
     if [[ $1 == *' --wait'* ]]; then grep -v '^revision <n>: step [0-9]* of '; else cat; fi
 }
+# Compares exactly, and then with the varying values masked. The output of cat is never masked, except for files in .fs.
 output_matches() { # COMMAND EXPECTED
     local actual
     actual=$(<"$work/out")

@@ -4,7 +4,10 @@
  *
  * The credential has the prefix /app/, and is revoked at the end. /app belongs to 1234:1234. The
  * files /app/large and /secret/large are in pieces; /app/setuid has that bit; /app/linked and
- * /secret/linked are one file. Hosts have /app/ and /secret/.
+ * /secret/linked are one file. Hosts of the group "web" have /app/, and those of "vault" /secret/.
+ *
+ * The client ci uses the credential, and admin the member's own socket. The rules under test are in
+ * cluster/fleet/publish_guard.h and mvcc/store/publishers.h. The tests build on each other.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +27,7 @@
 
 static struct client admin, ci;
 static struct host_invitation credential;
-static struct socket_response response;
+static struct socket_response response; /* of the last expect */
 static struct arena arena;
 static int failures;
 
@@ -69,6 +72,7 @@ static kv_rev newest(void)
     return own.revision;
 }
 
+/* Reads a piece. subject names the file that is claimed to contain it. */
 static struct socket_request piece(uint64_t id, const char *subject)
 {
     return (struct socket_request){.kind = SOCKET_RANGE,
@@ -155,6 +159,7 @@ static struct socket_request folder(const char *key, enum history_edit_kind kind
                    (struct meta){.type = META_DIRECTORY, .has_mode = true, .mode = mode});
 }
 
+/* Publishes /app/copy with content from the piece id. */
 static struct socket_request from_piece(enum history_edit_kind kind, uint64_t id)
 {
     struct buf list = {0};
@@ -188,7 +193,7 @@ static struct meta stored_meta(const char *key)
 #define ALLOWED(request) expect(&ci, #request, request, ERR_OK)
 #define REFUSED(request) expect(&ci, #request, request, ERR_DENIED)
 
-/* ---- the table ---- */
+/* ---- tests ---- */
 
 static void test_kinds(void)
 {
@@ -257,6 +262,7 @@ static void test_reads(void)
     REFUSED(log);
 }
 
+/* Returns true if text is anywhere in the raw bytes of the last response. */
 static bool mentions(const struct client *client, const char *text)
 {
     return memmem(client->in.data, client->in.size, text, strlen(text)) != NULL;
@@ -276,7 +282,9 @@ static void test_records(void)
     }
 }
 
-/* The policy has ended, so the leader leaves the record alone. */
+/* Stores the record of a rollout whose texts are all cause. The widest prefix of its hosts is
+ * outer_size bytes shorter than its folder. The policy has ended, so the leader leaves the record
+ * alone. */
 static void put_rollout(const char *key, const char *cause, uint32_t outer_size)
 {
     struct rollout_record record = {
@@ -299,11 +307,14 @@ static void test_rollouts(void)
 {
     put_rollout(ROLLOUT_RECORD_PREFIX "/", "classified", 0);
     put_rollout(ROLLOUT_RECORD_PREFIX "/secret/", "classified", 0);
+    /* A host of the first has the prefix /, and so may quote any file. Those of the second have at
+     * most /app/. */
     put_rollout(ROLLOUT_RECORD_PREFIX "/app/wide/", "classified", strlen("app/wide/"));
     put_rollout(ROLLOUT_RECORD_PREFIX "/app/narrow/", "public", strlen("narrow/"));
     expect(&admin, "hosts", put(T(ROLLOUT_ADMITTED_PREFIX "/"), T("classified"), 0), ERR_OK);
     expect(&admin, "a guard", put(T(ROLLOUT_GUARD_PREFIX "/"), T("classified"), 0), ERR_OK);
     ALLOWED(range(ROLLOUT_PREFIX, ROLLOUT_END));
+    /* Those of /, /app/wide/ and /app/narrow/. */
     holds("the rollouts that overlap are shown", response.result.range.count == 3);
     holds("only texts of hosts within the prefix are shown",
           mentions(&ci, "public") && !mentions(&ci, "classified") && !mentions(&ci, "secret"));
@@ -311,6 +322,9 @@ static void test_rollouts(void)
     expect(&admin, "its end", delete_key(T(ROLLOUT_GUARD_PREFIX "/")), ERR_OK);
 }
 
+/* The ids of a publisher begin with bits of its own id (proto/publisher.h), so flipping bit 50
+ * leaves its range. The lease foreign is in that range, but admin has granted it. A time to live of
+ * 0 revokes a lease. */
 static void test_pieces(void)
 {
     uint64_t id = publisher_number(ci.publisher, UINT64_C(1) << 60);
@@ -338,6 +352,7 @@ static void test_pieces(void)
     expect(&ci, "the id of a deleted piece", stage(id + 1, own), ERR_EXISTS);
 }
 
+/* Publishes the mode given, expects the mode stored, and undoes the change. */
 static void check_mode_after(const char *what, uint32_t given, uint32_t stored)
 {
     struct meta meta = stored_meta(KV_META_PREFIX "/app/setuid");
@@ -373,7 +388,7 @@ static void test_changes(void)
     REFUSED(file("/app/x", (struct meta){.xattrs = &capability, .xattr_count = 1}));
     ALLOWED(file("/app/x", plain));
     holds("a new file has the folder's owner", stored_meta(KV_META_PREFIX "/app/x").uid == OWNER);
-    REFUSED(file("/app/x", plain));
+    REFUSED(file("/app/x", plain)); /* now it exists, and the record must keep its owner */
     ALLOWED(file("/app/linked", stored_meta(KV_META_PREFIX "/app/linked")));
     expect(&admin, "the other link", range("/secret/linked", ""), ERR_OK);
     holds("it is unchanged", bytes_equal(response.result.range.items[0].value, T("old\n")));
@@ -381,6 +396,7 @@ static void test_changes(void)
     ALLOWED(file("/app/setuid", stored_meta(KV_META_PREFIX "/app/setuid")));
     kv_rev published = response.revision;
     holds("new content is not set-ID", stored_meta(KV_META_PREFIX "/app/setuid").mode == 0755);
+    /* It may restore only the state just before its own change, and only in its prefix. */
     REFUSED(change(HISTORY_RESTORE, "/app", published - 2, published));
     REFUSED(change(HISTORY_RESTORE, "/secret", published - 1, published));
     ALLOWED(change(HISTORY_RESTORE, "/app", published - 1, published));
@@ -429,15 +445,16 @@ static void test_leftovers(void)
     struct socket_request staged = {.kind = SOCKET_RANGE, .range.key = piece_key(id, &arena)};
     ALLOWED(lease(SOCKET_LEASE_STAGE, (int64_t)id, PUBLISHER_LEASE_MAX_S));
     ALLOWED(stage(id, (int64_t)id));
-    set_expiry(1);
+    set_expiry(1); /* long ago */
     REFUSED(lease(SOCKET_LEASE_RENEW, (int64_t)id, 20));
     REFUSED(lease(SOCKET_LEASE_STAGE, (int64_t)id + 1, 20));
-    set_expiry(0);
+    set_expiry(0); /* never */
     ALLOWED(lease(SOCKET_LEASE_STAGE, (int64_t)id, 0));
     expect(&admin, "the piece", staged, ERR_OK);
     holds("it has ended with its lease", response.result.range.count == 0);
 }
 
+/* Each request has a connection of its own, which was opened before the revocation. */
 static void test_revocation(void)
 {
     uint64_t id = publisher_number(ci.publisher, UINT64_C(1) << 60);

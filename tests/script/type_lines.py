@@ -13,6 +13,7 @@ NO_CONFIGURATION = {"bash": "--norc", "zsh": "--no-rcs", "fish": "--no-config"}
 
 def run(terminal: int, line: str) -> list[str]:
     """Types a line, and returns the arguments that printf got."""
+    # The terminal echoes the line, but only its execution prints "42END".
     os.write(terminal, line.encode() + b"; printf '%sEND\\n' 42\n")
     output = b""
     # Keys that arrive before the next prompt would be edited by the terminal instead of the shell.
@@ -29,6 +30,8 @@ def main(shell: str, setup: str, separator: str, *lines: str) -> None:
     prompt = "function fish_prompt; echo READY; end" if shell == "fish" else "PS1=READY"
     run(terminal, f"{prompt}; {setup}")
     for line in lines:
+        # Ctrl-A (\1) and Ctrl-E (\5) move to the start and end of the line. printf puts each word
+        # between \2 and \3, and the first word is the command.
         print(*run(terminal, line + "\tX\1printf '\\002%s\\003' \5")[1:], sep=separator, flush=True)
     os.write(terminal, b"exit\n")
     os.waitpid(child, 0)
