@@ -6,6 +6,8 @@
  *       time until all have it; BENCH_ROUNDS=0 leaves this comparison out. The feeds then stay
  *       until standard input ends. They report like mounts with --on-change. If a file gets the
  *       content "broken", the command fails on the last host that receives it.
+ *       OURS and ETCD are the addresses for puts, the list has those for etcd's watches, and
+ *       AUTHORITY is the certificate that verifies them.
  *   bench_fleet stat FILE FILE
  *       Compares the time of stat(2).
  */
@@ -40,6 +42,7 @@
 #define STAT_CALLS 200000
 #define STAT_ROUNDS 7
 
+/* Field numbers in the messages of etcd. */
 enum { PUT_KEY = 1, PUT_VALUE };
 enum { WATCH_CREATE = 1, WATCH_KEY = 1, WATCH_END = 2, WATCH_CREATED = 3, WATCH_EVENTS = 11 };
 
@@ -104,7 +107,7 @@ static void on_read(void *context, struct bytes from)
     connection_flush(connection);
 }
 
-static bool has_compared; /* the servers may go */
+static bool has_compared; /* from then on, a closed connection is no error */
 
 static void on_closed(void *context, const struct err *why)
 {
@@ -191,13 +194,13 @@ struct host {
     struct feed_point next;
     uint64_t cluster_id;
     kv_rev revision;                    /* of the last change */
-    uint64_t changed_ms, checkpoint_ms; /* 0: it has no unsaved change; never */
+    uint64_t changed_ms, checkpoint_ms; /* first unsaved change, last checkpoint; 0: none */
     bool is_broken;
     struct host_report report;
 };
 
 static size_t unbroken_count; /* hosts that have not received "broken" */
-static bool holds_reports;
+static bool holds_reports;    /* during a measurement, so that reports do not add to its time */
 
 static void host_report(struct host *host)
 {
@@ -230,6 +233,8 @@ static void host_end_command(struct host *host)
     host_report(host);
 }
 
+/* Imitates the timing of a client mount: a checkpoint some time after a change, and then a command
+ * that runs for one tick. */
 static void host_tick(struct host *host)
 {
     uint64_t now_ms = uv_now(loop);

@@ -33,6 +33,7 @@ def device_bytes(folder: Path) -> int:
     run("sync", "-f", folder)
     device = folder.stat().st_dev
     status = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    # The seventh field counts the sectors that were written.
     return int(status.read_text(encoding="ascii").split()[6]) * 512
 
 

@@ -5,7 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Those of the members need a member. */
+/* The methods for membership are left out, because the fixture has no member. */
 static const char *const paths[] = {
     "/etcdserverpb.KV/Range",
     "/etcdserverpb.KV/Put",
@@ -49,7 +49,7 @@ static void feed(struct fixture *fixture, struct cursor *cursor)
         if (!call->method->is_unary)
             streams[method] = call;
         client_send_bytes(call, message);
-        if (message.size % 4) /* others are on their way together with the next */
+        if (message.size % 4) /* otherwise it is in flight together with the next one */
             turn(fixture);
         client_take(call);
     }

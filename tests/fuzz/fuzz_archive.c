@@ -63,6 +63,8 @@ static void make_backup(struct bytes data, struct backend *model, struct buf *re
     buf_append(ret, bytes_of(digest, sizeof digest));
 }
 
+/* Moves the iterator as choice says. Rows have the odd keys below 128, so a seek can hit a row, a
+ * gap, or the end. */
 static void step(struct backend_iterator *iterator, uint8_t choice)
 {
     if (choice == UINT8_MAX)

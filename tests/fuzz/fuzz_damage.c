@@ -6,7 +6,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The input is both the list of filters and the index. */
+/* Builds a LevelDB table whose one block is the input, with a valid checksum. The footer names that
+ * block as both the list of filters and the index; it is padded to 40 bytes before its magic
+ * number. compression is 0 for none, or 1 for Snappy. */
 static void check_table(struct bytes from, uint8_t compression)
 {
     struct buf table = {0};
@@ -29,7 +31,7 @@ static void check_record(struct bytes from)
 {
     struct damage_record record, again;
     struct buf sealed = {0};
-    buf_append_u8(&sealed, 1);
+    buf_append_u8(&sealed, 1); /* the format */
     buf_append(&sealed, from);
     buf_append_le32(&sealed, crc32c(0, buf_bytes(&sealed)));
     if (damage_record_decode(buf_bytes(&sealed), &record)) {

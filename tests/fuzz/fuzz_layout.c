@@ -20,6 +20,7 @@ static void check_path(struct bytes path)
     struct buf key = {0}, again = {0};
     if (layout_key_of_path(BYTES_EMPTY, path, &key)) {
         CHECK(layout_path_of_key(BYTES_EMPTY, buf_bytes(&key), &again));
+        /* The one exception: a folder shows the value of its own key as a file inside it. */
         if (!bytes_equal(buf_bytes(&again), path))
             buf_append(&again, BYTES_LITERAL("/" LAYOUT_OWN_VALUE));
         CHECK(bytes_equal(buf_bytes(&again), path));

@@ -21,6 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct lasting_proof changed = proof;
     for (size_t i = 0; i < size && i < sizeof changed; i++)
         ((uint8_t *)&changed)[i] ^= data[i];
+    /* Bytes behind the signature are ignored. A change of any other must be noticed. */
     size_t used = offsetof(struct lasting_proof, signature) + proof.signature_size;
     bool is_accepted =
         lasting_proof_verify(&changed, challenge, &signer) && member_key_equal(&signer, &own);

@@ -5,6 +5,7 @@
 #include "cluster/rpc/rpc.h"
 #include "proto/base/check.h"
 
+/* With an empty SETTINGS frame. */
 #define PREFACE "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -90,6 +91,7 @@ static size_t run(bool has_preface, struct bytes from, size_t piece)
         from = bytes_skip(from, part.size);
     }
     take(rpc);
+    /* So much later that timeouts expire. */
     (void)rpc_tick(rpc, INT64_C(1) << 40);
     take(rpc);
     rpc_free(rpc);

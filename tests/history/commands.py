@@ -75,6 +75,8 @@ def merge(before: State | None, after: State | None, now: State | None) -> tuple
         return now, True
     contents, attributes = ([state.content for state in (before, after, now)],
                             [state.attributes for state in (before, after, now)])
+    # Content and attributes are undone separately. Three different values mean that both the
+    # command and a later one have changed the same part.
     overlaps = len(set(contents)) == 3 or len(set(attributes)) == 3
     return State(now.kind, now.content if before.content == after.content else before.content,
                  now.attributes if before.attributes == after.attributes
@@ -86,6 +88,8 @@ def predict(command: Command, path: str, now: Tree, moved: set[str]) -> tuple[Tr
     tree, overlaps = dict(now), set()
     changed = command.changed()
     names = [name for name in changed if f"{name}/".startswith(path + "/")]
+    # To bring a name back, the undo also restores the folders above path that the command has
+    # removed.
     if any(name in command.before and name not in now for name in names):
         names += [name for name in changed if path.startswith(name + "/")
                   and name not in now and name not in command.after]
@@ -95,6 +99,7 @@ def predict(command: Command, path: str, now: Tree, moved: set[str]) -> tuple[Tr
             overlaps.add(name)
         tree.pop(name, None)
         tree |= {name: state} if state else {}
+    # A name whose folder would be missing is an overlap too.
     for name in tree:
         folder = os.path.dirname(name)
         while folder != command.project and not is_folder(tree.get(folder)):

@@ -50,7 +50,8 @@ SCENARIOS: list[tuple[str, Tree, Tree]] = [
     ("change and repair", {"edited": file("edit")}, NEW),
     ("many files", {}, MANY),
 ]
-# The variable of liblossy, and the options of a power loss.
+# Each fault has a variable of liblossy (follow.h), in which {} is the number of the call, and the
+# options of lossy-restore if the power fails too. --keep N keeps N of 256 unflushed pages.
 KILL = "LOSSY_KILL_AFTER={}"
 FAULTS: dict[str, tuple[str, list[str] | None]] = {
     "kill": (KILL, None),
@@ -168,9 +169,11 @@ class Scenario:
         self.after = FOREIGN | published
 
     def check_safe(self) -> Tree:
+        """Checks what must hold at any moment, and returns the files."""
         found = read_tree(self.host.directory)
         for name in found | self.before:
             allowed = [self.before.get(name), self.after.get(name)]
+            # A name that is a folder in only one of the two states may be absent in between.
             if sum(node is not None and node.kind == stat.S_IFDIR for node in allowed) == 1:
                 allowed.append(None)
             self.host.require(found.get(name) in allowed or ".concordfs-sync" in name,
@@ -210,6 +213,7 @@ def main() -> None:
     seed = int(os.environ.get("SEED") or random.getrandbits(32))
     random.seed(seed)
     is_full = bool(os.environ.get("FULL"))
+    # The short form tries one random step out of each stride.
     stride = 1 if is_full else {"installer": 40, "program": 150}[host.subject]
     for name, local, published in SCENARIOS if host.subject == "installer" else SCENARIOS[:2]:
         scenario, runs = Scenario(host, local, published), 0

@@ -19,7 +19,9 @@ run() { # NAME=VALUE
         "$1" "$subject" "$workload" "$work/data" >"$work/told" 2>&1 || status=$?
 }
 
-# Each run is followed by a loss of power. The options of lossy-restore say what survives it.
+# Runs WORKLOAD with a fault at every STEPth call, until one run finishes. FAULT is a variable of follow.h, in which "@"
+# stands for the number of the call. Each run is followed by a loss of power. The options of lossy-restore say what
+# survives it: --keep N keeps N of 256 unflushed pages.
 sweep() { # WORKLOAD FAULT STEP OPTION..
     workload=$1 pattern=$2 step=$3
     shift 3

@@ -105,6 +105,7 @@ static void open_backend(const char *folder)
     MUST(backend->ops->forget_logs(backend, &err));
 }
 
+/* Reports enough deleted bytes to make a collection due, and runs it to its end. */
 static void collect(void)
 {
     values_note_deleted(backend, VALUES_FILE_SIZE);
@@ -121,6 +122,8 @@ static void *work_beside(void *unused)
     return unused;
 }
 
+/* Flushes, and reports batch as durable only if LevelDB has then deleted the log that held it. A
+ * start discards those logs, so only tables count. */
 static void make_durable(uint64_t batch)
 {
     uint64_t log;
@@ -131,6 +134,8 @@ static void make_durable(uint64_t batch)
     fflush(stdout);
 }
 
+/* Writes values into tables, migrates them to value files, and then alternates writes and
+ * collections. At last a second thread collects during the writes. */
 static void run(void)
 {
     pthread_t thread;

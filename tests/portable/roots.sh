@@ -6,6 +6,7 @@
 # The member runs the ordinary program. The network is a loopback of the test's own, with a DNS server.
 # shellcheck disable=SC2317,SC2016
 here=$(cd "$(dirname "$0")" && pwd)
+# The first run builds the archive and downloads the systems. It then runs this script again without a network.
 if [ -z "${ROOTS_ARCHIVE-}" ]; then
     # shellcheck source=tests/lib.sh
     . "$here/../lib.sh"
@@ -171,6 +172,7 @@ check_sidecar() {
     mkdir -m 777 "$pod"/{dags,state}
     c host invite pods --prefix /dags/ --ephemeral --data "$(data a)" | install -D -m 644 /dev/stdin "$pod/secret/pods.inv"
     printf 'nameserver 127.0.0.1\n' | install -D -m 644 /dev/stdin "$pod/etc/resolv.conf"
+    # The arguments of the two containers in sync.md: one that syncs once, and the sidecar.
     { read -ra first && read -ra second; } < <(sed -n 's/^ *args: //p' "$SRCDIR/contrib/doc/sync.md" | tr -d '[],')
     local in_pod=(env -i unshare --pid --fork --root="$pod" --setuid=4321 --setgid=4321 /concordfs)
     ends 0 c put --data "$(data a)" /dags/team/daily.py one
@@ -188,6 +190,7 @@ check_sidecar() {
 ip link set lo up
 dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file= --no-resolv --no-hosts --user=root --bind-interfaces \
     --listen-address=127.0.0.1 --local=/#/ --host-record=a.fleet.test,127.0.0.1 &
+# 0035 is port 53.
 until_true "the DNS server listens" grep -q ':0035 ' /proc/net/udp
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=a -keyout "$work/key" -out "$work/ca.pem" \
     -addext subjectAltName=DNS:a.fleet.test,DNS:a,DNS:listed.test 2>/dev/null

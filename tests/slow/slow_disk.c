@@ -22,6 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
+/* The offset of the low 32 bits of its sixth argument. */
 #define FLAGS_OF_PWRITEV2                                                                          \
     (offsetof(struct seccomp_data, args[5]) + (__BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? 4 : 0))
 
@@ -36,6 +37,8 @@ static _Noreturn void die(const char *what)
 
 static int install_filter(void)
 {
+    /* The two numbers of a jump are the instructions to skip if the test is true, and if it is
+     * false. */
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_fsync, 4, 0),

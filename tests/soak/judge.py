@@ -38,6 +38,7 @@ def band(values: list[int]) -> tuple[int, int]:
 
 
 def judge_trend(series: str, values: list[int], amount: int, share: float) -> Verdict:
+    """Compares the last quarter with the one before. Only a rise of both ends of the band counts."""
     quarter = len(values) // 4
     low, high = band(values[-2 * quarter:-quarter])
     last_low, last_high = band(values[-quarter:])

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # The timer saves backups, and the service keeps as many as the conf file says.
+# Prints the serial numbers of the backups in a folder.
 backups_in() { find "${root:?}$1" -mindepth 1 -printf '%f\n' | cut -d - -f 3 | sort | xargs; }
 has_kept_two() { [[ $(backups_in /srv/backup) =~ ^[0-9]+\ [0-9]+$ && $(backups_in /srv/backup) != 000001* ]]; }
 

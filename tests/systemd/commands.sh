@@ -3,6 +3,7 @@
 members=/var/lib/concordfs-members
 
 say "commands find the only member, also while it is stopped"
+# As a Windows editor saves it: with a byte order mark, and CR LF.
 printf '\357\273\277OPTIONS=--name first \\\r\n    --listen 127.0.0.1:2380\r\n' | write /etc/concordfs/one.conf
 : | write /etc/concordfs/never-started.conf
 must systemctl start concordfs@one

@@ -31,6 +31,7 @@ begin_fleet() {
     unshare --net sleep 1800 &
     host_network=$!
     trap 'end_fleet; clean_up' EXIT
+    # When unshare has become sleep, its namespace exists.
     for network in "$member_network" "$host_network"; do until_true "the network" grep -qx sleep "/proc/$network/comm"; done
     ends 0 in_network "$member_network" ip link add cable type veth peer name cable netns "$host_network"
     ends 0 set_address "$member_network" 10.0.0.1

@@ -8,6 +8,8 @@
 declare -A network_of=() state_of=()
 selected_host=''
 
+# container.sh has the state of one container in global variables. Saves them for the previous host, and loads those of
+# HOST.
 select_host() {
     [ -z "$selected_host" ] || state_of[$selected_host]=$(declare -p nspawn_pid init_pid control_groups | sed 's/^declare/& -g/')
     selected_host=$1 root=$work/host-$1 nspawn_pid='' init_pid='' control_groups=()

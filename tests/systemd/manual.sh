@@ -24,6 +24,7 @@ on() { # HOST COMMAND
     select_host "$1" && inside bash -lc "cd; $2"
 }
 
+# Replaces the function of page.sh: turns each fence into commands with prompts, as described above.
 page_lines() {
     awk '/^```/ { kind = substr($0, 4); path = ""; next }
         kind == "" { next }

@@ -36,6 +36,7 @@ configure usage --nonsense && both_fail usage "option"
 configure address "--listen 127.0.0.1:port" && both_fail address "not an address"
 configure invitation "--join /etc/concordfs/missing" && both_fail invitation "/etc/concordfs/missing"
 both_fail unconfigured "unconfigured.conf\" is missing"
+# A file in UTF-16.
 printf '\377\376O\0P\0' | write /etc/concordfs/wide.conf && both_fail wide "not UTF-8"
 echo MOUNTPOINT=/mnt/missing | write /etc/concordfs/place.conf && start_fails concordfs-mount@place /mnt/missing
 
@@ -72,6 +73,7 @@ say "a crash restarts the member, and the service"
 must systemctl kill --signal=KILL $mount
 must systemctl kill --signal=ABRT concordfs@b
 for unit in $mount concordfs@b; do until_true "$unit restarts" has_property "$unit" NRestarts 1; done
+# app adds a word at each start.
 until_true "app reads the file again" app_has_read "8080 8080"
 
 say "so does a port that is in use"

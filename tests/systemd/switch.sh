@@ -38,6 +38,7 @@ must systemctl start concordfs-backup@cfg
 say "an upgrade of concordfs-static"
 before=$(daemon_of plain)
 must dpkg -i "$(static_package 2.1)"
+# The first upgrade was that of switch_to.
 holds "the mount" "$(output_of concordfs status /mnt/cfg)" 'upgrades: 2'
 [ "$(daemon_of plain)" != "$before" ] || wrong "the member without a mount was not restarted"
 

@@ -48,6 +48,7 @@ for mount in $mounts; do
     is "restarts of $mount" "$(field "$mount" restarts)" 1
 done
 until_true "the service goes on" reads_on "$(($(reads_so_far) + 2))"
+# Every round has read three open files and three paths, and no error was appended.
 is "what it has read" "$(inside sort -u /run/reads)" "8080 8080 8080 8080 8080 8080"
 is "its lock" "$(output_of sh -c 'flock -n /mnt/cfg/app/port true; echo $?')" 1
 is "the unit" "$(property $unit MainPID) $(property $unit NRestarts)" "$main 0"
