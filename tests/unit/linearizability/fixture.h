@@ -1,6 +1,6 @@
 /* Runs the fleet's history checker on hand-written histories, for the checker's unit tests. */
-#ifndef TESTS_UNIT_FLEET_FIXTURE_H
-#define TESTS_UNIT_FLEET_FIXTURE_H
+#ifndef TESTS_UNIT_LINEARIZABILITY_FIXTURE_H
+#define TESTS_UNIT_LINEARIZABILITY_FIXTURE_H
 
 #include "tests/test.h"
 

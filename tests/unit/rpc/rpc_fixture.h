@@ -48,7 +48,6 @@ static struct seen {
     size_t begun, messages, half_closed, drained, ended, served; /* numbers of callbacks */
     struct buf last;                                             /* the last message */
     struct rpc_call *call; /* the newest call, until it ends */
-    size_t largest_unsent;
     int64_t time_left; /* this and token: of the newest call, when it began */
     char token[20];
 } seen;
