@@ -68,6 +68,8 @@ static struct tree_side file_describe(const struct history_source *source, struc
     if (side.has_value && meta->type > META_SYMLINK)
         meta->type = META_FILE;
     bool times_count = counts && meta_times_count(meta, side.record.mod.main, head->mod.main);
+    /* source->origin is the seed of file ids. It is unrelated to meta->origin, the revision that
+     * wrote the value, which holds only while the times count. Its default is the mod revision. */
     meta_keep_identity(meta, source->origin, key, head->create_revision, head->create_time);
     meta_keep_times(meta, times_count, head->mod_time);
     if (!times_count || !meta->origin)
@@ -352,8 +354,13 @@ static int by_bytes(const void *left, const void *right)
     return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
 }
 
-/* Gathers the keys of the scope that changed between the revisions. ret->keys stays NULL if there
- * are too many changes. */
+/* Gathers the keys of the scope that changed between the revisions. ret->keys stays NULL if the
+ * trees must be walked instead:
+ *   - one side is the empty tree (revision 0), so every key differs;
+ *   - one side is a pin, whose number is above all revisions and has no place among the changes;
+ *   - there are too many revisions, or too many changes in them;
+ *   - wants_links also asks for files that have not changed;
+ *   - the scope is one file, for which the walk reads only that file's keys. */
 static enum err_code candidates_gather(const struct comparer *comparer, struct candidates *ret)
 {
     const struct tree_comparison *comparison = comparer->comparison;

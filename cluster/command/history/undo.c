@@ -5,6 +5,10 @@
  * names is selected. Undoing only that half would lose or duplicate the file, so the other name is
  * added to the paths, until no move crosses.
  *
+ * "net" is the net effect of a command (command_entry.net): for each key, in the order of keys, the
+ * difference between its states before and after the command. A file that the command has created
+ * and removed again has no net change.
+ *
  * There are two ways to find the commands:
  *
  *   find_command   One command in one scope. It reads the log of the scope, and the rest of the
@@ -130,7 +134,8 @@ static bool follow_moves(struct undo *undo, const struct command_entry *entry)
 }
 
 /* An undo may move a file back by a deletion and a creation, so its note has no rename. The two
- * names are then matched by the birth time and the size, which the file keeps. */
+ * names are then matched by the file's identity: its birth time and size, which it keeps. is_after
+ * tells whether the file was seen after the command or before it. */
 struct identity {
     kv_time birth;
     uint64_t size;
@@ -195,7 +200,8 @@ static void take_revisions(struct undo *undo, const struct command_entry *entry)
     undo->is_partial |= entry->is_partial;
 }
 
-/* Copies what describes the command: its first and last revision, its time and its note. */
+/* Copies what describes the command: its first and last revision, its time and its note. This is
+ * unrelated to struct identity, which describes a file. */
 static void take_identity(struct undo *undo, const struct command_entry *entry)
 {
     struct buf note = {0};
@@ -236,7 +242,8 @@ static void take_command(struct undo *undo, const struct command_entry *entry)
     sort_paths(undo);
 }
 
-/* Is called only if the other name of the crossing move has a net change, so the move counts. */
+/* Counts the single crossing move again, after find_command has reset the count. read_command calls
+ * this only if the move's other name has a net change, so the call itself is the result. */
 static void take_other_end(struct undo *undo, const struct command_entry *entry)
 {
     (void)entry;
@@ -302,12 +309,15 @@ static enum err_code find_command(struct undo *undo, struct err *err)
     if (!code && !undo->last)
         return err_set(err, ERR_NOT_FOUND, "the history has no change to undo");
     /* A single crossing is often the save of one file from a temporary name. Such a name has no net
-     * change, and then the rest of the command, which may be large, need not be read. */
+     * change, and then the rest of the command, which may be large, need not be read. So the count
+     * is reset, and returns to 1 only if the log of that name has an entry for the command. */
     if (!code && undo->crossing_count == 1) {
         undo->crossing_count = 0;
         code = read_command(undo, &(struct history_scope){HISTORY_TREE, undo->crossing},
                             undo->crossing_revision, take_other_end, err);
     }
+    /* The whole command must be read if it may add paths: a move crosses, a path outside the scope
+     * is selected already, or it is an undo, whose moves may not be noted (struct identity). */
     if (code || !(undo->crossing_count || path_count(undo) || undo->note.action == HISTORY_UNDO))
         return code;
     return read_command(undo, &everything, undo->last, take_whole_command, err);
@@ -337,9 +347,11 @@ static void add_command(struct undo *undo, const struct command_entry *entry)
     buf_append(&undo->revisions,
                bytes_of(entry->revisions, entry->revision_count * sizeof(kv_rev)));
     undo->is_partial |= entry->is_partial;
-    /* The newest command gives the note. take_identity also resets first and command_count, so
-     * their values for all commands are computed here and stored afterwards. */
+    /* last, time and note describe the newest command, but first and command_count cover all
+     * commands. take_identity overwrites these two as well, so they are stored after it. */
     first = command_count && undo->first < first ? undo->first : first;
+    /* Two wanted revisions may belong to one command. If that is the newest one so far, it is not
+     * counted again. */
     command_count += entry->net.revision != undo->last;
     if (entry->net.revision > undo->last)
         take_identity(undo, entry);
@@ -380,6 +392,8 @@ static enum err_code add_between(struct undo *undo, struct revision_run range,
     const struct command_entry *entry = NULL;
     enum err_code code;
     while (!(code = command_log_next(log, &entry, err)) && entry) {
+        /* The command that ends the range is always included. If it has no session (proto/job.h),
+         * a comparison of sessions fails even with its own note. */
         bool is_last = entry->net.revision == range.last;
         if (is_last || is_of_range(undo, ends, &entry->net.note))
             add_command(undo, entry);
@@ -585,6 +599,8 @@ static enum err_code add_removed_folder(struct undo *undo, struct bytes key, str
     kv_rev revision;
     bool is_last, has_remained = false;
     enum err_code code = find_last_own(undo, folder, &revision, &is_last, err);
+    /* The folder is missing now. If revision is its last change, that has removed it. Otherwise,
+     * others may have removed it later, which is the case if it still existed at revision. */
     if (!code && revision && !is_last)
         code = reader_exists(undo->client, folder, revision, &has_remained, err);
     if (!code && revision && !has_remained) {
@@ -626,7 +642,9 @@ enum err_code undo_prepare(struct undo *undo, struct err *err)
 
 /* ---- applying ---- */
 
-/* The plan stays if the revision cannot be read: the undo has succeeded all the same. */
+/* Replaces the planned changes by those that the undo has written. The plan stays if the revision
+ * cannot be read: the undo has succeeded all the same. It also stays if it has renames. The member
+ * lists those first (mvcc/history/query.c), so the first change tells whether there are any. */
 static void read_outcome(struct undo *undo)
 {
     struct change_list written = {0};
