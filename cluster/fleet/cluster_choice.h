@@ -30,7 +30,9 @@
     "\"concordfs host adopt\" has replaced this cluster by another one; stop this member"
 #define CLUSTER_CHOICE_WARNING "the original cluster is unreachable: " CLUSTER_CHOICE_DECLINED_TEXT
 
-/* Returns the rank of a cluster at revision, whose rank was 1 at the revision since. */
+/* Returns the rank of a cluster at revision, whose rank was 1 at the revision since. Each restore
+ * or recovery skips RESTORE_REVISION_GAP revisions, so the distance between the two, divided by
+ * that gap, is the number of restores. */
 uint64_t cluster_rank(kv_rev since, kv_rev revision);
 /* Returns true if read, the successful read of an invitation's record, shows that the cluster has
  * at most rank_max for its holder. */

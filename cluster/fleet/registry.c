@@ -8,6 +8,8 @@
 #include "proto/base/mem.h"
 #include "proto/level.h"
 
+/* One range, from FLEET_KEY_KEY to this end, reads the fleet key and all members: "key" sorts
+ * before "member/", no other record lies between them (records.h), and '0' follows '/'. */
 #define MEMBERS_END KV_FLEET_PREFIX "member0"
 
 struct registry {
@@ -75,6 +77,7 @@ static void add_members(struct registry *registry, const struct kv_status *statu
         is_stored |= bytes_equal(item->value, buf_bytes(&value));
         bool is_stale =
             member.id == own.id ? !own.addresses.size : !fleet_has_member(status, member.id);
+        /* One operation stays free for the put of this member's own record below. */
         if (is_stale && txn->txn.success_count + 1 < FLEET_TXN_OPS_MAX) {
             fleet_txn_delete(txn, item->key);
             fleet_txn_guard_last(txn, item->mod_revision);
@@ -313,6 +316,9 @@ bool registry_exceeds_rank(const struct registry *registry, uint64_t rank_max)
     if (!rank_max || registry->adoptions.own)
         return false;
     kv_status_get(registry->options.kv, &status);
+    /* The rank counts the restores since the cluster was last the original. An adoption makes it
+     * the original. So does the creation of the fleet key, because no caller knows the cluster from
+     * before that. Each restore shows as a large gap in the revisions (cluster_rank). */
     kv_rev since = registry->adoption_revision > registry->key_revision
                        ? registry->adoption_revision
                        : registry->key_revision;

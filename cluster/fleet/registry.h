@@ -22,6 +22,8 @@ struct registry_state {
 struct registry_options {
     struct kv *kv;
     const char *addresses; /* of this member; "": it has none. Copied */
+    /* Returns true if this member's client port requires neither a certificate nor a login. The
+     * result is stored in the member's record, so that "host invite" can warn of it. */
     bool (*has_open_clients)(void *context);
     /* state was read for the first time, or may have changed. It is borrowed until the next one. */
     void (*loaded)(void *context, const struct registry_state *state);

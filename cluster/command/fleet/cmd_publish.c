@@ -272,6 +272,9 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    /* If the folder's last rollout was inconclusive (it failed, but on no healthy host, and was not
+     * undone), this adds the rewrite of one file to an empty plan, to begin a new rollout. The
+     * tests of changes.count below then treat the plan like any other with changes. */
     if (!code && !plan->changes.count && !command->is_dry_run)
         code = publish_policy_repeat(plan, err);
     bool is_uploaded = !code && command->upload && publish_upload_is_current(command->upload);
@@ -285,6 +288,8 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     command->wait.is_staged = command->policy.is_staged;
     if (!code && !command->is_dry_run)
         code = publish_wait_check(&command->wait, err);
+    /* A risk, such as a locked file, stops the publish, so --force skips this check. A dry run only
+     * prints the risks, and does so with --force too. */
     if (!code && plan->changes.count && (!command->is_forced || command->is_dry_run))
         code = print_risks(command, is_uploaded, &risk_count, err);
     if (!code && (command->is_dry_run || plan->changes.count == 0))
