@@ -33,6 +33,8 @@ void remote_stream_send_message(struct remote_stream *stream, const ProtobufCMes
     buf_release(&packed);
 }
 
+/* Copies only the fields that the callers use. serializable is not among them, so the server always
+ * does a linearizable read. */
 Kv__RangeRequest remote_range_request(const struct kv_range *range)
 {
     Kv__RangeRequest request = KV__RANGE_REQUEST__INIT;

@@ -2,6 +2,9 @@
 
 #include "proto/level.h"
 
+/* Each part of a member defines its own frame kinds, as offsets from PEER_KIND_OWN. There is no
+ * central list: search for that name to find a free offset. The number has no meaning, but it is
+ * sent to other members, so it must not change. */
 enum { KIND_FLEET = PEER_KIND_OWN + 112 };
 
 static bool find_peer(const struct fleet_link *link, raft_id id, struct peer_status *ret)
@@ -12,6 +15,7 @@ static bool find_peer(const struct fleet_link *link, raft_id id, struct peer_sta
 bool fleet_link_is_outdated(const struct fleet_link *link, raft_id id)
 {
     struct peer_status peer;
+    /* generation is 0 until the peer's first hello, and its level is unknown until then. */
     return find_peer(link, id, &peer) && peer.generation && peer.level < LEVEL_MOUNTS;
 }
 
