@@ -29,6 +29,8 @@ is "the units" "$(states)" "active active active"
 
 say "its removal"
 must rpm --erase concordfs-static
+# The removal stops the member without a mount and the backup timer. It leaves the mount running on
+# purpose (contrib/debian/prerm), so its files stay readable until it is unmounted.
 is "the units" "$(states)" "inactive active inactive"
 is "the file" "$(output_of cat /mnt/cfg/port)" 8080
 is "backups" "$(inside ls /var/backups/concordfs | wc -l)" 1
