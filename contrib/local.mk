@@ -69,7 +69,7 @@ fuzz:
 	  `ls -d $(srcdir)/tests/fuzz/corpus/$(TARGET) 2>/dev/null`
 
 clean-local:
-	rm -rf asan ubsan tsan lint cover cover-raft mutants mutate fuzz portable variant-source
+	rm -rf asan ubsan tsan lint cover cover-raft mutants mutate fuzz portable variant-source release-build release-check
 
 EXTRA_DIST += contrib/doc contrib/install-guides
 install-data-local:
