@@ -164,19 +164,19 @@ power-soak: all $(check_PROGRAMS) $(check_DATA)
 # make upgrade-check: members and clients of each release and of this program in one cluster. The old programs are
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
 RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d 07ce177c
-OLD_CONCORDFS = $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs)
+OLD_CONCORDFS = $(RELEASES:%=released-%/concordfs)
 .PHONY: upgrade-check upgrade-check-certificates
-$(RELEASES:%=$(abs_top_builddir)/released-%/concordfs):
+$(RELEASES:%=released-%/concordfs):
 	rm -rf $(@D) && $(MKDIR_P) $(@D)
-	git -C $(srcdir) archive $(@D:$(abs_top_builddir)/released-%=%) | tar -x -C $(@D)
+	git -C $(srcdir) archive $(@D:released-%=%) | tar -x -C $(@D)
 	cd $(@D) && autoreconf -i >build.out 2>&1 && ./configure -q CC='$(CC)' && $(MAKE) -s >>build.out
 upgrade-check-certificates: concordfs $(OLD_CONCORDFS)
-	@for old in $(OLD_CONCORDFS); do \
+	@for old in $(abspath $(OLD_CONCORDFS)); do \
 	  echo "== upgrade with certificates from $$old"; \
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade-certificates $$old || exit 1; \
 	done
 upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificates
-	@for old in $(OLD_CONCORDFS); do \
+	@for old in $(abspath $(OLD_CONCORDFS)); do \
 	  echo "== upgrade from $$old"; \
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $$old && \
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/downgrade $$old && \
