@@ -11,6 +11,7 @@ kind_of() { if inside grep -q 'libleveldb' "/proc/$(daemon_of "$1")/maps"; then 
 switch_to() { # FILE KIND
     fails_with conflict inside dpkg -i "$1"
     must apt install -y "$1"
+    holds "the advice" "$(cat "${work:?}/output")" "Start those that its removal has stopped"
     is "the mount's unit" "$(property concordfs-mount@cfg MainPID)" "$main"
     is "the file" "$(output_of cat /mnt/cfg/port)" 8080
     must systemctl start concordfs@plain concordfs-backup@cfg.timer
