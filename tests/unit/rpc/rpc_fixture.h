@@ -48,7 +48,7 @@ static struct seen {
     size_t begun, messages, half_closed, drained, ended, served; /* numbers of callbacks */
     struct buf last;                                             /* the last message */
     struct rpc_call *call; /* the newest call, until it ends */
-    int64_t time_left; /* this and token: of the newest call, when it began */
+    int64_t time_left;     /* this and token: of the newest call, when it began */
     char token[20];
 } seen;
 
