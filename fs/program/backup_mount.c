@@ -21,6 +21,7 @@
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
+/* Each name is between two commas, so that strstr matches only whole names. */
 #define ALLOWED_OPTIONS ",prefix,allow_other,noallow_other,owner,uid,gid,fmask,dmask,noexec,ro,"
 
 struct backup_mount {
@@ -96,6 +97,7 @@ static int64_t turn(void *context)
     return INT64_MAX;
 }
 
+/* Ends the loop when the mount has stopped, the socket is closed, and no request is left. */
 static void check(void *context)
 {
     struct backup_mount *self = context;
@@ -124,6 +126,7 @@ static void on_stopped(struct mount *mount)
         on_socket_closed(self);
 }
 
+/* The daemon. After a failed start the loop still runs, to close what has been opened. */
 static int run(void *context)
 {
     struct backup_mount *self = context;
@@ -196,6 +199,7 @@ static void print_doubtful(struct bytes key)
     fputc('\n', stderr);
 }
 
+/* Opens what is left of a damaged backup, and prints the files that it cannot verify. */
 static enum err_code salvage(const char *path, struct store **ret, struct err *err)
 {
     FILE *file = fopen(path, "re");
@@ -218,6 +222,7 @@ static enum err_code open_backup(struct backup_mount *self, const char *path, bo
 {
     struct archive_summary summary = {0};
     struct stat status;
+    /* The backup is read in place for as long as it is mounted, so it cannot be a pipe. */
     if (strcmp(path, "-") == 0 ||
         (stat(path, &status) == 0 && !S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode)))
         return err_set(err, ERR_INVALID, "not a regular file: \"%s\"", path);
@@ -231,11 +236,13 @@ static enum err_code open_backup(struct backup_mount *self, const char *path, bo
     if (code)
         return err_wrap(err, code, "mount \"%s\"", path);
     self->file = path_absolute(path);
+    /* This is the seed of the inode numbers, so each mount of one backup shows the same ones. */
     self->archive.origin_id = get_le64(summary.digest);
     archive_kv_init(&self->archive);
     return ERR_OK;
 }
 
+/* Creates the scratch data folder, with the file that identifies it as that of a backup mount. */
 static enum err_code open_folder(struct backup_mount *self, struct err *err)
 {
     enum err_code code = scratch_open(&self->folder, scratch_place("/tmp"), err);
@@ -298,6 +305,7 @@ int backup_mount_start(const struct backup_mount_arguments *arguments)
         .daemon = {.command = "snapshot", .foreground = arguments->foreground, .ready_fd = -1},
         .archive = {.clock = clock_system(), .wake = wake, .context = &self}};
     struct err err = {0};
+    /* As process 1 of a container, it forks, and the child serves in the foreground. */
     self.daemon.foreground |= init_process_fork("snapshot");
     enum err_code code =
         take_options(&self.options, arguments->options ? arguments->options : "", &err);

@@ -19,7 +19,7 @@ struct backup_mount_arguments {
 
 /* Verifies the file, and runs the daemon. Returns the exit status. */
 int backup_mount_start(const struct backup_mount_arguments *arguments);
-/* Adds the option to err, which is about a damaged backup. Returns code. */
+/* Appends the advice to use --salvage to err, which is about a damaged backup. Returns code. */
 enum err_code backup_mount_suggest_salvage(enum err_code code, struct err *err);
 
 #endif

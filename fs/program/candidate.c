@@ -18,7 +18,7 @@ struct candidate {
     struct err failure; /* of kernel_open */
     struct event_poll poll;
     struct event_alarm alarm;
-    int fd;
+    int fd; /* of the detached mount; 0: there is none */
 };
 
 static void on_alarm(struct event_alarm *alarm)
@@ -44,12 +44,14 @@ static int mount_nothing(void *context)
     return 0;
 }
 
+/* Tries the steps of a detached mount on a folder that always exists, without mounting anything. */
 bool candidate_may_detach(void)
 {
     int fd = remount_detached("/dev", mount_nothing, NULL);
     return fd >= 0 && close(fd) == 0;
 }
 
+/* Returns 0, or 1 after a failure, as remount_detached expects of its callback. */
 static int open_kernel(void *context)
 {
     struct candidate *candidate = context;
@@ -63,6 +65,7 @@ static enum err_code mount_files(struct candidate *candidate, bool is_detached, 
     enum err_code code = mountpoint_clear(path, err);
     if (code)
         return code;
+    /* Negative after a failure. An ordinary mount has no descriptor, so its success gives 0. */
     int fd = is_detached ? remount_detached(path, open_kernel, candidate) : -open_kernel(candidate);
     if (fd < 0)
         return err_set(err, ERR_INVALID, "%s",

@@ -8,11 +8,13 @@
 
 struct candidate;
 
-/* Returns true if this process may make a detached mount. */
+/* Returns true if this process may make a detached mount, which is one that no path leads to
+ * (fs/kernel/remount.h). The check gets its descriptor, and sees it at the real mount point. */
 bool candidate_may_detach(void);
 
-/* Mounts kv on the folder path with check_uses_candidate, and otherwise as a detached mount. All
- * arguments are borrowed. *ret is set after a failure too, and has to be closed. INVALID, IO. */
+/* Mounts kv. With options->check_uses_candidate, the mount is on the folder path; otherwise it is
+ * detached. All arguments are borrowed. *ret is set after a failure too, and has to be closed.
+ * INVALID, IO. */
 enum err_code candidate_open(struct candidate **ret, struct event_loop *events, struct kv *kv,
                              const struct mount_options *options, const char *path,
                              struct err *err) MUST_USE;

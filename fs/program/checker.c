@@ -20,12 +20,12 @@ struct checker {
     struct host *host;
     const struct datadir *folder;
     struct runner *runner; /* NULL: it is closed */
-    char *files_path;      /* the name of FILES */
+    char *files_path;      /* the path of FILES, not its route (anchor.h) */
     bool is_stopping;
 
     enum stage stage;
     struct candidate *candidate;
-    bool is_repeat; /* so only a change of the result is logged */
+    bool is_repeat; /* the run repeats a check, so it is logged only if the outcome differs */
     struct hook_status result;
 };
 
@@ -141,6 +141,7 @@ struct checker *checker_new(struct mount *mount, struct host *host, const struct
     return checker;
 }
 
+/* A command that was killed has no result, but its candidate must still be closed. */
 static void on_runner_closed(void *context)
 {
     struct checker *checker = context;

@@ -1,5 +1,9 @@
 /* The runs of --check in the daemon of a client mount.
  *
+ * The gate (cluster/mirror/gate.h) holds each new state in the received mirror, and requests a
+ * check. The checker mounts that mirror as a candidate, runs the command, closes the candidate, and
+ * only then gives the result to the gate.
+ *
  *     DATA/candidate/files    the mount point of a candidate (candidate.h)
  *     DATA/check.process      the running command (fs/hook/launch.h)
  *

@@ -8,7 +8,7 @@
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
-/* Takes value. */
+/* Writes a line, and frees value. */
 static void write_taken(const struct status_writer *to, const char *name, char *value)
 {
     status_write_text(to, name, value);
@@ -24,7 +24,8 @@ static void write_time(const struct status_writer *to, const char *name, const c
     buf_release(&text);
 }
 
-/* The feeder's lines become fields too. */
+/* The feeder describes itself in lines "name: value". They are split, so that --json has them as
+ * fields too. */
 static void write_feeder(const struct status_writer *to, struct feeder *feeder)
 {
     struct buf lines = {0};
@@ -67,6 +68,9 @@ static void write_copy(const struct status_writer *to, struct kv *copy,
     status_write_number(to, "bytes", kv.quota_used);
 }
 
+/* Writes the line of one command. Two commands share each status: --render and then --check, or
+ * --on-change and then --probe. If the status has failed in an earlier step, the second command has
+ * not run, and is shown as skipped. */
 static void write_command(const struct status_writer *to, enum hook_command command,
                           const struct hook_status *status)
 {
@@ -89,6 +93,7 @@ static void write_command(const struct status_writer *to, enum hook_command comm
 static void write_commands(const struct status_writer *to, const struct client_status *status)
 {
     struct hook_status check = status->state->rejection, hook;
+    /* A rejection of new files takes precedence over a failed test of the files that are shown. */
     if (check.outcome != HOOK_FAILED)
         check = status->state->test_failure;
     check.is_running |= status->state->is_checking;
@@ -97,6 +102,7 @@ static void write_commands(const struct status_writer *to, const struct client_s
         check.message[0] = hook.message[0] = '\0';
     if (status->options->render)
         write_command(to, HOOK_RENDER, &check);
+    /* HOOK_VET is no command, so it has no line of its own, only an alarm. */
     if (check.outcome == HOOK_FAILED && check.command == HOOK_VET)
         write_taken(to, "alarm",
                     mem_xformat("revision %" PRId64 " cannot be installed: %s", check.first,

@@ -27,7 +27,8 @@ struct client_status {
 };
 
 void client_status_write(const struct status_writer *to, const struct client_status *status);
-/* Returns the sign of a mistyped prefix or PATH, or NULL. The caller frees it. */
+/* Returns a warning if files are unreadable, or if a PATH or the whole prefix matches no file, as
+ * after a typing mistake. Otherwise returns NULL. The caller frees it. */
 char *client_status_sync_warning(const struct engine_state *state);
 /* Adds the lines of a sync client. */
 void client_status_write_sync(const struct status_writer *to, const struct sync_target *target,

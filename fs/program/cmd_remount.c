@@ -8,13 +8,17 @@
 #include "fs/program/mount_remount.h"
 #include "fs/program/mountpoint.h"
 
-#define BUSY_WAIT_MS 1000 /* the daemon hears of a close only after that has returned */
+/* The kernel reports a close to the daemon only after close(2) has returned, so a file that was
+ * just closed can make it respond with BUSY for a moment. */
+#define BUSY_WAIT_MS 1000
 #define POLL_MS 10
 
 struct flags_change {
     unsigned long before, after;
 };
 
+/* Has the daemon check options, and also apply them if applies is set. ret gets the flags of
+ * mount(2) without and with the change. */
 static enum err_code request(struct client *client, const char *options, bool applies,
                              struct flags_change *ret, struct err *err)
 {

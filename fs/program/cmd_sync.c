@@ -24,6 +24,7 @@ static enum err_code read_invitation(const struct mount_arguments *arguments, co
                        data_path);
     if (!join)
         return ERR_OK;
+    /* An invitation is a secret, so --join must name its file, and not be its text. */
     if (host_invitation_is_meant(bytes_of_text(join)))
         return join_source_refuse_secret(err);
     bool is_address = join_source_is_address(join);
@@ -56,6 +57,7 @@ static int start(struct mount_arguments *arguments, const struct command_line *l
         code = sync_target_init(&target, line, options->data_path, &err);
     if (!code)
         code = read_invitation(arguments, target.data_path, &invitation, &err);
+    /* Set if --once finds that a client in another container has done the work (standby.h). */
     bool is_done = false;
     if (!code && arguments->foreground)
         code = standby_wait(arguments, &target, &is_done, &err);

@@ -34,7 +34,8 @@ static bool wait_until_free(const char *data)
     return !is_held;
 }
 
-/* With a slash at its end, the path would be resolved by the frozen daemon. */
+/* Detaches a mount whose daemon does not respond. It removes final slashes from the path, because
+ * with them the kernel would wait for that daemon to resolve it. */
 static enum err_code detach_frozen(const char *directory, char **ret_text, struct err *err)
 {
     char *path = mem_xstrdup(directory);
@@ -62,6 +63,8 @@ static int umount_main(void *state, struct command_line *line)
     if (line->count != 1)
         return cmd_usage("umount", "exactly one DIR is needed, the mount point");
     struct err err = {0};
+    /* This fails only if the daemon does not respond. Then only -l unmounts, and nothing waits for
+     * the member. */
     enum err_code code = bounded_check_mount(line->words[0], &err);
     char *data = code == ERR_OK ? data_of(line->words[0]) : NULL;
     if (code == ERR_OK)

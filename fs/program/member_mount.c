@@ -16,7 +16,7 @@ struct member_mount {
     struct daemon daemon;
     const struct start_options *start;
     struct member *member;
-    bool has_run;
+    bool has_run;            /* member_run was called, which ends with a stopped member */
     struct kv_request first; /* its response means that the mount serves */
 };
 
@@ -51,6 +51,8 @@ static void write_status(struct mount *mount, const struct status_writer *to)
     member_write_status(self_of(mount)->member, to);
 }
 
+/* Reports the state of --on-change to the member, which passes it on like the report of a host.
+ * Until the hook exists, the report says that the mount is starting. */
 static void on_hook_changed(struct mount *mount)
 {
     struct host_report report = {.hook.outcome = HOOK_SUCCEEDED}; /* for no revision yet */
@@ -73,6 +75,7 @@ static enum err_code act(void *context, const struct socket_mount *request, stru
 
 /* ---- starting ---- */
 
+/* Begins to serve even without a quorum, unless the member is still catching up. */
 static void on_first_response(struct kv_request *request, enum err_code code)
 {
     struct member_mount *self = container_of(request, struct member_mount, first);
@@ -85,8 +88,14 @@ static void on_first_response(struct kv_request *request, enum err_code code)
                     member_warning(self->member));
 }
 
-/* With reads=local, a member that has data needs no quorum to serve it. A successor waits for an
- * election even so, and no longer than a request would by default: its programs are waiting. */
+/* Submits the request whose response lets the mount serve. Normally it is a read barrier, which
+ * waits for a quorum. There are two exceptions:
+ *
+ *   - A successor has a short, fixed timeout, because programs are waiting for the mount. With
+ *     reads=local it waits for one election, and otherwise as long as a request does by default.
+ *   - With reads=local, a member of a cluster that already has data needs no quorum to serve it,
+ *     so any local read will do.
+ */
 static void submit_first_request(struct member_mount *self)
 {
     const struct kv_status *status = fs_status(self->mount.fs);
@@ -169,8 +178,9 @@ static const char *find_file(const struct handover *handover, const char *path, 
     return found;
 }
 
-/* The data folder has all other options. Of certificates, releases up to 0.5 have stored only the
- * targets of links, which a renewal does not change. */
+/* Reduces the start options of a successor to its peers and certificates, since the data folder has
+ * all others. The certificates are kept because releases up to 0.5 have stored only the targets of
+ * their links, and a renewal points the links to other files. */
 static void keep_unstored_options(struct start_options *start, const struct handover *handover,
                                   struct arena *arena)
 {

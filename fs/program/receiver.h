@@ -1,7 +1,12 @@
-/* The files of a client that has a gate (fs/host/host.h).
+/* The files of the received mirror, which holds each new state until the gate has accepted it. Only
+ * a client with a gate has them (fs/host/host.h).
  *
- *     DATA/candidate/         the slots of the receiving mirror
+ *     DATA/candidate/         the slots of that mirror, which are the stores for its copy
  *     DATA/candidate/applied  gate_state.unapplied (le64)
+ *
+ * "Unapplied" is a checksum of the differences between the files that were last applied
+ * successfully and those that are shown. With it, the gate recognizes a change back to the applied
+ * files even after a restart, and accepts it without a check.
  *
  * Loop thread only.
  */
@@ -25,7 +30,8 @@ void receiver_close(struct receiver *receiver);
 /* Removes the files of a receiver that is not open. */
 void receiver_remove(const struct datadir *folder);
 
-/* These ignore errors. The seed reports a full disk, and a missing value is 0. */
+/* These ignore errors. If the disk is too full for the folder, the first download of the copy fails
+ * and reports that. A value that cannot be loaded is 0. */
 void receiver_make_folder(const struct receiver *receiver);
 uint64_t receiver_load_unapplied(const struct receiver *receiver);
 void receiver_store_unapplied(const struct receiver *receiver, uint64_t unapplied);

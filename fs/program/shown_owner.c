@@ -24,6 +24,7 @@ static enum err_code unknown(const char *kind, const char *name, struct err *err
                    name);
 }
 
+/* takes_group is set for the form "USER:", in which the group is the login group of that user. */
 static enum err_code find_user(const char *name, bool takes_group, struct layout_owner *owner,
                                struct err *err)
 {
@@ -58,6 +59,7 @@ enum err_code shown_owner_resolve(struct mount_options *options, struct err *err
 {
     if (!options->owner)
         return ERR_OK;
+    /* Private keys have mode 0600, unless both owner= and fmask= are given. */
     struct layout_owner owner = {.opens_guarded = options->has_fmask};
     char *group = mem_xstrdup(options->owner), *user = strsep(&group, ":");
     bool has_group = group && group[0];

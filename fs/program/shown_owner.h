@@ -13,8 +13,8 @@ enum err_code shown_owner_resolve(struct mount_options *options, struct err *err
  * user is given. That user can read the data folder anyway. */
 void shown_owner_set_default(struct mount_options *options);
 
-/* Returns a warning if options do less than they say for the private keys of a guarded source;
- * else NULL. */
+/* Returns a warning if the options will not make the private keys of a guarded cluster as readable
+ * as the user seems to intend; otherwise NULL. */
 const char *shown_owner_warning(const struct mount_options *options);
 
 #endif

@@ -16,6 +16,8 @@
 #define ONCE_TIMEOUT_MS 30000 /* the time that Kubernetes gives a pod to stop */
 #define IN_USE "\"%s\" is in use by a sync client in another container"
 
+/* Returns true if a sync client of the same DIR has locked the data folder, but is not among the
+ * processes that this one can see, and so runs in another container. */
 static bool is_held_elsewhere(const struct sync_target *target)
 {
     struct running_syncs running;

@@ -59,7 +59,8 @@ void *__wrap___libc_dlopen_mode(const char *path, int flags)
     return __wrap_dlopen(path, flags);
 }
 
-/* A failure of the real one allocates, and table_fault.c calls it in a signal handler. */
+/* Finds nothing. The real dlsym allocates memory when it fails, which is unsafe in the signal
+ * handler of table_fault.c. */
 void *__wrap_dlsym(void *handle, const char *name)
 {
     (void)handle, (void)name;
@@ -68,8 +69,8 @@ void *__wrap_dlsym(void *handle, const char *name)
 
 /* ---- users and groups ---- */
 
-/* Returns the output of getent, or NULL if it cannot be run. It is no pipe, because fgetgrent
- * seeks back when a line is long. */
+/* Returns the output of getent, or NULL if it cannot be run. The output goes to a file in memory,
+ * not to a pipe, because fgetgrent seeks back when a line is long. */
 static FILE *run_getent(const char *database, const char *key)
 {
     const char *argv[] = {"getent", database, "--", key, NULL};
