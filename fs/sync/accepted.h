@@ -7,13 +7,14 @@
 
 #include "fs/sync/stored_sets.h"
 
-/* The numbers are stored. Of two trees with the same origin, the first counts. */
+/* The numbers are stored. If two trees have the same origin, accepted_find returns the one with the
+ * lower number. */
 enum tree_role {
     TREE_CANDIDATE, /* it is not installed yet */
     TREE_INSTALLED,
     TREE_CONFIRMED, /* of the mirror's fallback */
     TREE_APPLIED,   /* the last earlier one on which the hook has succeeded */
-    TREE_PREVIOUS,  /* a crash may have hidden that it was applied */
+    TREE_PREVIOUS,  /* the one installed before; kept since a crash may hide its success */
     TREE_ROLE_COUNT
 };
 
@@ -28,10 +29,11 @@ struct accepted_tree {
     struct file_set *files;
 };
 
-/* Revisions can be compared within one history. */
+/* Identifies a history. Revisions are comparable only within one, and another cluster or an
+ * adoption of the mirror begins a new one. */
 struct tree_history {
     uint64_t cluster_id;
-    kv_time adopted;
+    kv_time adopted; /* the time of the last adoption (proto/feed.h) */
 };
 
 /* Read-only for others. */
@@ -39,10 +41,10 @@ struct accepted {
     struct accepted_tree trees[TREE_ROLE_COUNT];
     struct file_set *source; /* of the installed tree */
     struct tree_history history;
-    kv_rev output_changed; /* as in host_report */
+    kv_rev output_changed; /* the last revision that changed the tree (host_report.h) */
     kv_rev fallback;       /* of TREE_CONFIRMED */
-    kv_rev oldest_stored;  /* as of the last scrub; the owner sets it */
-    bool is_withheld;      /* the directory has TREE_CONFIRMED instead; the owner sets it */
+    kv_rev oldest_stored;  /* as in host_report, at the last scrub; the caller sets it */
+    bool is_withheld;      /* the directory has TREE_CONFIRMED instead; the caller sets it */
     struct stored_sets stored;
 };
 

@@ -5,6 +5,8 @@
 #define BATCH_SIZE ((size_t)256 * KIB)
 #define ZEROS_SIZE ((size_t)16 * KIB)
 
+/* A small file is one ITEM_FILE. A large one is a series of ITEM_PART, which ends with ITEM_FILE,
+ * or with ITEM_DISCARD if it is abandoned. */
 struct item {
     enum { ITEM_PART, ITEM_FILE, ITEM_DISCARD } kind;
     struct bytes content;
@@ -78,6 +80,7 @@ static enum err_code store_item(struct content_batch *batch, struct objects *obj
     batch->writer = item->kind == ITEM_PART ? writer : NULL;
     if (item->kind == ITEM_PART)
         return ERR_OK;
+    /* Without an entry, the writer discards the object. */
     return object_writer_end(writer, item->kind == ITEM_FILE ? &item->entry : NULL, err);
 }
 

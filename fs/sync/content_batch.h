@@ -1,4 +1,5 @@
-/* Contents on their way from the loop to the objects. Adding copies them and does not block.
+/* Carries the contents of exported files from the loop thread, which must not block, to the object
+ * store (objects.h). Adding only copies them; content_batch_store writes them later.
  *
  * One thread at a time.
  */

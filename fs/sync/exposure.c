@@ -26,6 +26,8 @@ static bool is_reachable(const char *directory, const char *path)
 {
     char *given = mem_xformat("%s/%s", directory, path), *real = realpath(given, NULL);
     bool is_reached = real != NULL;
+    /* Tests the whole path, and then cuts off one name at a time. is_open adds the leading slash.
+     */
     for (char *slash; is_reached && (slash = strrchr(real, '/')); *slash = '\0')
         is_reached = is_open("", real + 1);
     free(real);
@@ -43,7 +45,8 @@ static size_t skip_tree(const struct file_set *files, size_t index)
     return index;
 }
 
-/* The entries from first to before end are those below folder, which is private in the cluster. */
+/* Appends the exposed files below folder, which is private in the cluster. Its entries are those
+ * from first to before end. A file that is private by its own mode is not examined. */
 static void search_folder(const struct exposure_input *input, const char *folder, size_t first,
                           size_t end, struct buf *ret)
 {
@@ -73,6 +76,7 @@ static void find_exposed(const struct exposure_input *input, struct buf *ret)
     for (size_t i = 0; i < count;) {
         const struct file_entry *entry = file_set_at(input->files, i);
         bool protects = entry->kind == FILE_FOLDER && file_entry_is_private(entry);
+        /* For any other entry the range is empty, so nothing is searched. */
         size_t next = protects ? skip_tree(input->files, i) : i + 1;
         search_folder(input, entry->path, i + 1, next, ret);
         i = next;
@@ -126,6 +130,7 @@ static size_t find_new(const struct buf *paths, const struct buf *known, struct 
     return count;
 }
 
+/* Logs up to LOGGED_MAX of the paths that known lacks. The last line counts the rest. */
 static void log_new(const struct exposure_input *input, const struct buf *paths,
                     const struct buf *known)
 {

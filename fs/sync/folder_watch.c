@@ -11,14 +11,15 @@
 #include "proto/base/mount_table.h"
 
 #define LIMIT_PATH "/proc/sys/fs/inotify/max_user_watches"
-#define LIMIT_SHARES 8 /* of which a client takes one */
-/* A write through a mapping causes only IN_CLOSE_WRITE. */
+#define LIMIT_SHARES 8 /* a client uses at most an eighth of the user's watches */
+/* All events but those of readers. Closes of writers count, because a write through a mapping
+ * causes only IN_CLOSE_WRITE. */
 #define EVENTS (IN_ALL_EVENTS & ~(IN_ACCESS | IN_OPEN | IN_CLOSE_NOWRITE))
 
 struct folder_watch {
     const char *folder;
-    FILE *mounts;
-    int fd; /* -1 after a failure */
+    FILE *mounts; /* the mount table; poll reports POLLPRI when it changes */
+    int fd;       /* -1 after a failure */
 };
 
 size_t folder_watch_count_max(void)

@@ -12,7 +12,9 @@
 
 #define OBSOLETE_BYTES_MIN ((uint64_t)64 * KIB)
 
-/* A damaged size hides where the next frame begins, so this tries every offset. */
+/* Returns true if an intact frame begins anywhere in rest. A damaged size hides where the next
+ * frame begins, so this tries every offset, and computes the checksum only where the format byte is
+ * plausible. */
 static bool contains_frame(struct bytes rest, uint8_t format)
 {
     for (struct bytes payload; rest.size > STATE_FRAME_HEAD_SIZE; rest = bytes_skip(rest, 1)) {
@@ -47,7 +49,9 @@ enum err_code frame_log_decode(struct frame_log *log, struct bytes file, frame_l
         if (!log->first_size)
             log->first_size = intact_size;
     }
-    /* The first frame is written atomically, and no append begins before the last is durable. */
+    /* A crash can tear only the last append: the first frame is written atomically, and no append
+     * begins before the previous one is durable. So a bad first frame is damage, and so is a bad
+     * frame that an intact one follows. */
     if (!intact_size || contains_frame(bytes_skip(file, intact_size), log->format))
         return damaged(log, intact_size, err);
     log->size = intact_size;
@@ -128,7 +132,7 @@ enum err_code frame_log_append(struct frame_log *log, struct bytes payload, stru
     if (!error)
         log->size += frame.size;
     else if (error == ENOENT)
-        log->size = 0;
+        log->size = 0; /* the file is gone, so the next write must replace it */
     buf_release(&frame);
     return write_result(log, error, err);
 }

@@ -17,10 +17,10 @@
 /* Set the first three fields, and zero the others. It holds no resources. */
 struct frame_log {
     const char *folder, *name; /* borrowed; the folder exists */
-    uint8_t format;            /* of new payloads, from 1; each includes the earlier ones */
+    uint8_t format;            /* of new payloads, from 1; visit must accept lower ones too */
     uint64_t size;             /* of the intact frames; 0: the next write must replace the file */
     uint64_t first_size;       /* of the first frame */
-    bool has_torn_tail;
+    bool has_torn_tail;        /* bytes may follow size; the next append cuts them off */
 };
 
 /* Takes one payload, which lives until it returns. Returns false if that is malformed. */

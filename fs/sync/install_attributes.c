@@ -48,6 +48,7 @@ bool file_owner_matches(struct file_owner owner, uid_t uid, gid_t gid)
            (owner.gid == GID_DEFAULT || owner.gid == gid);
 }
 
+/* Without CAP_CHOWN, the user must stay the same, and the group must be one of this process. */
 bool privileges_allow_owner(struct privileges privileges, struct file_owner owner)
 {
     return privileges.changes_owners || file_owner_matches(owner, geteuid(), getegid()) ||
@@ -104,8 +105,10 @@ static int set_attribute(int fd, const char *name, struct bytes value)
     return error;
 }
 
-/* A handle has the generation of the inode. Containers may forbid that call, and two files can be
- * born in one tick of the clock, so the time of birth is only the second choice. */
+/* Hashes the inode number with something that differs when that number is reused. The first choice
+ * is the file handle, which contains the generation of the inode. If a container forbids that call,
+ * the time of birth is used, although two files can be born in one tick of the clock. Without
+ * either, the identity is not unique. */
 static uint64_t identity_of(int fd, const struct stat *about)
 {
     _Alignas(struct file_handle) char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
@@ -182,7 +185,8 @@ int attributes_set(int fd, struct file_owner owner, mode_t mode, bool *ret_ignor
     struct stat about;
     if (fstat(fd, &about) != 0)
         return errno;
-    /* A folder passes on the group of its parent. */
+    /* A new folder inherits the setgid bit, by which it passes on the group of its parent. That bit
+     * is kept, and does not count as a difference in *ret_ignores_mode. */
     mode_t inherited = S_ISDIR(about.st_mode) ? about.st_mode & S_ISGID : 0;
     if ((about.st_mode & 07777) != (mode | inherited)) {
         /* FAT and SMB refuse or ignore the call. */

@@ -45,7 +45,8 @@ void file_access_assign(struct file_access *to, const struct file_access *from);
 /* Compares owners and ACLs. */
 bool file_access_equal(const struct file_access *left, const struct file_access *right);
 
-/* Of this process. Root in a container may lack both. */
+/* The capabilities CAP_DAC_OVERRIDE and CAP_CHOWN of this process. Root in a container may lack
+ * both. */
 struct privileges {
     bool overrides_modes, changes_owners;
 };
@@ -57,7 +58,7 @@ bool file_owner_matches(struct file_owner owner, uid_t uid, gid_t gid);
 
 /* These return 0 or an errno. What the filesystem does not support is left out. */
 
-/* fd may be of O_PATH, unless it is of a regular file. */
+/* Reads the identity, owner and ACL. fd may be of O_PATH, unless it is of a regular file. */
 int attributes_read(int fd, struct file_access *ret) MUST_USE;
 /* Returns true unless folder, which may be of O_PATH, certainly has no default ACL. */
 bool attributes_may_inherit_acl(int folder);
@@ -65,9 +66,12 @@ bool attributes_may_inherit_acl(int folder);
 int attributes_verify(int fd, uint64_t identity) MUST_USE;
 /* An empty acl removes what a file or folder has inherited. Set the mode afterwards. */
 int attributes_set_acl(int fd, struct bytes acl) MUST_USE;
+/* Gives fd the SELinux label of old_fd, if that has one. */
 int attributes_copy_label(int fd, int old_fd) MUST_USE;
-/* Sets the owner and mode of a file or folder. */
+/* Sets the owner and mode of a file or folder. If the filesystem does not store the mode, that is
+ * no error, and *ret_ignores_mode becomes true. */
 int attributes_set(int fd, struct file_owner owner, mode_t mode, bool *ret_ignores_mode) MUST_USE;
+/* Sets the owner of a symbolic link, and reads its attributes. ESTALE: name is no link. */
 int attributes_set_link(int folder, const char *name, struct file_owner owner,
                         struct file_access *ret) MUST_USE;
 

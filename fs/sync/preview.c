@@ -1,4 +1,11 @@
-/* The layer is a tmpfs, since the data folder's filesystem may not hold overlayfs's whiteouts. A
+/* Builds the upper layer of an overlayfs, whose lower layer is the real directory:
+ *
+ *   1. Each change of the installation is added: a copy of the new file, or for a removal a
+ *      whiteout, which hides the lower file.
+ *   2. Managed files and folders that are mount points are added, even if they do not change.
+ *   3. The local entries that must stay the real ones are listed in OVERLAY_EXEMPT.
+ *
+ * The layer is a tmpfs, since the data folder's filesystem may not hold overlayfs's whiteouts. A
  * merged folder shows the attributes of its top layer, so each parent gets those of the real one.
  */
 #include "fs/sync/install_target.h"
@@ -46,7 +53,8 @@ static enum err_code fail(const struct layer *layer, const char *path, struct er
                          target_name_prefix(layer->directory), path);
 }
 
-/* They matter to a check that changes its user. Not every kernel's tmpfs has them. */
+/* Copies the ACLs of the real file, which matter to a check that changes its user. Errors are
+ * ignored, because the tmpfs of some kernels has no ACLs. */
 static void copy_acls(const struct layer *layer, const char *path)
 {
     static const char *const names[] = {"system.posix_acl_access", "system.posix_acl_default"};
@@ -75,6 +83,8 @@ static bool set_attributes(const struct layer *layer, const struct installer_cha
     if (kind == FILE_LINK)
         return true;
     copy_acls(layer, change->path);
+    /* A new folder keeps an inherited setgid bit, as in the installation (attributes_set). A copy
+     * of real attributes has no entry, and gets exactly their mode. */
     mode_t inherited = change->entry ? created.st_mode & S_ISGID : 0;
     return fchmodat(layer->root, change->path, (change->mode & ~(mode_t)S_IFMT) | inherited, 0) ==
            0;
@@ -116,10 +126,12 @@ static enum err_code add_change(void *context, const struct installer_change *ch
                                 struct err *err)
 {
     const struct layer *layer = context;
+    /* ENOTDIR is fine for a removal: the layer already hides the parent, and so this path. */
     errno = add_parents(layer, change->path);
     if (errno)
         return errno == ENOTDIR && !change->entry ? ERR_OK : fail(layer, change->path, err);
     if (!change->entry) {
+        /* A whiteout is a character device with the number 0. */
         bool has_whiteout = mknodat(layer->root, change->path, S_IFCHR, 0) == 0;
         return has_whiteout ? ERR_OK : fail(layer, change->path, err);
     }
@@ -174,8 +186,10 @@ static enum err_code add_if_managed(const struct layer *layer, const struct moun
 
 /* ---- local files ---- */
 
-/* overlayfs connects to no socket or pipe of a lower layer, and copies a whole log when it is
- * opened. Other files stay covered, because a mount point cannot be replaced or removed. */
+/* Returns true if the check must see the real local entry: a folder, a special file or a log.
+ * overlayfs connects to no socket or pipe of a lower layer, and copies a whole log when it is
+ * opened. Other files stay covered, because each exemption is a mount point, which the check could
+ * not replace or remove. */
 static bool needs_exemption(int parent, const char *name)
 {
     struct stat status;
@@ -189,7 +203,9 @@ struct covered_folder {
     const char *path; /* empty for the directory */
 };
 
-/* What cannot be listed stays covered. Local mounts are not accessed, since they may hang. */
+/* Visits one entry of the real directory. It descends into a folder that is managed or in the
+ * layer, and lists a local entry if that needs an exemption. What cannot be listed stays covered.
+ * Local mounts are not accessed, since they may hang. */
 static int list_exempt(void *context, int parent, const char *name)
 {
     const struct covered_folder *folder = context;
@@ -222,6 +238,7 @@ static enum err_code write_exempt(struct layer *layer, int tmpfs, struct err *er
 
 /* ---- the tmpfs ---- */
 
+/* The size allows for all files, each rounded up by a page, and for the writes of the check. */
 static int mount_tmpfs(void *context)
 {
     const struct file_set *files = context;

@@ -12,7 +12,8 @@
 #include "proto/base/mem.h"
 
 #define NAME "reserve"
-#define ENTRY_OVERHEAD ((uint64_t)8 * KIB) /* its last block, and a hidden folder */
+/* For each changed entry: the rest of its last block, and a hidden folder. */
+#define ENTRY_OVERHEAD ((uint64_t)8 * KIB)
 /* For the manifest, the mirrors, and what other programs write during the return. */
 #define MARGIN_MAX ((uint64_t)16 * MIB)
 
@@ -46,6 +47,7 @@ static int allocate(int fd, uint64_t needed)
         return errno;
     if (!disk.f_blocks) /* it has no limit */
         return 0;
+    /* Root may use the reserved blocks too. What the file has already counts as available. */
     uint64_t blocks = geteuid() == 0 ? disk.f_bfree : disk.f_bavail;
     uint64_t available = blocks * disk.f_frsize + (uint64_t)file.st_size;
     if (available <= needed)
@@ -82,6 +84,7 @@ enum err_code reserve_take(struct reserve *self, const struct file_set *installe
     bool is_one_disk = stat(self->folder, &folder) == 0 && stat(self->directory, &directory) == 0 &&
                        folder.st_dev == directory.st_dev;
     self->may_exist = true;
+    /* The named file always holds a margin, because the return also writes to the data folder. */
     int named = allocate_named(self, is_one_disk ? needed : 0);
     int unnamed = is_one_disk ? 0 : allocate_unnamed(self, needed);
     if (!named && !unnamed)

@@ -14,7 +14,7 @@
 struct reserve {
     const char *folder, *directory; /* borrowed */
     int unnamed_fd;                 /* -1: none */
-    bool may_exist;
+    bool may_exist; /* also true at a start, since an earlier run may have left the file */
 };
 
 void reserve_init(struct reserve *self, const char *folder, const char *directory);

@@ -21,6 +21,7 @@ static char *normalize(const char *path)
 enum err_code scope_add(struct scope *scope, const char *directory, const char *operand,
                         struct err *err)
 {
+    /* An absolute operand must begin with the directory. For a relative one, top is empty. */
     char *top = normalize(operand[0] == '/' ? directory : ""), *path = normalize(operand);
     const char *rest = file_path_is_within(path, top) ? path + strlen(top) : NULL;
     enum err_code code = ERR_OK;
@@ -75,6 +76,7 @@ bool scope_names(const struct scope *scope, const char *path)
     return false;
 }
 
+/* Returns true if folder is above a given path that exists in files. */
 static bool is_needed_parent(const struct scope *scope, const struct file_set *files,
                              const char *folder)
 {

@@ -25,6 +25,7 @@ static int remove_tree(void *context, int parent, const char *name)
         return 0;
     if (errno != ENOTEMPTY && errno != EEXIST)
         return errno;
+    /* The command may have left a folder that this user cannot list or change. */
     (void)!fchmodat(parent, name, S_IRWXU, 0);
     int error = folder_visit(parent, name, remove_tree, context);
     return error || unlinkat(parent, name, AT_REMOVEDIR) == 0 ? error : errno;
@@ -112,6 +113,8 @@ struct input {
     struct err *err;
 };
 
+/* The callback of link_reader: returns the target of the link at path, or NULL if there is no link.
+ * An error is left in input->code. */
 static char *read_target(void *context, const char *path)
 {
     struct input *input = context;
@@ -172,6 +175,7 @@ static enum err_code fail_to_read(const struct output *output, const char *path)
 static enum err_code read_file(struct output *output, int parent, const char *name,
                                struct file_entry *entry)
 {
+    /* O_NONBLOCK keeps the open from hanging if the file has been replaced by a FIFO. */
     int fd = openat(parent, name, O_RDONLY | O_NONBLOCK | OPEN_FLAGS);
     if (fd < 0)
         return fail_to_read(output, entry->path);
@@ -233,6 +237,7 @@ struct output_folder {
     enum err_code code;
 };
 
+/* ECANCELED only ends the visit. The real error is in folder->code. */
 static int visit_entry(void *context, int parent, const char *name)
 {
     struct output_folder *folder = context;
