@@ -5,13 +5,14 @@
 
 #include "proto/base/bytes.h"
 
-/* These append as much as can be read. */
+/* These append the rest of the file to ret. After an error, ret has what was read until then. */
 int file_io_read_all(int fd, struct buf *ret);
 int file_io_load(const char *folder, const char *name, struct buf *ret);
 
 int file_io_write_all(int fd, struct bytes content);
 
-/* Opens a file, but no link; a new one has mode 0600. Returns a descriptor, or -1 with errno. */
+/* Opens a file without following a symbolic link. A new file gets mode 0600. Unlike the other
+ * functions, it returns a descriptor, or -1 with errno. */
 int file_io_open(const char *folder, const char *name, int flags);
 /* Makes a file or a folder durable. */
 int file_io_flush(const char *folder, const char *name);

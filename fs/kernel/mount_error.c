@@ -37,7 +37,7 @@ static void restore(struct mount_error *capture, char *text, size_t size)
 static const char *find_reason(char *text)
 {
     const char *reason = "libfuse gave no reason";
-    /* The words of libfuse 3.10 and of 3.17. */
+    /* libfuse 3.10 and 3.17 report a missing fusermount3 in different words. */
     if (strstr(text, "exec fusermount3: No such") || strstr(text, "for fusermount3 failed"))
         return MOUNT_ERROR_NO_HELPER;
     for (const char *line; (line = strsep(&text, "\n"));)
@@ -53,6 +53,7 @@ enum err_code mount_error_end(struct mount_error *capture, bool is_mounted, cons
     restore(capture, text, sizeof text);
     if (is_mounted)
         return ERR_OK;
+    /* If the device cannot be opened, that is the cause, and the message can name a remedy. */
     int device = open(DEVICE, O_RDWR | O_CLOEXEC), error = errno;
     if (device >= 0) {
         close(device);

@@ -1,13 +1,15 @@
-/* The mark of an unfinished file (meta.is_unfinished), from LEVEL_SAFEGUARDS on.
+/* The mark of an unfinished file (meta.is_unfinished), from LEVEL_SAFEGUARDS on. A marked file was
+ * saved while its writer may have had more to write. It is readable, but causes no close_write,
+ * --on-change or rollout.
  *
  * Other hosts see a new file before it is complete: O_EXCL commits the name, and so does a write
  * after the first second. Each pause of the writer publishes the content. These saves mark the
- * file, unless it was opened for appending. It is readable, but causes no close_write, --on-change
- * or rollout.
+ * file, unless it was opened for appending.
  *
- * A close that may not be the last one marks the file too (verdict.h). A rewrite then stays one: it
- * replaces what others save before its next save, and leaves the mark if its writer is killed. The
- * save matters more than the mark, so it does without one that could make it fail.
+ * A "close in doubt" is one that may not be the last close of the file (verdict.h). It saves and
+ * marks the file too. A rewrite remains a rewrite after such a save: its next save replaces what
+ * others have saved in between, and the mark stays if its writer is killed. The save matters more
+ * than the mark, so the mark is omitted if its record could make the save fail for lack of space.
  *
  * Every other save removes the mark for good. The last close does so together with the remaining
  * content, and needs a revision of its own only if nothing else is left to save. After a close in
@@ -39,17 +41,17 @@ bool mark_keeps_author(const struct handle *writer);
 /* Makes the next save of image remove the mark, which a pending name has from the start. If image
  * has no writer, the caller of op needs the right to write. */
 void mark_request_removal(struct image *image, const struct fs_op *op);
-/* The same after a last close, if mark_awaits_close. */
+/* Makes the next save of image remove the mark after the last close, if mark_awaits_close. */
 void mark_on_closed(struct image *image);
 /* Keeps the mark at the close of a handle whose writes were lost, as by a crash of the daemon. */
 void mark_on_lost_writes(struct image *image);
-/* Returns true if a removal needs a save, even if nothing is staged. */
+/* Returns true if the removal of the mark is due, which needs a save even if nothing is staged. */
 bool mark_needs_save(const struct image *image);
 /* Returns true if the version that the running save makes is unfinished. */
 bool mark_stays(const struct image *image);
 /* Returns true if the running save only removes the mark of a close in doubt. */
 bool mark_is_only_removed(const struct image *image);
-/* Notes that the frozen changes are saved. */
+/* Notes that the running save has succeeded. */
 void mark_on_saved(struct image *image);
 
 /* ---- new names ---- */
@@ -59,7 +61,8 @@ void mark_on_saved(struct image *image);
 void mark_note_vacated(struct fs *fs, struct bytes key);
 /* Notes that the file of image was just created, and whether it is a replacement. */
 void mark_on_created(struct image *image);
-/* Notes that the name of image is saved. The content refers to that, so an undo removes both. */
+/* Notes that the name of a new file is saved. The save of its content will refer to that revision
+ * (author.continues), so that an undo removes both. */
 void mark_on_named(struct image *image);
 /* Returns true if image is a new file whose name other hosts should have by now. */
 bool mark_is_name_overdue(const struct image *image);

@@ -10,6 +10,7 @@ static void put_file(struct buf *ret, const struct fs_file *file)
 {
     FIELDS_PUT(ret, FILE_FIELDS, file);
     FIELDS_PUT(ret, STAT_FIELDS, &file->attr);
+    /* The metadata follows its size, which is filled in when it is known. */
     size_t start = ret->size + sizeof(uint32_t);
     buf_append_le32(ret, 0);
     meta_encode(&file->meta, ret);
@@ -55,6 +56,7 @@ static void put_image(struct buf *ret, const struct image *image)
     FIELDS_PUT(ret, IMAGE_HEAD_FIELDS, &head);
     field_put_bytes(ret, buf_bytes(&image->key));
     put_file(ret, &image->file);
+    /* The state is stored as the flags of release 0.3 (format.h). */
     const struct stored_image stored = {.image = (struct image *)image,
                                         .is_apart = image_is_rewrite(image),
                                         .is_new = image_is_new(image),
@@ -105,13 +107,14 @@ static void put_directory(struct buf *ret, const struct fs_dir *dir)
     buf_append_varint(ret, dir->node->id);
     FIELDS_PUT(ret, DIRECTORY_FIELDS, dir);
     field_put_bytes(ret, buf_bytes(&dir->last_name));
+    /* The first section begins at the start of the directory, so it is not stored. */
     buf_append_varint(ret, dir->start_count - 1);
     for (uint32_t i = 1; i < dir->start_count; i++)
         field_put_bytes(ret, buf_bytes(&dir->starts[i]));
     if (!dir->has_own)
         return;
     struct fs_file own = dir->own;
-    own.meta.xattr_count = 0; /* they have ended with the OPENDIR */
+    own.meta.xattr_count = 0; /* their memory was valid only during the OPENDIR */
     put_file(ret, &own);
 }
 
@@ -156,13 +159,13 @@ void record_encode(const struct record *record, struct buf *ret)
     case RECORD_ESTALE:
         put_estale(ret, container_of(record, struct handles, estale_record));
         break;
-    case RECORD_REQUEST:
+    case RECORD_REQUEST: /* pause.c writes these itself */
     case RECORD_KIND_COUNT:
         CHECK(false);
     }
 }
 
-/* offset: of the record in an item. */
+/* Touches the record of each item of ids. offset is where an item embeds its record. */
 static void touch_items(const struct ids *ids, size_t offset)
 {
     for (uint32_t slot = 0; slot < ids->slot_count; slot++)

@@ -34,25 +34,29 @@ bool lost_is_scratch(const struct node *node);
 /* Returns true if the pages of node were filled from the present content of one image. */
 bool lost_has_plain_pages(const struct node *node);
 
-/* Collects while a table is loaded. Zeroed memory with fs is empty. */
+/* Collects the losses while a table is loaded. To begin, set fs and zero the rest. */
 struct losses {
     struct fs *fs;
     struct buf data, pages; /* pointers to nodes, which the caller keeps referenced */
 };
 
-/* The file at node had unsaved data. Records its conflict at once, while the table still has the
- * loss. */
+/* Notes that the file at node had unsaved data. was_saved: an earlier version is in the store. The
+ * conflict is recorded at once, while the table still has the loss, so that another crash cannot
+ * hide it. */
 void lost_add_data(struct losses *losses, struct node *node, bool was_saved);
+/* Notes that the pages that the kernel has of node must be given up. */
 void lost_add_pages(struct losses *losses, struct node *node);
 /* Closes the handles that depend on these, logs the files, and frees losses. is_damaged: there may
  * be more losses than are known. No request is in flight. */
 void lost_apply(struct losses *losses, bool is_damaged);
 /* Notes that the kernel keeps a handle at node, opened with flags, that this daemon lacks. */
 void lost_note_handle(struct node *node, int flags);
-/* Gives up the pages of node, at any time. */
+/* Gives up the pages that the kernel has of node: the file gets another node, and the writable
+ * handles of this one give EIO. It may be called at any time. */
 void lost_pages(struct fs *fs, struct node *node);
 
-/* Is fs->is_incomplete. A rename by another hard link learns only late which file it moves. */
+/* Implements fs->is_incomplete. lost_take checks a rename by its names, but a rename of another
+ * hard link learns only later which file it moves, and then calls this. */
 bool lost_is_incomplete(struct fs *fs, uint64_t ino);
 /* Responds to op, and returns true, if it needs what is lost. */
 bool lost_take(struct restart *restart, struct fs_op *op);

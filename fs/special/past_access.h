@@ -5,15 +5,16 @@
  *
  *   - at that revision. The kernel checks only the part of the path that it walks below
  *     .snapshot/REV, so all folders are checked here. A file's own old mode is left to the kernel.
- *   - now, at the same keys in the live tree. If a key no longer exists, the permissions of the
- * last file or folder at that key apply.
+ *   - now, at the same keys in the live tree. If a key no longer exists, the permissions of
+ *     the last file or folder at that key apply.
  *   - in the last state of each file or folder that has since been removed, moved or replaced.
- *   - at the successor of each of these that no longer has its key: the name that it was renamed
- * to, or the file whose backup it was (mvcc/history/successor.h).
+ *   - at the successor of each of these that no longer has its key: the name that it was
+ *     renamed to, or the file whose backup it was (mvcc/history/successor.h).
  *
- * A chmod, chown or change of the ACL of a file since that revision keeps the version closed to the
- * users who lost access by it, if the file was written before a later one let them in again
- * (mvcc/history/permissions.h). The owner is exempt, who could have changed the mode at any time.
+ * Suppose that after that revision a chmod, chown or change of the ACL shut a user out, then the
+ * file was written, and then another such change let the user in again. The old version stays
+ * closed to that user (mvcc/history/permissions.h). The owner is exempt, because the owner could
+ * have changed the mode at any time.
  *
  * The superuser and callers with the corresponding capabilities bypass the check
  * (fs/tree/access.h). It costs two or three local lookups per path component.

@@ -6,6 +6,9 @@
 #include "proto/base/mem.h"
 #include "proto/pieces.h"
 
+/* A fetch_range that has to wait. What this host holds is copied to bytes at once. The other
+ * extents are noted in missing, which also keeps their pieces if the rope changes meanwhile, and
+ * are read one after another. */
 struct fetch {
     struct fs_task *task;
     fetch_step step;
@@ -13,7 +16,7 @@ struct fetch {
     struct rope missing; /* has the pieces that are still to be read, at their places in bytes */
     size_t next;         /* of its extents */
     size_t size;
-    bool is_one_extent; /* then step gets the bytes of its piece, and bytes is empty */
+    bool is_one_extent; /* the range is within one piece, so it is not copied to bytes */
     uint8_t bytes[];
 };
 
@@ -34,6 +37,8 @@ void fetch_piece(struct fs_task *task, const struct piece *piece, task_step step
 
 static void on_read(struct fs_task *task, enum err_code code);
 
+/* Copies the missing extents up to the first whose piece is not here (it has no draft), and waits
+ * for that piece. When it is in the cache, this runs again, from the same extent. */
 static void go_on(struct fs_task *task)
 {
     struct fetch *fetch = task->fetching;

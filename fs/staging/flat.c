@@ -48,11 +48,13 @@ bool flat_make(struct flat *flat, struct fs *fs, const struct rope *rope,
                void (*done)(struct flat *flat, enum err_code code))
 {
     flat->fd = -1;
+    /* Small content that is all on this host is copied at once. */
     if (rope->size <= REQUEST_SIZE_MAX && !rope_is_stored(rope)) {
         rope_flatten(rope, &flat->memory);
         flat->bytes = buf_bytes(&flat->memory);
         return false;
     }
+    /* Without a data folder, or if the file cannot be created, the copy is in memory. */
     if (fs->options.data_path)
         flat->fd = open(fs->options.data_path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     flat->done = done;

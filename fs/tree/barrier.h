@@ -1,7 +1,8 @@
 /* Which requests of a strict mount wait for the leader, and the two cases that need not.
  *
- * A read barrier covers a system call if it begins after the call has begun. A request does not
- * show which call it belongs to: stat("d/f") sends the same LOOKUPs as stat("d") followed by
+ * A read barrier is that wait: it ends when this host has all changes that were committed before
+ * it began. A barrier covers a system call if it begins after the call has begun. A request does
+ * not show which call it belongs to: stat("d/f") sends the same LOOKUPs as stat("d") followed by
  * stat("f") with d as the working directory. So no request relies on the barrier of an earlier one
  * if a call can also begin with it.
  *

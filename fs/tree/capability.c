@@ -43,9 +43,14 @@ static bool maps_are_equal(const struct id_map *left, const struct id_map *right
            memcmp(left->ranges, right->ranges, left->count * sizeof(left->ranges[0])) == 0;
 }
 
-/* The outside ids of another namespace are shown as ours, but those of our own namespace as its
- * parent's. The link ns/user would distinguish the two, but needs the right to trace. Comparing the
- * maps is sufficient: a namespace below ours can only have an equal map if it maps all our ids. */
+/* Returns true if the namespace of thread maps id, which is an id of our namespace.
+ *
+ * Which column of the map has our ids depends on the thread. For another namespace, the kernel
+ * shows them as the outside ids. For our own, they are the inside ids, and the outside ones are
+ * those of our parent. The link ns/user would distinguish the two cases, but needs the right to
+ * trace. Comparing the maps is sufficient: a namespace below ours can only have an equal map if it
+ * maps all our ids.
+ */
 static bool is_mapped(pid_t thread, const char *name, uint32_t id)
 {
     struct id_map theirs, ours;

@@ -37,8 +37,8 @@ struct call {
     unsigned long arguments[4];
 };
 
-/* "257 0xffffff9c 0x7fff16c559a4 0x0 ..": the number, then the arguments. "running" while it is in
- * none. */
+/* Parses /proc/THREAD/syscall, such as "257 0xffffff9c 0x7fff16c559a4 0x0 ..": the number of the
+ * call, then its arguments. The text is "running" while the thread is not blocked. */
 static struct call parse_call(const char *text)
 {
     char *at;
@@ -53,7 +53,7 @@ static struct call parse_call(const char *text)
 /* Returns true, with its flags, if call is an open(2). */
 static bool is_open(const struct call *call, unsigned long *ret_flags)
 {
-    *ret_flags = call->arguments[2];
+    *ret_flags = call->arguments[2]; /* openat(folder, path, flags) */
 #ifdef SYS_open
     if (call->number == SYS_open || call->number == SYS_creat) {
         *ret_flags = call->number == SYS_open ? call->arguments[1] : O_WRONLY | O_CREAT | O_TRUNC;

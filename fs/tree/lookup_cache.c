@@ -11,7 +11,7 @@
 struct result {
     kv_rev revision;        /* 0: of the live tree */
     kv_rev newest;          /* of the store when it was read */
-    struct bytes directory; /* in bytes, as are those of name */
+    struct bytes directory; /* points into bytes, as do the fields of name */
     struct kv_name name;
     enum err_code code; /* OK or NOT_FOUND */
     uint8_t bytes[];
@@ -80,6 +80,8 @@ void lookup_cache_add(struct fs *fs, const struct kv_request *request, enum err_
 static bool is_valid(struct fs *fs, const struct kv_lookup *lookup, const struct result *result)
 {
     struct kv_status status;
+    /* A strict lookup can use only a result of the live tree, and only if its barrier would need no
+     * round trip and find the same revision. */
     if (!lookup->serializable)
         return !lookup->revision &&
                kv_is_current(fs->kv, result->newest, fs->options.reads == FS_READS_LEASE);

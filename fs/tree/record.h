@@ -19,10 +19,10 @@ enum record_kind {
     RECORD_HANDLE,
     RECORD_LOCKS,
     RECORD_DIRECTORY,
-    RECORD_TEXT,
-    RECORD_STREAM,
-    RECORD_ESTALE,
-    RECORD_REQUEST,
+    RECORD_TEXT,    /* the content of an open file in .fs */
+    RECORD_STREAM,  /* an open .fs/watch */
+    RECORD_ESTALE,  /* the threads that have recently got ESTALE */
+    RECORD_REQUEST, /* a waiting request that an upgrade passes on */
     RECORD_KIND_COUNT
 };
 
@@ -30,8 +30,9 @@ struct fs_op;
 
 struct records {
     struct list touched;
-    struct buf dropped; /* places, 8 bytes each */
-    /* NULL: there is no table. op is about to get its response, or NULL. */
+    struct buf dropped; /* the places of the records that the next commit deletes, 8 bytes each */
+    /* Writes the touched records to the table; NULL if there is no table. op is the request that is
+     * about to get its response, or NULL. */
     void (*commit)(struct records *records, const struct fs_op *op);
 };
 
@@ -79,6 +80,8 @@ struct bytes field_get_bytes(struct cursor *from);
 #define FIELD_ZERO(member) 0,
 #define FIELD_ASSIGN(member) fields_of->member = (__typeof__(fields_of->member))*field++;
 
+/* FIELDS_PUT appends the members of *object that LIST names: their count, and each as a varint.
+ * FIELDS_GET reads them back into *object. Both go through an array of uint64_t. */
 #define FIELDS_PUT(ret, LIST, object)                                                              \
     do {                                                                                           \
         const __typeof__(*(object)) *fields_of = (object);                                         \

@@ -13,7 +13,7 @@ void task_init(struct fs_task *task, struct fs *fs)
 
 void task_clear(struct fs_task *task)
 {
-    CHECK(task->kv.owner == NULL);
+    CHECK(task->kv.owner == NULL); /* a request has an owner while it is in flight */
     task->step = NULL;
     task->interrupted = task->is_replay = task->may_reuse = task->has_barrier = false;
     task->tries = 0;
@@ -43,6 +43,8 @@ struct kv_request *task_prepare(struct fs_task *task, enum kv_kind kind)
     return &task->kv;
 }
 
+/* Returns the timeout of the request. A serializable read needs no quorum, so the wait for a quorum
+ * does not apply to it. */
 static int64_t wait_of(const struct fs_task *task)
 {
     if (task->wait_ms)
@@ -58,6 +60,7 @@ static bool is_strict_lookup(const struct kv_request *request)
 static void on_kv_done(struct kv_request *request, enum err_code code)
 {
     struct fs_task *task = container_of(request, struct fs_task, kv);
+    /* Such a lookup has passed a read barrier, on which some later requests rely (barrier.h). */
     if (is_strict_lookup(request) && (code == ERR_OK || code == ERR_NOT_FOUND))
         barriers_note(&task->fs->barriers, task->thread, task->submitted_ns, fs_now_ns());
     task->step(task, code);
@@ -85,6 +88,7 @@ void task_submit(struct fs_task *task, task_step step)
 void task_read(struct fs_task *task, task_step step)
 {
     fill_request(task, step);
+    /* If it cannot be answered at once, this call has submitted it. */
     if (kv_read_at_once(task->fs->kv, &task->kv))
         on_kv_done(&task->kv, task->kv.err.code);
     else if (task->interrupted)
@@ -100,7 +104,9 @@ void task_interrupt(struct fs_task *task)
 
 /* ---- keys ---- */
 
-/* The raw bytes that the names below a directory node continue. */
+/* Appends the prefix of the keys below a directory node. Some nodes add nothing to it, such as
+ * .snapshot and a revision in it, because they show the folder above them. A partial name
+ * (STEP_PARTIAL) gets no slash, since the names below it continue the same component. */
 void node_directory(const struct fs *fs, const struct node *node, struct buf *ret)
 {
     if (!node->parent) {
