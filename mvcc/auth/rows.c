@@ -5,6 +5,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
+/* The field numbers of the rows, which are in protobuf's wire format. */
 enum { USER_HASH = 1, USER_SINCE, USER_ROLE };
 enum { ROLE_PERMISSION = 1 };
 enum { PERMISSION_KEY = 1, PERMISSION_END, PERMISSION_RIGHTS };
@@ -95,7 +96,7 @@ static bool permission_decode(struct bytes from, struct auth_permission *ret)
     return !cursor.failed;
 }
 
-/* The end of a single key: the next one that there can be. */
+/* Returns the smallest key after key, which is the end of a range with only that key. */
 static struct bytes next_key(struct arena *arena, struct bytes key)
 {
     uint8_t *next = arena_alloc(arena, key.size + 1);
@@ -105,6 +106,8 @@ static struct bytes next_key(struct arena *arena, struct bytes key)
     return bytes_of(next, key.size + 1);
 }
 
+/* As in etcd, an empty range_end means one key, and "\0" means no end. In a span, no end is an
+ * empty "to". */
 static struct auth_span span_of(struct arena *arena, const struct auth_permission *permission)
 {
     if (!permission->range_end.size)
@@ -113,7 +116,8 @@ static struct auth_span span_of(struct arena *arena, const struct auth_permissio
     return (struct auth_span){permission->key, is_open ? BYTES_EMPTY : permission->range_end};
 }
 
-/* Permissions come in the order of their keys. What touches or overlaps becomes one. */
+/* Returns the key ranges in which role has right. The permissions are sorted by key, so each range
+ * either begins after the last span, or is merged into it. */
 static struct auth_spans spans_of(const struct auth_role *role, struct arena *arena,
                                   enum auth_right right)
 {

@@ -7,8 +7,8 @@
 #include "proto/base/mem.h"
 
 struct findings {
-    atomic_bool has_any, has_new;
-    pthread_mutex_t lock; /* of the report */
+    atomic_bool has_any, has_new; /* ever; since the last findings_take */
+    pthread_mutex_t lock;         /* of the report */
     struct findings_report report;
 };
 

@@ -29,6 +29,7 @@ bool log_reader_load(int folder, const char *path, struct buf *ret)
     return count == 0;
 }
 
+/* LevelDB rotates each checksum right by 15 bits and adds a constant before it stores it. */
 uint32_t leveldb_crc_unmask(uint32_t masked)
 {
     uint32_t rotated = masked - CRC_MASK_DELTA;
@@ -54,6 +55,8 @@ void leveldb_log_encode(struct bytes record, struct buf *ret)
     append_fragment(ret, ret->size ? FRAGMENT_LAST : FRAGMENT_WHOLE, record);
 }
 
+/* In a file with one record, each fragment begins a block. So the last fragment alone decides the
+ * offset of the end, and the record can grow by the payload of whole blocks. */
 size_t leveldb_log_align(size_t size_min, size_t end)
 {
     size_t size = (end - FRAGMENT_HEAD) % BLOCK_SIZE; /* of the last fragment */
@@ -86,6 +89,7 @@ static bool read_fragment(struct log_reader *reader, size_t *offset, uint8_t *re
                           struct bytes *ret_payload)
 {
     size_t space = BLOCK_SIZE - *offset % BLOCK_SIZE;
+    /* A rest of the block that is too short for a head is padding. */
     reader->at = *offset + (space < FRAGMENT_HEAD ? space : 0);
     struct bytes rest = bytes_skip(reader->from, reader->at);
     if (rest.size < FRAGMENT_HEAD)
@@ -93,8 +97,10 @@ static bool read_fragment(struct log_reader *reader, size_t *offset, uint8_t *re
     size_t size = (size_t)(rest.data[4] | rest.data[5] << 8);
     if (reader->at % BLOCK_SIZE + FRAGMENT_HEAD + size > BLOCK_SIZE)
         return stop(reader, "a fragment extends beyond its block");
+    /* The file ends within the fragment. That is an unfinished write, unless the size is wrong. */
     if (rest.size < FRAGMENT_HEAD + size)
         return stop(reader, is_whole_earlier(rest) ? LOG_READER_WRONG_SIZE : NULL);
+    /* The checksum covers the kind, which is byte 6 of the head, and the payload. */
     if (crc32c(0, bytes_of(rest.data + 6, 1 + size)) != leveldb_crc_unmask(get_le32(rest.data)))
         return stop(reader, "a checksum does not match");
     *ret_kind = rest.data[6];

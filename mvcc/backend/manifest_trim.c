@@ -19,7 +19,7 @@
 
 struct manifest_trim {
     char *folder, *manifest, *temporary, *log; /* paths */
-    off_t due_size;
+    off_t due_size; /* of the MANIFEST at the next trim: twice that after the last attempt */
     struct list link;
 };
 
@@ -75,7 +75,8 @@ static struct manifest_trim *find_store(int manifest_fd)
     return found;
 }
 
-/* Returns false unless the file at path has intact edits that end at size. */
+/* Appends to ret a MANIFEST with one edit that has the same version as the file at path. Returns
+ * false unless that file has intact edits that end at size. */
 static bool condense(const char *path, off_t size, struct buf *ret)
 {
     struct buf edits = {0};
@@ -108,6 +109,7 @@ static int install(const struct manifest_trim *trim, struct bytes content)
 static int replace(const struct manifest_trim *trim, int fd, struct bytes content)
 {
     int error = 0, folder = open(trim->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    /* Nothing has changed yet, so LevelDB can go on with the old file. */
     if (folder < 0)
         return 0;
     int installed = install(trim, content);

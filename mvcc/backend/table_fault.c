@@ -52,10 +52,15 @@ static bool is_table(int fd)
     return size > (ssize_t)suffix && memcmp(path + size - suffix, TABLE_SUFFIX, suffix) == 0;
 }
 
-/* Returns an offset before which the table has data blocks only. A table ends with filter, list of
- * filters, index, and a footer that begins with the offset and size of that list and the offset of
- * the index. The filter has its bits, 4 bytes for each 2 KiB of data, and the size of the bits
- * (LevelDB's table_format.md). If one of these numbers is damaged, LevelDB uses no filter. */
+/* Returns an offset before which the table has data blocks only, or 0 if it cannot tell. A table is
+ * (LevelDB's table_format.md):
+ *
+ *     data blocks, filter, list of filters, index, footer
+ *
+ * The footer begins with the offset and size of the list, and the offset of the index. The filter
+ * has its bits, 4 bytes for each 2 KiB of data, and a tail: the size of the bits (4), one parameter
+ * (1), and the trailer of a block (5). If one of these numbers is damaged, LevelDB uses no filter.
+ */
 static size_t find_data_end(int fd, size_t size)
 {
     enum { FOOTER_SIZE = 48, FILTER_TAIL_SIZE = 10 };
@@ -70,11 +75,14 @@ static size_t find_data_end(int fd, size_t size)
     if (index >= size || list > index ||
         pread(fd, bits_size, 4, (off_t)(list - FILTER_TAIL_SIZE)) != 4)
         return 0;
+    /* An upper bound: the offset of the list stands in for the size of the data, which is smaller.
+     */
     uint64_t filter_size = get_le32(bits_size) + 4 * (list / 2048 + 2) + FILTER_TAIL_SIZE;
     return filter_size < list ? list - filter_size : 0;
 }
 
-/* What cannot be read stays zero. That includes the footer, so LevelDB reports the damage. */
+/* Replaces the mapping of everything after the data blocks by a copy in anonymous memory. After a
+ * read error the rest stays zero. That includes the footer, so LevelDB reports the damage. */
 static bool copy_tail(char *table, size_t size, int fd)
 {
     size_t page = (size_t)sysconf(_SC_PAGESIZE), at = find_data_end(fd, size) / page * page;
@@ -92,6 +100,8 @@ static bool copy_tail(char *table, size_t size, int fd)
 void *mmap(void *address, size_t size, int protection, int flags, int fd, off_t offset)
 {
     void *mapped = map(address, size, protection, flags, fd, offset);
+    /* Only a mapping of the kind that LevelDB makes of a table gets the copy. If the copy cannot be
+     * made, the whole call fails. */
     if (mapped == MAP_FAILED || protection != PROT_READ || flags != MAP_SHARED || offset ||
         !is_table(fd) || copy_tail(mapped, size, fd))
         return mapped;
@@ -156,6 +166,7 @@ static struct iovec part_of(const char *text)
     return (struct iovec){(void *)text, strlen(text)};
 }
 
+/* Reports the unreadable page, and maps zeros in its place. */
 static bool replace(char *page, const char *path)
 {
     struct iovec parts[] = {part_of("concordfs: the disk cannot read a part of \""), part_of(path),
@@ -165,6 +176,8 @@ static bool replace(char *page, const char *path)
            MAP_FAILED;
 }
 
+/* If the fault is in a mapped table, the page is replaced, and the read is repeated when this
+ * returns. Any other fault ends the process as if there were no handler. */
 static void on_fault(int number, siginfo_t *info, void *context)
 {
     char line[LINE_SIZE] = "", *page = (char *)info->si_addr - (uintptr_t)info->si_addr % page_size;

@@ -35,7 +35,8 @@ uint64_t value_file_number(const char *name);
 enum err_code value_files_list(const char *folder, struct value_extent **ret, size_t *ret_count,
                                struct err *err) MUST_USE;
 
-/* end: no pointer leads beyond it. IO. */
+/* Opens the value files in folder. end is the file and offset beyond which no stored pointer leads;
+ * value_files_trim deletes what lies beyond. IO. */
 enum err_code value_files_open(struct value_files **ret, const char *folder,
                                struct value_extent end, struct err *err) MUST_USE;
 /* Deletes retired files, and syncs nothing. Accepts NULL. */
@@ -79,13 +80,14 @@ bool value_run_add(struct value_run *run, const struct value_pointer *pointer, u
  * failure; value_files_read then finds the cause. */
 bool value_files_read_run(struct value_files *files, struct value_run *run) MUST_USE;
 
-/* Keeps files from being deleted if they are retired after it was taken. */
+/* A reader takes a hold while it uses old pointers. A file that is retired after the hold was taken
+ * is not deleted until the hold is released. */
 struct value_hold {
     struct list link;
     uint64_t epoch;
 };
 
-/* like: NULL, or a hold whose files this one keeps as well. */
+/* Takes hold. like is NULL, or an earlier hold whose files this one keeps as well. */
 void value_files_hold(struct value_files *files, struct value_hold *hold,
                       const struct value_hold *like);
 void value_files_release(struct value_files *files, struct value_hold *hold);

@@ -10,11 +10,12 @@
 
 /* A file or folder at one revision. */
 struct tree_side {
-    /* Its meta says everything explicitly that a key otherwise has by its revisions: file id,
-     * birth, times, origin. for_create is 0. So is mtime_for of a file. That of a folder is the
-     * change of its names for which its times count. */
+    /* In the store, a file may derive its file id, birth, times and origin from the revisions of
+     * its key. Here, state.meta has them all explicitly, so sides of different keys and revisions
+     * can be compared. for_create is 0, and so is mtime_for of a file. For a folder, mtime_for is
+     * the change of its names for which its times are valid. */
     struct history_state state;
-    bool has_value, has_record; /* a record may exist although it does not count */
+    bool has_value, has_record; /* the record may be one that no longer applies (meta_counts) */
     struct head value, record;
 };
 

@@ -12,6 +12,8 @@ static enum err_code malformed(const struct history_source *source)
     return err_set(source->err, ERR_INVALID, "the request has an invalid edit");
 }
 
+/* A publishing credential may refer only to pieces that it has staged itself. Their ids and leases
+ * carry bits of its own id (proto/publisher.h). */
 static bool may_use_piece(const struct history_source *source, uint64_t id, const struct head *head)
 {
     return !source->publisher || (publisher_has_number(source->publisher, id) &&
@@ -52,6 +54,7 @@ enum err_code edits_load(const struct history_source *source, const struct histo
             return code;
         if (extent.offset || value.size != extent.size)
             return malformed(source);
+        /* cursor.end is the offset at which this extent ends. */
         memcpy(edits + cursor.end - extent.size, value.data, value.size);
     }
     *ret = bytes_of(edits, size);
@@ -60,6 +63,7 @@ enum err_code edits_load(const struct history_source *source, const struct histo
 
 /* ---- one edit ---- */
 
+/* Checks that each piece of list exists and is long enough. An extent with the id 0 is a hole. */
 static enum err_code check_list(const struct history_source *source, struct bytes list)
 {
     struct piece_cursor cursor = {.list = cursor_of(list)};
@@ -72,6 +76,8 @@ static enum err_code check_list(const struct history_source *source, struct byte
     return code;
 }
 
+/* Sets the new value of step. The edit names one staged piece, whose value row the file will share,
+ * or has a list of pieces, or has the content itself. */
 static enum err_code take_content(const struct history_source *source,
                                   const struct history_edit *edit, struct plan_step *step)
 {
@@ -90,7 +96,7 @@ static enum err_code take_content(const struct history_source *source,
     } else {
         *value = (struct head){.size = edit->data.size};
     }
-    value->lease = 0;
+    value->lease = 0; /* the file does not inherit the lease of a staged piece */
     if (!code && edit->data.size > FILE_SIZE_WHOLE)
         return malformed(source);
     if (!code && value->size > source->settings.file_size_max)
@@ -102,6 +108,9 @@ static enum err_code take_content(const struct history_source *source,
     return code;
 }
 
+/* Takes from the record of edit only the attributes that a publish may set, and so no file id or
+ * link count. Returns false unless it describes a regular file, a symbolic link, or a folder
+ * without content. */
 static bool take_record(const struct history_source *source, const struct history_edit *edit,
                         struct tree_side *ret)
 {

@@ -5,7 +5,9 @@
 #include "mvcc/index/changes.h"
 #include "mvcc/index/range.h"
 
-#define SKIPPED_MAX 16 /* revisions, or changes of one; past more of them, a seek is cheaper */
+/* To skip more revisions than this, or the rest of a revision with more changes, a seek is cheaper
+ * than steps. */
+#define SKIPPED_MAX 16
 
 /* A position in column r. */
 struct reading {
@@ -15,6 +17,8 @@ struct reading {
     struct arena scratch;  /* of row */
 };
 
+/* Reads the next change. At the end, the revision of row becomes INT64_MAX, which ends all loops.
+ */
 static enum err_code step(struct reading *reading)
 {
     arena_clear(&reading->scratch);
@@ -38,7 +42,8 @@ static enum err_code skip_to(struct reading *reading, kv_rev revision)
     return code;
 }
 
-/* Adds all changes of revision, or else none, and sets effect->next. */
+/* Adds the changes that revision has made in scope. If they do not all fit, it adds none, and sets
+ * effect->next. */
 static enum err_code add_revision(struct reading *reading, const struct history_scope *scope,
                                   kv_rev revision, struct effect *effect)
 {
@@ -94,6 +99,7 @@ enum err_code effect_gather(const struct history_source *source, const struct hi
     CHECK(query->revision_count > 0);
     kv_rev first = query->revisions[0], last = query->revisions[query->revision_count - 1];
     enum err_code code = range_check_revision(last, source->floor, source->newest, source->err);
+    /* The keys will be compared with their state before first, so that must be readable too. */
     if (!code && first > 1)
         code = range_check_revision(first - 1, source->floor, source->newest, source->err);
     if (code)
@@ -116,7 +122,8 @@ void effect_release(struct effect *effect)
 
 /* ---- traits ---- */
 
-/* Removes from *absent the trait of the current change. */
+/* Removes from *absent the trait of the current change. A put whose version is not found may have
+ * created its key, so it counts as a creation. */
 static enum err_code test_change(struct reading *reading, unsigned *absent)
 {
     const struct change_row *row = &reading->row;
@@ -134,6 +141,7 @@ static enum err_code test_change(struct reading *reading, unsigned *absent)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
+/* Leaves absent_traits at 0, which claims nothing, if the revision has too many changes. */
 static enum err_code test_revision(struct reading *reading, const struct history_query *query,
                                    struct history_point *point)
 {
@@ -158,6 +166,7 @@ enum err_code effect_test_traits(const struct history_source *source,
     if (!query->tested_traits || !result->count)
         return ERR_OK;
     struct reading reading = {.source = source};
+    /* The points are sorted newest first, but the cursor only moves forward. */
     kv_rev oldest = result->points[result->count - 1].revision;
     enum err_code code = ERR_OK;
     change_cursor_init(&reading.cursor, source->view, (struct revision){oldest, 0});

@@ -9,6 +9,7 @@ static enum err_code add(const struct history_source *source, struct bytes key, 
 {
     struct tree_side side;
     enum err_code code = tree_side_at(source, key, revision, is_directory, &side);
+    /* A folder that exists only because keys are below it has no record, but is listed too. */
     side.state.exists = true;
     if (is_directory)
         side.state.meta.type = META_DIRECTORY;
@@ -27,6 +28,7 @@ static enum err_code add_all(const struct history_source *source, const struct k
             ? names_list(source->view, list, source->arena, &names, source->err)
             : names_list_at(source->view, list, revision, source->arena, &names, source->err);
     ret->more = names.more;
+    /* A name can be both a file and a folder, and then has two differences. */
     ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, 2 * names.count);
     for (size_t i = 0; i < names.count && !code; i++) {
         const struct kv_name *name = &names.names[i];
@@ -47,6 +49,7 @@ enum err_code folder_list(const struct history_source *source, const struct hist
 {
     kv_rev revision = query->revision ? query->revision : source->newest;
     struct history_pin pin;
+    /* The folder itself. The root has an empty key, and always exists. */
     struct kv_name own = {.is_directory = true};
     enum err_code code = pins_check_source(source, &query->scope, revision, &pin);
     if (!code && query->scope.key.size)

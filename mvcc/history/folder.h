@@ -1,4 +1,5 @@
-/* Answers HISTORY_LIST. */
+/* Answers HISTORY_LIST (proto/history.h): one page of the names in a folder at a revision or in a
+ * pin. Each name is returned as a difference from an empty tree. */
 #ifndef MVCC_HISTORY_FOLDER_H
 #define MVCC_HISTORY_FOLDER_H
 

@@ -47,6 +47,7 @@ static enum err_code pin_read(const struct history_source *source, struct bytes 
 enum err_code pins_find(const struct history_source *source, const struct history_scope *scope,
                         struct bytes name, struct history_pin *ret)
 {
+    /* With a slash in the name, the key would be that of a pin of a subfolder. */
     if (memchr(name.data, '/', name.size))
         return ERR_NOT_FOUND;
     return pin_read(source, pin_name_key(scope, name, source->arena), ret);
@@ -90,7 +91,8 @@ enum err_code pins_list(const struct history_source *source, const struct histor
     return code;
 }
 
-/* ret_name may be NULL. */
+/* Reads the marker of the pin with this revision, which is the key that exists while the pin does.
+ * Its value is the directory and name of the pin. ret_name may be NULL. */
 static enum err_code marker_read(const struct view *view, kv_rev revision, kv_rev newest,
                                  struct arena *arena, struct bytes *ret_name, struct err *err)
 {

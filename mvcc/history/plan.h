@@ -6,13 +6,14 @@
 #include "mvcc/history/compare.h"
 #include "proto/history_edit.h"
 
+/* What is written for one file or folder. The "source" is the state that the plan copies. */
 struct plan_step {
     struct tree_pair pair; /* from the current state to the source; for a pin, from nothing */
     bool is_in_place;      /* the existing file or folder is changed, not replaced */
     /* Of a file that is created: its number of names, and the first of them. */
     uint32_t link_count;
     struct bytes first_link;
-    uint32_t current_names; /* of the existing file: those that the source has too */
+    uint32_t current_names; /* how many names of the existing file the source has too */
     /* The new value, or its list of pieces, is data instead of a reference to a stored one. */
     bool has_data;
     struct bytes data;

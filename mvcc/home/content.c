@@ -10,10 +10,12 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/mem.h"
 
-/* LevelDB's own log is never replayed, so only its size tells. A bootstrap writes far less. */
+/* Opening a store does not replay LevelDB's own log, so the rows in it cannot be examined. A log of
+ * this size counts as data, because a bootstrap writes far less. */
 #define BOOTSTRAP_LOG_SIZE_MAX ((off_t)64 * 1024)
 
-/* Sets *ret if the folder has an entry of at least size_min bytes that matches pattern. */
+/* Sets *ret if the folder has an entry of at least size_min bytes, or of unknown size, that matches
+ * pattern. It never clears *ret, so several calls can share one flag. */
 static enum err_code find_file(const char *folder, const char *pattern, off_t size_min, bool *ret,
                                struct err *err)
 {
@@ -31,6 +33,8 @@ static enum err_code find_file(const char *folder, const char *pattern, off_t si
     return code;
 }
 
+/* Returns true for a row that a new store has too: one of the meta column, unless it is the state
+ * and shows that a later entry was applied. */
 static bool is_bootstrap_row(struct bytes key, struct bytes value, raft_index bootstrap_index)
 {
     if (!bytes_equal(key, BYTES_LITERAL(META_STATE)))
@@ -72,6 +76,7 @@ static enum err_code describe_store(const char *store, raft_index bootstrap_inde
         return code;
     if (has_tables && !has_data)
         code = find_rows(store, bootstrap_index, &has_data, err);
+    /* An unreadable store may have data, so it is a finding. Only a full disk is an error. */
     *ret = code ? "a store that cannot be read" : has_data ? "a store with data" : NULL;
     return code == ERR_NO_SPACE ? code : ERR_OK;
 }

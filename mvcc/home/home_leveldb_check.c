@@ -76,7 +76,9 @@ static const struct manifest_table *find_after(const struct manifest *tables, ui
     return NULL;
 }
 
-/* LevelDB deletes a table after the MANIFEST has dropped it. */
+/* Decides about a table whose file is gone. LevelDB deletes a table only after the MANIFEST has
+ * dropped it. So the table is missing if the MANIFEST, read again, still lists it; otherwise a
+ * compaction has just replaced it. */
 static enum err_code check_dropped(const char *store, uint64_t number, struct err *err)
 {
     struct manifest tables = {0};
@@ -89,6 +91,9 @@ static enum err_code check_dropped(const char *store, uint64_t number, struct er
     return code;
 }
 
+/* Verifies the next table, in the order of their numbers. A pass ends with the table that was the
+ * newest at its first step. A damaged table is reported and counts as done; after any other error,
+ * the next step tries the same table again. */
 enum err_code leveldb_check_step(const char *store, struct home_check *check, struct err *err)
 {
     struct manifest tables = {0};

@@ -83,6 +83,7 @@ static enum err_code account(struct load *load, struct bytes key, const struct h
     load->totals.bytes += (uint64_t)bytes;
     load->totals.keys += (uint64_t)keys;
     lease_rows_moved(store->batch, key, old ? old->lease : 0, now ? now->lease : 0);
+    /* The newest head of a key is in the row of its name, or in a row of its own if it has none. */
     if (!names_covers(key))
         index_head_set(store->batch, key, now);
     return names_key_changed(store->batch, key, old, now, store->state.revision, store->state.clock,
@@ -155,7 +156,8 @@ enum err_code load_lease(struct load *load, int64_t id, int64_t ttl_s, struct er
     return end_change(load, err);
 }
 
-/* A lease's own row precedes the rows of its keys. */
+/* Seeks to the first row of each lease in turn. A lease's own row precedes the rows of its keys,
+ * which are longer. So if the first row is a longer one, the lease has keys but was not added. */
 enum err_code load_next_missing_lease(struct load *load, int64_t *id, struct err *err)
 {
     struct view view = view_of_batch(load->store->batch, load->store->backend);

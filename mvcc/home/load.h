@@ -40,7 +40,8 @@ enum err_code load_lease(struct load *load, int64_t id, int64_t ttl_s, struct er
  * is none. */
 enum err_code load_next_missing_lease(struct load *load, int64_t *id, struct err *err) MUST_USE;
 
-/* Makes the users that follow newer than count changes of users and roles. IO. */
+/* Advances the auth revision by count, so that the users that are added afterwards do not accept
+ * the tokens of the cluster that this one replaces. IO. */
 enum err_code load_skip_auth(struct load *load, uint64_t count, struct err *err) MUST_USE;
 /* Applies a change of users or roles. The errors of auth_refuse. */
 enum err_code load_auth(struct load *load, const struct auth_change *change,

@@ -34,6 +34,13 @@ static size_t take_number(struct cursor *from, size_t size)
     return number;
 }
 
+/* Decodes one element. The two low bits of its tag are the kind, and the other six are the size
+ * minus 1. A literal has its bytes inline; a copy repeats output from distance bytes back. Two
+ * forms differ:
+ *
+ *   - In a literal, the sizes 61 to 64 mean that the size minus 1 follows, in 1 to 4 bytes.
+ *   - ELEMENT_COPY_1 has 3 bits for the size minus 4, and then the top 3 bits of the distance.
+ */
 static bool expand_element(struct cursor *from, struct buf *to)
 {
     uint8_t tag = cursor_u8(from);
@@ -95,6 +102,7 @@ static enum err_code check_block(struct bytes file, struct cursor *handle, struc
     return ERR_OK;
 }
 
+/* Verifies each block that index names. The restarts at its end and the keys are skipped. */
 static enum err_code check_entries(struct bytes file, const struct block *index, struct err *err)
 {
     struct bytes content = index->content;
@@ -137,6 +145,7 @@ enum err_code table_check(struct bytes file, struct err *err)
     if (file.size < FOOTER_SIZE || get_le64(file.data + file.size - 8) != MAGIC)
         return err_set(err, ERR_CORRUPT, "it has no valid table footer");
     struct cursor footer = cursor_of(bytes_skip(file, file.size - FOOTER_SIZE));
+    /* Each call takes one handle from the footer: that of the list, then that of the index. */
     enum err_code code = check_index(file, &footer, err);
     return code ? code : check_index(file, &footer, err);
 }

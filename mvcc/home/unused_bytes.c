@@ -1,4 +1,10 @@
-/* Chunks and whole values can share a value row (mvcc/FORMAT), so uses are collected by row. */
+/* There are two passes. The first visits all keys, and collects the byte ranges that their values
+ * use. The second visits all chunks, and rewrites each that is not wholly used, with zeros in the
+ * rest.
+ *
+ * Chunks and whole values can share a value row (mvcc/FORMAT), so uses are collected by row. place
+ * identifies that row.
+ */
 #include "mvcc/home/unused_bytes.h"
 
 #include <stdlib.h>
@@ -52,6 +58,7 @@ static enum err_code add_uses(struct sweep *sweep, struct index_cursor *keys)
     if (!head->list_size)
         return ERR_OK;
     enum err_code code = large_list_read(&sweep->view, head, &sweep->arena, &list, sweep->err);
+    /* A list that is stored as a patch also uses the whole chunk that has its base. */
     if (!code)
         code = add_extent(sweep, (struct piece_extent){.id = list.base_id, .size = list.base.size});
     for (struct piece_cursor cursor = {.list = cursor_of(list.list)};
@@ -88,6 +95,7 @@ static const struct use *find_uses(const struct sweep *sweep, struct revision pl
     return *ret_count ? &uses[low] : NULL;
 }
 
+/* Returns true if the uses, which are sorted by offset, leave no gap in the first size bytes. */
 static bool is_covered(const struct use *uses, size_t count, uint64_t size)
 {
     uint64_t covered = 0;

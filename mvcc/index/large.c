@@ -118,10 +118,12 @@ enum err_code large_read(const struct view *view, const struct head *head, uint6
     struct bytes list = BYTES_EMPTY;
     size_t count;
     size = size < head->size ? size : head->size;
+    /* A view with a budget of steps belongs to a thread that must not read for long (batch.h). */
     if (view->steps && size / VIEW_STEP_BYTES > *view->steps)
         return err_set(err, ERR_BUSY, "the value takes too long to read here");
     enum err_code code = large_list(view, head, &scratch, &list, err);
     const struct part *parts = parts_of(list, size, &scratch, &count);
+    /* Holes have no part, and stay zero. */
     uint8_t *value = arena_zalloc(arena, size);
     if (!code)
         code = parts_read(view, head, parts, count, value, err);

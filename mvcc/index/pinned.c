@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+/* COLUMN_PINNED has a row for each value row to which live copies refer. If their number equals
+ * that of its owners, which are all versions that refer to it, only pins keep the value. */
 #define ROW_SIZE (1 + REVISION_SIZE)
 #define COUNT_SIZE 16 /* the number of copies, and the size of the value row */
 

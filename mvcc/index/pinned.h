@@ -10,8 +10,8 @@
  *
  * A copy shares the value row of its source, so it adds only its key to the live bytes. The value
  * counts again from the moment when compaction has deleted all other versions that refer to it,
- * because then only releasing pins can free it. Like the owners of a value row, this differs
- * between members.
+ * because then only releasing pins can free it. Each member compacts at its own pace, so this
+ * number differs between members.
  *
  * Threads: what takes a batch belongs to the writer. Errors: IO, CORRUPT.
  */

@@ -43,11 +43,13 @@ static bool overwrites_oldest(const struct recent *recent)
 void recent_add(struct recent *recent, const struct recent_change *change)
 {
     size_t size = change->key.size, offset = recent->keys_end % recent->keys_size;
+    /* The key can never fit. The ring is emptied, since it must have all changes after "since". */
     if (size > recent->keys_size) {
         recent->first = recent->end;
         recent->since = change->revision;
         return;
     }
+    /* A key must be contiguous, so the rest of the buffer is skipped if it is too short. */
     if (size > recent->keys_size - offset) {
         recent->keys_end += recent->keys_size - offset;
         offset = 0;

@@ -20,7 +20,7 @@ struct recent {
     struct recent_slot *slots;
     uint8_t *keys;
     size_t slot_count, keys_size;
-    uint64_t keys_end; /* bytes ever taken of keys */
+    uint64_t keys_end; /* the end of the newest key; only increases, and is used modulo keys_size */
 };
 
 /* Begins after revision, with room for count changes and 64 bytes of key for each. */

@@ -1,4 +1,13 @@
-/* The rows of a span are its live keys in order, each as:
+/* The cursor returns keys from a buffer of rows. When that is used up, load() refills it, according
+ * to what the index (spans.h) has at the position:
+ *
+ *     a span with rows       load_rows   uses them, and looks up only the keys that changed since
+ *     a span without rows    load_span   walks the span in the view
+ *     anything else          load_gap    walks up to the next span, in parts of a span's size
+ *
+ * What was read from the view is offered to the index, for later readers.
+ *
+ * The rows of a span are its live keys in order, each as:
  *
  *     size of the key (4), size of the rest (4), key, head, value if inline
  */
@@ -85,6 +94,7 @@ static enum err_code walk_run(struct span_cursor *cursor, struct walk *walk, str
     struct view view = *cursor->view;
     size_t unbounded = SIZE_MAX;
     enum err_code code;
+    /* The cost of the walk is measured by the budget of the view, so it needs one. */
     if (!view.steps)
         view.steps = &unbounded;
     size_t steps_before = *view.steps;
@@ -94,6 +104,7 @@ static enum err_code walk_run(struct span_cursor *cursor, struct walk *walk, str
         if (walk->wants_rows)
             row_append(&cursor->new_rows, &walker);
         if (++walk->count == walk->keys_max) {
+            /* The walk ends at the smallest possible key after this one. */
             buf_assign(walk->to, index_cursor_key(&walker));
             buf_append_u8(walk->to, 0);
             break;
@@ -124,8 +135,9 @@ static enum err_code load_span(struct span_cursor *cursor, struct err *err)
     return ERR_OK;
 }
 
-/* Walks a part of what the index does not cover. With total, it only counts. A hole between two
- * spans becomes a span however small it is, or each count across it would need a seek. */
+/* Walks a part of what the index does not cover. With total, it only counts. The walk becomes a
+ * span if it was expensive enough. A hole, which is the whole gap before a span, becomes one
+ * however small it is, or each count across it would need a seek. */
 static enum err_code load_gap(struct span_cursor *cursor, int64_t *total, struct err *err)
 {
     const struct span_limits *limits = spans_limits(cursor->spans);
@@ -137,6 +149,7 @@ static enum err_code load_gap(struct span_cursor *cursor, int64_t *total, struct
         buf_assign(&place->to, cursor->end);
         is_hole = false;
     }
+    /* No rows are kept and no span is made, so there is no reason to stop early. */
     if (total && place->kind == SPAN_UNINDEXED)
         walk.keys_max = SIZE_MAX;
     enum err_code code = walk_run(cursor, &walk, err);
@@ -194,6 +207,7 @@ static enum err_code rows_merge(struct span_cursor *cursor, struct walk *walk, s
         if (i && bytes_equal(keys[i - 1], keys[i]))
             continue;
         walk->count += rows_copy_before(&cursor->new_rows, &old, keys[i]);
+        /* The walker moves only if it is behind. If it is beyond the key, that key is deleted. */
         if (!i || (walker.found && bytes_compare(index_cursor_key(&walker), keys[i]) < 0)) {
             index_cursor_skip_to(&walker, keys[i]);
             code = range_next(&walker, BYTES_EMPTY, err);

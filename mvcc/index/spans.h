@@ -4,8 +4,11 @@
  * A span is an interval of about a hundred users' keys that a reader has walked (span_cursor.h):
  *
  *     keys    |--- span ---|--- span ---|   gap   |--- span ---|
- *     count        128          131                    97          and the last 32 changes of each
- *     rows         yes          evicted                yes         and the keys changed since
+ *     count        128          131                    97
+ *     rows         yes          evicted                yes
+ *
+ * Each span also remembers the last 32 changes of its count, and the keys that have changed since
+ * its rows were made.
  *
  * The writer reports each change of a key, which keeps the counts current. Undoing the last changes
  * gives the count at an older revision. The rows are the live versions at one revision, with the
@@ -60,9 +63,9 @@ static inline bool span_is_before(struct bytes a, struct bytes b)
 struct span_place {
     enum {
         SPAN_ROWS,      /* a span with rows, which are valid except for the changed keys */
-        SPAN_NO_ROWS,   /* a span that would take rows */
-        SPAN_GAP,       /* a gap that would take spans */
-        SPAN_UNINDEXED, /* a span or gap that takes nothing: the revision is too old, or no room */
+        SPAN_NO_ROWS,   /* a span without usable rows; the index would accept them */
+        SPAN_GAP,       /* a gap in which the index would accept new spans */
+        SPAN_UNINDEXED, /* the index accepts nothing: the revision is too old, or it is full */
     } kind;
     struct buf from, to; /* "from" is empty before the first span */
     struct blob *rows;   /* a reference of the caller */

@@ -16,6 +16,7 @@ static int request_compare(const void *left, const void *right)
     return revision_compare(a->head->place, b->head->place);
 }
 
+/* Estimates by the revisions whether a few steps lead from one value row to the other. */
 static bool is_near(const struct head *before, const struct head *head)
 {
     return head->place.main - before->place.main <= NEAR_ROWS && head->size <= STEPPED_SIZE_MAX &&

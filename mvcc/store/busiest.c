@@ -38,6 +38,7 @@ static void take_sample(struct store *store, struct sample *sample)
             index_newest(&view, row.key, row.revision.main, &head, &ignored) ||
             index_newest(&view, row.key, newest, &now, &ignored) || head.is_tombstone)
             continue;
+        /* The put has replaced a version, or has been replaced or deleted since. */
         if (head.version > 1 || now.mod.main != head.mod.main)
             sample->puts[sample->count++] = (struct sampled_put){row.key, row.key.size + head.size};
     }
@@ -59,7 +60,8 @@ static uint64_t bytes_below(const struct sample *sample, struct bytes prefix)
     return sum;
 }
 
-/* In key order, a prefix with more than half of the bytes contains the median. */
+/* Sorts the puts by key, and finds the median by bytes. A prefix with more than half of the bytes
+ * must contain that key, so only its prefixes are tried, the longest first. */
 static struct bytes find_majority(struct sample *sample)
 {
     uint64_t half = bytes_below(sample, BYTES_EMPTY) / 2, sum = 0;

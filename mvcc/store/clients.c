@@ -1,10 +1,11 @@
-/* Rules that apply only to etcd's clients.
+/* Two rules that apply only to etcd's clients.
  *
- * What they have compacted: they are refused older revisions, as by etcd, and nothing is deleted.
- * How long history is kept is the cluster's own setting, for snapshots; a controller that compacts
- * every five minutes does not shorten it.
+ * A client's compaction deletes nothing. It only raises client_floor, below which clients are
+ * refused, as by etcd. How long history is kept for .snapshot is the cluster's own setting, so a
+ * controller that compacts every five minutes does not shorten it.
  *
- * What they put never runs with the privileges of the program that it replaces.
+ * A client's put removes the set-id bits and capabilities of the file, so the new content never
+ * runs with the privileges of the program that it replaces.
  */
 #include <sys/stat.h>
 
@@ -47,7 +48,7 @@ kv_rev store_client_floor(struct store *store)
     return own > floor ? own : floor;
 }
 
-/* Returns true if meta had any. */
+/* Removes the set-id bits and capabilities from meta. Returns true if it had any. */
 static bool remove_privileges(struct meta *meta)
 {
     size_t kept = 0, count = meta->xattr_count;
@@ -64,6 +65,7 @@ enum err_code clients_drop_privileges(struct txn *txn, struct bytes key, struct 
 {
     struct head value, record;
     struct meta meta;
+    /* Most keys of clients have no record. The row of the name shows that without a search. */
     bool may_have_record = !system_is_inside(key);
     enum err_code code = ERR_OK;
     if (names_covers(key))
@@ -78,6 +80,7 @@ enum err_code clients_drop_privileges(struct txn *txn, struct bytes key, struct 
         code = rename_describe(txn, key, &value, &record, &meta, err);
     if (code || !remove_privileges(&meta))
         return code == ERR_NOT_FOUND ? ERR_OK : code;
+    /* The new record is valid for this life of the key, and its times for this version. */
     meta.for_create = value.create_revision;
     meta.mtime_for = value.mod.main;
     return rename_record_put(txn, record_key, &meta, err);

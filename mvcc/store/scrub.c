@@ -3,6 +3,7 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 
+/* Each row has the fields of its struct in scrub.h, in order, as le64. */
 #define REQUEST_SIZE 16
 #define COMPLETION_SIZE 24
 
@@ -54,6 +55,7 @@ enum err_code scrub_apply(struct store *store, raft_index index,
 
 void scrub_publish(struct store *store)
 {
+    /* Most stores never have a scrub, and so avoid the lock. */
     if (store->scrub.requested.index == 0 && store->scrub_index == 0)
         return;
     pthread_mutex_lock(&store->lock);
