@@ -25,7 +25,8 @@ enum author_role {
     AUTHOR_PROGRAM,
     AUTHOR_SHELL,   /* also while it runs a script, whose name is then the program's */
     AUTHOR_OPENING, /* a shell that has only created or emptied the file, as in "cmd >file" */
-    /* The revision only removes the mark of the save that it continues. */
+    /* The revision only removes the mark "unfinished" (fs/open/mark.h) that the save in
+     * author.continues has set. */
     AUTHOR_FINISHING,
 };
 
@@ -35,12 +36,13 @@ struct author {
     uint32_t uid;
     uint32_t login_uid; /* the user who logged in, which su and sudo do not change */
     char program[AUTHOR_PROGRAM_SIZE];
-    /* Its id on that host; 0: unknown. Ids are used again, so it tells processes apart only within
-     * a short time. The start time would need a lock (author_of_process). */
+    /* The id of the process on that host; 0: unknown. Ids are used again, so it tells processes
+     * apart only within a short time. The start time would settle that, but reading it takes a lock
+     * that the process may hold while it waits for the mount. */
     uint32_t process;
     enum author_role role;
-    /* Its session (getsid(2)); 0: unknown. Ansible, sudo, su and sshd start one for each command,
-     * so theirs count as that of their caller, or of the ssh connection. */
+    /* Its session (getsid(2)); 0: unknown. Ansible, sudo, su and sshd start a new session for each
+     * command. So for those, this is the session of their caller, or of the ssh connection. */
     uint32_t session;
     /* The marked save that this revision continues or finishes (fs/open/mark.h), or 0. */
     kv_rev continues;

@@ -11,6 +11,9 @@
  * folders above it, and nothing else. All its keys have that revision as their create and mod
  * revision. After the pin is released, such reads fail with COMPACTED.
  *
+ * A guard is the record of a "publish --rollback", with which the leader rolls the folder back if
+ * the command is gone (rollout.h). The floor is the oldest revision that compaction has left.
+ *
  * Pure.
  */
 #ifndef PROTO_HISTORY_H
@@ -126,8 +129,8 @@ struct history_change {
     /* From LEVEL_ROLLOUTS on. Not empty: if the publish changes anything, this becomes the folder's
      * guard (rollout.h) in the same revision. Its base is the revision before. */
     struct bytes guard;
-    /* It keeps the base of the guard that it replaces, unless that is compacted. For a publishing
-     * credential, the folder must also be unchanged since that guard. */
+    /* The new guard keeps the base of the guard that it replaces, unless that base is compacted.
+     * For a publishing credential, the folder must also be unchanged since that guard. */
     bool continues_guard;
 };
 
@@ -323,8 +326,8 @@ bool history_is_swap_file(struct bytes key);
 unsigned history_attribute_aspects(const struct history_state *before,
                                    const struct history_state *after);
 
-/* Both return INVALID or TOO_BIG. The second is a rule of apply, so it does not check whether the
- * name reads as a time. */
+/* Both return INVALID or TOO_BIG. Members also run the second when they apply the entry, and must
+ * all get the same result, so it does not check whether the name of a pin reads as a time. */
 enum err_code history_query_validate(const struct history_query *query, struct err *err) MUST_USE;
 enum err_code history_change_validate(const struct history_change *change,
                                       struct err *err) MUST_USE;

@@ -29,7 +29,8 @@ enum hook_outcome {
     HOOK_FAILED,
 };
 
-/* The numbers are sent. Releases up to 0.4 take the last two for HOOK_CHECK. */
+/* The numbers are sent. Releases up to 0.4 take the last two for HOOK_CHECK. Those from HOOK_CHECK
+ * on run before the files are shown. */
 enum hook_command {
     HOOK_ON_CHANGE,
     HOOK_PROBE,
@@ -54,7 +55,7 @@ struct hook_status {
     int exit_status; /* 128 + the signal if it was killed; 124 after the time limit */
     char message[HOST_REPORT_TEXT_SIZE]; /* the lines of its output that name the cause */
     enum hook_command command;           /* that has failed */
-    uint64_t passes;                     /* of --probe, since the daemon has started */
+    uint64_t passes;                     /* of --probe since the start, without routine repeats */
 };
 
 struct host_report {
@@ -73,9 +74,9 @@ struct host_report {
     bool has_probe;       /* it has --probe */
     uint64_t retried;     /* the revision of the last "host retry" that has reached the host */
     kv_rev oldest_stored; /* its data folder has nothing that ended before this revision; or 0 */
-    bool takes_tests;     /* and sets has_stopped; false up to release 0.4 */
+    bool takes_tests;     /* it runs tests, and sets has_stopped; false up to release 0.4 */
     uint64_t tested;      /* the last test that it has completed since its start, or 0 */
-    bool has_stopped;     /* cleanly: this is the last report of its daemon */
+    bool has_stopped;     /* its daemon has stopped cleanly, and this is its last report */
     kv_rev returned_to;   /* revision is a return (feed.h) to the files of this one; or 0 */
     /* Of a sync client; otherwise 0. The revision of the last accepted state whose output differed
      * from that of the state accepted before it. The first state of a cluster_id or an adoption

@@ -6,6 +6,7 @@
 #define REQUEST_OVERHEAD_MAX (256 * KIB)
 #define STREAMED_SIZE_MIN (64 * KIB)
 
+/* An allocator for protobuf-c that fails after "left" bytes, which makes the unpacking fail. */
 struct allowance {
     struct arena *arena;
     size_t left;
@@ -20,6 +21,7 @@ static void *allocate(void *context, size_t size)
     return arena_alloc(allowance->arena, size ? size : 1);
 }
 
+/* The free function for protobuf-c. The arena frees everything at once. */
 static void keep(void *context, void *memory)
 {
     (void)context;

@@ -55,8 +55,9 @@ enum err_code publisher_refuse_key(const struct publisher *publisher, struct byt
                                    struct err *err);
 
 /* The ids of a publisher's leases and pieces begin with bits of its own id, so it cannot take an id
- * that a mount is about to use. publisher_number makes one from a random number; it is positive,
- * and so many follow it that any publish can count up from it. */
+ * that a mount is about to use. publisher_number makes such an id from a random number. It is
+ * positive, and leaves enough ids above it for any publish to count up from it.
+ * publisher_has_number returns true if number has the bits of the publisher id. */
 uint64_t publisher_number(uint64_t id, uint64_t random);
 bool publisher_has_number(uint64_t id, uint64_t number);
 

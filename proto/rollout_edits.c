@@ -6,6 +6,7 @@
 
 enum { FIELD_LAST = 1, FIELD_OTHERS, FIELD_COMMAND, FIELD_ROLLBACK, FIELD_TIME, FIELD_NOTE };
 
+/* Returns only the fields by which job_continues compares two notes. */
 static struct note job_fields_of(const struct note *note)
 {
     const struct author *author = &note->author;
@@ -23,6 +24,7 @@ static struct note job_fields_of(const struct note *note)
 void rollout_edits_add(struct rollout_edits *edits, kv_rev revision, kv_time time,
                        const struct note *note)
 {
+    /* A restore by the leader is a rollback, which is no edit. */
     if (note->action == HISTORY_RESTORE && rollout_is_author(&note->author)) {
         edits->last_rollback = revision;
         return;

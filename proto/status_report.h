@@ -42,15 +42,16 @@ struct status_member {
     bool is_voter, has_joined, is_leader, is_self, is_encrypted, is_low_on_disk;
     bool is_missing; /* only in a status, where a member lists just these */
     bool has_match, was_heard;
-    uint64_t match_index, heard_ms;
+    uint64_t match_index, heard_ms; /* its last replicated entry; the time since its last message */
 };
 
 struct status_report {
     struct arena *arena;
     struct status_field *fields, *last_field; /* a name may occur more than once */
     struct status_member *members, *last_member;
-    bool has_codes; /* problem and is_missing are set; not up to version 0.4, or through etcd's API
-                     */
+    /* The fields problem and is_missing are set. That is false for a report from a member up to
+     * version 0.4, and for one that was read through etcd's API. */
+    bool has_codes;
 };
 
 struct status_report *status_report_new(struct arena *arena);
@@ -81,8 +82,8 @@ void status_write_flag(const struct status_writer *to, const char *name, bool va
 void status_write_ids(const struct status_writer *to, uint64_t cluster_id, uint64_t member_id,
                       uint64_t leader_id);
 void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t limit);
-/* Four lines: term, index, applied and lag. */
-/* newest: the last entry that any member is known to have. */
+/* Four lines: term, index, applied and lag. The lag is the distance from applied to newest, the
+ * last entry that any member is known to have. */
 void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,
                       uint64_t applied, uint64_t newest);
 /* A line of "member list". */

@@ -16,11 +16,12 @@ struct undone_keys {
     struct undone_key {
         uint64_t hash;
         kv_rev revision;
-        kv_rev reverted;        /* as in feed_item */
+        kv_rev reverted;        /* the revision that was undone or restored; 0: unknown */
     } entries[UNDONE_KEYS_MAX]; /* the oldest is first */
 };
 
-/* Notes a deletion, in the order of revisions. An ordinary one only removes the key's entry. */
+/* Notes a deletion, in the order of revisions. An ordinary one, which is no undo or restore, only
+ * removes the entry of its key. */
 void undone_keys_note(struct undone_keys *self, const struct feed_item *deletion, kv_rev revision);
 /* Returns true if it is certain that an undo or restore has deleted key by going back to a state
  * before revision, at which key existed. */

@@ -47,8 +47,9 @@ struct when {
     /* If the text ends with whole seconds or milliseconds: the last instant of that second or
      * millisecond. Otherwise 0. */
     kv_time end;
-    /* It has a form in which commands print the time of a revision, cut off after the last digit:
-     * "2026-12-24 09:00:30 +0100" or "2026-12-24T09:00:30.250Z". Such a revision is up to end. */
+    /* The text has a form in which commands print the time of a revision: "2026-12-24 09:00:30
+     * +0100" or "2026-12-24T09:00:30.250Z". They cut off the further digits, so the revision that
+     * is meant may have been made at any instant up to end. */
     bool is_printed;
     bool may_be_pin; /* a phrase, which is also a valid name of a pin */
 };

@@ -73,7 +73,8 @@ void anchor_close(struct anchor *anchor)
     free(anchor);
 }
 
-/* Returns the anchor whose route text begins with, or NULL. The caller holds the mutex. */
+/* Returns the anchor whose route text begins with, or NULL. No digit may follow, so that
+ * /proc/self/fd/1 does not match /proc/self/fd/12. The caller holds the mutex. */
 static const struct anchor *find_anchor(const char *text)
 {
     LIST_FOR_EACH(link, &anchors) {

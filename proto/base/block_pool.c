@@ -43,6 +43,7 @@ void block_pool_give(void *block)
 static void discard(uint8_t *block)
 {
     size_t page_size = (size_t)sysconf(_SC_PAGESIZE), size = (size_t)BLOCK_POOL_BLOCK_SIZE;
+    /* Only pages that lie wholly within the block are dropped; malloc uses the bytes around it. */
     size_t head = page_size - (uintptr_t)block % page_size;
     if (head < size)
         (void)madvise(block + head, (size - head) / page_size * page_size, MADV_DONTNEED);

@@ -30,10 +30,10 @@ struct hash_link {
 
 struct hash_table {
     struct hash_link **buckets;
-    size_t size, count; /* of buckets, a power of two or 0; of members */
+    size_t size, count; /* of buckets, a power of two or 0; of elements */
 };
 
-/* Frees the buckets, whatever stands in them; the table is empty again. */
+/* Frees the buckets, but not the elements. The table is empty afterwards. */
 static inline void hash_table_release(struct hash_table *table)
 {
     free(table->buckets);
@@ -65,8 +65,8 @@ static inline void hash_table_grow(struct hash_table *table)
     free(old.buckets);
 }
 
-/* The link stands in no table. Of members with equal hashes the last one inserted is found first,
- * until the table grows. */
+/* Inserts link, which must not be in a table. Among elements with equal hashes, the last one
+ * inserted is found first, until the table grows. */
 static inline void hash_table_insert(struct hash_table *table, struct hash_link *link,
                                      uint64_t hash)
 {
@@ -77,7 +77,7 @@ static inline void hash_table_insert(struct hash_table *table, struct hash_link 
     table->count++;
 }
 
-/* The link stands in this table. */
+/* Removes link, which must be in this table. */
 static inline void hash_table_remove(struct hash_table *table, struct hash_link *link)
 {
     struct hash_link **place = hash_table_bucket(table, link->hash);
@@ -90,7 +90,7 @@ static inline void hash_table_remove(struct hash_table *table, struct hash_link 
     table->count--;
 }
 
-/* From link on, the first one with this hash. */
+/* Returns the first link with this hash in the chain that begins at link, or NULL. */
 static inline struct hash_link *hash_link_match(struct hash_link *link, uint64_t hash)
 {
     while (link && link->hash != hash)
@@ -104,7 +104,8 @@ static inline struct hash_link *hash_table_find(const struct hash_table *table, 
     return table->count ? hash_link_match(*hash_table_bucket(table, hash), hash) : NULL;
 }
 
-/* The link after this one, over all buckets; after NULL the first one. NULL at the end. */
+/* Returns the link after this one, over all buckets, or NULL at the end. If link is NULL, it
+ * returns the first one. */
 static inline struct hash_link *hash_table_next(const struct hash_table *table,
                                                 const struct hash_link *link)
 {
@@ -119,8 +120,8 @@ static inline struct hash_link *hash_table_next(const struct hash_table *table,
 #define HASH_TABLE_FOR_HASH(link, table, hash_)                                                    \
     for (struct hash_link *link = hash_table_find((table), (hash_)); link;                         \
          link = hash_link_match(link->next, link->hash))
-/* All members, in no order. The current one may be removed and freed inside the loop; none may be
- * inserted. */
+/* Visits all elements, in no order. The current one may be removed and freed inside the loop; none
+ * may be inserted. */
 #define HASH_TABLE_FOR_EACH(link, table)                                                           \
     for (struct hash_link *link = hash_table_next((table), NULL),                                  \
                           *link##_next = link ? hash_table_next((table), link) : NULL;             \

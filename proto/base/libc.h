@@ -1,4 +1,4 @@
-/* What glibc has, and some or all versions of musl lack. */
+/* Defines what glibc has, and some or all versions of musl lack. With glibc, it adds nothing. */
 #ifndef PROTO_BASE_LIBC_H
 #define PROTO_BASE_LIBC_H
 
@@ -45,6 +45,7 @@ static inline void libc_closefrom(int first)
 static inline ssize_t libc_pwritev2(int fd, const struct iovec *parts, int count, off_t offset,
                                     int flags)
 {
+    /* The system call takes the offset as two arguments, the low and the high part. */
     return syscall(SYS_pwritev2, fd, parts, count, (long)offset, (long)((uint64_t)offset >> 32),
                    flags);
 }

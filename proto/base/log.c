@@ -9,8 +9,8 @@
 
 #include "proto/base/bytes.h"
 
-/* Goes out in one write, so that lines of several threads do not mix; a longer one takes
- * several. */
+/* A line is written with one call, so that lines of several threads do not mix. Only a line that is
+ * longer than data takes several. */
 struct line {
     size_t size;
     char data[4096];
@@ -36,7 +36,7 @@ static void line_append(struct line *line, const void *from, size_t size)
     line->size += size;
 }
 
-/* U+0080 to U+009F are control characters, too. */
+/* U+0080 to U+009F are control characters, too. In UTF-8 they are C2 80 to C2 9F. */
 static bool is_control(struct bytes character)
 {
     uint8_t first = character.data[0];

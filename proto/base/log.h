@@ -26,8 +26,8 @@ enum log_level {
  * takes it. */
 void log_write(enum log_level level, bool with_time, const char *text);
 
-/* Takes the first character off text, which is not empty, and returns it as a log line shows it; an
- * escape lies in room. */
+/* Takes the first character off text, which is not empty, and returns it as a log line shows it. If
+ * that is an escape sequence, the result points into room. */
 struct bytes log_take_character(struct bytes *text, char room[5]);
 
 #endif

@@ -42,8 +42,9 @@ const char *proc_labeled(const char *text, const char *label)
 
 static bool is_ours;
 
-/* NSpid lists one PID for each namespace from that of /proc down to ours. Pid can match by chance,
- * but a kernel without PID namespaces has nothing else. */
+/* NSpid lists one PID for each namespace from that of /proc down to ours, so /proc is ours if the
+ * list has only getpid(). A kernel without PID namespaces has only the line Pid, which can match by
+ * chance. */
 static void check_namespace(void)
 {
     struct buf text = {0};
@@ -77,7 +78,9 @@ enum proc_answer proc_failure(int error)
     return error == ENOENT || error == ESRCH ? PROC_NO : PROC_UNKNOWN;
 }
 
-/* With hidepid, the folder of a running process is missing too. */
+/* Classifies a failed access to an entry of id. ENOENT alone proves nothing, because with hidepid
+ * the folder of a running process is missing too. So the result is NO only if the folder is visible
+ * without the entry, or if signal 0 shows that the process is gone. */
 static enum proc_answer path_failure(pid_t id, int error)
 {
     char path[PATH_SIZE];
@@ -162,7 +165,7 @@ static const char *next_number(DIR *folder, int *ret)
 enum proc_answer proc_each_process(void (*visit)(void *context, pid_t id), void *context)
 {
     DIR *folder = proc_is_ours() ? opendir("/proc") : NULL;
-    bool has_first = false; /* hidepid hides it */
+    bool has_first = false; /* process 1 always exists; if it is not listed, hidepid hides some */
     if (!folder)
         return PROC_UNKNOWN;
     for (int id; next_number(folder, &id);) {
@@ -271,6 +274,7 @@ enum proc_answer proc_is_in_group(pid_t id, gid_t gid)
 
 /* ---- stat ---- */
 
+/* The numbers of the fields in proc_pid_stat(5). */
 enum { STATE = 3, FLAGS = 9, FAULTS = 10, THREADS = 20, START = 22, CORE = 39, EXIT_CODE = 52 };
 
 /* The second field is the name of the command, which may contain anything. The last ')' ends it. */

@@ -56,8 +56,8 @@ enum proc_answer proc_each_descriptor(pid_t id, proc_descriptor_visit visit, voi
 /* ---- proc_pid_status(5) ---- */
 
 struct proc_status {
-    pid_t group, parent;
-    uid_t uid; /* the real one */
+    pid_t group, parent; /* the process that the thread belongs to, and its parent */
+    uid_t uid;           /* the real one */
     bool is_zombie;
     bool is_exiting; /* it has given up its memory, which precedes closing its descriptors */
     uint64_t pending, shared_pending, blocked, caught; /* sets of proc_signal_bit */
@@ -88,8 +88,8 @@ struct proc_stat {
     uint64_t faults; /* minor ones */
     uint64_t threads;
     uint64_t start_ticks; /* since boot */
-    int core;
-    int wait_status; /* 0 without the right to trace the process */
+    int core;             /* the processor on which it has last run */
+    int wait_status;      /* 0 without the right to trace the process */
 };
 
 /* Both can wait for a process that is in execve(2). The first counts the faults of all threads

@@ -28,6 +28,7 @@ bool proc_self_read_memory(struct proc_self_memory *ret)
     (void)fclose(file);
     if (!has_line)
         return false;
+    /* The line begins with three counts of pages: mapped, resident, and resident in files. */
     size_t page_size = (size_t)sysconf(_SC_PAGESIZE);
     ret->mapped = strtoul(at, &at, 10) * page_size;
     ret->resident = strtoul(at, &at, 10) * page_size;
@@ -35,7 +36,8 @@ bool proc_self_read_memory(struct proc_self_memory *ret)
     return true;
 }
 
-/* Unlike MADV_DONTNEED, this destroys nothing if another thread has reused the addresses. */
+/* In smaps, each mapping has a line "START-END ... PATH", and later one with "Rss:". Unlike
+ * MADV_DONTNEED, MADV_PAGEOUT destroys nothing if another thread has reused the addresses. */
 void proc_self_page_out(const char *name_part, size_t size_min)
 {
     static const char resident[] = "Rss:";
