@@ -24,6 +24,8 @@ static void write_info(struct buf *ret, const char *name, const char *help, cons
     metrics_text_sample(ret, name, labels, 1);
 }
 
+/* Counts a leader change if the leader or the term differs from the previous call. Several changes
+ * between two calls count as one. */
 void metrics_note_leader(struct api *api, const struct kv_status *status)
 {
     struct api_counts *counts = &api->counts;
@@ -37,6 +39,7 @@ void metrics_note_leader(struct api *api, const struct kv_status *status)
 
 static void raft_write(struct api *api, const struct kv_status *status, struct buf *ret)
 {
+    /* Only tests have no node. */
     uint64_t committed = api->node ? raft_committed(node_raft(api->node)) : status->applied_index;
     char id[20];
     (void)snprintf(id, sizeof id, "%" PRIx64, status->member_id);
@@ -144,6 +147,8 @@ static void history_write(const struct node *node, const struct kv_status *statu
                        (double)status->history_s);
     if (!node_history_age(node, &age_ns))
         return;
+    /* history_reason is that of the last compaction. It counts only while the history is still
+     * shorter than its setting. */
     bool is_short = (uint64_t)(age_ns / NS_PER_S) < status->history_s;
     metrics_text_gauge(ret, "concordfs_history_age_seconds", "Age of the oldest revision.",
                        (double)age_ns / 1e9);

@@ -70,6 +70,7 @@ static void write_active(const struct peers *peers, raft_id local, struct buf *r
         peers_status(peers, i, &peer);
         (void)snprintf(labels, sizeof labels, "Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"", local,
                        peer.id);
+        /* Each direction has its own connection, and both must be open. */
         metrics_text_sample(ret, name, labels, peer.connected && peer.heard);
     }
 }

@@ -23,7 +23,8 @@ static void filter_add(uint64_t filter, struct kv_watch *ret)
     ret->no_delete |= filter == FILTER_NO_DELETE;
 }
 
-/* A repeated number is packed, or has one field per element. */
+/* Protobuf has two encodings for a repeated number: all elements packed into one field of bytes, or
+ * one field for each element. */
 static void filters_decode(struct cursor *cursor, const struct wire_field *field,
                            struct kv_watch *ret)
 {
@@ -87,7 +88,8 @@ static bool body_decode(struct bytes body, struct watch_request *ret)
     return !cursor.failed;
 }
 
-/* Of several members of a oneof the last one counts. */
+/* The three kinds of request are a protobuf oneof, so the last one counts if a message has
+ * several. */
 bool watch_request_decode(struct bytes message, struct watch_request *ret)
 {
     struct cursor cursor = cursor_of(message);

@@ -8,11 +8,11 @@
 #include "proto/base/base64.h"
 #include "proto/base/limits.h"
 
-#define WORD_SIZE 18 /* random bytes of a simple token: 24 letters */
+#define WORD_SIZE 18 /* random bytes of a simple token, which are 24 characters in base64 */
 
 struct access {
     struct clock *clock;
-    unsigned hashes; /* under way */
+    unsigned hashes; /* passwords between access_hash_begin and access_hash_end */
     struct tokens tokens;
     struct jwt *jwt; /* NULL: tokens are simple */
     unsigned password_cost;

@@ -11,6 +11,7 @@
 
 /* ---- Latin-1 ---- */
 
+/* A byte from 0x80 on becomes two: 110000xx with its top two bits, and 10xxxxxx with the rest. */
 static void latin1_to_utf8(struct bytes from, struct buf *ret)
 {
     for (size_t i = 0; i < from.size; i++) {
@@ -26,7 +27,7 @@ static bool utf8_to_latin1(struct bytes from, struct buf *ret)
 {
     for (size_t i = 0; i < from.size; i++) {
         uint8_t byte = from.data[i];
-        if (byte > 0xc3)
+        if (byte > 0xc3) /* it begins a character above U+00FF */
             return false;
         if (byte >= 0x80)
             byte = (uint8_t)(byte << 6 | (from.data[++i] & 0x3f));
@@ -43,7 +44,7 @@ static json_t *string_new(struct bytes text)
     return json_stringn(text.size ? (const char *)text.data : "", text.size);
 }
 
-/* Takes object. */
+/* Appends object as JSON, and frees it. With is_latin1, each character becomes one byte again. */
 static void object_write(json_t *object, bool is_latin1, struct buf *ret)
 {
     char *text = json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS);
@@ -107,7 +108,8 @@ bool claims_header_names(struct bytes header, const char *method)
     return is_same;
 }
 
-/* Leaves *ret unchanged if the claim is absent. Returns false if it is not a number. */
+/* Leaves *ret unchanged if the claim is absent, and clamps a number that does not fit. Returns
+ * false if the claim is not a number. */
 static bool number_read(const json_t *object, const char *name, int64_t *ret)
 {
     const json_t *value = json_object_get(object, name);
@@ -139,6 +141,8 @@ bool claims_decode(struct bytes text, struct arena *arena, struct claims *ret)
     bool is_latin1 = !object && json_error_code(&error) == json_error_invalid_utf8;
     if (is_latin1)
         object = parse_latin1(text);
+    /* An absent revision stays -1. That also rejects text that is not an object, in which jansson
+     * finds no claim. */
     bool is_valid = number_read(object, "nbf", &claims.not_before_s) &&
                     number_read(object, "exp", &claims.expires_s) &&
                     number_read(object, "revision", &revision) && revision >= 0 &&

@@ -15,6 +15,7 @@ enum err_code key_file_read(const char *path, struct buf *ret, struct err *err)
     FILE *file = fopen(path, "re");
     if (!file)
         return err_set_errno(err, errno, "cannot read the key \"%s\"", path);
+    /* The extra byte reveals a file that is too large. */
     ret->size = fread(buf_extend(ret, size_max + 1), 1, size_max + 1, file);
     enum err_code code =
         ferror(file) ? err_set_errno(err, errno, "cannot read the key \"%s\"", path) : ERR_OK;
@@ -49,6 +50,8 @@ static EVP_PKEY *certificate_decode(const uint8_t *der, long size)
     return key;
 }
 
+/* Tries SubjectPublicKeyInfo, a certificate, and PKCS #1. The d2i functions advance the pointer
+ * that they get, so the first attempt uses a copy. */
 static EVP_PKEY *public_decode(const uint8_t *der, long size)
 {
     const uint8_t *from = der;
@@ -58,7 +61,8 @@ static EVP_PKEY *public_decode(const uint8_t *der, long size)
     return key ? key : d2i_PublicKey(EVP_PKEY_RSA, NULL, &der, size);
 }
 
-/* Returns the first key that decode finds, or NULL. */
+/* Returns the first key that decode finds, or NULL. Sets *ret_is_encrypted if it meets an encrypted
+ * block, which PKCS #8 marks in the label, and the older formats in a header. */
 static EVP_PKEY *pem_find(struct bytes text, EVP_PKEY *(*decode)(const uint8_t *der, long size),
                           bool *ret_is_encrypted)
 {

@@ -4,7 +4,7 @@ struct token {
     struct hash_link by_digest;
     struct list link;
     int64_t end_ns;
-    uint64_t revision;
+    uint64_t revision; /* of the users and roles, at the login */
     uint8_t digest[AUTH_DIGEST_SIZE];
     size_t user_size;
     uint8_t user[];
@@ -23,7 +23,8 @@ static void token_end(struct tokens *tokens, struct token *token)
     free(token);
 }
 
-/* The order of use is that of expiry, except for tokens that were added late. */
+/* Removes expired tokens from the front of the list. A token that was added with an age expires
+ * before some that precede it, and may stay. So tokens_find checks the expiry again. */
 static void end_old(struct tokens *tokens, int64_t now_ns)
 {
     LIST_FOR_EACH_SAFE(link, &tokens->used) {
@@ -40,7 +41,7 @@ void tokens_release(struct tokens *tokens)
     hash_table_release(&tokens->table);
 }
 
-/* Reads all bytes whatever they are: how long it takes says nothing about them. */
+/* Compares in constant time, so that the duration reveals nothing about a stored digest. */
 static bool is_same(const uint8_t *left, const uint8_t *right)
 {
     uint8_t difference = 0;
@@ -49,6 +50,7 @@ static bool is_same(const uint8_t *left, const uint8_t *right)
     return difference == 0;
 }
 
+/* A digest is random already, so its first 8 bytes serve as the hash. */
 static struct token *find(const struct tokens *tokens, const uint8_t *digest)
 {
     HASH_TABLE_FOR_HASH(link, &tokens->table, get_le64(digest)) {
