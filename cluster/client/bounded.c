@@ -37,6 +37,7 @@ static _Noreturn void run_child(enum err_code (*work)(const char *, char **, str
 {
     struct result result = {0};
     char *text = NULL;
+    /* The child must not outlive a command that is killed while it waits. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     close_other_files(fd);
     result.code = work(path, &text, &result.err);

@@ -9,8 +9,9 @@
 #include "proto/base/err.h"
 
 /* Runs work(path) in a child without open files, and returns its code, error and text. work may
- * leave *ret_text NULL. The caller frees the text, and may pass NULL to discard it. timeout_ms: as
- * patience_ms takes it. Further errors: IO (no result in time, or no child). */
+ * leave *ret_text NULL. The caller frees the text, and may pass NULL to discard it. path may be
+ * NULL if work accepts that. timeout_ms is at least a second; 0 selects the default, and a negative
+ * one means no limit. Further errors: IO (no result in time, or no child). */
 enum err_code bounded_call(enum err_code (*work)(const char *path, char **ret_text,
                                                  struct err *err),
                            const char *path, int timeout_ms, char **ret_text,

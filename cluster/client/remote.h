@@ -34,20 +34,22 @@
 #include "cluster/client/channel.h"
 #include "cluster/rpc/rpc_client.h"
 
-#define REMOTE_DIAL_MS 2000 /* etcdctl's patience */
+#define REMOTE_DIAL_MS 2000 /* etcdctl's default of --dial-timeout */
 #define REMOTE_COMMAND_MS 5000
 
 struct remote;
 
 struct remote_options {
-    /* separated by commas, as channel_open wants them. NULL: the socket of data */
+    /* Separated by commas, each as channel_open accepts it. NULL: the local socket of the member
+     * that data names. */
     const char *endpoints;
-    const char *data;                          /* as client_find's place */
+    const char *data;                          /* a data folder or mount; see client_find */
     const char *authority, *certificate, *key; /* files, as in struct channel_options */
     bool skips_verification;
-    /* user NULL: nobody, or whoever the certificate or the socket says */
+    /* If user is NULL, there is no login. The server may still identify the client by its
+     * certificate, or by its user id on the local socket. */
     const char *user, *password;
-    /* 0: the defaults above; command: negative is without limit */
+    /* 0 selects the defaults above. A negative command_timeout_ms means no limit. */
     int dial_timeout_ms, command_timeout_ms;
 };
 
@@ -56,7 +58,7 @@ enum err_code remote_open(struct remote **ret, const struct remote_options *opti
                           struct err *err) MUST_USE;
 /* Ends all streams. NULL is fine. */
 void remote_close(struct remote *remote);
-/* Waits for answers without limit, unless options said how long. */
+/* Removes the default limit on the wait for a response. A timeout from the options stays. */
 void remote_be_patient(struct remote *remote);
 /* Streams that begin from now on end when their server has no leader. */
 void remote_want_leader(struct remote *remote);
@@ -70,19 +72,21 @@ bool remote_has_alternative(const struct remote *remote);
 /* Returns true if a stream or connection that failed with code may succeed when it is opened again.
  */
 bool remote_is_transient(enum err_code code);
-/* Whether there is a connection now; what opens or asks makes one. */
+/* Returns true if there is a connection now. Requests and new streams connect by themselves. */
 bool remote_is_connected(const struct remote *remote);
-/* The endpoint that answers now. */
+/* Returns the endpoint that is in use. */
 const char *remote_endpoint(const struct remote *remote);
-/* Which signals end a wait: see channel_turn. mask is borrowed. */
+/* Sets the signal mask for waits, and so the signals that end them (channel_turn). mask is
+ * borrowed. */
 void remote_set_mask(struct remote *remote, const sigset_t *mask);
 
 enum remote_repeat {
-    REMOTE_ONCE,
+    REMOTE_ONCE,        /* it may change state, so it is repeated only if it had no effect */
     REMOTE_NO_FAILOVER, /* only the current endpoint is asked, even if it has no leader */
-    REMOTE_REPEATED, /* it changes nothing, or nothing more: another endpoint may be asked again */
+    /* Repeating the request is harmless, so it may be sent again to another endpoint. */
+    REMOTE_REPEATED,
 };
-/* One question and its answer, which is appended to ret. */
+/* Sends request to the gRPC method at path, waits for the response, and appends it to ret. */
 enum err_code remote_ask(struct remote *remote, const char *path, struct bytes request,
                          enum remote_repeat repeat, struct buf *ret, struct err *err) MUST_USE;
 
@@ -93,19 +97,19 @@ struct remote_stream {
     struct err err;
     bool needs_login;  /* it ended because the token was rejected */
     bool is_abandoned; /* it ended on this side only: the server may notice that much later */
-    /* its own */
+    /* private */
     struct rpc_ask ask;
     struct remote *remote;
-    struct buf in; /* messages, each behind its size */
+    struct buf in; /* received messages, each preceded by its size */
     size_t taken;
 };
 
-/* Begins a call of path on the connection there is; a new one is made if it broke. Not of a stream
- * that is open. */
+/* Begins a call of the method at path, and connects first if necessary. stream must not be open. */
 enum err_code remote_stream_open(struct remote *remote, struct remote_stream *stream,
                                  const char *path, struct err *err) MUST_USE;
 void remote_stream_send(struct remote_stream *stream, struct bytes message, bool is_last);
-/* The next message, if one has come; borrowed until the next call of this header. */
+/* Returns true and the next message, if one has arrived. It is borrowed until the next call of a
+ * function of this header. */
 bool remote_stream_take(struct remote_stream *stream, struct bytes *ret);
 /* Zeroed memory is fine. */
 void remote_stream_close(struct remote_stream *stream);
