@@ -39,10 +39,10 @@ struct flow {
     struct snapshotter *snapshotter;
     struct transfer *transfer;
     const struct ticks *ticks;
-    /* The entry at index changed the membership. */
+    /* Called when the entry at index has changed the membership. */
     void (*configured)(struct flow *flow, raft_index index);
 
-    raft_term led_term; /* the last one whose leader was known */
+    raft_term led_term; /* the last term whose leader was known */
     bool hold_commit;   /* for tests: nothing is flushed */
 };
 
@@ -53,8 +53,8 @@ extern const struct part_ops flow_part;
 void flow_note_entries(struct flow *flow, const struct entry *entries, size_t count);
 /* Ends the member if log or store has failed. */
 void flow_gather_faults(struct flow *flow);
-/* Returns true if a stopping member needs its peers no more. Entries that wait for a store, or for
- * room, are in the log. */
+/* Returns true if a stopping member no longer needs its peers. It does not wait for entries that
+ * cannot be applied for lack of a store or of disk space, because they are safe in the log. */
 bool flow_is_done(const struct flow *flow);
 
 #endif

@@ -20,8 +20,8 @@
 
 struct archive_writer;
 
-/* Begins a backup of what backend holds now. It stays open until archive_writer_free. Reads nothing
- * yet. */
+/* Begins a backup of what backend holds now, but reads nothing yet. backend must stay open until
+ * archive_writer_free. */
 struct archive_writer *archive_writer_new(struct backend *backend);
 /* Frees writer. NULL is fine. */
 void archive_writer_free(struct archive_writer *writer);

@@ -12,7 +12,8 @@ static struct archive_kv *archive_of(struct kv *kv)
     return container_of(kv, struct archive_kv, kv);
 }
 
-/* No revision follows, so every time that has passed is final. */
+/* A time is final if no later revision can have an earlier time. A backup gets no further revision,
+ * so only a time that both the store's clock and this host's have not reached is refused. */
 static enum err_code query_history(const struct archive_kv *archive, struct kv_request *request)
 {
     const struct history_query *query = request->query;
@@ -23,7 +24,9 @@ static enum err_code query_history(const struct archive_kv *archive, struct kv_r
     return store_read(archive->store, request, 0);
 }
 
-/* In a salvage, a name may outlive its version. That must not look like a concurrent change. */
+/* Returns true if range reads the newest version of one key, and the row of its name refers to a
+ * version that the store lacks. That happens in a damaged backup (salvage.h). The read would return
+ * an older version or none, which would look like a concurrent change. */
 static bool is_version_lost(struct store *store, const struct kv_range *range)
 {
     if (range->range_end.size || kv_is_pin(range->revision) || !names_covers(range->key))
@@ -96,7 +99,7 @@ static void submit(struct kv *kv, struct kv_request *request)
     archive->wake(archive->context);
 }
 
-/* The next turn answers it anyway. */
+/* Does nothing, because the next turn completes the request anyway. */
 static void cancel(struct kv *kv, struct kv_request *request)
 {
     CHECK(request->owner == kv);

@@ -8,7 +8,7 @@
  *   - A backup that meets damage waits while a repair is in sight, and delivers empty chunks.
  *   - An open backup keeps all deleted data on the disk. So it fails if its receiver requests
  *     nothing for BACKUP_STALL_MAX_NS, or for BACKUP_STALL_NS while the disk is short of space. A
- *     slow one goes on. The log and status name both kinds.
+ *     slow one goes on. The log and the status report both stalled and slow backups.
  *
  * Loop thread only.
  */
@@ -42,7 +42,8 @@ extern const struct part_ops backups_part;
 /* Embedded by the receiver. Callbacks never run inside a call of this header, or after
  * backup_close. */
 struct backup_receiver {
-    /* Takes the chunk that backup_next asked for; borrowed. left: as of archive_write. */
+    /* Receives the chunk that backup_next has requested; bytes is borrowed. left estimates how many
+     * bytes follow, and is 0 only with the last chunk. */
     void (*chunk)(struct backup_receiver *receiver, struct bytes bytes, uint64_t left);
     /* Reports that the backup failed and is closed. */
     void (*failed)(struct backup_receiver *receiver, const struct err *err);
@@ -52,7 +53,7 @@ struct backup_receiver {
  * being replaced), CLOSING. */
 enum err_code backup_open(struct backups *backups, struct backup_receiver *receiver,
                           const char *client, struct backup **ret, struct err *err) MUST_USE;
-/* Asks for the next chunk, unless one is being read. Not after the last one. */
+/* Requests the next chunk, unless one is being read. Do not call it after the last chunk. */
 void backup_next(struct backup *backup);
 /* Ends backup at any time. NULL is fine. */
 void backup_close(struct backup *backup);

@@ -1,3 +1,9 @@
+/* The first half finds the rows of a damaged backup (archive.h), and adds each to a read-only
+ * backend, with how far it can be trusted. Where a checksum fails, it searches byte by byte for
+ * something that looks like a row.
+ *
+ * The second half reads each file as a mount would. The backend counts the reads whose result may
+ * be wrong (archive_backend_doubts), so a file is verified if that count has not grown. */
 #include "cluster/member/backup/salvage.h"
 
 #include <stdlib.h>
@@ -9,7 +15,7 @@
 #include "mvcc/index/system.h"
 #include "proto/base/crc32c.h"
 
-#define ROW_START_SIZE (ARCHIVE_SIZES_SIZE + 1) /* with the column */
+#define ROW_START_SIZE (ARCHIVE_SIZES_SIZE + 1) /* and the key's first byte, its column */
 #define DOUBTFUL_KEY_SIZE_MAX (64 * KIB)
 
 /* ---- finding rows ---- */
@@ -18,7 +24,7 @@ struct scan {
     int fd;
     struct backend *backend;
     struct buf bytes;
-    bool follows_damage;
+    bool follows_damage; /* rows may be lost just before the next verified one */
 };
 
 static bool read_at(struct scan *scan, uint64_t offset, size_t size)
@@ -32,6 +38,8 @@ static uint64_t row_size(const uint8_t *sizes)
     return ARCHIVE_SIZES_SIZE + (uint64_t)get_le32(sizes) + get_le32(sizes + 4);
 }
 
+/* Returns true if the key size is plausible, and the key begins with a lower-case letter, as the
+ * columns of a backup do. */
 static bool looks_like_row(const uint8_t start[ROW_START_SIZE])
 {
     uint8_t column = start[ARCHIVE_SIZES_SIZE];
@@ -45,6 +53,8 @@ static bool read_doubtful_row(struct scan *scan, uint64_t offset, uint64_t end)
     if (!read_at(scan, offset, ROW_START_SIZE) || !looks_like_row(scan->bytes.data))
         return false;
     uint64_t next = offset + row_size(scan->bytes.data);
+    /* No next row can confirm the sizes if there is no space for one, if it cannot be read, or if
+     * the 8 zero bytes that end the rows follow. */
     bool is_last = next + ROW_START_SIZE > end || !read_at(scan, next, ROW_START_SIZE) ||
                    get_le64(scan->bytes.data) == 0;
     return next <= end && (is_last || looks_like_row(scan->bytes.data)) &&
@@ -82,6 +92,7 @@ static void scan_doubtful(struct scan *scan, uint64_t offset, uint64_t end)
     }
 }
 
+/* Adds the rows of one segment: as verified if its checksum is right, and otherwise as doubtful. */
 static void scan_segment(struct scan *scan, uint64_t offset, uint32_t size, uint32_t crc)
 {
     uint64_t end = offset + size;
@@ -140,11 +151,14 @@ static bool decode_key(struct view_iterator *rows, struct buf *ret)
     if (row.data[0] == COLUMN_KEY)
         return index_key_decode(row, view_iterator_value(rows), ret, &head, NULL, NULL) == ERR_OK &&
                !head.is_tombstone;
+    /* The row of a name has the column, the escaped directory, and the name (mvcc/FORMAT). */
     size_t taken = escape_decode(bytes_skip(row, 1), ret);
     buf_append(ret, bytes_skip(row, 1 + taken));
     return taken > 0;
 }
 
+/* Adds the keys outside the system range that the rows of column name. The versions of a key are
+ * adjacent, and only the first row of each key is considered. */
 static void collect_keys(struct audit *audit, uint8_t column)
 {
     struct view_iterator *rows = view_iterator_new(&audit->view);
@@ -173,7 +187,7 @@ static bool can_read_chunks(struct audit *audit, const struct head *head)
     enum err_code code = large_list(&audit->view, head, &audit->scratch, &list, NULL);
     struct piece_cursor cursor = {.list = cursor_of(list)};
     for (; !code && piece_cursor_next(&cursor, &extent); arena_clear(&arena))
-        if (extent.id)
+        if (extent.id) /* otherwise it is a run of zeros */
             code = large_piece(&audit->view, head->mod.main, &extent, &arena, &chunk, NULL);
     arena_release(&arena);
     return !code;
@@ -214,7 +228,8 @@ static bool is_verified(struct audit *audit, struct bytes key)
            archive_backend_doubts(audit->view.backend) == doubts;
 }
 
-/* The state has the revision at which all files are read. */
+/* The store's state has the revision at which all files are read. If that is doubtful, so is every
+ * file. */
 static bool is_state_verified(const struct audit *audit)
 {
     struct restore_summary state;
@@ -233,7 +248,7 @@ size_t salvage_list_doubtful(struct store *store, void (*report)(struct bytes ke
     struct audit audit = {.view = view_open(store_backend(store)),
                           .revision = store_revision(store)};
     bool has_state = is_state_verified(&audit);
-    collect_keys(&audit, COLUMN_NAMES); /* either row of a file may be lost */
+    collect_keys(&audit, COLUMN_NAMES); /* a file may have lost its row in either column */
     collect_keys(&audit, COLUMN_KEY);
     struct bytes *keys = (void *)audit.keys.data;
     size_t count = audit.keys.size / sizeof *keys, doubtful_count = 0;

@@ -92,6 +92,7 @@ static bool decode_values(struct cursor *from, struct damage_record *record)
         value.is_old = cursor_u8(from);
         value.size = cursor_le32(from);
         value.crc = cursor_le32(from);
+        /* The list must be strictly ascending, and a size of 0 would mark a value as removed. */
         if (from->failed || !value.size || bytes_compare(previous, row) >= 0 ||
             damage_record_count(record) == FINDINGS_VALUES_MAX)
             return false;
@@ -105,6 +106,7 @@ static bool decode_values(struct cursor *from, struct damage_record *record)
 bool damage_record_decode(struct bytes from, struct damage_record *ret)
 {
     struct damage_record record = {0};
+    /* The last 4 bytes are the checksum of the rest. */
     if (from.size < 4)
         return false;
     struct cursor cursor = cursor_of(bytes_of(from.data, from.size - 4));

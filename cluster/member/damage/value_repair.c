@@ -6,8 +6,8 @@
 
 enum { KIND_REQUEST = PEER_KIND_OWN + 128, KIND_RESPONSE };
 
-#define RESPONSE_BYTES (256 * KIB) /* no further value is added */
-#define PATIENCE_NS NS_PER_S
+#define RESPONSE_BYTES (256 * KIB) /* a response of this size gets no further value */
+#define PATIENCE_NS NS_PER_S       /* the wait for a response, in addition to the pause */
 #define PAUSE_MIN_NS (10 * NS_PER_MS)
 #define PAUSE_MAX_NS (5120 * NS_PER_MS)
 
@@ -80,6 +80,7 @@ static void serve_next(struct value_repair *repair)
     worker_submit(repair->common->worker, WORKER_WORK, &serving->job);
 }
 
+/* Queues a request. One that is malformed or does not fit is dropped; its sender will time out. */
 static void on_request(struct value_repair *repair, raft_id from, struct bytes rows)
 {
     struct value_serving *serving = &repair->serving;
@@ -111,7 +112,9 @@ static int64_t pause_ns(const struct value_repair *repair)
     return backoff_pause(PAUSE_MIN_NS, PAUSE_MAX_NS, repair->failures);
 }
 
-/* Turns to the next peer, and after all of them to the next values. */
+/* Ends the open request as failed, and turns to the next peer. After more failures than there are
+ * members, every peer has had its chance, so it also turns to the next values. Otherwise, values
+ * that no peer has would block the repair of the rest. */
 static void note_failure(struct value_repair *repair)
 {
     if (!repair->is_open)
@@ -123,6 +126,8 @@ static void note_failure(struct value_repair *repair)
         repair->value_turn += VALUE_REPAIR_ROWS;
 }
 
+/* The backend silently skips a value with the wrong size or checksum. So each row is read back, to
+ * learn which ones were repaired. */
 static void run_store(struct worker_job *job)
 {
     struct value_repair *repair = container_of(job, struct value_repair, storing.job);
@@ -159,6 +164,7 @@ static void on_stored(struct worker_job *job)
     common_wake(repair->common);
 }
 
+/* Stores those values of a response that are still listed as damaged. */
 static void on_response(struct value_repair *repair, struct bytes response)
 {
     struct value_storing *storing = &repair->storing;
@@ -210,6 +216,8 @@ static void request(struct value_repair *repair)
     struct buf rows = {0};
     raft_id to = find_peer(common, &repair->peer_turn);
     repair->is_open = to != RAFT_NOBODY;
+    /* This is the deadline of the response or, if no peer is reachable, the time to look for one
+     * again. */
     repair->next_ns =
         common_now(common) + (repair->is_open ? PATIENCE_NS + pause_ns(repair) : PATIENCE_NS / 4);
     if (!repair->is_open)
@@ -242,6 +250,7 @@ static int64_t next_wake_ns(const void *part)
     if (!repair->damage->record.values.size || repair->storing.in_flight || common->is_alone ||
         !may_use_store(common))
         return INT64_MAX;
+    /* Newly found damage does not wait for the pause that earlier failures have caused. */
     bool is_new = !repair->is_open && repair->discoveries != repair->damage->discoveries;
     return is_new ? 0 : repair->next_ns;
 }

@@ -26,24 +26,27 @@ struct value_repair {
     struct damage *damage;
     const struct transfer *transfer;
 
+    /* The next request goes to the member at peer_turn, and begins with the damaged value at
+     * value_turn. Both are taken modulo the length of their list. */
     size_t peer_turn, value_turn;
     unsigned failures;    /* requests in a row that have repaired nothing */
-    bool is_open;         /* a request */
-    int64_t next_ns;      /* of the next one */
-    uint64_t discoveries; /* of damage, as last seen */
+    bool is_open;         /* a request was sent, and its outcome is not known yet */
+    int64_t next_ns;      /* when the next request is due; an open one has failed then */
+    uint64_t discoveries; /* damage->discoveries at the last request */
 
     struct value_storing {
         struct worker_job job;
         bool in_flight;
         struct buf response;
-        struct backend_op rows[VALUE_REPAIR_ROWS]; /* in it; the job keeps those that it repaired */
+        /* They point into response. The job keeps only those that it has repaired. */
+        struct backend_op rows[VALUE_REPAIR_ROWS];
         size_t count;
     } storing;
 
     struct value_serving {
         struct worker_job job;
-        bool in_flight; /* for the first request */
-        bool reads_old_store;
+        bool in_flight;       /* the job serves requests[0] */
+        bool reads_old_store; /* from the store that was too damaged to start from */
         struct value_peer_request {
             raft_id from;
             struct buf rows;

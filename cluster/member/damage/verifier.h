@@ -3,9 +3,10 @@
  *     VERIFY    token (8)
  *     REPORT    token (8; 0: unrequested), state (1), percent (1), any damage is known (1), text
  *
- * The command polls one member, which passes each poll on to its peers. A member that sees a new
- * token from a peer starts a check, and responds to each poll with its state. So lost frames and
- * restarts need no timer, and nothing is stored.
+ * A token is a number that identifies one run of the command. The command polls one member, which
+ * passes each poll on to its peers. A member that sees a new token from a peer starts a check, and
+ * responds to each poll with its state. So lost frames and restarts need no timer, and nothing is
+ * stored.
  *
  * Invariant: a member reports INTACT only after a check that began after it first saw the token, or
  * after it has received a store since then.
@@ -33,9 +34,11 @@ struct verifier_member {
     raft_id id;
     int64_t damaged_until_ns;    /* its last report of damage counts until then */
     struct verify_report report; /* its last response to this member */
-    /* its last request to this member */
+    /* The token of its last request to this member, and the number of the check that this has
+     * started (store_check_request). */
     uint64_t token, check;
-    uint64_t repaired_values, repaired_stores; /* before that */
+    /* This member's counts of repairs at that time, so that a report names only the later ones. */
+    uint64_t repaired_values, repaired_stores;
 };
 
 struct verifier {
@@ -43,12 +46,14 @@ struct verifier {
     struct store_check *checker;
     struct store_repair *repair;
 
-    struct verifier_member *members; /* this one too, as they are needed */
+    struct verifier_member *members; /* added on first use; includes this member */
     size_t count;
-    uint64_t tokens[VERIFIER_TOKENS]; /* of commands, the newest first; it stands for all */
-    int64_t began_ns;                 /* of the newest */
-    bool has_told_damage;
-    int64_t tell_ns;
+    /* The tokens of recent commands, the newest first. All commands share the check of the
+     * newest. */
+    uint64_t tokens[VERIFIER_TOKENS];
+    int64_t began_ns;     /* when the newest token first arrived */
+    bool has_told_damage; /* in the last unrequested report */
+    int64_t tell_ns;      /* when that report is repeated, while the damage lasts */
 };
 
 extern const struct part_ops verifier_part;

@@ -37,6 +37,8 @@ static void name_writers(struct store *store, struct buf *ret)
     buf_release(&prefix);
 }
 
+/* Logs the warning, unless the time *quiet_ns has not come, or the remaining history is still as
+ * long as its setting asks. advice has the cause and the remedy. */
 static void warn(const struct common *common, const struct store_history *history,
                  int64_t *quiet_ns, const char *advice)
 {
@@ -61,6 +63,7 @@ static void warn(const struct common *common, const struct store_history *histor
 void history_warning_check(struct history_warning *warning, const struct common *common,
                            const struct store_history *history)
 {
+    /* The first call only notes the floor, which an earlier run may have raised. */
     bool was_shortened = warning->has_floor && history->floor > warning->floor;
     warning->has_floor = true;
     warning->floor = history->floor;

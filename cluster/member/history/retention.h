@@ -7,8 +7,8 @@
  *                     |<- RETENTION_SHARE_NUMERATOR/4 of the space left by live data ->|
  *
  *   - down to that share once the quota is nearly full, so that steady writers still have space
- *     while a step is in progress. A deletion also puts the history above its share, so it takes
- *     writes (retention_demand);
+ *     while a step is in progress. Deleting files turns live data into history, and can exceed
+ *     the share too. That alone deletes no history: writes must follow (retention_demand);
  *   - if a write exceeded the quota, but fits with less history (proto/quota_room.h);
  *   - if that helps disks that are nearly full (shortage.h);
  *   - when locks or a rollback have overdrawn RETENTION_OVERDRAFT bytes (mvcc/index/quota.h).
@@ -24,16 +24,19 @@
 #include "mvcc/store/store.h"
 #include "proto/base/limits.h"
 
-#define RETENTION_SHARE_NUMERATOR 3 /* of 4 parts: history has this share of the room */
-/* the quota is nearly full if less than this part of it is free */
+/* The share of history, in quarters of the quota that live data leaves. */
+#define RETENTION_SHARE_NUMERATOR 3
+/* The quota is nearly full if less than 1/N of it is free. */
 #define RETENTION_FREE_PARTS 16
-/* a step is this part of the readable revisions, or more if more is needed */
+/* A step that frees space deletes 1/N of the readable revisions, or more if that is needed. */
 #define RETENTION_STEPS 8
-/* history below this part of the quota goes only for a refused write */
+/* A history of at most 1/N of the quota never counts as above its share. */
 #define RETENTION_LEAST_PARTS 256
-/* the rest of the overdraft is for the locks that are taken during the compaction */
+/* The overdraft is what locks and rollbacks may write beyond a full quota. A compaction starts when
+ * this much is used, which leaves the rest for the locks that are taken while it runs. */
 #define RETENTION_OVERDRAFT (QUOTA_OVERDRAFT_MAX / 4)
-/* revisions: a walk of about a second, after which the quota has its bytes */
+/* The most revisions of one step. Their walk takes about a second, and only then does the quota get
+ * their bytes back. */
 #define RETENTION_STEP_MAX 50000
 
 /* The newest revisions that are older than a time; 0: none is known. */

@@ -5,6 +5,7 @@ enum { KIND_REPORT = PEER_KIND_OWN + 96, REPORT_SIZE = 11 };
 
 #define REPEAT_NS NS_PER_S
 
+/* Returns the index of that member's report, or count if there is none. */
 static size_t find(const struct scrub_progress *progress, raft_id id)
 {
     size_t place = 0;
@@ -13,7 +14,8 @@ static size_t find(const struct scrub_progress *progress, raft_id id)
     return place;
 }
 
-/* Returns the last report of another member, if it is about the newest scrub. */
+/* Returns the last report of another member if it is about the newest scrub, and otherwise one with
+ * the phase BEHIND. */
 static struct scrub_report peer_report(const struct scrub_progress *progress, raft_id id)
 {
     size_t place = find(progress, id);
@@ -30,6 +32,7 @@ static struct scrub_report own_report(const struct scrub_progress *progress)
     struct scrub_report report = {.index = index,
                                   .phase = scrubber_phase(progress->scrubber, index),
                                   .percent = progress->scrubber->percent};
+    /* A store that is arriving from a pending member may bring the deleted data back. */
     if (arrival && peer_report(progress, arrival->from).phase != KV_SCRUB_DONE)
         report.phase = KV_SCRUB_BEHIND;
     return report;
@@ -73,10 +76,13 @@ static void on_membership(void *part, raft_index since)
     for (size_t i = progress->count; i-- > 0;)
         if (!membership_find(&progress->common->membership, progress->reports[i].member_id))
             progress->reports[i] = progress->reports[--progress->count];
+    /* A new member must be asked at once. Adding 1 avoids 0, which means that all are done. */
     progress->repeat_ns = common_now(progress->common) + 1;
 }
 
-/* Returns true if another member is pending. */
+/* Sends this member's report to the pending members, and requests theirs. With to_all, the others
+ * get it too. Returns true if another member is pending. A reserved member has not joined yet, so
+ * it has no data to erase. */
 static bool send_reports(struct scrub_progress *progress, bool to_all)
 {
     const struct common *common = progress->common;

@@ -50,23 +50,23 @@ enum scrub_step {
 
 struct scrubber {
     struct common *common;
-    struct applier *applier; /* some jobs take its token */
+    struct applier *applier; /* some jobs take its token, the right to write the store */
     struct logwriter *writer;
     struct reopen *reopen;
     struct snapshotter *snapshotter;
     struct transfer *transfer;
 
     enum scrub_step step;
-    struct scrub_request request; /* under way; a newer one waits for it */
-    raft_index completed;         /* by this member, with the current store */
+    struct scrub_request request; /* the running scrub; a newer one waits until it has ended */
+    raft_index completed;         /* the last scrub that this member completed with this store */
     uint64_t reopenings;          /* reopen->times when OPEN or CLOSE began */
     raft_index checkpointed;      /* in LOG: the mark that a checkpoint was made for */
-    int64_t retry_ns;             /* no step before */
+    int64_t retry_ns;             /* no step runs before this time */
     bool lacks_space;
-    unsigned percent; /* of the tables */
+    unsigned percent; /* how much of the tables is rewritten */
 
     struct worker_job job;
-    bool in_flight, has_token;
+    bool in_flight, has_token;   /* the job runs; it holds the applier's token */
     struct home_rewrite rewrite; /* this one and the next two belong to the job */
     enum err_code code;
     struct err err;

@@ -33,11 +33,13 @@ bool read_context_matches(const struct blob *request, const struct blob *respons
 
 /* ---- the holder ---- */
 
+/* Uses the clock that also runs during a suspend, because the leader's clock does not stop. */
 static int64_t now_ns(const struct common *common)
 {
     return MUTANT(READ_LEASE_IGNORES_SUSPEND) ? common_now(common) : clock_boot_ns(common->clock);
 }
 
+/* Returns true if the membership lists this member as a possible holder of a lease. */
 static bool is_marked(const struct common *common)
 {
     return membership_is_lease_reader(&common->membership, common->identity.member_id) ||
@@ -66,6 +68,7 @@ bool read_lease_admit(struct read_lease *lease, const struct common *common)
     raft_index applied = store_applied(common->store);
     if (applied < lease->held.index && !MUTANT(READ_LEASE_BEFORE_GRANT))
         return false;
+    /* This member may have acknowledged any entry of its log, so each may be committed already. */
     if (applied < raft_last_index(common->raft) && !MUTANT(READ_LEASE_IGNORES_LOG))
         return false;
     lease->reads++;
@@ -79,6 +82,8 @@ enum read_lease_flag read_lease_request(struct read_lease *lease, const struct c
     lease->requested = (struct read_lease_term){0};
     if (!requests)
         return READ_LEASE_NONE;
+    /* The lease counts from before the request, so that it ends before the leader stops waiting for
+     * this member. */
     lease->requested.until_ns = now_ns(common) + READ_LEASE_NS;
     lease->requested.membership = common->membership.index;
     return READ_LEASE_REQUESTED;
@@ -98,6 +103,6 @@ void read_lease_on_response(struct read_lease *lease, const struct common *commo
     lease->held.index = state->index;
     if (MUTANT(READ_LEASE_FROM_RESPONSE))
         lease->held.until_ns = now_ns(common) + READ_LEASE_NS;
-    lease->is_wanted = false; /* of reads that arrived during this round */
+    lease->is_wanted = false; /* this grant also serves the reads that set it during the round */
     lease->grants++;
 }

@@ -37,34 +37,38 @@
 
 struct reads {
     struct common *common;
-    struct proposer *proposer;     /* answers */
-    const struct leases *leases;   /* the time that is left */
-    const struct applier *applier; /* what observers were told of */
-    struct read_grants *grants;    /* decides on the requests of a leader itself */
+    struct proposer *proposer;     /* queues the results */
+    const struct leases *leases;   /* for the remaining time of etcd's leases */
+    const struct applier *applier; /* knows which changes the observers have received */
+    struct read_grants *grants;    /* decides on the leader's own requests for a read lease */
     struct startup *startup;
 
-    struct list starting;    /* serializable reads that wait for the start */
-    struct list waiting;     /* kv_requests for the next round */
-    struct list asking;      /* those of the round in flight */
-    struct list confirmed;   /* wait for applied >= index */
-    struct list early;       /* to be served again: observers were not told of that revision */
+    struct list starting;  /* serializable reads that wait for the start */
+    struct list waiting;   /* kv_requests for the next round */
+    struct list asking;    /* those of the round in flight */
+    struct list confirmed; /* wait for applied >= index */
+    /* Reads that saw a revision before the observers, such as the mount, were notified of it. They
+     * are served again afterwards, so that no result is ahead of the kernel's caches. */
+    struct list early;
     struct list damaged;     /* have met damage, and wait for its repair */
     uint64_t repairs;        /* common->repair.count when they were served */
     struct blob *context;    /* of the round in flight; NULL: none */
     uint64_t context_count;  /* ids are never used again */
-    raft_index index;        /* of confirmed */
+    raft_index index;        /* confirmed reads wait until this is applied */
     raft_term current_term;  /* the term that current_from belongs to */
     raft_index current_from; /* a leader that is alone is current once this is applied */
     raft_term asked_term;    /* in which the round in flight began */
     int64_t asked_ns;
-    int64_t round_ns; /* the last round under this leader took so long, or longer */
+    /* The last round under this leader took at least so long. It extends the wait before a round is
+     * repeated. */
+    int64_t round_ns;
     struct read_lease lease;
-    struct read_advice advice;
-    int64_t slow_until_ns; /* long reads go to a worker until then */
-    size_t jobs;           /* reads on a worker */
+    struct read_advice advice; /* suggests reads=lease if the rounds are slow */
+    int64_t slow_until_ns;     /* long reads go to a worker until then */
+    size_t jobs;               /* reads on a worker */
     struct list lengthy; /* wait until no other long read runs, and for applied >= lengthy_index */
     raft_index lengthy_index;
-    bool has_lengthy; /* one of jobs */
+    bool has_lengthy; /* one of the jobs is a long read */
     /* Bytes of the results of short reads that their callers have not received yet; any thread. */
     atomic_size_t pending_bytes;
     size_t ended_bytes; /* the part that has reached the loop since the last turn */
@@ -80,12 +84,12 @@ bool reads_may_reuse(struct reads *reads, kv_rev revision, bool allows_read_leas
 /* Ends a waiting read with CANCELED; one that a worker is serving ends by itself, soon. Returns
  * false if the request is no read. */
 bool reads_cancel(struct reads *reads, struct kv_request *request);
-/* Takes a read state of the core; passes over those of other parts. */
+/* Handles the core's response to a ReadIndex. Ignores those that other parts have requested. */
 void reads_state(struct reads *reads, const struct raft_read_state *state);
-/* Ends with TIMEOUT what is past its deadline, unless it is being read or waits for other reads
- * alone. Returns the next deadline; INT64_MAX: none. */
+/* Ends the reads that are past their deadline with TIMEOUT, except those that are being served or
+ * only wait for other reads. Returns the next deadline, or INT64_MAX if there is none. */
 int64_t reads_expire(struct reads *reads, int64_t now_ns);
-/* Returns true if no read is waiting or being served. */
+/* Returns true if no read is waiting or being served. Those that wait for a repair do not count. */
 bool reads_are_idle(const struct reads *reads);
 
 #endif

@@ -41,8 +41,8 @@ struct part_ops {
     bool (*answer)(void *part);
     bool (*deliver)(void *part);
     bool (*end)(void *part);
-    /* Returns the time of the next turn that is due although nothing happens (monotonic);
-     * INT64_MAX: none. */
+    /* Returns the monotonic time at which the part needs a turn even if no event arrives, or
+     * INT64_MAX. */
     int64_t (*next_wake_ns)(const void *part);
 
     /* Begins a clean stop: refuses with CLOSING what has not been proposed. */
@@ -57,8 +57,9 @@ struct part_ops {
      * replaced. */
     bool (*uses_store)(const void *part);
 
-    /* Loads what the part derives from the store, which was replaced. fetched: the log goes on as
-     * it is. An error ends the member. */
+    /* Reloads what the part derives from the store, after the store was replaced. fetched is true
+     * if the member had requested the store and keeps its log, and false for a Raft snapshot, after
+     * which the log begins anew (storage/transfer.h). An error ends the member. */
     enum err_code (*on_installed)(void *part, bool fetched, struct err *err);
     /* Follows a new membership (common->membership). since: the index of the entry that changed it;
      * 0: a restart finds it again in any case. */

@@ -11,6 +11,7 @@
 static_assert(MEMBER_ADDRESS_SIZE == 272 && MEMBER_NAME_SIZE == 64 && MEMBER_KEY_TEXT_SIZE <= 128,
               "the widths of parse_line");
 
+/* Reads one line of the file (former.h) into former. Unknown and malformed lines are ignored. */
 static void parse_line(const char *line, struct former *former)
 {
     struct identity *next = &former->successor;
@@ -33,6 +34,7 @@ static void parse_line(const char *line, struct former *former)
     if (sscanf(line, "cluster " SCAN_ID, &number) == 1 &&
         former->cluster_count < FORMER_CLUSTERS_MAX)
         former->cluster_ids[former->cluster_count++] = number;
+    /* Three fields are enough, because the name may be empty. */
     if (sscanf(line, "member " SCAN_ID "%127s %271s %63[^\n]", &member.id, key, member.address,
                member.name) < 3 ||
         former->count == RAFT_MEMBERS_MAX)
@@ -52,6 +54,7 @@ enum err_code former_read(const struct datadir *folder, struct former *ret, stru
     for (char *rest = (char *)text.data; rest;)
         parse_line(strsep(&rest, "\n"), ret);
     buf_release(&text);
+    /* former_write always writes the line "self", so a file without it is damaged. */
     if (code == ERR_CORRUPT || (code == ERR_OK && !ret->self))
         return err_set(
             err, ERR_CORRUPT,
@@ -93,6 +96,7 @@ enum err_code former_write(const struct former *former, struct err *err)
 void former_add(struct former *former, const struct identity *identity,
                 const struct membership *membership)
 {
+    /* The newest id comes first. The oldest one drops out of a full list. */
     memmove(former->cluster_ids + 1, former->cluster_ids,
             sizeof former->cluster_ids - sizeof former->cluster_ids[0]);
     former->cluster_count += former->cluster_count < FORMER_CLUSTERS_MAX;

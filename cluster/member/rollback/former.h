@@ -5,6 +5,9 @@
  *                 and "member ID KEY ADDRESS NAME" for each member of the most recent one,
  *                 with "voter ID" for its voters, "point REVISION TIME" and "verdict N MEMBER"
  *
+ * Numbers are hexadecimal. The "successor" is the identity that the folder has after the recovery,
+ * and "self" is the one that it had before. The "copy" is the recovered member.
+ *
  * The file is written before a recovery changes anything else. The recovery is complete when
  * DATA/identity names the successor.
  */
@@ -31,13 +34,13 @@ struct former {
     struct identity successor;    /* without a name */
     uint64_t cluster_ids[FORMER_CLUSTERS_MAX];
     size_t cluster_count; /* 0: there was no recovery */
-    raft_id self;         /* these describe cluster_ids[0] */
+    raft_id self;         /* this field and the following ones describe cluster_ids[0] */
     uint64_t generation;
     enum encryption encryption;
     struct membership_member members[RAFT_MEMBERS_MAX]; /* those with an address */
     size_t count;
     struct raft_id_set voters;
-    struct recovery_point point;
+    struct recovery_point point; /* the last state that both sides share */
     enum former_verdict verdict;
     raft_id verdict_by; /* the old member whose response stopped the copy */
 };
@@ -58,8 +61,8 @@ static inline bool former_stops_copy(const struct former *former)
 {
     return former->verdict == FORMER_COPY_STOPS || former->verdict == FORMER_COPY_STOPS_UNCHECKED;
 }
-/* Returns peers that say hello to the old members under the old identity, and nothing else. witness
- * may be NULL. */
+/* Returns a new set of peers that connects to the old members under this member's old identity,
+ * only to exchange hellos with them. witness may be NULL. */
 struct peers *former_call(const struct former *former, struct net *net, struct clock *clock,
                           struct peers_witness *witness);
 

@@ -1,4 +1,5 @@
-/* What the operator is told of a retirement, on both sides. */
+/* The messages about a retired data folder: the error with which its own member stops
+ * (witness_explain), and the notice that the other members show (witness_show_older). */
 #include "cluster/member/rollback/witness_internal.h"
 #include "proto/status.h"
 
@@ -6,6 +7,7 @@
     "the disk of \"%s\" is older than what it had acknowledged at %s: it was rolled back or "      \
     "copied"
 
+/* Returns time as a string that is stored in room. */
 static const char *format_time(int64_t time, struct buf *room)
 {
     status_format_time(room, time);
@@ -49,6 +51,7 @@ void witness_show_older(struct witness *witness)
     struct common *common = witness->common;
     const struct raft_id_set *voters = &common->membership.configuration.voters;
     const struct sighting *shown = NULL;
+    /* Counts the voters that have not retired. The notice names only one retired member. */
     size_t left = voters->count;
     for (size_t i = 0; i < witness->lineage.sighting_count; i++) {
         if (!witness->peers[i].is_older)
@@ -62,6 +65,7 @@ void witness_show_older(struct witness *witness)
     }
     struct buf room = {0};
     const char *name = common_name_of(common, shown->id), *when = format_time(shown->time, &room);
+    /* Joining again needs a quorum. Without one, only a recovery helps. */
     if (left > voters->count / 2)
         common_notice(common, KV_NOTICE_OLDER, OLDER ". Run there: " REJOIN_COMMAND, name, when,
                       common->identity.name, name);

@@ -1,3 +1,5 @@
+/* cluster/write/divergence.h has the rule and the frame. A position is an applied index with the
+ * hash of all changes up to it, and a "word" is the frame in which a member reports one. */
 #include "cluster/member/storage/comparer.h"
 
 #include <inttypes.h>
@@ -7,7 +9,8 @@
 
 enum { DIVERGENCE_KIND_WORD = PEER_KIND_OWN + 32 };
 
-/* Sends this member's position to the others. asks: they answer with their own one there. */
+/* Sends position to all other members. With asks, they respond with their own position at that
+ * index. */
 static void tell(struct comparer *comparer, struct store_position position, bool asks)
 {
     struct common *common = comparer->common;
@@ -18,6 +21,7 @@ static void tell(struct comparer *comparer, struct store_position position, bool
     common_tell(common, DIVERGENCE_KIND_WORD, bytes_of(frame, sizeof frame));
 }
 
+/* Stops this member for good, because its store differs from those of the others. */
 static void fence(struct comparer *comparer, const struct divergence_finding *finding)
 {
     struct common *common = comparer->common;
@@ -63,6 +67,8 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
     if (!divergence_word_decode(bytes, &word))
         return;
     divergence_claim(divergence, from, &word);
+    /* An earlier request that still waits for its entry is kept. Otherwise, a member that always
+     * lags behind would never respond. */
     if (word.asks && from == common->leader && comparer->wanted <= divergence->last)
         comparer->wanted = word.position.index;
     judge(comparer);
@@ -74,8 +80,8 @@ static bool has_company(const struct comparer *comparer)
     return common_has_peers(comparer->common) && comparer->common->membership.count > 1;
 }
 
-/* What stands for a missing store has a position too. Two members that told it would outvote the
- * one that is intact. */
+/* A member without a store has an empty placeholder, which has a position too. If two members
+ * reported that position, they would outvote the one whose store is intact. */
 static bool may_tell(const struct comparer *comparer)
 {
     return !comparer->transfer->lacks_store;

@@ -11,8 +11,8 @@
  *     and a leader with such a disk hands over. A voter that has been silent for
  *     SHORTAGE_ABSENT_NS no longer counts as one with space.
  *   - It helps so many voters that a majority has space afterwards. It helps a low member if that
- *     gets SPACE_ENOUGH, and a tight one if the history is larger than what remains above
- *     SPACE_LOW. It does not help a member with an obstacle.
+ *     then has SPACE_ENOUGH, and a tight one if the history is larger than its free bytes above
+ *     SPACE_LOW. It does not help a member with an obstacle (enum disk_obstacle).
  *
  * Loop thread only.
  */
@@ -26,13 +26,13 @@
 struct space;
 
 #define SHORTAGE_ABSENT_NS (60 * NS_PER_S) /* longer than a restart takes */
-/* Less history frees nothing: the collector of the value files does not start for it. */
+/* Deleting less history frees nothing, because the collector of the value files would not start. */
 #define SHORTAGE_HISTORY_MIN ((uint64_t)MIB)
 /* The size of a store varies by this much, whatever it contains. */
 #define SHORTAGE_SLACK ((uint64_t)WRITE_BUFFER_SIZE)
 #define SHORTAGE_HOPELESS UINT64_MAX
 
-/* The numbers of both are sent to other members. */
+/* The numbers of this enum and the next are sent to other members. */
 enum disk_state { DISK_FINE, DISK_TIGHT, DISK_LOW };
 /* Why deleting history would not help. */
 enum disk_obstacle {

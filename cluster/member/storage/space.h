@@ -1,5 +1,5 @@
-/* Disk space across the cluster: the reserve, the members that are low on space, and the alarm
- * (design 7, "disk full").
+/* Disk space across the cluster: the reserve, the members that are low on space, and the alarm.
+ * The reserve is a file that is deleted when the disk is full, so that the log and store can go on.
  *
  *     plenty      the reserve is allocated (home.h)
  *     low         free space fell below SPACE_LOW and has not yet reached SPACE_ENOUGH, or likewise
@@ -37,16 +37,18 @@ struct snapshotter;
 struct transfer;
 
 #define SPACE_PERIOD_NS (1 * NS_PER_S)    /* between two frames of a low member */
-#define SPACE_MEMORY_NS (5 * NS_PER_S)    /* a frame counts so long */
+#define SPACE_MEMORY_NS (5 * NS_PER_S)    /* how long a peer's frame stays valid */
 #define SPACE_NOTICE_NS (250 * NS_PER_MS) /* a few times KV_STATUS_AGE_MS, and a save */
 #define SPACE_ENOUGH (2 * (uint64_t)SPACE_LOW)
 /* Free inodes below which a disk is low, until it has twice as many. A merge of tables and the
  * opening of a store need fewer than half of them. */
 #define SPACE_INODES_LOW 32
 #define SPACE_NO_INODES "almost no free inodes: delete files of other programs (see \"df -i\")"
-/* Between two early hand-overs. A leader takes no entries while it tries one. */
+/* The time between two early hand-overs, which are those of a leader that has less than
+ * SPACE_ENOUGH but is not low yet. A leader accepts no entries while it tries one. */
 #define SPACE_EARLY_PERIOD_NS (60 * NS_PER_S)
-/* then the reserve is made, which leaves twice the mark */
+/* The reserve is allocated when this much is free. It takes SPACE_LOW, which leaves
+ * SPACE_ENOUGH. */
 #define SPACE_PLENTY (3 * (uint64_t)SPACE_LOW)
 
 struct space {
@@ -58,26 +60,27 @@ struct space {
     const struct transfer *transfer;
     const struct shortage *shortage;
 
-    bool is_low, said_low;
+    bool is_low, said_low;          /* now; in the last frame to the others */
     bool lacks_bytes, lacks_inodes; /* why it is low */
-    int64_t early_ns;               /* of an early hand-over; 0: this is no leader that is short */
-    size_t backup_count;            /* open ones, which keep deleted data; backups.c counts them */
-    bool is_quota_full;             /* as last logged */
-    int64_t said_ns;
-    int64_t hand_over_ns; /* not tried again before */
+    /* When an early hand-over is tried next; 0 unless this member leads and is short of space. */
+    int64_t early_ns;
+    size_t backup_count;  /* open ones, which keep deleted data; backups.c counts them */
+    bool is_quota_full;   /* as last logged */
+    int64_t said_ns;      /* when the last frame was sent */
+    int64_t hand_over_ns; /* no hand-over is tried before this time */
     struct space_word {
         raft_id id;
         int64_t heard_ns;
     } low[RAFT_MEMBERS_MAX]; /* the other members that are low */
     size_t low_count;
     bool wanted_alarm;       /* in the last turn, as the leader */
-    int64_t raise_ns;        /* until then it waits with that; 0: it does not wait */
-    raft_term proposed_term; /* in which this member, leading, proposed the alarm last, */
-    bool proposed;           /* raised, or cleared */
+    int64_t raise_ns;        /* the alarm is delayed until then, for the mounts; 0: no delay */
+    raft_term proposed_term; /* in which this member last proposed to change the alarm */
+    bool proposed;           /* true if that was to raise it */
 
     struct worker_job job;           /* makes the reserve, or gives it back */
-    bool in_flight, gives_back;      /* the latter is the job's */
-    bool is_reserved, is_given_back; /* neither: an earlier run's may be there */
+    bool in_flight, gives_back;      /* the job runs; it releases the reserve */
+    bool is_reserved, is_given_back; /* both false: an earlier run may have left a reserve */
     enum err_code code;
 };
 
@@ -117,19 +120,19 @@ struct space_quota {
     struct common *common;
     const struct snapshotter *snapshotter;
     struct proposer *proposer;
-    bool is_founder;
+    bool is_founder; /* a first member of a cluster that is newer than the first release */
 
     struct space_disk {
         raft_id id;
         uint64_t size;
     } disks[RAFT_MEMBERS_MAX];  /* by the member's place in the membership */
-    int64_t tell_ns, decide_ns; /* not again before */
+    int64_t tell_ns, decide_ns; /* when the size is next sent; when the leader next decides */
 };
 
 extern const struct part_ops space_quota_part;
 
-/* Returns the default for that smallest disk. It falls from present no further than to twice the
- * live bytes. */
+/* Returns the default quota if the smallest disk has smallest bytes. If that is below present, the
+ * current default, it falls no further than to twice the live bytes. */
 uint64_t space_quota_for(uint64_t smallest, uint64_t present, uint64_t live);
 
 #endif

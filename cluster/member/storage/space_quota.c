@@ -10,6 +10,8 @@ enum { SPACE_KIND_DISK = PEER_KIND_OWN + 41 }; /* 8 bytes: the size of the sende
 
 uint64_t space_quota_for(uint64_t smallest, uint64_t present, uint64_t live)
 {
+    /* In whole GiB: a tenth of the disk, rounded down, and twice the live data, rounded up. The
+     * latter only limits how far the quota falls, and never raises it. */
     uint64_t wanted = smallest / 10 / STEP * STEP, needed = (2 * live + STEP - 1) / STEP * STEP;
     uint64_t lowest = needed < present ? needed : present;
     if (wanted < lowest)
@@ -48,6 +50,8 @@ static uint64_t find_smallest(const struct space_quota *quota)
     const struct membership *membership = &quota->common->membership;
     uint64_t smallest = quota->snapshotter->disk_total;
     for (size_t i = 0; i < membership->count; i++) {
+        /* A membership change can move the members, so a slot may hold the size of another one. A
+         * reserved member has not joined yet, and has no disk that could count. */
         uint64_t size = quota->disks[i].id == membership->members[i].id ? quota->disks[i].size : 0;
         if (membership->members[i].generation != MEMBER_RESERVED && size < smallest)
             smallest = size;
@@ -69,13 +73,15 @@ static void decide(struct space_quota *quota)
     uint64_t present = settings.quota_of_disks;
     struct entry_request request = {
         .kind = ENTRY_QUOTA, .default_quota = space_quota_for(smallest, present, history.live)};
+    /* Only a founder proposes the first default. Once there is one, every leader updates it. */
     if ((present || quota->is_founder) && request.default_quota != present &&
         proposer_propose_own(quota->proposer, common->raft, &request,
                              clock_wall_ns(common->clock)) == ERR_OK)
         common_wake(common);
 }
 
-/* Uses the turns that happen anyway: where none does, nothing is written either. */
+/* The part requests no turns of its own. A member without turns writes nothing, so its quota does
+ * not matter. */
 static bool end(void *part)
 {
     struct space_quota *quota = part;
