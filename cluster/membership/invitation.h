@@ -35,7 +35,7 @@ struct invitations {
     struct invitation items[INVITATIONS_MAX]; /* oldest first */
 };
 
-/* What an entry does to them. */
+/* The change that a log entry makes to the invitations. */
 struct invitation_change {
     enum invitation_act {
         INVITATION_NONE,
@@ -45,26 +45,28 @@ struct invitation_change {
     } act;
     uint64_t time_ns; /* of the leader */
     uint8_t hash[INVITATION_HASH_SIZE];
-    char name[MEMBER_NAME_SIZE]; /* MAKE: whom it is for, or ""; USE: who comes */
+    char name[MEMBER_NAME_SIZE]; /* MAKE: whom it is for, or ""; USE: the joining member */
 };
 
-/* Whether the change may be. Errors:
- *   DENIED     USE: there is no such invitation (any more), it was used, it is over, or it is for
- *              another name
- *   READ_ONLY  MAKE: INVITATIONS_MAX are there */
+/* Checks that change is allowed. Errors:
+ *   DENIED     USE: there is no such invitation (any more), it was used, it has expired, or it is
+ *              for another name
+ *   READ_ONLY  MAKE: INVITATIONS_MAX have not expired yet */
 enum err_code invitations_check(const struct invitations *invitations,
                                 const struct invitation_change *change, struct err *err) MUST_USE;
 /* Returns true if the invitation with this hash is known and unused, even if it has expired. */
 bool invitations_have_unused(const struct invitations *invitations,
                              const uint8_t hash[INVITATION_HASH_SIZE]);
-/* Does what was checked. A new one takes the place of those that are over. */
+/* Applies a change that invitations_check has accepted. MAKE also drops the expired invitations. */
 void invitations_apply(struct invitations *invitations, const struct invitation_change *change);
 
-/* The wire form: one field of that number for each; nothing where there is none. */
+/* These two append protobuf fields with that number: one for each invitation, or one for the change
+ * unless it is INVITATION_NONE. */
 void invitations_encode(const struct invitations *invitations, uint32_t number, struct buf *ret);
 void invitation_change_encode(const struct invitation_change *change, uint32_t number,
                               struct buf *ret);
-/* Read what stands in such a field. Malformed, or one too many: cursor->failed. */
+/* These two decode one such field; the first adds it to ret. They set cursor->failed if it is
+ * malformed, or if ret is full. */
 void invitations_take(struct cursor *cursor, const struct wire_field *field,
                       struct invitations *ret);
 void invitation_change_take(struct cursor *cursor, const struct wire_field *field,

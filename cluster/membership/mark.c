@@ -58,6 +58,8 @@ bool membership_mark_configuration(const struct wal_recovery *log, struct raft_c
     struct membership *logged = mem_xzalloc(sizeof *logged);
     membership_mark_replay(log, logged);
     *ret = logged->configuration;
+    /* There are three cases: the mark has a membership; there is no mark, and the configuration is
+     * empty; or an earlier release wrote the mark, with only a configuration. */
     bool is_known = logged->count || !log->mark.index ||
                     raft_conf_state_decode(blob_bytes(log->mark.configuration), ret) == ERR_OK;
     membership_release(logged);

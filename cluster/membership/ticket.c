@@ -4,6 +4,7 @@
 
 #include "cluster/membership/first_members.h"
 
+/* The longest word between two slashes is HOST:PORT=KEY. */
 #define WORD_MAX (MEMBER_ADDRESS_SIZE + MEMBER_KEY_TEXT_SIZE)
 
 /* ---- writing ---- */
@@ -82,6 +83,7 @@ static bool take_name(const char *word, char ret[MEMBER_NAME_SIZE])
     return true;
 }
 
+/* Adds the member that word, HOST:PORT=KEY, describes. Overwrites the "=" in word. */
 static bool take_door(char *word, struct ticket *ret)
 {
     char *key = strchr(word, '=');

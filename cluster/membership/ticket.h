@@ -34,7 +34,7 @@ void ticket_format(const struct ticket *ticket, struct buf *ret);
 /* Reads the invitation in text, and ignores what surrounds it, such as the greeting of a shell.
  * INVALID: there is none, only a part of one, or several different ones. */
 enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *err) MUST_USE;
-/* Whether the text claims to be one. */
+/* Returns true if text begins like an invitation, even a damaged one. */
 bool ticket_is_meant(const char *text);
 
 #endif
