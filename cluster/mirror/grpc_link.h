@@ -45,7 +45,7 @@ struct grpc_target {
 
 struct grpc_loss {
     enum { GRPC_LOST_BY_OWNER, GRPC_LOST_BY_NET, GRPC_LOST_BY_PROTOCOL } cause;
-    struct err why; /* only the net's text has the address */
+    struct err why; /* its text names the address only with GRPC_LOST_BY_NET */
     bool was_established;
     bool is_last; /* it ends a round, or is a refusal */
 };
@@ -53,8 +53,10 @@ struct grpc_loss {
 /* The owner's policy and events. Their arguments are borrowed. */
 struct grpc_link_owner {
     void *context;
-    const char *stream_path;
-    uint64_t next_address_ms;              /* the pause within a round */
+    const char *stream_path;  /* the gRPC method of the stream */
+    uint64_t next_address_ms; /* the pause within a round */
+    /* The texts of two losses: the timeout has passed (NO_LEADER), and the server does not read
+     * what is sent (IO). */
     const char *silent_text, *unread_text; /* for a timeout (NO_LEADER), and a full socket (IO) */
     /* Returns the target of the next attempt. round_count rounds have failed in a row. */
     struct grpc_target (*choose)(void *context, unsigned round_count);
@@ -64,7 +66,7 @@ struct grpc_link_owner {
                      struct bytes text);
     void (*stream_message)(void *context, struct bytes message);
     void (*stream_ended)(void *context, enum grpc_status status, struct bytes text);
-    void (*alarm)(void *context);
+    void (*alarm)(void *context); /* the delay of grpc_link_set_alarm has passed */
     void (*lost)(void *context, struct grpc_loss *loss);
     void (*release)(void *context); /* frees the owner, when the link has closed */
 };
@@ -98,7 +100,8 @@ void grpc_link_replace(struct grpc_link *link, const struct grpc_backoff *backof
                        unsigned failure_count);
 
 /* These do nothing unless grpc_link_is_connected. */
-void grpc_link_establish(struct grpc_link *link);
+void grpc_link_establish(struct grpc_link *link); /* reports that the server works */
+/* Requests the event alarm after delay_ms, in place of an earlier request. */
 void grpc_link_set_alarm(struct grpc_link *link, uint64_t delay_ms);
 /* Stops or resumes reading. Messages that were read already still arrive. */
 void grpc_link_pause(struct grpc_link *link, bool is_paused);

@@ -41,8 +41,8 @@ struct member_link_options {
     /* Until a member has accepted the host, the invitation's addresses come before the learned
      * ones, and the keys of both are accepted. */
     bool has_new_invitation;
-    struct key_secret key; /* the host's own: key_draw */
-    uint8_t machine[FLEET_MACHINE_SIZE];
+    struct key_secret key;                   /* the host's private key, from key_draw */
+    uint8_t machine[FLEET_MACHINE_SIZE];     /* a hash of the machine id (host_machine_get) */
     const char *name, *mountpoint;           /* name: fleet_name_is_valid */
     const struct member_link_events *events; /* static; all else is copied */
     void *context;
@@ -54,14 +54,15 @@ struct member_link *member_link_new(const struct member_link_options *options);
  * before. */
 void member_link_close(struct member_link *link, void (*closed)(void *context), void *context);
 
-/* Has the host's enrolment undone, on a new stream. No event follows but done, once and later. why
- * is NULL if the host is not enrolled any more. It tries a few addresses. Close the link in done.
- */
+/* Asks the cluster to undo the host's enrolment, on a new stream, and tries a few addresses for
+ * that. No event follows but done, once and later. why is NULL if the host is no longer enrolled.
+ * Close the link in done. */
 void member_link_withdraw(struct member_link *link,
                           void (*done)(void *context, const struct err *why));
 /* Returns true if a hello was sent and not refused, so that the host may be enrolled. */
 bool member_link_has_greeted(const struct member_link *link);
-/* Returns true if a new host has fallen back to a restored cluster (cluster_choice.h). */
+/* Returns true if a new host has fallen back to a restored copy of the cluster, because it could
+ * not reach the original (cluster/fleet/cluster_choice.h). */
 bool member_link_uses_copy(const struct member_link *link);
 
 /* Sends report if it differs from the last one, and again on each new stream. */

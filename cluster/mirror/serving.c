@@ -1,5 +1,10 @@
-/* The mirror as a kv. Reads are answered on the loop, which also applies the revisions, so no
- * reader can see a change before the observer has heard of it. */
+/* The mirror as a kv (mirror.h). Reads are answered on the loop, which also applies the revisions,
+ * so no reader can see a change before the observer has heard of it.
+ *
+ * submit queues a request in serving.ready, and serving_turn serves it from the current copy. A
+ * read that must be up to date first moves to serving.waiting, until the source has answered a
+ * barrier. The "telling" section reports the changes of the copy to the observer, which is the
+ * mount, and to the watches. */
 #include <stdio.h>
 
 #include "cluster/mirror/mirror_internal.h"
@@ -9,6 +14,7 @@
 #include "proto/level.h"
 #include "proto/pieces.h"
 
+/* kv_request.stage. WAITING: for the barrier in kv_request.number. CURRENT: that has passed. */
 enum stage { STAGE_NEW, STAGE_WAITING, STAGE_CURRENT, STAGE_CANCELED };
 
 static struct mirror *mirror_of(struct kv *kv)
@@ -23,8 +29,8 @@ static struct kv_request *request_of(struct list *link)
 
 /* ---- reading ---- */
 
-/* Replaces a list by its bytes. A small value is in pieces only in some copies, so its list would
- * be wrong after a seed. */
+/* Replaces the list of pieces in item by the bytes of the value. A small value is in pieces only in
+ * some copies, so a reader that kept its list could not use it after a seed. */
 static enum err_code join_pieces(struct store *store, struct kv_request *request,
                                  struct kv_item *item)
 {
@@ -36,7 +42,7 @@ static enum err_code join_pieces(struct store *store, struct kv_request *request
                                  .even_deleted = true};
         struct kv_range_result piece;
         kv_rev revision;
-        if (!extent.id)
+        if (!extent.id) /* a run of zeros */
             continue;
         enum err_code code =
             store_range(store, &range, &request->arena, &piece, &revision, &request->err);
@@ -64,7 +70,8 @@ static enum err_code read_copy(struct copy *copy, struct kv_request *request)
     return code;
 }
 
-/* An open file may need a version that only the previous copy has. */
+/* Repeats a read in the copy that a seed has replaced, because an open file may need a version that
+ * only that copy has. If this fails, the request keeps its empty result. */
 static void read_previous(struct mirror *mirror, struct kv_request *request)
 {
     struct kv_request older = {.kind = KV_RANGE, .range = request->range};
@@ -113,6 +120,7 @@ static void finish(struct kv_request *request, enum err_code code)
     request->done(request, code);
 }
 
+/* Waits for the next barrier. One that was sent already may be older than the request. */
 static void wait_for_barrier(struct mirror *mirror, struct kv_request *request)
 {
     request->stage = STAGE_WAITING;
@@ -120,7 +128,10 @@ static void wait_for_barrier(struct mirror *mirror, struct kv_request *request)
     list_push_back(&mirror->serving.waiting, &request->link);
 }
 
-/* A time is final once the source has confirmed the copy after it. */
+/* Finds the revision at a time, which must be final: no revision that arrives later may change the
+ * result. A time becomes final once the source has confirmed the copy after that time. Otherwise
+ * the request waits for one barrier, which confirms the copy, and fails with FUTURE if that is not
+ * enough. */
 static void serve_final_time(struct mirror *mirror, struct kv_request *request)
 {
     kv_time time = request->query->times[0];
@@ -155,7 +166,8 @@ static void serve(struct mirror *mirror, struct kv_request *request)
         finish(request, read_now(mirror, request));
 }
 
-/* Returns the next deadline. */
+/* Completes the waiting requests whose barrier or deadline has passed, or that were canceled, and
+ * all of them during a stop. Returns the next deadline. */
 static int64_t end_waits(struct mirror *mirror)
 {
     struct serving *serving = &mirror->serving;
@@ -279,7 +291,7 @@ static void observe(struct kv *kv, struct kv_observer *observer)
     mirror_of(kv)->serving.observer = observer;
 }
 
-/* Each call of the hub needs a turn. */
+/* Returns the hub, and requests the turn in which the hub will act on the caller's call. */
 static struct watch_hub *hub_of(struct kv *kv)
 {
     CHECK(mirror_of(kv)->serving.hub);
@@ -363,6 +375,7 @@ static void jump_watches(struct mirror *mirror, const struct copy_pair *pair)
     struct arena arena = {0};
     struct buf events = {0};
     watch_hub_count(mirror->serving.hub, &counts);
+    /* An empty list must not be NULL, which would mean that the differences are unknown. */
     buf_reserve(&events, sizeof(struct kv_event));
     bool is_listed = counts.watches && differences_list(pair, &arena, &events) == ERR_OK;
     watch_hub_jump(mirror->serving.hub, copy_store(mirror->current),
@@ -386,11 +399,15 @@ void serving_switch(struct mirror *mirror, struct copy *old, bool continues_hist
     struct serving *serving = &mirror->serving;
     const struct copy_label *label = copy_label(mirror->current);
     const struct copy_pair pair = {old, mirror->current, continues_history, 0};
+    /* Watches cannot follow into another history, so they end with the old hub. */
     struct watch_hub *ended = continues_history ? NULL : serving->hub;
     if (!continues_history)
         serving->hub = watch_hub_new(copy_store(mirror->current), (uint64_t)mirror_now(mirror));
     if (old && serving->observer) {
         bool is_told = differences_tell(&pair, serving->observer, NULL) == ERR_OK;
+        /* The differences are not enough if they could not be listed, if equal revisions may now
+         * have other contents, or if is_guarded has changed, which the mount reads again at a
+         * reset. */
         if (!is_told || !continues_history ||
             copy_label(old)->source.is_guarded != label->source.is_guarded)
             serving_tell_reset(mirror);
