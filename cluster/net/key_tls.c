@@ -31,6 +31,7 @@ static int encode_ed25519(const EVP_PKEY *key, uint8_t **ret)
     return (int)(sizeof head + size);
 }
 
+/* The fingerprint is taken from the SHA-256 of the key's SubjectPublicKeyInfo in DER. */
 void key_of_public(EVP_PKEY *public, struct member_key *ret)
 {
     uint8_t *encoded = NULL, hash[INVITATION_HASH_SIZE];

@@ -19,8 +19,8 @@ struct lasting_key {
     uint8_t point[LASTING_POINT_SIZE];
 };
 
-/* scalar NULL: a public key. Returns NULL if point is not on the curve, or the curve is not
- * allowed. */
+/* Returns the key pair with the public point and the private scalar, or only the public key if
+ * scalar is NULL. Returns NULL if point is not on the curve, or the curve is not allowed. */
 static EVP_PKEY *import_key(const uint8_t point[LASTING_POINT_SIZE], const BIGNUM *scalar)
 {
     OSSL_PARAM_BLD *list = OSSL_PARAM_BLD_new();
@@ -54,6 +54,7 @@ static BIGNUM *derive_scalar(const struct key_secret *secret, const EC_GROUP *gr
     BIGNUM *scalar = BN_bin2bn(hash, sizeof hash, NULL);
     const BIGNUM *order = EC_GROUP_get0_order(group);
     CHECK(scalar);
+    /* The order is above 2^255, so one subtraction reduces any hash. */
     if (BN_cmp(scalar, order) >= 0)
         CHECK(BN_sub(scalar, scalar, order) == 1);
     explicit_bzero(input, sizeof input);
@@ -98,6 +99,8 @@ struct lasting_key *lasting_key_new(const struct key_secret *secret)
     struct lasting_key *key = mem_xzalloc(sizeof *key);
     struct lasting_proof trial;
     derive_pair(secret, key);
+    /* A trial signature finds out now whether OpenSSL allows signing, because lasting_key_prove
+     * cannot fail. */
     if (key->pair && try_sign(key, BYTES_LITERAL("trial"), &trial))
         return key;
     ERR_clear_error();

@@ -6,9 +6,10 @@
  *
  * With want_turn, handshakes are queued: at most TLS_QUEUED_ACTIVE_MAX are in progress, and a few
  * start or continue in each loop iteration. The place of a stalled handshake goes to the newest
- * one in the queue, so that many peers that stall do not delay the next client. So does every place
- * while the oldest has waited for half of busy_handshake_max_ms. Without want_turn, the
- * oldest is aborted above TLS_HANDSHAKES_MAX; members use that, because they reconnect at once.
+ * one in the queue, so that many peers that stall do not delay the next client. Once the oldest has
+ * waited for half of busy_handshake_max_ms, every place goes to the newest, or each client would
+ * give up during its handshake. Without want_turn there is no queue, and the oldest handshake is
+ * aborted above TLS_HANDSHAKES_MAX. Members use that, because they reconnect at once.
  *
  * With a member's key pair, the net supports keys (net.h, tls_identity.h). Without want_turn, a
  * listener then also accepts plaintext streams, which it recognizes by their first bytes.
@@ -32,13 +33,14 @@ struct net_tls_options {
     struct net *below;              /* borrowed; outlives this one and its streams */
     const struct tls_files *server; /* for listeners; NULL: it does not listen */
     const struct tls_files *client; /* for connects; NULL: it does not connect */
-    /* One line for the operator: who was refused and why; a new certificate that is no good. May be
-     * NULL. */
+    /* Logs a line for the operator, such as which peer was refused and why, or that a new
+     * certificate is unusable. May be NULL. */
     void (*say)(void *context, const char *line);
     void *say_context;
-    /* Who was refused and why, apart; NULL: say tells that, too. */
+    /* Reports a refused peer in place of say. May be NULL. */
     void (*refused)(void *context, const char *address, const char *why);
-    /* For members, in place of server and client: the net knows keys (net.h). NULL: it does not. */
+    /* The keys of a member, in place of server and client. If it is NULL, the net does not support
+     * keys (net.h). */
     const struct tls_member *member;
     /* Requests a call of net_tls_turn at the end of the loop iteration; gets say_context. */
     void (*want_turn)(void *context);
@@ -49,7 +51,7 @@ struct net_tls_options {
 /* Errors as tls_context_new. */
 enum err_code net_tls_new(struct net **ret, const struct net_tls_options *options,
                           struct err *err) MUST_USE;
-/* All listeners and streams have ended. NULL is fine. */
+/* All listeners and streams must have ended. NULL is fine. */
 void net_tls_free(struct net *net);
 /* Starts queued handshakes and aborts late ones. Call it after want_turn, and once a second. */
 void net_tls_turn(struct net *net);

@@ -12,7 +12,8 @@ bool tls_has_expired(const X509 *certificate)
     return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
 }
 
-/* Returns true if context can respond to the hello of a client with default settings. */
+/* Returns true if context can respond to the hello of a client with default settings. It begins a
+ * handshake in memory: a server that then waits for more input has sent its response. */
 static bool can_respond(SSL_CTX *context)
 {
     struct tls_pipe client_pipe = {0}, server_pipe = {0};
@@ -38,6 +39,7 @@ enum err_code tls_check_certificate(SSL_CTX *context, bool is_client_too, const 
                                     struct err *err)
 {
     X509 *certificate = SSL_CTX_get0_certificate(context);
+    /* All bits are set if the certificate has no such extension, and so allows every usage. */
     uint32_t usage = X509_get_extended_key_usage(certificate);
     if (tls_has_expired(certificate)) {
         struct tm end = {0};

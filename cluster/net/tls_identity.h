@@ -14,13 +14,15 @@
  *     certificate was first used. An earlier copy of the data folder does not have it, so a renewal
  *     and "concordfs member key" lock that copy out, also if the level rises later.
  *   - Once a lasting key is recorded, the key of a certificate alone gives no access.
- *   - A moved symbolic link does not take the recorded key away. While only the certificate in
- *     tls_member.resolved has that key, and has not expired, the member shows that certificate.
+ *   - Pointing a symbolic link to a new certificate does not take the recorded key away.
+ *     tls_member.resolved names the files to which the links led before. While only that
+ *     certificate has the recorded key, and has not expired, the member shows it.
  *   - Incoming and outgoing connections get the same certificate.
  *
  * Without a certificate, the handshake proves the key of key_tls.h. Such a member generates no
  * lasting keys, but proves those that it has, and verifies those of others. So members with and
- * without certificates can connect, while certificates are added or removed. A host has no ring.
+ * without certificates can connect, while certificates are added or removed. A client mount or
+ * sync client has no keyring, and so no lasting keys.
  *
  * Loop thread only.
  */
