@@ -24,6 +24,7 @@
 /* Different paths get different names: "/etc/my-app" becomes "etc-my%2dapp". */
 static void escape(const char *path, struct buf *ret)
 {
+    /* The leading slash is skipped, unless it is the whole path. */
     for (const char *at = path + (path[0] == '/' && path[1]); *at; at++) {
         unsigned char byte = (unsigned char)*at;
         if (byte == '/')
@@ -59,7 +60,8 @@ char *client_folder_default(const char *mountpoint)
 
 /* ---- opening ---- */
 
-/* A failed first start leaves such files, also one that could not read its invitation. */
+/* Returns true if a folder with this entry still counts as empty. A failed first start leaves such
+ * files, also one that could not read its invitation. */
 static bool is_harmless(const char *name)
 {
     static const char *const names[] = {".",           "..",         "lock",
@@ -99,6 +101,7 @@ static char *parse_synced(struct bytes mark)
     const char *field = strstr(text, DIRECTORY_FIELD "/");
     if (field && bytes_starts_with(mark, BYTES_LITERAL(SYNC_HEAD))) {
         field += strlen(DIRECTORY_FIELD);
+        /* The last byte is the mark's final newline. */
         synced = bytes_to_text(bytes_of(field, strlen(field) - 1));
     }
     free(text);
@@ -132,6 +135,8 @@ static enum err_code write_mark(const struct datadir *dir, const char *mark, str
     return textfile_write(dir->disk, DATADIR_CLIENT_MARK, bytes_of_text(mark), err);
 }
 
+/* Explains why mark is not the expected one: it has an unknown format, is that of a sync client
+ * with another directory or of the other kind of client, or names the other kind of source. */
 static enum err_code refuse_mark(const char *path, struct bytes mark, enum client_source source,
                                  const char *synced, struct err *err)
 {
@@ -157,8 +162,9 @@ static enum err_code refuse_mark(const char *path, struct bytes mark, enum clien
     return code;
 }
 
-/* A damaged mark is no reason to withhold a mount. But a sync client could not tell whether the
- * files that it owns are those of this directory. */
+/* Writes the mark of a new folder, or compares the existing one. A client mount starts even if the
+ * mark is damaged. A sync client does not, because it could not tell whether its record of
+ * installed files belongs to this directory. */
 static enum err_code check_mark(const struct datadir *dir, enum client_source source,
                                 const char *synced, struct err *err)
 {

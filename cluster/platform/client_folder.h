@@ -1,6 +1,6 @@
 /* The data folder of a client mount or sync client:
  *
- *   DATA/client-mount   text: the format, the kind of source, and a sync client's directory
+ *   DATA/client-mount   the "mark": the format, the kind of source, and a sync client's directory
  *   DATA/lock, mount, sock, log   as in a member's folder (datadir.h)
  *   DATA/copy-*, reserve          the copy (mvcc/mirror/slots.h)
  *   DATA/enrolment, etcd-rollback, on-change*   the files of the feeders and of --on-change
@@ -17,7 +17,8 @@
 
 #define CLIENT_FOLDER_SYNC_REFUSAL "this is a sync client: run the command on a member"
 
-/* A sync client that is given the folder of another user, such as a volume, uses this one in it. */
+/* If the data folder of a sync client belongs to another user, as a volume may, the client uses a
+ * subfolder with this name. */
 #define CLIENT_FOLDER_INNER "sync-client"
 
 enum client_source { CLIENT_OF_CLUSTER, CLIENT_OF_ETCD };

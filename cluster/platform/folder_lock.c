@@ -45,6 +45,7 @@ enum err_code folder_lock_take(int fd, const char *path, const char *folder, str
     int limit_ms = GRACE_MS;
     for (int waited_ms = 0; flock(fd, LOCK_EX | LOCK_NB) != 0; waited_ms += POLL_MS) {
         long holder = folder_lock_holder(fd);
+        /* While the holder is ending, the limit keeps moving, up to FOLDER_LOCK_WAIT_MS. */
         if (is_ending(holder))
             limit_ms = waited_ms + GRACE_MS;
         if (waited_ms >= limit_ms)

@@ -5,6 +5,7 @@
 
 #include "proto/base/mem.h"
 
+/* Moves the last component from head to rest until head can be resolved, and then joins the two. */
 char *path_resolve(const char *path)
 {
     char *head = mem_xstrdup(path), *rest = mem_xstrdup(""), *real;
@@ -56,10 +57,13 @@ char *path_absolute(const char *path)
 
 char *path_keep_links(const char *path)
 {
+    /* rest is the part that is kept as it is. It begins after the last "../", and after any "./"
+     * that follows at once or begins the path. */
     const char *rest = path + (path[0] == '/');
     for (const char *name = rest, *slash; (slash = strchr(name, '/')); name = slash + 1)
         if (strncmp(name, "../", 3) == 0 || (name == rest && strncmp(name, "./", 2) == 0))
             rest = slash + 1;
+    /* The appended "." turns an empty head into the working directory. */
     char *head = mem_xformat("%.*s.", (int)(rest - path), path), *folder = realpath(head, NULL);
     char *whole = folder ? mem_xformat("%s/%s", folder[1] ? folder : "", rest) : NULL;
     free(folder);

@@ -5,7 +5,8 @@
 #include <stdbool.h>
 
 /* Works as realpath, but the last components may be missing, and the root is the empty string. The
- * caller frees the result; NULL: too long. */
+ * caller frees the result; it is NULL if path is relative and the working directory cannot be
+ * resolved. */
 char *path_resolve(const char *path);
 /* Puts the working directory before a relative path. The caller frees the result, which is NULL if
  * path is. */
