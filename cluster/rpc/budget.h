@@ -36,8 +36,10 @@ struct budget_share {
     void (*resume)(struct budget_share *share);
     /* Closes the connection. The share must leave the budget. */
     void (*evict)(struct budget_share *share);
-    size_t used;
-    size_t moved; /* the connection adds the payload bytes that it transfers */
+    size_t used; /* the sum of its charges */
+    /* The connection adds the payload bytes that it transfers. If they are few in comparison with
+     * used, it counts as slow. */
+    size_t moved;
 
     /* private */
     struct budget *budget;

@@ -1,5 +1,6 @@
-/* Plain HTTP requests, over HTTP/1 or HTTP/2. Each is a call of an internal method, so that its
- * response is queued and charged like any other. */
+/* Plain HTTP requests (rpc.h), over HTTP/1 or HTTP/2. Each is a call of an internal method, so that
+ * its response is queued and charged like any other. The token that names a request is the stream
+ * id of its call. */
 #include "cluster/rpc/rpc_internal.h"
 
 #include "cluster/rpc/percent.h"
@@ -31,6 +32,7 @@ void rpc_http_dispatch(struct rpc_call *call)
     const uint8_t *mark = target.size ? memchr(target.data, '?', target.size) : NULL;
     struct buf path = {0};
     buf_append(&path, bytes_of(target.data, mark ? (size_t)(mark - target.data) : target.size));
+    /* To save memory, HTTP/2 does not store the header :method if it is POST. */
     struct rpc_http request = {.method = call->is_post ? BYTES_LITERAL("POST") : method,
                                .query = bytes_skip(target, path.size + 1),
                                .body = buf_bytes(&call->body),
@@ -39,6 +41,7 @@ void rpc_http_dispatch(struct rpc_call *call)
     call->is_head = bytes_equal(method, BYTES_LITERAL("HEAD"));
     rpc->host.http(rpc->host.context, rpc, (uint64_t)call->stream_id, &request);
     buf_release(&path);
+    /* The body stays valid if the host has called rpc_http_keep. */
     if (!call->answerer)
         buf_release(&call->body);
     rpc_frame_release(call);
@@ -62,6 +65,8 @@ static void send_head(struct rpc_call *call, int status, const char *type, size_
         http1_send_head(call, status, type, size);
 }
 
+/* Queues head, which is the framing of an HTTP/1 chunk or empty, and then body. The response to a
+ * HEAD request gets neither. */
 static void send_body(struct rpc_call *call, struct bytes head, struct bytes body)
 {
     if (call->is_head || !(head.size + body.size))

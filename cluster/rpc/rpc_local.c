@@ -34,10 +34,12 @@ void rpc_local_send(struct rpc_call *call, struct bytes message, bool is_last)
     rpc_frame_received(call, message);
     if (is_last)
         rpc_frame_half_closed(call);
+    /* The call may still point into prefix or message, which end with this function. */
     rpc_frame_keep_lent(call->rpc);
 }
 
-/* Returns how many bytes the response in call->response lacks. */
+/* Returns how many bytes the response in call->response lacks. Until its prefix, which has the
+ * size, is complete, only the rest of the prefix counts. */
 static size_t missing(const struct rpc_call *call)
 {
     const struct buf *response = &call->response;
@@ -47,11 +49,14 @@ static size_t missing(const struct rpc_call *call)
 
 bool rpc_local_receive(struct rpc_call *call, struct bytes *ret_message)
 {
+    /* A complete response is the one that the previous call has returned. */
     if (!missing(call))
         buf_release(&call->response);
     while (call->unsent && missing(call)) {
         size_t size = missing(call) < call->unsent ? missing(call) : call->unsent;
-        size_t moved = call->rpc->share.moved; /* nothing reaches the client here */
+        /* rpc_call_take counts these bytes as progress of the connection (budget.h). That is
+         * undone, because they have not reached the client yet. */
+        size_t moved = call->rpc->share.moved;
         rpc_call_take(call, &call->response, size);
         call->rpc->share.moved = moved;
         rpc_run_drained(call->rpc);

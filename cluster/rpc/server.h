@@ -15,7 +15,8 @@
 #include "cluster/rpc/rpc.h"
 
 #define RPC_CONNECTIONS_MAX 10000 /* of one member; then the next is closed at once */
-/* With rpc_host.requires_authentication, in addition. Then the oldest of them is closed. */
+/* Further connections that have not authenticated yet, with rpc_host.requires_authentication.
+ * Beyond that, the oldest of them is closed. */
 #define RPC_UNAUTHENTICATED_MAX 2048
 #define RPC_TRUSTED_MAX 256 /* connections of root on the local socket, in addition */
 #define RPC_LISTENERS_MAX 16
@@ -29,9 +30,10 @@ struct rpc_server_options {
     struct budgets budgets;
     struct rpc_host host;
     int64_t (*now_ms)(void); /* monotonic */
-    /* Has rpc_server_tick called at that time at the latest. Each call replaces the one before. */
+    /* Requests a call of rpc_server_tick at that time at the latest, in place of an earlier
+     * request. */
     void (*set_alarm)(void *context, int64_t at_ms);
-    /* Has rpc_server_flush called soon, once the turn has done what it has to do. */
+    /* Requests a call of rpc_server_flush at the end of the loop iteration. */
     void (*want_flush)(void *context);
     /* Appends the common name of a client's certificate; NULL: they have none. */
     void (*certificate)(const struct net_stream *stream, struct buf *ret);
@@ -43,8 +45,8 @@ struct rpc_server_options {
 /* Begins to listen. Errors as net_listen. */
 enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_options *options,
                               struct err *err) MUST_USE;
-/* Takes a stream of net that did not come to address, with what net_acceptor.accepted has and
- * answers. is_trusted: rpc_is_trusted. */
+/* Takes a stream that did not come through the server's listeners, such as one of the local socket.
+ * The result and ret_handler are as in net_acceptor.accepted. is_trusted: see rpc_is_trusted. */
 bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream,
                        bool is_trusted, struct net_handler *ret_handler);
 /* While a server starts, it does not complete the handshake of HTTP/2. A gRPC client then sends its
