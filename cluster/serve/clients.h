@@ -16,10 +16,12 @@
 #include "cluster/start/start.h"
 #include "proto/base/bytes.h"
 
-#define CLIENTS_SILENCE_MAX_MS 20000 /* unacknowledged bytes; etcd's patience */
-/* for calls that are open at a stop; a watch never ends by itself */
+/* A connection ends if sent bytes stay unacknowledged for this long, as in etcd. */
+#define CLIENTS_SILENCE_MAX_MS 20000
+/* How long open calls may continue at a stop. It is short, because a watch never ends by itself. */
 #define CLIENTS_GRACE_MS 500
-/* never given to clients: for the store's files, the log, the peers, the mount and the socket */
+/* File descriptors that clients never get. They remain for the store's files, the log, the peers,
+ * the mount and the local socket. */
 #define CLIENTS_DESCRIPTORS_RESERVED 1536
 #define CLIENTS_MONITORS_MAX 64  /* connections to the metrics port */
 #define CLIENTS_LOG_LINES_MAX 10 /* about clients in each period; the rest is counted */
@@ -41,28 +43,29 @@ struct clients_options {
     struct access *access;             /* these two outlive the clients, */
     struct worker *worker;             /* and its jobs are done before access ends */
     void (*want_flush)(void *context); /* has clients_flush called at the end of this turn */
-    /* who was refused for his certificate, and the like */
+    /* Logs a line, such as that a client's certificate was refused. */
     void (*say)(void *context, const char *line);
     /* a warning for both the log and the user who waits for the start */
     void (*announce)(void *context, const char *line);
-    /* What a client changes is answered once programs on this host see it: at once where is_told
-     * says that they do, else after settle. */
+    /* The response to a client's change waits until programs on this host see the change. is_told
+     * returns true if they do already. Otherwise, settle calls back once the kernel's caches are
+     * invalidated. */
     bool (*is_told)(void *context);
     settle_call settle;
     void (*write_more_metrics)(void *context, struct buf *ret); /* as in struct api */
     void *context;                                              /* also of closed */
 };
 
-/* Listens, if start says where. Errors as net_listen and net_tls_new; *ret is to be closed then,
- * too. */
+/* Listens on the addresses in options->start, if there are any. Errors: those of net_listen and
+ * net_tls_new. *ret must be closed after an error too. */
 enum err_code clients_open(struct clients **ret, const struct clients_options *options,
                            struct err *err) MUST_USE;
-/* Takes a client of the local socket, with fd. first: what it has sent; is_trusted as
- * rpc_is_trusted. */
+/* Takes over fd, a connection of the local socket. first has the bytes that were already read from
+ * it. is_trusted: see rpc_is_trusted. */
 void clients_take(struct clients *clients, int fd, struct bytes first, bool is_trusted);
 /* Returns the encrypted net of the client port, until clients_close; NULL: it has none. */
 struct net *clients_tls(const struct clients *clients);
-/* Sends what the turn has brought. */
+/* Sends the output of this loop iteration. */
 void clients_flush(struct clients *clients);
 /* closed runs once, later; everything is freed before it. The node answers until then. */
 void clients_close(struct clients *clients, void (*closed)(void *context));

@@ -7,7 +7,8 @@
 #include "proto/base/limits.h"
 
 #define RETRY_MS 1000
-/* Each enrolment outdates the copy. A pause that grows with it limits the cost of reading it. */
+/* Each enrolment outdates the copy of the records. After each read, the next one waits so long for
+ * each record, which limits the cost in a large fleet. */
 #define PAUSE_PER_RECORD_MS 1
 
 static int64_t now_ms(void)
@@ -22,6 +23,8 @@ static const struct kv_range_result *records_of(const struct expiry_monitor *mon
     return copy ? &copy->result.range : &none;
 }
 
+/* If the copy is outdated, sets the alarm to delay_ms or to the end of the pause, whichever is
+ * later. */
 static void schedule_update(struct expiry_monitor *monitor, int64_t delay_ms)
 {
     int64_t pause_ms = monitor->paused_until_ms - now_ms();
@@ -47,6 +50,8 @@ static void on_alarm(struct event_alarm *alarm)
 void expiry_monitor_start(struct expiry_monitor *monitor, struct event_loop *events, struct kv *kv,
                           struct net *peer_tls, struct net *client_tls)
 {
+    /* One range covers the records of invitations and of refused hosts. The readers skip the other
+     * keys that lie between them. */
     *monitor = (struct expiry_monitor){.events = events,
                                        .peer_tls = peer_tls,
                                        .client_tls = client_tls,
@@ -78,7 +83,9 @@ static void collect(struct expiry_monitor *monitor, struct expiry_list *ret)
     invitation_use_collect(records_of(monitor), ret);
 }
 
-/* A renewal comes long before the certificate is due, and could then cost the quorum. */
+/* Warns if the peers would refuse this member after its certificate is renewed with a new key
+ * (cluster/net/tls_identity.h). It does not wait until the certificate is about to expire, because
+ * a renewal comes long before that, and could cost the quorum. */
 static void warn_of_manual_renewal(const struct expiry_monitor *monitor,
                                    const struct status_writer *to)
 {

@@ -23,6 +23,8 @@ bool join_source_is_address(const char *typed)
     return !strchr(word, '/') && net_address_parse(word, &address, NULL) == ERR_OK;
 }
 
+/* Reads until the end of the input, until more than INPUT_SIZE_MAX has arrived, or until the input
+ * is silent for timeout_ms (-1: no limit). Only a failed read or an empty result is an error. */
 static enum err_code read_all(int fd, int timeout_ms, struct buf *ret, const char *name,
                               struct err *err)
 {
@@ -54,6 +56,8 @@ static void drop_nuls(struct buf *text)
     text->size = kept;
 }
 
+/* Reads the file name, or standard input for "-". With is_optional, it must not hang: it skips a
+ * terminal, does not wait in open for the writer of a FIFO, and gives up on a silent pipe. */
 static enum err_code load(const char *name, bool is_optional, struct buf *ret, struct err *err)
 {
     bool is_input = strcmp(name, "-") == 0;
@@ -95,7 +99,8 @@ enum err_code join_source_refuse_secret(struct err *err)
 
 /* ---- where this host is reached ---- */
 
-/* The address that the kernel would use to reach a member. Nothing is sent. */
+/* Finds the local address from which the kernel would reach member. Connecting a UDP socket selects
+ * that address, and sends nothing. */
 static bool find_own(const struct net_address *member, union net_sockaddr *ret)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
@@ -114,7 +119,8 @@ static bool find_own(const struct net_address *member, union net_sockaddr *ret)
     return is_found;
 }
 
-/* Whether nobody listens there; port 0: finds a port that is free. */
+/* Returns true if port is free at address, and stores it there. For port 0, the kernel chooses one.
+ * The port is not kept. */
 static bool take_port(union net_sockaddr *address, uint16_t port)
 {
     const int yes = 1;
@@ -129,6 +135,8 @@ static bool take_port(union net_sockaddr *address, uint16_t port)
     return is_free;
 }
 
+/* Returns an address to listen on, in static memory, or NULL. It is the one that leads to the first
+ * member with a route, and has that member's port if this is free here. */
 static const char *choose_listen(const struct ticket *ticket)
 {
     struct net_address member;
@@ -146,6 +154,8 @@ static const char *choose_listen(const struct ticket *ticket)
 
 /* ---- the options ---- */
 
+/* Parses the invitation in loaded or, if that is empty, in the file options->join. Then points
+ * options->join to the invitation's line, in static memory. */
 static enum err_code take_invitation(struct start_options *options, struct bytes loaded,
                                      bool is_optional, struct ticket *ret, struct err *err)
 {

@@ -14,8 +14,9 @@
  * result of join_source_load: a pipe can be read only once. */
 enum err_code join_source_read(struct start_options *options, struct bytes loaded,
                                struct err *err) MUST_USE;
-/* Does the same for a member, which needs no invitation: options stays as it is without one. It
- * does not read a terminal, and gives up on a silent pipe. */
+/* Reads the invitation for a data folder that already belongs to a member, and so needs none:
+ * options stays as it is without one. It does not read a terminal, and gives up on a silent
+ * pipe. */
 void join_source_try_read(struct start_options *options, struct bytes loaded);
 
 /* The parts of it, for a caller that also accepts other invitations. */

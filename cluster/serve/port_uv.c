@@ -51,6 +51,7 @@ static void set_alarm(void *context, int64_t at_ms)
 {
     struct port *port = context;
     int64_t delay_ms = at_ms - port_now_ms();
+    /* libuv counts the delay from its cached time, which is that of the iteration's start. */
     uv_update_time(port->timer.loop);
     uv_timer_start(&port->timer, on_timer, delay_ms > 0 ? (uint64_t)delay_ms : 0, 0);
 }

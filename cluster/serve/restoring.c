@@ -9,6 +9,8 @@
 #include "proto/base/mem.h"
 #include "proto/level.h"
 
+/* Creates the store and lets source fill it. opening_restore then takes the backend, and makes the
+ * folder that of the new cluster's only member. */
 static enum err_code fill(struct opening *opening, const struct restoring_source *source,
                           struct err *err)
 {
@@ -27,6 +29,9 @@ static enum err_code fill(struct opening *opening, const struct restoring_source
     return code;
 }
 
+/* The folder is marked before it is changed, and the mark is removed only after a success. Until
+ * then, a start refuses to found an empty cluster there (founding.h), and another restore may clear
+ * what this one has left. */
 static enum err_code restore(struct datadir *folder, const struct restoring_source *source,
                              const char *name, struct err *err)
 {
@@ -61,7 +66,7 @@ static enum err_code restore(struct datadir *folder, const struct restoring_sour
     return code;
 }
 
-/* Only marks the folder if source is NULL. */
+/* If source is NULL, this only marks the folder as one with an unfinished restore. */
 enum err_code restoring_run_from(const struct restoring_source *source, const char *data_path,
                                  const char *name, struct err *err)
 {
