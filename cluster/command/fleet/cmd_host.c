@@ -103,7 +103,9 @@ static const struct action {
 
 static int parse(void *state, struct command_line *line, int argc, char **argv)
 {
-    unsetenv("POSIXLY_CORRECT"); /* the action never ends the options */
+    /* With this variable, parsing would stop at the first operand. That is the action, and its
+     * options follow it. */
+    unsetenv("POSIXLY_CORRECT");
     return options_parse(state, line, argc, argv);
 }
 

@@ -1,4 +1,7 @@
-/* concordfs host invite. */
+/* concordfs host invite: generates a secret, stores a record with its hash, and prints the secret
+ * together with the directory: the fleet keys and the addresses at which members listen for hosts
+ * (cluster/fleet/host_invitation.h). With --publish, the same steps make a publisher's
+ * credential. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +24,7 @@
 #define ADDRESS_POLLS 20
 #define ADDRESS_POLL_MS 100
 
+/* Validates the options, and fills in all of the record but its hash. Returns an exit status. */
 static int parse_invitation(const struct host_admin *admin, struct fleet_invitation *ret)
 {
     const char *prefix = admin->prefix, *uses = admin->uses;
@@ -56,16 +60,17 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
                                      .is_ephemeral = admin->is_ephemeral,
                                      .expires = host_admin_now() + (kv_time)ttl_s * NS_PER_S};
     if (admin->publishes && !ttl)
-        ret->expires = 0;
+        ret->expires = 0; /* never */
     (void)snprintf(ret->group, sizeof ret->group, "%s", admin->word);
     return CMD_OK;
 }
 
+/* The search for the directory. Only the addresses of current members are added to it. */
 struct search {
     uint64_t members[KV_MEMBERS_MAX];
     size_t member_count;
     struct fleet_directory *directory;
-    bool has_open_clients;
+    bool has_open_clients; /* one of them serves etcd clients without a certificate or login */
 };
 
 static enum err_code list_members(struct host_admin *admin, struct search *search)
@@ -92,6 +97,7 @@ static enum err_code add_member(void *context, const struct kv_item *item)
     return ERR_OK;
 }
 
+/* Succeeds with an empty directory if the cluster has no fleet key yet. */
 static enum err_code read_directory(struct host_admin *admin, struct search *search)
 {
     const struct kv_item *item;
@@ -127,7 +133,7 @@ static enum err_code store_invitation(struct host_admin *admin,
     struct fleet_txn txn = {0};
     struct buf value = {0};
     fleet_invitation_encode(record, &value);
-    fleet_txn_require(&txn, key, KV_COMPARE_CREATE, KV_EQUAL, 0);
+    fleet_txn_require(&txn, key, KV_COMPARE_CREATE, KV_EQUAL, 0); /* it must not exist */
     fleet_txn_put(&txn, key, buf_bytes(&value));
     buf_release(&value);
     return host_admin_commit(admin, &txn);

@@ -46,6 +46,7 @@ static const struct option_row options[] = {
     {0},
 };
 
+/* when is the operand REVISION, or NULL. */
 static int wait_for_hosts(struct client *client, const char *when,
                           struct host_wait_options *rollout, bool is_json)
 {
@@ -55,6 +56,8 @@ static int wait_for_hosts(struct client *client, const char *when,
              : CMD_OK;
     if (status != CMD_OK)
         return status;
+    /* A number names one change, so only the hosts that it concerns are awaited. A time, a pin or
+     * no operand names a state, which every host must have. */
     bool is_number = when && revision_argument_is_number(when, &found.revision);
     rollout->target = is_number ? HOST_WAIT_CHANGE : HOST_WAIT_STATE;
     rollout->revision = found.revision;

@@ -2,8 +2,9 @@
  *
  *     host_wait_begin;  host_wait_for_rollout for each staged change;  host_wait_finish
  *
- * After the rollouts, it waits for the hosts to get an undo or a promoted change, and for hosts
- * that no policy concerns. Progress goes to standard error; wait_output.h prints the result.
+ * A change is staged if a policy takes it to the hosts in a rollout. After the rollouts, it waits
+ * for the hosts to get an undo or a promoted change, and for hosts that no policy concerns.
+ * Progress goes to standard error; wait_output.h prints the result.
  *
  * It needs the socket of a member, as root or the member's user, or a credential. Blocks.
  */
@@ -26,20 +27,22 @@ enum host_wait_target {
 struct host_wait_options {
     enum host_wait_target target;
     kv_rev revision;
-    const char *group;                     /* NULL: all */
-    const struct history_scope *folder;    /* only hosts that have a part of it; NULL: all */
-    struct publish_successors *successors; /* NULL: success with a later state counts */
-    struct guard_record *guard;            /* selects VERDICT_RULES_GUARD; may be NULL */
-    int timeout_ms;                        /* 0: HOST_WAIT_TIMEOUT_MS; negative: no limit */
-    bool ignores_absent;                   /* as in struct judged_change */
-    bool is_unstaged;      /* the caller knows that no policy has staged the change */
-    bool is_interruptible; /* the caller has called signals_catch (signals.h) */
+    const char *group;                  /* NULL: all */
+    const struct history_scope *folder; /* only hosts that have a part of it; NULL: all */
+    /* Finds later changes of the folder, which supersede the awaited one. With NULL, a host that
+     * has succeeded with a later state counts as applied. */
+    struct publish_successors *successors;
+    struct guard_record *guard; /* selects VERDICT_RULES_GUARD; may be NULL */
+    int timeout_ms;             /* 0: HOST_WAIT_TIMEOUT_MS; negative: no limit */
+    bool ignores_absent;        /* --ignore-absent */
+    bool is_unstaged;           /* the caller knows that no policy has staged the change */
+    bool is_interruptible;      /* the caller has called signals_catch (signals.h) */
 };
 
 struct wait_result {
     enum verdict_outcome outcome;
     kv_rev revision;
-    kv_rev superseded_by; /* or 0 */
+    kv_rev superseded_by; /* a later change of the same files, or 0 */
     struct staged_change *staged;
     struct rollout_advice *advice; /* for each of staged; one that has succeeded has no notes */
     size_t staged_count;
@@ -54,13 +57,13 @@ struct host_wait {
     /* filled in by the caller; all else is zeroed */
     struct client *client;
     const char *command;
-    const struct location *location; /* as for advice_read */
+    const struct location *location; /* lets advice name folders by their paths; may be NULL */
     struct host_wait_options options;
     bool is_json;
 
     struct wait_result result;
-    /* The first error; nothing is awaited after it. Those of survey_open, and CANCELED: a signal
-     * has arrived, which signals_end still returns. */
+    /* The first error; nothing is awaited after it. It is one of survey_open, or CANCELED if a
+     * signal has arrived. signals_end still returns that signal. */
     enum err_code code;
     struct err err;
     struct survey *survey; /* of the hosts of the staged changes */
@@ -76,6 +79,8 @@ struct host_wait {
 
 /* Finds result.staged. Release wait in any case. */
 void host_wait_begin(struct host_wait *wait);
+/* Waits for the end of the rollout of change, an element of result.staged. After a timeout or an
+ * error, the change is still STAGED_PENDING. */
 void host_wait_for_rollout(struct host_wait *wait, struct staged_change *change);
 /* Waits for the remaining hosts, and completes the result. */
 void host_wait_finish(struct host_wait *wait);

@@ -36,7 +36,8 @@ static struct bytes take_word(struct bytes *rest)
     return word;
 }
 
-/* Returns why word is no step, or NULL. */
+/* Returns why word is no step, or NULL. A word that has only digits, signs and dots is taken for a
+ * number, so "1.5" is refused instead of naming a group. */
 static const char *parse_step(struct bytes word, struct rollout_step *ret)
 {
     uint64_t number = 0;
@@ -150,6 +151,8 @@ void policy_format(const struct rollout_policy *policy, struct buf *ret)
         policy->max_failures_percent ? "%" : "", policy->is_once ? ", for one change" : "");
 }
 
+/* Counts the connected hosts that have a part of folder. Members' own mounts, whose number is 0,
+ * take no part in rollouts. */
 static size_t count_connected(struct bytes folder, const struct roster_view *hosts)
 {
     size_t count = 0;
@@ -172,6 +175,7 @@ void policy_format_allowed_failures(const struct rollout_policy *policy, struct 
 {
     uint32_t percent = policy->max_failures_percent;
     size_t count = count_connected(folder, hosts);
+    /* The allowed failures are rounded down, so the first needs 100 / percent hosts, rounded up. */
     CHECK(percent > 0);
     buf_append_format(ret,
                       "%" PRIu32

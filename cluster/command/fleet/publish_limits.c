@@ -21,6 +21,7 @@ static enum err_code check_settings(const struct publish_plan *plan,
                                     const struct status_report *report, struct err *err)
 {
     uint64_t file_size_max = number_of(report, "max_file_size", FILE_SIZE_LIMIT);
+    /* The checks of the store are reused here. They need only these fields. */
     struct history_source limits = {
         .settings = {.rename_keys_max = number_of(report, "rename_keys", UINT64_MAX),
                      .rename_bytes_max = number_of(report, "rename_bytes", UINT64_MAX)},
@@ -36,7 +37,9 @@ static enum err_code check_settings(const struct publish_plan *plan,
     return plan_check_bytes(&limits, size->change_bytes);
 }
 
-/* Returns what the disk can take if all history is deleted. */
+/* Returns the bytes that the disk can take: its free space, and that of the history which the
+ * cluster would delete for this change. quota_room includes that history, so it is the amount by
+ * which quota_used + quota_room exceeds the quota. */
 static uint64_t disk_room(const struct status_report *report, uint64_t quota_room)
 {
     if (!number_of(report, "disk_total", 0))
@@ -52,7 +55,8 @@ static enum err_code check_space(const struct publish_size *size,
     uint64_t in_quota =
         number_of(report, "quota_available", number_of(report, "quota_limit", UINT64_MAX));
     uint64_t on_disk = disk_room(report, in_quota);
-    /* A large upload would raise the alarm, and be refused before its end. */
+    /* Less than SPACE_LOW of free space raises an alarm. An upload of several entries would then be
+     * refused before its end, so it cannot use that space. */
     if (size->quota_bytes > FILE_SIZE_WHOLE && on_disk > SPACE_LOW)
         on_disk -= SPACE_LOW;
     uint64_t room = on_disk < in_quota ? on_disk : in_quota;

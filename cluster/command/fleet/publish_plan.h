@@ -33,7 +33,7 @@ struct publish_plan {
     struct client *client;
     const struct location *location;
     const struct source_tree *source;
-    bool preserves, narrows_modes; /* at most one */
+    bool preserves, narrows_modes; /* --preserve and --modes; at most one */
 
     kv_rev revision;            /* with which the source was compared */
     struct change_list changes; /* in the order of keys; "after" is the state that is published */
@@ -53,7 +53,8 @@ struct publish_plan {
  *   and those of source_tree.h and client_call */
 enum err_code publish_plan_make(struct publish_plan *plan, struct err *err) MUST_USE;
 /* As publish_plan_make. But if nothing differs before the first file whose key begins with folder,
- * the plan writes that file once more. */
+ * the plan writes that file once more. An unchanged source then makes a revision, which repeats a
+ * rollout that has failed without a conclusive result. */
 enum err_code publish_plan_make_anyway(struct publish_plan *plan, struct bytes folder,
                                        struct err *err) MUST_USE;
 /* Returns the source of the file at key, which a change creates or modifies. */
@@ -62,6 +63,7 @@ const struct source_entry *publish_plan_source(const struct publish_plan *plan, 
 bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found);
 /* Returns true if not all users may enter a published folder above key, before or afterwards. */
 bool publish_plan_is_in_closed_folder(const struct publish_plan *plan, struct bytes key);
+/* Returns the cluster's folder, to which the patterns of --exclude are relative. */
 struct exclusions_top publish_plan_top(const struct publish_plan *plan);
 /* Returns true if a host with this prefix has a changed path, or if the plan has no changes. */
 bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix);

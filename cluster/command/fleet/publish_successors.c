@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+/* Adds the changes that revision has made in the folder, except those of excluded paths. */
 static enum err_code add_revision(struct publish_successors *self, kv_rev revision, struct err *err)
 {
     struct publish_plan *plan = self->plan;
@@ -15,6 +16,9 @@ static enum err_code add_revision(struct publish_successors *self, kv_rev revisi
     return code;
 }
 
+/* Reads the folder's log backwards, one revision for each query, from the newest down to
+ * self->known. Only the first query can need a quorum: the later ones are about older revisions,
+ * which the member then has. */
 enum err_code publish_successors_update(struct publish_successors *self, bool is_strict,
                                         struct err *err)
 {

@@ -1,3 +1,7 @@
+/* Without a policy, --rollback is the command's task: it waits, restores the previous state if a
+ * host has failed, and then waits for the hosts to get that. The publish also stores a guard, with
+ * which the leader rolls back if the command is gone (publish_rollback.h). Under a policy, the
+ * leader undoes a failed change by itself, and the command only waits. */
 #include "cluster/command/fleet/publish_wait.h"
 
 #include <inttypes.h>
@@ -24,12 +28,14 @@ enum err_code publish_wait_check(struct publish_wait *wait, struct err *err)
         code = survey_complete(survey, err);
     for (size_t i = 0; !code && !has_host && i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
+        /* The wait would include a host that is in the group, has not left, is not ignored as
+         * offline, and has a changed path. */
         has_host = (!group || strcmp(group, host->record.group) == 0) && !host->presence.has_left &&
                    !(wait->options.ignores_absent &&
                      roster_view_is_offline(&survey->view, &host->presence)) &&
                    publish_plan_affects(wait->plan, host->prefix->key);
     }
-    publish_rollback_release(&wait->rollback); /* of an earlier attempt */
+    publish_rollback_release(&wait->rollback); /* a publish that starts again has one already */
     if (has_host && wait->rolls_back && wait->plan->changes.count && !wait->is_staged)
         code = publish_rollback_prepare(&wait->rollback, wait->plan, survey, &wait->options, err);
     survey_free(survey);
@@ -51,6 +57,7 @@ struct ending {
     int status;
 };
 
+/* heading is the line before the result, and name the key of the result in JSON. */
 static struct ending wait_and_print(struct invocation *invocation, struct publish_plan *plan,
                                     struct host_wait_options options, const char *name,
                                     struct bytes heading)
@@ -78,8 +85,8 @@ static const char *repair_advice(const struct invocation *invocation)
                               "restore REVISION DIR\"";
 }
 
-/* Rolls back, or ends the guard. Returns the revision of the rollback, which may be the leader's,
- * or 0. After an interruption or a passing error, the guard stays. */
+/* Rolls back if a host has failed, and otherwise ends the guard. Returns the revision of the
+ * rollback, which the leader may have made first, or 0. */
 static kv_rev conclude(struct invocation *invocation, const struct publish_wait *wait,
                        struct ending ending)
 {
@@ -90,10 +97,13 @@ static kv_rev conclude(struct invocation *invocation, const struct publish_wait 
     if (ending.outcome == VERDICT_FAILED &&
         !(code = publish_rollback_run(rollback, invocation, wait->plan, &undo, &err)))
         return undo;
+    /* The guard stays, so that the leader can still roll back, if the wait was interrupted, if the
+     * rollback has failed without a definite refusal, or if ending the guard fails. */
     bool stays = ending.is_unknown || (code && err_kind(code) != ERR_KIND_RESULT) ||
                  publish_rollback_end(rollback, invocation, &undo, &end_err) != ERR_OK;
     if (undo)
         return undo;
+    /* After a timeout, the rollback may have taken effect. */
     if (code)
         terminal_print_line(stderr, "concordfs publish: %s: %s",
                             code == ERR_TIMEOUT ? "rollback" : "not rolled back", err.text);

@@ -4,7 +4,8 @@
 
 #include "cluster/command/history/undo_notices.h"
 
-#define NAMED_MAX 20 /* of each kind with a summary; the others are counted */
+/* Of a kind that has a summary, only so many warnings are printed, followed by their total. */
+#define NAMED_MAX 20
 
 static void warn_of_hard_links(const struct invocation *invocation,
                                const struct change_list *changes)
@@ -44,13 +45,14 @@ static void print_warning(const struct invocation *invocation,
 
 void publish_warnings_print(const struct invocation *invocation, const struct publish_plan *plan)
 {
-    /* What all users can write has no summary: each such file may have been tampered with. */
+    /* The kinds about files that all users can write have no summary, so each is named: any of them
+     * may have been tampered with. */
     static const char *const summaries[PUBLISH_WARNING_KIND_COUNT] = {
         [PUBLISH_LINK_LEADS_OUT] = "links that lead out of the folder",
         [PUBLISH_MORE_READABLE] = "files that stay more readable than their source",
         [PUBLISH_WRITABLE_BY_GROUP] = "files that stay writable by their group"};
     size_t counts[PUBLISH_WARNING_KIND_COUNT] = {0};
-    notice_obstacles(invocation, &plan->leased);
+    notice_obstacles(invocation, &plan->leased); /* keys that stay because they have a lease */
     warn_of_hard_links(invocation, &plan->changes);
     for (size_t i = 0; i < plan->warning_count; i++) {
         enum publish_warning_kind kind = plan->warnings[i].kind;

@@ -1,3 +1,8 @@
+/* The advice is a list of notes, each with a reason and its remedies. The state of the rollout
+ * gives at most one note. An overwritten change, lost hosts and a withdrawal can each add another,
+ * which makes ADVICE_NOTES_MAX. A text is built in the buffers of struct adviser, and add_note or
+ * add_remedy completes it and empties them. The terms are those of
+ * cluster/fleet/rollout/README.md. */
 #include "cluster/command/fleet/rollout_advice.h"
 
 #include <inttypes.h>
@@ -27,7 +32,7 @@ static const char *take_text(struct adviser *self, struct buf *text)
     return (const char *)copy.data;
 }
 
-/* reason continues self->text. */
+/* Adds a note whose reason is self->text followed by reason. */
 static void add_note(struct adviser *self, const char *code, enum advice_level level,
                      const char *reason)
 {
@@ -37,7 +42,8 @@ static void add_note(struct adviser *self, const char *code, enum advice_level l
         (struct advice_note){.code = code, .level = level, .reason = take_text(self, &self->text)};
 }
 
-/* Adds self->command to the last note. purpose continues self->text. */
+/* Adds self->command as a remedy to the last note. Its purpose is self->text followed by
+ * purpose. */
 static void add_remedy(struct adviser *self, const char *purpose)
 {
     struct advice_note *note = &self->advice->notes[self->advice->count - 1];
@@ -54,6 +60,8 @@ static void append_data(struct adviser *self)
     terminal_shell_word(self->facts->data ? self->facts->data : "MOUNT", &self->command);
 }
 
+/* Suggests "concordfs rollout ACTION FOLDER". A path leads to its member, but a key needs
+ * --data. */
 static void suggest_action(struct adviser *self, const char *action, const char *purpose)
 {
     const char *path = self->facts->path;
@@ -98,7 +106,8 @@ static bool keeps_harmful_change(const struct rollout_record *record)
     return false;
 }
 
-/* The running change may be the repeat of one that was undone. */
+/* Returns true if promoting the running change must not be suggested: a host has failed with it, it
+ * may repeat an attempt that has failed and was undone, or it includes a harmful change. */
 static bool may_be_harmful(const struct rollout_record *record)
 {
     return record->progress.failed || record->repeats.count || keeps_harmful_change(record);
@@ -111,6 +120,8 @@ static bool is_lost(const struct adviser *self, const struct roster_host *host)
     return rollout_losses_contain(&self->record->losses, host->number);
 }
 
+/* Returns true for a host of the folder that is not connected, but is expected to return. A
+ * member's own mount has the number 0. */
 static bool has_vanished(const struct adviser *self, const struct roster_host *host)
 {
     bool is_expected = host->number && !host->presence.has_left && !host->is_ephemeral;
@@ -118,7 +129,8 @@ static bool has_vanished(const struct adviser *self, const struct roster_host *h
            rollout_overlaps(self->facts->view->folder, host->prefix);
 }
 
-/* The commands have the beginning of the id, because a replacement often has the same name. */
+/* Suggests a command for each selected host. It names the host by its number, the beginning of its
+ * id, because a replacement often has the same name. */
 static void suggest_for_hosts(struct adviser *self, bool (*selects)(const struct adviser *self,
                                                                     const struct roster_host *host))
 {
@@ -144,7 +156,7 @@ static void explain_losses(struct adviser *self)
                       losses->lost == 1 ? "" : "s");
     add_note(self, "lost", ADVICE_URGENT, losses->lost_hosts);
     suggest_for_hosts(self, is_lost);
-    if (self->record->progress.wait != ROLLOUT_WAIT_LOST) /* whose note has this command */
+    if (self->record->progress.wait != ROLLOUT_WAIT_LOST) /* else that note has this command */
         suggest_action(self, "retry", "to let the same files reach other hosts, at their risk");
 }
 
@@ -171,7 +183,9 @@ static void explain_silence(struct adviser *self)
                       progress->late_hosts);
     add_note(self, "silent", ADVICE_NOTABLE,
              "; the bake lasts up to six minutes longer, in case the change is the cause");
-    if (!progress->failed) /* it has passed the other steps, so earlier failures say nothing */
+    /* may_be_harmful is too strict here: the change has passed the other steps, so the failures of
+     * earlier attempts say nothing. */
+    if (!progress->failed)
         suggest_promotion(self);
 }
 
@@ -230,15 +244,15 @@ static void explain_running(struct adviser *self)
         add_note(self, "replacement", ADVICE_BLOCKING,
                  " would replace a whole one, so all changes wait until it is written completely");
         break;
-    case ROLLOUT_WAIT_SPACE:
+    case ROLLOUT_WAIT_SPACE: /* these two occur only while undoing */
     case ROLLOUT_WAIT_JOB:
         return;
     }
     suggest_abort(self);
 }
 
-/* An alarm may also refuse the write of ROLLOUT_WAIT_SPACE, so any undo may be waiting for space.
- */
+/* An alarm for space can also keep the leader from storing ROLLOUT_WAIT_SPACE. So the remedies for
+ * space are given even if the record does not show that wait. */
 static void explain_undoing(struct adviser *self)
 {
     enum rollout_wait wait = self->record->progress.wait;
@@ -280,10 +294,12 @@ static void explain_overwriting(struct adviser *self)
     suggest_action(self, "restart", "to stop it, and send the new one instead");
 }
 
-/* Returns the last withdrawal, unless a change after it has reached hosts and has its result. */
+/* Returns the last withdrawal, or NULL. One by a command is among the results, and is no longer
+ * returned once a change after it has reached hosts and has its result. One by plain saves is in
+ * record->withdrawn. */
 static const struct rollout_result *find_withdrawal(const struct rollout_record *record)
 {
-    kv_rev reached = 0;
+    kv_rev reached = 0; /* the target of the newest result that has reached hosts */
     for (size_t i = 0; i < record->result_count; i++) {
         const struct rollout_result *result = &record->results[i];
         bool is_last = result->undo >= reached && result->target > record->withdrawn.target;

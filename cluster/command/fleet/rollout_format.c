@@ -6,7 +6,7 @@
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
 
-#define EXACT_SECONDS_MAX 600
+#define EXACT_SECONDS_MAX 600 /* a longer rest of a bake is shown in larger units */
 
 /* The leader's clock may differ from this one, but the bake never has more than its length left. */
 int64_t rollout_bake_left_s(const struct rollout_record *record, kv_time now)
@@ -17,6 +17,7 @@ int64_t rollout_bake_left_s(const struct rollout_record *record, kv_time now)
     return left_ms > 0 ? (left_ms + 999) / 1000 : 0;
 }
 
+/* Appends text, escaped, between before and after. Appends nothing if text is empty. */
 static void format_text(const char *before, const char *text, const char *after, struct buf *ret)
 {
     if (!text[0])
@@ -26,6 +27,8 @@ static void format_text(const char *before, const char *text, const char *after,
     buf_append(ret, bytes_of_text(after));
 }
 
+/* Appends "applied on 9 of 10 hosts, 1 failed". Unaffected hosts have the change, but their output
+ * is the same; excused ones do not count (struct rollout_progress). */
 static void format_counts(const struct rollout_result *counts, struct buf *ret)
 {
     if (counts->unaffected && !counts->concerned)
@@ -52,6 +55,7 @@ void rollout_format_revisions(kv_rev first, kv_rev last, struct buf *ret)
         buf_append_format(ret, "revisions %" PRId64 " to %" PRId64, first, last);
 }
 
+/* Appends what the current step waits for. The last two cases are the bake. */
 static void format_wait(const struct rollout_record *record, kv_time now, struct buf *ret)
 {
     const struct rollout_progress *progress = &record->progress;
@@ -124,6 +128,7 @@ void rollout_format_progress(const struct rollout_record *record, kv_time now, s
         format_text(": ", record->cause, "", ret);
         return;
     }
+    /* Steps count from 0, and the policy may have lost steps since the attempt began. */
     buf_append_format(ret, ": step %zu of %zu",
                       record->step < count ? (size_t)record->step + 1 : count, count);
     if (progress->wait != ROLLOUT_WAIT_NEW_FILE && progress->wait != ROLLOUT_WAIT_REPLACEMENT) {
@@ -141,6 +146,7 @@ void rollout_format_hosts(const struct rollout_progress *progress, struct buf *r
     format_text("  not counted: ", progress->excused_hosts, "\n", ret);
 }
 
+/* Departed hosts were admitted, but have left. result->admitted does not include them. */
 static void format_departed(const struct rollout_result *result, struct buf *ret)
 {
     if (result->departed)

@@ -62,6 +62,8 @@ static void line_finish(struct line *line, enum standing standing, struct buf *r
     buf_release(&line->names);
 }
 
+/* Appends a line for each reason among the hosts of standing. One more line takes the hosts whose
+ * reasons exceed REASONS_MAX. Applied hosts are named only if they have a later state. */
 static void format_standing(const struct survey *survey, enum standing standing, struct buf *ret)
 {
     struct line lines[REASONS_MAX + 1] = {0};
@@ -97,6 +99,7 @@ void wait_format_details(const struct survey *survey, struct buf *ret)
 void wait_format_progress(const struct staged_change *change, struct buf *ret)
 {
     const struct rollout_record *record = &change->view.record;
+    /* Behind another attempt, this gives "revision 9: waiting for revision 7: step 1 of 3..". */
     if (!rollout_has_target(record) || change->revision > record->target)
         buf_append_format(ret, "revision %" PRId64 ": waiting for %s", change->revision,
                           rollout_has_target(record) ? "" : "its rollout");
@@ -122,7 +125,8 @@ void wait_format_staged(const struct staged_change *change, struct buf *ret)
         rollout_format_result(&change->result, ret);
         buf_append_u8(ret, '\n');
     }
-    /* The confirmation is then only that of what is left of the change. */
+    /* If later saves have withdrawn an attempt with this change, the confirmation covers only what
+     * was left of it, so the withdrawal is shown too. */
     const struct rollout_result *withdrawn = &change->view.record.withdrawn;
     if (staged_change_has_outcome(change, ROLLOUT_CONFIRMED) &&
         withdrawn->first <= change->revision && change->revision <= withdrawn->target) {

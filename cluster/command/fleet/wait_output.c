@@ -8,7 +8,8 @@
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/terminal.h"
 
-/* Releases output, and prints it if the wait's output is of that kind. */
+/* Prints output if it is of the kind that the user wants, JSON or text, and releases it. So callers
+ * can produce text without checking for --json. */
 static void print(const struct host_wait *wait, struct buf *output, enum terminal_kind kind)
 {
     if (wait->is_json == (kind == TERMINAL_JSON))
@@ -28,7 +29,9 @@ static void print_heading(const struct host_wait *wait, const struct wait_headin
     print(wait, &text, TERMINAL_TEXT);
 }
 
-/* words follow the revision. With NULL, the text continues a heading instead. */
+/* Prints the result of the hosts in survey, which may be NULL. The line begins with the revision
+ * and words, or continues a heading if words is NULL. After staged changes, "no host is concerned"
+ * is left out. */
 static void print_hosts(const struct host_wait *wait, const struct survey *survey,
                         const char *words)
 {
@@ -43,6 +46,7 @@ static void print_hosts(const struct host_wait *wait, const struct survey *surve
     print(wait, &text, TERMINAL_TEXT);
 }
 
+/* With a heading, the result continues the object that the publish has opened. */
 static void print_json(const struct host_wait *wait, const struct wait_heading *heading)
 {
     struct buf json = {0};
@@ -58,6 +62,7 @@ static void print_json(const struct host_wait *wait, const struct wait_heading *
     print(wait, &json, TERMINAL_JSON);
 }
 
+/* before completes the sentence "revision A was superseded by revision B before". */
 static void print_successor(const struct host_wait *wait, const char *before)
 {
     if (wait->result.superseded_by)
@@ -125,6 +130,7 @@ static int run_unstaged(struct host_wait *wait, const struct wait_heading *headi
 int wait_output_run(struct host_wait *wait, const struct wait_heading *heading)
 {
     host_wait_begin(wait);
+    /* After an error, it is unknown whether a policy has staged the change. */
     bool may_be_staged = wait->code || wait->result.staged_count;
     return may_be_staged ? run_staged(wait, heading) : run_unstaged(wait, heading);
 }
