@@ -55,8 +55,9 @@ void command_log_free(struct command_log *log);
  * the revision in containing. */
 enum err_code command_log_next(struct command_log *log, const struct command_entry **ret,
                                struct err *err) MUST_USE;
-/* Makes command_log_next also return, without an entry, once deadline_ms (patience.h) has passed
- * and it has skipped a command. */
+/* Bounds a search that skips many commands. Once deadline_ms (patience.h) has passed and
+ * command_log_next has skipped a command, it returns without an entry. command_log_position
+ * distinguishes that from the end of the log. */
 void command_log_set_deadline(struct command_log *log, int64_t deadline_ms);
 /* Returns the value of ended_by that continues the log after the last call; 0: it has ended. */
 kv_rev command_log_position(const struct command_log *log);

@@ -38,7 +38,7 @@ static void append_number(size_t number, struct buf *ret)
 /* Folders are counted only if no file has that kind of change. */
 static void append_counts(const struct file_change *changes, size_t count, struct buf *ret)
 {
-    size_t counts[CHANGE_EXCHANGED + 1][2] = {0};
+    size_t counts[CHANGE_EXCHANGED + 1][2] = {0}; /* by kind, and by is_directory */
     const char *separator = "";
     for (size_t i = 0; i < count; i++)
         counts[changes[i].kind][changes[i].difference.is_directory]++;

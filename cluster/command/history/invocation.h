@@ -16,7 +16,8 @@
 #include "cluster/command/location.h"
 #include "cluster/command/history/reader.h"
 
-/* --color; and --color with the options of JSON and --data. They store into a struct invocation. */
+/* Groups of options that store into a struct invocation. The first has --color. The second adds the
+ * options of JSON and --data. */
 extern const struct option_row invocation_color_rows[], invocation_rows[];
 
 #define INVOCATION_OPTIONS(type)                                                                   \
@@ -32,16 +33,16 @@ extern const struct option_row invocation_color_rows[], invocation_rows[];
 
 struct invocation {
     const char *command;
-    const char *data;
-    const char *join; /* publisher_join.h; a path is then a key, as with data */
+    const char *data; /* --data, or NULL. With it, a path is a key */
+    const char *join; /* --join: a publisher's credential, or NULL. A path is then a key too */
     bool is_json, has_color, has_no_pager;
     char **words; /* the arguments that are not options, without "--" */
     int word_count;
     int dash_index; /* the number of words before "--"; -1 if there is none */
 
-    struct location location;
+    struct location location; /* the opened path as a key, and its mount */
     struct client client;
-    struct buf shown_path;
+    struct buf shown_path; /* the memory of invocation_path */
 };
 
 /* The parser of a command whose state begins with a struct invocation. */

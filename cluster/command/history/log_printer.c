@@ -50,6 +50,8 @@ static void print_heading(const struct log_printer *printer, const struct comman
         terminal_escape(note->message, TERMINAL_NAME, &text);
     }
     if (printer->wants_one_line) {
+        /* One space joins a program and its summary into a sentence: "sed modified app.conf".
+         * Otherwise the summary is a column of its own. */
         buf_append(&text, bytes_of_text(action.size || !note->author.program[0] ? "  " : " "));
         append_summary(printer, entry, &text);
     }
@@ -72,6 +74,8 @@ static void print_summary(const struct log_printer *printer, const struct log_en
     buf_release(&text);
 }
 
+/* Lists the changes, or else prints a summary. With --oneline, the heading has the summary already.
+ * Otherwise only a command with many changes gets one, unless its patches follow. */
 static void print_changes(const struct log_printer *printer, const struct log_entry *entry)
 {
     bool is_listed =
@@ -86,6 +90,8 @@ static void print_changes(const struct log_printer *printer, const struct log_en
 
 /* ---- JSON ---- */
 
+/* Prints the entry's object up to the "[" of its changes. print_details streams these, and
+ * log_printer_print closes the object. */
 static void print_heading_json(const struct log_printer *printer,
                                const struct command_entry *command)
 {
@@ -136,6 +142,7 @@ enum err_code log_printer_print(struct log_printer *printer, const struct comman
     if (printer->invocation->is_json) {
         print_heading_json(printer, command);
         enum err_code code = print_details(printer, &command->net, err);
+        /* After an error the object stays open, so it cannot be taken for a complete entry. */
         puts(code == ERR_OK ? "]}" : "");
         return code;
     }

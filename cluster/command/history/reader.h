@@ -11,7 +11,7 @@ struct file_change {
         CHANGE_DELETED,
         CHANGE_MODIFIED,
         CHANGE_RENAMED,   /* with everything below it */
-        CHANGE_EXCHANGED, /* likewise */
+        CHANGE_EXCHANGED, /* two names were swapped, each with everything below it */
     } kind;
     struct history_difference difference; /* its key is the new name */
     /* RENAMED, EXCHANGED: the old name. MODIFIED: the file that was moved over it, or empty. */
@@ -62,12 +62,12 @@ enum err_code reader_note(struct client *client, kv_rev revision, const struct k
  * next call. */
 enum err_code reader_find_file(struct client *client, struct bytes key, kv_rev revision,
                                struct history_state *ret, struct err *err) MUST_USE;
-/* The same for the newest file that key has had. If that was deleted, it sets *ret_revision to the
- * last revision that has it. */
+/* As reader_find_file, for the newest file that key has had. If that was deleted, it sets
+ * *ret_revision to the last revision that has it. */
 enum err_code reader_find_last_file(struct client *client, struct bytes key, kv_rev *ret_revision,
                                     struct history_state *ret, struct err *err) MUST_USE;
-/* Finds whether the scope has a file or folder at revision (0: the newest). Any other revision
- * is one that this member has. */
+/* Finds whether the scope has a file or folder at revision (0: the newest). The caller must know
+ * that this member has any other revision that it passes. */
 enum err_code reader_exists(struct client *client, struct history_scope scope, kv_rev revision,
                             bool *ret, struct err *err) MUST_USE;
 /* Finds whether the scope has a file or folder now, or may have had one in the history. With
