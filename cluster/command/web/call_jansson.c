@@ -119,6 +119,7 @@ json_t *web_time(kv_time time)
     return time ? json_integer(time / NS_PER_MS) : json_null();
 }
 
+/* Sets *is_found if scope is a folder at revision (0: the newest). It never clears it. */
 static enum err_code find_folder(struct web_call *call, struct history_scope scope, kv_rev revision,
                                  bool *is_found)
 {
@@ -149,6 +150,7 @@ enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev r
         return ERR_OK;
     if (!code)
         code = reader_exists(&call->client, scope, revision, &did_exist, &call->err);
+    /* The command gets --dry-run if path was a folder then, or is one now. */
     if (!code)
         code = find_folder(call, scope, revision, &is_folder);
     if (!code)
@@ -157,6 +159,8 @@ enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev r
     char *word = bytes_to_text(path);
     buf_append_format(&command, "concordfs restore%s --data", is_folder ? " --dry-run" : "");
     terminal_shell_word(call->data, &command);
+    /* Restoring a path that did not exist deletes it, which needs --force. "--" keeps a path that
+     * begins with '-' from being read as an option. */
     buf_append_format(&command, "%s%s", did_exist ? "" : " --force", word[0] == '-' ? " --" : "");
     terminal_shell_word(when, &command);
     terminal_shell_word(word, &command);

@@ -8,7 +8,7 @@
 #include "cluster/command/web/api.h"
 
 struct web_call {
-    const char *data;
+    const char *data; /* the member's data folder, also for the commands that the page offers */
     struct bytes query;
     struct client client;
     json_t *response;
@@ -44,6 +44,8 @@ struct history_scope call_pin_scope(struct web_call *call, struct history_scope 
 enum err_code call_revision(struct web_call *call, const char *name, const char *fallback,
                             const struct history_scope *scope, enum revision_use use,
                             struct revision_argument *ret) MUST_USE;
+/* Returns true if a parameter "reveal" names key: the user has asked for its content, even if it is
+ * not world-readable (privacy.h). */
 bool call_reveals(const struct web_call *call, struct bytes key);
 
 /* ---- values. Control characters and bytes that are not UTF-8 become \xHH. ---- */

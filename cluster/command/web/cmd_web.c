@@ -1,3 +1,5 @@
+/* Checks that the server is a member, chooses the token, and starts the HTTP server (server.h). The
+ * token is a secret at the beginning of every path of the page (request.h). */
 #include "cluster/command/web/cmd_web.h"
 
 #include <errno.h>
@@ -61,6 +63,7 @@ static enum err_code draw_token(char *ret, struct err *err)
 /* Stores token in an empty file, or else replaces it by that of the file. */
 static enum err_code exchange_token(int fd, const char *path, char *token, struct err *err)
 {
+    /* There is space for what follows the token, which may only be blanks and line ends. */
     char text[WEB_TOKEN_LENGTH + 8] = "";
     struct stat file;
     if (fstat(fd, &file) != 0 || !S_ISREG(file.st_mode) || file.st_uid != geteuid() ||
@@ -79,6 +82,8 @@ static enum err_code exchange_token(int fd, const char *path, char *token, struc
     return ERR_OK;
 }
 
+/* Sets ret to the token in the file at path, or to a new one if path is NULL or the file is new. An
+ * existing file may be read-only. O_NONBLOCK keeps a FIFO from blocking the open. */
 static enum err_code find_token(const char *path, char *ret, struct err *err)
 {
     enum err_code code = draw_token(ret, err);
@@ -119,6 +124,8 @@ static enum err_code listen_for(const struct web_command *command, struct web_se
 {
     enum err_code code =
         web_server_listen(server, command->port < 0 ? PORT_DEFAULT : (unsigned)command->port, err);
+    /* If the default port is in use, any free one will do. Not so with --token-file, which is meant
+     * to keep bookmarks valid, and these have the port. */
     if (code == ERR_EXISTS && command->port < 0 && !command->token_file)
         code = web_server_listen(server, 0, err);
     return code;

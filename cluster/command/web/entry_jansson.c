@@ -35,7 +35,8 @@ json_t *web_entry(const struct log_entry *entry, size_t named_count)
                      changes, "count", (json_int_t)entry->change_count, "isCut", entry->is_cut);
 }
 
-/* An empty path means the whole command. */
+/* Returns the "concordfs undo" for the command that made revision, limited to path unless that is
+ * empty. Returns null for a path with a NUL, which no shell can pass. */
 static json_t *undo_of(const struct web_call *call, kv_rev revision, struct bytes path)
 {
     struct buf command = {0};
@@ -59,7 +60,9 @@ json_t *web_command_entry(struct web_call *call, const struct command_entry *ent
     const struct log_entry *net = &entry->net;
     struct buf summary = {0};
     bool is_folder = false;
-    /* The files may have had other names then, and path may be one of a rename's two. */
+    /* path is the filter of the log. If it does not contain all changes, because the files had
+     * other names then or were renamed across its border, the key that does contain them replaces
+     * it. */
     struct bytes common = command_common_key(net->changes, net->change_count, &is_folder);
     struct history_scope scope = revision_argument_scope(path);
     if (path.size && !history_scope_contains(&scope, common))

@@ -5,6 +5,8 @@
 #include "cluster/command/history/reader.h"
 #include "proto/status.h"
 
+/* Returns true if the mode has bit, or by_default without a stored mode. Any access ACL counts as a
+ * restriction. */
 static bool allows(const struct meta *meta, unsigned bit, bool by_default)
 {
     for (size_t i = 0; i < meta->xattr_count; i++)
@@ -13,6 +15,8 @@ static bool allows(const struct meta *meta, unsigned bit, bool by_default)
     return meta->has_mode ? meta->mode & bit : by_default;
 }
 
+/* The status has each of these lines only if its setting keeps other users out. After an error,
+ * everything without a mode counts as private. */
 static enum err_code learn_default(struct privacy *privacy, struct err *err)
 {
     struct socket_response response = {0};
@@ -25,6 +29,7 @@ static enum err_code learn_default(struct privacy *privacy, struct err *err)
     return code;
 }
 
+/* Clears *is_public unless all users can enter folder at revision (0: the newest). */
 static enum err_code check_folder(const struct privacy *privacy, struct bytes folder,
                                   kv_rev revision, bool *is_public, struct err *err)
 {
@@ -50,7 +55,7 @@ enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev re
                             const struct history_state *state, bool *is_public, struct err *err)
 {
     struct history_state now = {0};
-    kv_rev last = 0;
+    kv_rev last = 0; /* the last revision that has the file if it was deleted; 0: the newest */
     if (!state->exists || !*is_public)
         return ERR_OK;
     enum err_code code = privacy->is_known ? ERR_OK : learn_default(privacy, err);

@@ -8,7 +8,8 @@
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 
-/* Also true if the member cannot tell: the request itself will report that. */
+/* Returns true if key exists or may have existed. After an error it returns true as well, and
+ * leaves it to the request for that key to report the error. */
 static bool is_known(struct client *client, struct bytes key)
 {
     struct err ignored;
@@ -33,6 +34,7 @@ static bool find_in_mount(const struct client *client, struct bytes typed, struc
     if (memchr(typed.data, 0, typed.size) || !location_of_socket(client->path, &root))
         return false;
     char *text = bytes_to_text(typed), *path = absolute_path(text, &root);
+    /* The path must lie in the mount of this member, and not in another concordfs. */
     bool is_found = location_of_path(path, &found, &ignored) == ERR_OK && found.whole &&
                     strcmp(found.whole, root.whole) == 0;
     buf_assign(ret, buf_bytes(&found.key));
@@ -52,6 +54,7 @@ bool typed_path_find_key(struct client *client, struct bytes text, struct buf *r
         buf_append(ret, text);
         return true;
     }
+    /* The text is no key as it is. It may have been copied with its \xHH escapes, or be a path. */
     terminal_unescape(text, &plain);
     buf_assign(&key, buf_bytes(&plain));
     bool is_found =

@@ -10,7 +10,8 @@ import {
 import {decode} from "./route.js";
 
 /**
- * Leaves out the headers of patch, which the heading replaces.
+ * Returns a row for each line of a unified diff, with its line numbers before and after the change. The start of a
+ * hunk, comments ("#") and "\ No newline" become remarks. The headers are left out, since the heading replaces them.
  * @param {string} patch
  */
 function lines(patch) {
@@ -30,7 +31,7 @@ function lines(patch) {
 /**
  * @param {FileDiff} file
  * @param {Key | undefined} at a revision that has it, unless it was deleted
- * @param {boolean} hasOwnCommand
+ * @param {boolean} hasOwnCommand whether it offers a restore of this file alone
  */
 function fileCard(file, at, hasOwnCommand) {
   const shown = file.patch === null ? [] : lines(file.patch);
@@ -45,6 +46,7 @@ function fileCard(file, at, hasOwnCommand) {
 }
 
 /**
+ * The card above the files of one revision (entry), or of a comparison of two points.
  * @param {Diff} diff
  * @param {Restore[]} commands
  */
@@ -64,7 +66,11 @@ const commandOverview = command => card([authorOf(command), " ", summaryOf(comma
   `${moment(command.time)}, ${revisionsOf(command).toLowerCase()}`,
   tag("div.body", command.message && tag("p.message", command.message), command.undo && undoCommand(command.undo)));
 
-/** @type {View} */
+/**
+ * Parameters: "revision" for one revision, "command" for the whole command that made a revision, or "from" and "to".
+ * "path" limits the files, and "after" is the key after which this page begins.
+ * @type {View}
+ */
 export const diff = {
   title: "History",
   controls: params => params.revision || params.command
@@ -82,6 +88,7 @@ export const diff = {
     if (!files.length && !next)
       return [remarks(response), response.isUnknown ? unknownPath()
         : state(revision ? "This revision has changed no file here" : "There are no differences")];
+    // If only one file has changed, the overview offers its restore, and its card does not repeat that.
     const isSingle = !command
       && (response.entry ? response.entry.count === 1 : files.length === 1 && !next && !params.after);
     const at = command ? String(command.revision) : revision || params.to;

@@ -14,7 +14,7 @@ const VERSIONS_MAX = 10, PINS_MAX = 20, LINES_MAX = 5000;
 const pathOf = params => params.path === undefined ? "/" : params.path;
 
 /**
- * Keys need not begin with "/", so there is a folder above that one.
+ * Returns the path with a link for each folder. Keys need not begin with "/", so "All keys" is above that folder.
  * @param {Files} response
  * @param {Params} params
  */
@@ -26,6 +26,7 @@ function crumbs({path, pinned}, {at}) {
 }
 
 /**
+ * Returns one page of the names in a folder. The folder's own key can be a file too, which has an empty name.
  * @param {Files} response
  * @param {Params} params
  */
@@ -65,6 +66,7 @@ function file({key, type, size, mode, owner, time}, {content = "", withheld}) {
 }
 
 /**
+ * Returns the last changes of a file, and marks the version that is shown.
  * @param {Files} response
  * @param {Context} context
  */
@@ -96,6 +98,7 @@ function pinList(pins) {
 }
 
 /**
+ * Returns one page of the deletions below path. The list has a limit, and unlisted counts those beyond it.
  * @param {Key} path
  * @param {Deleted} response
  * @param {Params} params
@@ -122,6 +125,7 @@ function deletedList(path, {deleted, unlisted, next}, params) {
 const requestDeleted = (path, context) => request("deleted", {path, after: context.params.older}, context);
 
 /**
+ * The link names the revision that is shown, so a later save does not change the download. A pin keeps its name.
  * @param {Files} response
  * @param {Context} context
  */
@@ -131,6 +135,7 @@ function download({path, pinned, revision, canDownload}, context) {
 }
 
 /**
+ * The view of a path that exists.
  * @param {Files} response
  * @param {Context} context
  */
@@ -148,6 +153,7 @@ async function present(response, context) {
 }
 
 /**
+ * The view of a path that does not exist now, but may have been deleted.
  * @param {Key} path
  * @param {Context} context
  */
@@ -159,7 +165,11 @@ async function missing(path, context) {
   ];
 }
 
-/** @type {View} */
+/**
+ * Parameters: "path"; "at", a revision, time or pin; "pinned", the folder in which that pin is looked up; "file", which
+ * makes a path that ends with "/" a file. "after" and "older" select the pages of the names and of the deletions.
+ * @type {View}
+ */
 export const files = {
   title: "Files",
   controls: params => [tag("h1", "Files"),

@@ -6,9 +6,11 @@ import {badge, buttonLink, card, command, form, link, pager, remedies, state, ta
 import {commandFor} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
+// In the order in which hosts are listed. The totals show a rare state only if a host has it.
 const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "held", "applied"];
 const RARE_STATES = ["locked-out", "disconnected", "held"];
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
+// The state of a rollout borrows the colour of a host's state. Those that are missing here look like "held".
 const ROLLOUT_BADGES = new Map([["confirmed", "applied"], ["no_hosts", "late"], ["undoing", "failed"],
   ["failed", "failed"], ["blocked", "failed"], ["ended", "absent"]]);
 
@@ -29,6 +31,7 @@ function groupBy(hosts, valueOf) {
 }
 
 /**
+ * Returns the number of hosts in each state, as links that filter the list. The first, without a name, is "all".
  * @param {Host[]} hosts
  * @param {Params} params
  */
@@ -48,6 +51,7 @@ const stateBadges = hosts =>
   groupBy(hosts, host => host.state).map(([kind, some]) => badge(kind, `${number(some.length)} ${kind}`));
 
 /**
+ * The card of a group: its prefixes with their last changes, a square for each host, and the first messages.
  * @param {string} name
  * @param {Host[]} hosts
  */
@@ -88,7 +92,7 @@ function rolloutCard(rollout, all) {
 
 /**
  * @param {Host[]} hosts
- * @param {Host[]} all
+ * @param {Host[]} all also those that are filtered out; a host that shares its name is shown with its id
  * @param {Params} params
  */
 function list(hosts, all, params) {
@@ -99,6 +103,7 @@ function list(hosts, all, params) {
   const page = Math.max(1, Math.min(pages, Math.floor(Number(params.page)) || 1));
   if (!pages)
     return state("No host matches", buttonLink("hosts", {}, "Show all hosts"));
+  // Times are at least 2 s, because duration would show shorter ones in milliseconds.
   const rows = hosts.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE).map(host => [
     [tag("strong", host.name), idOf(host)], host.group, badge(host.state), tag("span.mono", host.reason), host.revision,
     host.lagSeconds !== null && duration(Math.max(2, host.lagSeconds) * 1000),

@@ -33,13 +33,16 @@ export const card = (title, aside, ...content) =>
     tag("div.heading", tag("h2", title), aside && tag("div.aside", aside)), content);
 
 /**
- * Stands where there is nothing else to show.
+ * A notice that takes the place of content, as for an empty folder or an error.
  * @param {string} title
  * @param {Content[]} content
  */
 export const state = (title, ...content) => tag("div.state", tag("h2", title), content.map(item => tag("div", item)));
 
-/** @param {string} text */
+/**
+ * A shell command, with a button that copies it.
+ * @param {string} text
+ */
 export const command = text => identified(text, tag("div.command", tag("code", text),
   element("button", {"data-action": "copy", "aria-label": "Copy the command"}, "Copy")));
 
@@ -68,13 +71,17 @@ export const remarks = ({warning}) => warning && tag("p.note", sentence(warning)
 export const unknownPath = () => state("There is no such path, now or in the history",
   "Enter a key such as /app/port, or a path in the mount of this member.");
 
-/** @param {Key} key */
+/**
+ * Replaces the content of a private file. Its button requests the content.
+ * @param {Key} key
+ */
 export const reveal = key => tag("div.withheld", "This file is not world-readable.",
   element("button", {"data-action": "reveal", "data-key": key}, "Show the content"));
 
 /**
- * @param {string[]} columns titles; a dot and a class may follow, such as ".wide" or ".number"
- * @param {Content[][]} rows
+ * @param {string[]} columns titles, each followed by classes of style.css, as in "Size.number". Narrow screens hide
+ *   ".wider" columns first, and then ".wide" ones
+ * @param {Content[][]} rows the text of its first cell identifies a row across updates
  */
 export function table(columns, rows) {
   const classes = columns.map(column => column.replace(/^[^.]*/, ""));
@@ -85,7 +92,10 @@ export function table(columns, rows) {
     tag("tbody", lines.map(cells => identified(cells[0].textContent, tag("tr", cells)))));
 }
 
-/** @param {Content[]} content */
+/**
+ * The links to other pages of a list, or nothing if there are none.
+ * @param {Content[]} content
+ */
 export const pager = (...content) => content.some(Boolean) && element("nav.pager", {"aria-label": "Pages"}, content);
 
 /**
@@ -93,7 +103,7 @@ export const pager = (...content) => content.some(Boolean) && element("nav.pager
  * @param {string} view
  * @param {Params} params
  * @param {[string, string, string][]} fields name, label and example
- * @param {string} action
+ * @param {string} action the text of its button
  * @param {Content[]} more
  */
 export function form(view, params, fields, action, ...more) {
