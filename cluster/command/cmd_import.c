@@ -59,6 +59,9 @@ static void print_result(const struct import_summary *summary)
                summary->ended_leases);
 }
 
+/* Reports the writes that the source accepted during the import, counted in revisions: those that
+ * the copy includes, and the later ones that it lacks. Without source_revision, missed is negative,
+ * so the advice to import again is printed too. */
 static void print_writes(const struct import_summary *summary)
 {
     kv_rev included = summary->revision - summary->first_revision;
@@ -84,6 +87,7 @@ static void print_steps(const struct import_summary *summary, const char *folder
     struct buf word = {0};
     terminal_shell_word(folder, &word);
     buf_append_u8(&word, '\0');
+    /* The quoted word begins with a space, hence "--data%s" below. */
     const char *data = (const char *)word.data;
     printf("\nleft to do:\n"
            "  start the member: concordfs serve --data%s --listen HOST:2380 --listen-client "

@@ -10,6 +10,8 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
+/* What a member uses instead of each variable. Other ETCD_* variables get the warning without this
+ * advice. */
 static const struct {
     const char *variable, *option;
 } replacements[] = {
@@ -43,8 +45,9 @@ static bool matches(const char *pattern, const char *text)
     return fnmatch(pattern, text, 0) == 0;
 }
 
-/* Kubernetes sets these in every pod, for a service with a name such as etcd or etcd-client. Only
- * the value tells ETCD_CLIENT_PORT from the option ETCD_SOCKET_REUSE_PORT. */
+/* Returns true for a variable that Kubernetes sets in every pod if a service has a name such as
+ * etcd or etcd-client. ETCD_CLIENT_PORT is one, and has a URL as its value. Only that distinguishes
+ * it from the option ETCD_SOCKET_REUSE_PORT. */
 static bool is_service_link(const char *name, const char *value)
 {
     return matches("*_SERVICE_HOST", name) || matches("*_SERVICE_PORT*", name) ||
@@ -64,7 +67,7 @@ static void warn(const char *command, const char *name)
 void etcd_variables_warn(const char *command)
 {
     for (char **variable = environ; *variable; variable++) {
-        if (!matches("ETCD_*=?*", *variable))
+        if (!matches("ETCD_*=?*", *variable)) /* an empty value gets no warning */
             continue;
         size_t size = strcspn(*variable, "=");
         char *name = mem_xformat("%.*s", (int)size, *variable);

@@ -44,7 +44,7 @@ struct option_use {
     const struct option_row *row;
     const char *name;  /* for messages: "-n" if it has a letter, else "--limit" */
     const char *value; /* borrowed from argv; NULL: none */
-    void *field;
+    void *field;       /* where take stores the value */
 };
 
 /* A row is an option if it has take, includes a group if it has group, and is otherwise a text
@@ -54,6 +54,8 @@ struct option_row {
     char letter;       /* 0: none */
     const char *value; /* its name in the help, and its kind (completion.h); NULL: it takes none */
     const char *help;  /* NULL: only the manual describes it */
+    /* Validates and stores one occurrence, and returns a status of cmd.h. The OPTION_ macros set
+     * it. */
     int (*take)(const struct option_use *use);
     size_t offset; /* of the field in the struct of the command or group */
     long long minimum, maximum;
@@ -64,7 +66,7 @@ struct option_row {
     /* The help of an including row replaces that of the group's first row. The next four fields
      * apply to all rows of the group. */
     const struct option_row *group;
-    const char *actions;  /* it is refused except with these, separated by spaces; NULL: never */
+    const char *actions;  /* the actions that accept it, separated by spaces; NULL: all */
     bool has_own_refusal; /* the command, not the parser, refuses it with other actions */
     bool is_once;         /* it is refused the second time */
     bool is_hidden;       /* not for users: neither listed, suggested nor completed */
@@ -72,7 +74,7 @@ struct option_row {
     /* For completion. */
     const char *choices;                  /* its values, separated by spaces */
     void (*list_choices)(struct buf *to); /* appends them, if they come from another table */
-    const char *operands;                 /* replaces those of the command */
+    const char *operands;                 /* with this option, replaces command.operands */
 };
 
 /* The offset of a field, which must have this type. */
@@ -137,6 +139,7 @@ void option_list_init(struct option_list *list, const struct command *command);
 /* Returns the option that a name or abbreviation means; NULL if it is unknown or ambiguous. */
 const struct option_row *option_list_find(const struct option_list *list, struct bytes name);
 const struct option_row *option_list_find_letter(const struct option_list *list, int letter);
+/* Returns true if action accepts the option (option_row.actions). */
 bool option_goes_with(const struct option_row *row, const char *action);
 
 #endif

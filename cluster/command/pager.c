@@ -11,9 +11,11 @@
 #include "cluster/command/terminal.h"
 #include "proto/base/check.h"
 
-/* The shell outlives Ctrl-C, which less handles. less quits if the output fits the screen (F),
- * shows colours (R), and leaves the output on the screen (X). A rule of sudo that allows the
- * command must not allow the shell escapes of less. */
+/* The script that runs the pager. Its shells survive Ctrl-C, which less handles. Unless LESS is
+ * set, less quits if the output fits the screen (F), shows colours (R), and leaves the output on
+ * the screen (X); LV lets the pager lv show colours. LESSSECURE disables the shell escapes of less,
+ * which a rule of sudo for this command must not allow. If the pager cannot be run (status 126 or
+ * 127), cat prints the output. */
 #define SCRIPT                                                                                     \
     "trap : INT QUIT\n"                                                                            \
     "export LESS=\"${LESS-FRX}\" LV=\"${LV--c}\" ${SUDO_UID:+LESSSECURE=1}\n"                      \
@@ -34,7 +36,8 @@ static bool is_wanted(void)
     return terminal && terminal[0] && strcmp(terminal, "dumb") != 0;
 }
 
-/* Safe in a signal handler. */
+/* Closes the pipe, so that the pager sees the end of its input, and waits for it. Safe in a signal
+ * handler. */
 static void close_and_wait(void)
 {
     close(STDOUT_FILENO);
@@ -51,6 +54,7 @@ static void on_signal(int number)
     raise(number);
 }
 
+/* A signal that is ignored stays ignored. */
 static void handle_signals(void (*handler)(int))
 {
     static const int numbers[] = {SIGINT, SIGQUIT, SIGPIPE};

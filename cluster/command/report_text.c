@@ -17,6 +17,7 @@ static bool find_number(const char *text, const char *before, uint64_t *ret)
     return at != NULL;
 }
 
+/* Makes a report by calling add for each line of from. add may change the line. */
 static struct status_report *parse(struct bytes from, struct arena *arena,
                                    void (*add)(struct status_report *report, char *line))
 {
@@ -30,6 +31,7 @@ static struct status_report *parse(struct bytes from, struct arena *arena,
 
 /* ---- members ---- */
 
+/* Returns the value of a column, in which "-" means empty. */
 static struct bytes column_of(const char *text)
 {
     struct bytes value = units_trim(bytes_of_text(text));
@@ -40,6 +42,8 @@ static struct bytes column_of(const char *text)
 static void add_member(struct status_report *report, char *line)
 {
     char *role = NULL, *name = strchr(line, ' ');
+    /* The line is split from the right: the role is the last "voter" or "learner", the address is
+     * the word before it, and the name is the rest. */
     for (char *at = name; at; at = strchr(at + 1, ' '))
         if (strncmp(at, " voter", 6) == 0 || strncmp(at, " learner", 8) == 0)
             role = at;
@@ -97,6 +101,9 @@ static bool add_numbers(struct status_report *report, const char *name, const ch
     return has_numbers;
 }
 
+/* Adds the line "NAME: VALUE" as a typed field. A line with several numbers becomes only these,
+ * except "quorum", which is also a flag. The lines "member NAME" are skipped. An id is cut at its
+ * first space, and stays text even if it has only digits. */
 static void add_line(struct status_report *report, char *name)
 {
     char *colon = strstr(name, ": ");
@@ -129,6 +136,7 @@ struct status_report *report_parse_status(struct bytes text, struct arena *arena
 
 /* ---- problems ---- */
 
+/* Recognizes the problem that field reports by the words of its line. text is the whole status. */
 static enum status_problem parse_problem(const struct status_field *field, struct bytes text)
 {
     static const struct {

@@ -19,6 +19,8 @@
 
 #define LOCAL_TIME_SIZE 40
 
+/* A pin is a named copy of a folder. It has two revisions: the one that it has copied, and its own,
+ * with which the copy is read. A printed time has the exact form in which log prints it. */
 enum revision_use {
     /* A pin must contain the scope, and resolves to the revision that reads it. */
     REVISION_TO_READ,
@@ -27,7 +29,8 @@ enum revision_use {
     REVISION_NUMBER,
     /* As REVISION_NUMBER, but a future time is INT64_MAX, and one before history begins is 0. */
     REVISION_BOUND,
-    /* As REVISION_BOUND, but the changes of a printed time (when.h) come after the result. */
+    /* As REVISION_BOUND, but a printed time resolves to the revision before the changes that log
+     * shows with that time, so that --since includes them. */
     REVISION_SINCE,
 };
 
@@ -48,7 +51,7 @@ int revision_argument_take(const struct option_use *use);
 struct when revision_argument_parse(const char *text);
 /* Returns true if text is a plain number, which needs no member to be resolved. */
 bool revision_argument_is_number(const char *text, kv_rev *ret);
-/* Returns true if text is a number that looks like a date, and words a warning. */
+/* Returns true if text is a number that looks like a date, and sets ret_warning. */
 bool revision_argument_resembles_time(const char *text, struct err *ret_warning);
 /* Resolves text. For a time or a pin it prints the result on standard error, and says if the scope
  * has other changes in the same second. A number is returned unchecked, with a warning if it looks
@@ -58,9 +61,9 @@ bool revision_argument_resembles_time(const char *text, struct err *ret_warning)
 int revision_argument_resolve(struct client *client, const char *command, const char *text,
                               const struct history_scope *scope, enum revision_use use,
                               struct revision_argument *ret);
-/* The same without output, from the member's own state: it needs no quorum and logs nothing, and a
- * recent time may resolve to a later revision next time. Every time with seconds counts as printed.
- */
+/* As revision_argument_resolve, but without output, and from the member's own state: it needs no
+ * quorum and adds no entry to the log. A recent time may therefore resolve to a later revision next
+ * time. Every time with seconds counts as a printed time. */
 enum err_code revision_argument_find(struct client *client, const char *text,
                                      const struct history_scope *scope, enum revision_use use,
                                      struct revision_argument *ret, struct err *err) MUST_USE;

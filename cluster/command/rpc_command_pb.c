@@ -31,6 +31,8 @@ void *rpc_command_call(struct rpc_command *command, const char *path,
     return remote_call(command->remote, path, request, repeat, type, &command->arena, err);
 }
 
+/* Returns true if action changes nothing, which only its name shows. Its request may then be
+ * repeated on another endpoint, and its failure leaves no unknown outcome. */
 static bool only_reads(const struct rpc_command_action *action)
 {
     return strcmp(action->name, "list") == 0 || strcmp(action->name, "get") == 0 ||

@@ -8,8 +8,9 @@
 #include "cluster/command/survey_format.h"
 
 #define POLL_MS 100
-#define PATIENCE_MS 60000 /* after the last host that has finished */
+#define PATIENCE_MS 60000 /* the wait ends if no host has finished for so long */
 
+/* How far a host is with the scrub. Only WORKING hosts are awaited; reasons explains each case. */
 enum progress { CLEAN, WORKING, ABSENT, OUTDATED, HELD, REJECTED, PROGRESS_COUNT };
 
 static const char *const reasons[PROGRESS_COUNT] = {
@@ -25,7 +26,8 @@ struct waiting {
     int64_t begun_ms;
 };
 
-/* A host leaves its member for a moment to request the new copy. */
+/* A host leaves its member for a moment to request the new copy. So it also counts as reachable if
+ * it was seen lately, and since the scrub began, or may be on its way to another member. */
 static bool is_reachable(const struct waiting *waiting, const struct presence *presence)
 {
     const struct survey *survey = waiting->survey;
@@ -40,6 +42,7 @@ static enum progress progress_of(const struct waiting *waiting, const struct sur
     const struct presence *presence = &host->presence;
     const struct host_report *report =
         presence->entry ? &presence->entry->report : &(const struct host_report){0};
+    /* The host's data folder has nothing that was deleted or replaced before the scrub. */
     if (report->cluster_id == waiting->survey->view.cluster_id &&
         report->oldest_stored >= waiting->revision)
         return CLEAN;
@@ -52,7 +55,8 @@ static enum progress progress_of(const struct waiting *waiting, const struct sur
     return host->standing == STANDING_HELD ? HELD : WORKING;
 }
 
-/* The mount of a member has no copy of its own. names may be NULL. */
+/* Counts the hosts with this progress, and appends their names to names, which may be NULL. The
+ * mount of a member is skipped, because it has no copy of its own. */
 static size_t count_hosts(const struct waiting *waiting, enum progress progress, struct buf *names)
 {
     size_t count = 0;
@@ -72,7 +76,7 @@ static size_t count_hosts(const struct waiting *waiting, enum progress progress,
 static enum err_code wait_for_hosts(const struct waiting *waiting, struct err *err)
 {
     int64_t until_ms = 0;
-    size_t fewest = SIZE_MAX;
+    size_t fewest = SIZE_MAX; /* the lowest number of working hosts so far */
     enum err_code code = survey_complete(waiting->survey, err);
     while (!code) {
         size_t working = count_hosts(waiting, WORKING, NULL);

@@ -28,7 +28,8 @@ struct style_screen style_screen_of(int fd)
                                  .rows = size.ws_row ? size.ws_row : SIZE_MAX};
 }
 
-/* The program runs in the C locale, in which wcwidth knows only ASCII. */
+/* Returns the columns of one UTF-8 character, or 1 if that is unknown. It switches the locale for
+ * the call, because the program runs in the C locale, in which wcwidth knows only ASCII. */
 static size_t width_of_multibyte(struct bytes character)
 {
     static locale_t utf8;
@@ -67,6 +68,7 @@ void style_append(const char *color, struct bytes text, struct buf *ret)
         buf_append(ret, BYTES_LITERAL("\033[m"));
 }
 
+/* Returns text up to its first space outside double quotes. */
 static struct bytes first_word(struct bytes text)
 {
     size_t size = 0;

@@ -12,7 +12,7 @@
 
 #include "proto/base/log.h"
 
-static bool has_served;
+static bool has_served; /* supervisor_ready was called */
 
 bool supervisor_is_present(void)
 {
@@ -53,6 +53,8 @@ void supervisor_ready(pid_t main_process)
         log_write(LOG_LEVEL_WARNING, false, "cannot notify the service manager at NOTIFY_SOCKET");
 }
 
+/* Returns true if another start would fail in the same way. The second group counts only for a
+ * daemon that has never served: afterwards, its options and its join have proved to work. */
 static bool is_permanent(enum err_code code)
 {
     switch (code) {

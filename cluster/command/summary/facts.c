@@ -8,6 +8,7 @@
 #include "proto/status.h"
 #include "proto/when.h"
 
+/* Adds the value of the status line name under label, if the status has that line. */
 static void add_line(struct summary *summary, const char *label, const char *name)
 {
     const char *value = summary_line(summary, name);
@@ -15,7 +16,8 @@ static void add_line(struct summary *summary, const char *label, const char *nam
         summary_add_fact(summary, label, "%s", value);
 }
 
-/* Adds a line that has a time after prefix, or else a word such as "never". */
+/* As add_line, but shows a time as an age. The time follows prefix, and ends at a comma. A value
+ * without one, such as "never", is shown as it is. */
 static void add_age(struct summary *summary, const char *label, const char *name,
                     const char *prefix)
 {
@@ -129,6 +131,7 @@ static void add_client_facts(struct summary *summary)
         summary_add_fact(summary, "Host", "%s, a %s in the group %s", name, kind, group);
     else
         summary_add_fact(summary, "Host", "a %s", kind);
+    /* The name of this line depends on how the client reaches its source. */
     add_line(summary, "Source", "source");
     add_line(summary, "Source", "endpoints");
     add_line(summary, "Prefix", "prefix");

@@ -35,6 +35,8 @@ uint64_t summary_number(const struct summary *summary, const char *name)
 
 /* ---- paragraphs ---- */
 
+/* Appends label in a column of LABEL_WIDTH, which it must not exceed, and the text wrapped beside
+ * it. */
 __attribute__((format(printf, 3, 0))) static void append_paragraph(
     const char *color, const char *label, const char *format, va_list arguments, struct buf *ret)
 {
@@ -83,7 +85,8 @@ void summary_add_remedy(struct summary *summary, const char *advice, const char 
 
 /* ---- the whole ---- */
 
-/* The data folder also works once the mount has ended, as it has for "recover". */
+/* Chooses the option that directs suggested commands to the same server. It names the data folder
+ * even if the user has named the mount, because "recover" runs after the mount has ended. */
 static void set_server_option(struct summary *summary, const struct remote_options *where)
 {
     const char *data = where->data ? summary_line(summary, "data") : NULL;
@@ -93,7 +96,7 @@ static void set_server_option(struct summary *summary, const struct remote_optio
     terminal_shell_word(where->endpoints ? where->endpoints : data, &summary->server_option);
 }
 
-/* Returns true if the server is healthy. */
+/* Collects the facts and problems. Returns true if the server is healthy. */
 static bool gather(struct summary *summary, struct client *client,
                    const struct remote_options *where)
 {
