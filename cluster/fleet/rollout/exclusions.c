@@ -13,6 +13,8 @@ static bool pattern_matches(const char *pattern, const char *path, bool is_direc
         return false;
     char *glob = bytes_to_text(bytes_of(pattern, size - needs_directory));
     const char *slash = strrchr(path, '/');
+    /* A leading "./" or "/" only ties the pattern to the top, and is skipped. A pattern without any
+     * '/' is matched against the last name of path, and all others against the whole path. */
     size_t skipped = strncmp(glob, "./", 2) == 0 ? 2 : glob[0] == '/';
     bool matches =
         fnmatch(glob + skipped, slash && !strchr(glob, '/') ? slash + 1 : path, FNM_PATHNAME) == 0;
@@ -39,6 +41,7 @@ void exclusions_top_path(const struct exclusions_top *top, struct buf *ret)
 struct bytes exclusions_path_of_key(const struct exclusions_top *top, struct bytes key,
                                     struct buf *space)
 {
+    /* The folder's path is built only for its length, which is then cut from the path of key. */
     buf_clear(space);
     exclusions_top_path(top, space);
     size_t skipped = space->size;

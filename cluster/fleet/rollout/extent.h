@@ -1,5 +1,6 @@
-/* Which files and parts of a folder differ between two states. A host whose prefix is the same in
- * both says nothing about the change, so it must not count as its success.
+/* An extent records which files and subfolders of a folder differ between two states. A host whose
+ * prefix is the same in both says nothing about the change, so it must not count as its success.
+ * Rollouts also compare extents, to recognize a change that is repeated or taken back.
  *
  * Pure.
  */
@@ -15,7 +16,8 @@ enum extent_kind {
     EXTENT_UNKNOWN, /* the states could not be compared: any part may differ */
 };
 
-/* A file that is unfinished only in the later state. */
+/* A fragment is a file that is unfinished only in the later state: it was saved while its writer
+ * may still have had it open. */
 enum extent_fragment {
     EXTENT_FRAGMENT_NONE,
     EXTENT_FRAGMENT_NEW,
@@ -28,12 +30,12 @@ enum extent_fragment extent_fragment_of(const struct history_difference *differe
 /* Zeroed memory has no differences yet. */
 struct extent {
     enum extent_kind kind;
-    bool is_complete;
-    enum extent_fragment fragment; /* the highest */
-    struct buf fragment_key;
-    uint64_t removals;     /* a digest of the names of removed nonempty files; 0: none */
-    struct buf last;       /* the key of the last difference */
-    struct buf swap_files; /* their paths, as history_change.edits */
+    bool is_complete;              /* the last page was added */
+    enum extent_fragment fragment; /* the highest kind that was found */
+    struct buf fragment_key;       /* the first file of that kind */
+    uint64_t removals;             /* a digest of the names of removed nonempty files; 0: none */
+    struct buf last;               /* the key of the last difference */
+    struct buf swap_files;         /* their paths, as history_change.edits */
 
     /* private; sorted when complete */
     struct buf prefixes;       /* hashes of the folders that have a difference */
@@ -47,26 +49,29 @@ void extent_release(struct extent *extent);
 
 /* ---- The rest needs complete extents. For EXTENT_UNKNOWN, each predicate is true. ---- */
 
-/* prefix is a host's, and overlaps the folder. */
+/* Returns true if anything below prefix differs. prefix is a host's, and overlaps the folder. */
 bool extent_touches(const struct extent *extent, struct bytes prefix);
 /* Returns true if more differs than times, swap files and keys with a lease. */
 bool extent_has_edits(const struct extent *extent);
 /* Returns true if a swap file or a key with a lease differs. */
 bool extent_has_transients(const struct extent *extent);
 
-/* These three are about the edited files, or if there are none, about the keys with a lease. */
+/* These three are about the edited files, or if there are none, about the keys with a lease. A
+ * summary has their number, a digest, and a few samples: hashes of a path and of its new
+ * content. */
 void extent_summarize(const struct extent *extent, struct rollout_change *ret);
 bool extent_has_sample(const struct extent *extent, struct rollout_sample sample);
 /* Returns false if extent certainly lacks a part of change. */
 bool extent_contains(const struct extent *extent, const struct rollout_change *change);
 
-/* What has become of the edits of an extent. An edit is taken back if its content is, or if it has
- * only changed attributes, those. */
+/* What has become of the edits of an extent in a later state. An edit of the content is taken back
+ * if the old content is there again. One that has changed only attributes is taken back if these
+ * have their old values. */
 enum extent_fate {
     EXTENT_KEPT,
     EXTENT_OVERWRITTEN,      /* none is taken back, but one has been changed again */
-    EXTENT_PARTLY_WITHDRAWN, /* or it is unknown */
-    EXTENT_WITHDRAWN,        /* all but backups, as after "cp FILE.bak FILE" */
+    EXTENT_PARTLY_WITHDRAWN, /* some are taken back, or an extent is unknown */
+    EXTENT_WITHDRAWN,        /* all are taken back, apart from backups such as FILE.bak */
 };
 
 /* Both extents begin at the same state. */

@@ -1,5 +1,6 @@
 /* What the guard of a "publish --rollback" contains (guard.h), and what it remembers of each host
- * for verdict.h.
+ * for verdict.h. The guard is stored with the publish, so that the leader can roll back if the
+ * command is gone. Its base is the state before the publish, which a rollback restores.
  *
  * Encoding: proto/schema/rollout.proto. Pure.
  */
@@ -9,9 +10,9 @@
 #include "cluster/fleet/rollout/exclusions.h"
 #include "cluster/fleet/roster_view.h"
 
-#define GUARD_PATTERNS_SIZE_MAX 16384 /* the leader matches them on its loop */
+#define GUARD_PATTERNS_SIZE_MAX 16384 /* of --exclude; the leader matches them on its loop */
 
-/* These are stored. */
+/* The values are stored, so they must not change. */
 enum guard_host_flag {
     GUARD_HOST_WAS_ABSENT = 1 << 0, /* with --ignore-absent: it counts only while it is connected */
     /* The host has failed on the base, so its failure says nothing about the change, and a rollback
@@ -31,7 +32,7 @@ struct guard_host {
 struct guard_record {
     kv_rev revision, base; /* the publish, and the state to restore; apply sets both */
     int64_t timeout_ms;    /* 0: no limit */
-    struct bytes prefix;   /* of struct exclusions_top */
+    struct bytes prefix;   /* of the mount that shows the folder (struct exclusions_top) */
     struct exclusions exclusions;
     struct guard_host *hosts; /* those of the group whose files the publish changes; sorted */
     size_t host_count;
@@ -48,8 +49,8 @@ uint64_t guard_host_number(const struct roster_host *host);
 /* Returns NULL if the guard does not have the host. */
 struct guard_host *guard_record_find(const struct guard_record *record, uint64_t number);
 
-/* Updates the flags of host by what it reports about states up to record->base, which may be after
- * the publish. record->revision is 0 before the publish. */
+/* Updates the flags of host by what it reports about states up to record->base. Such a report may
+ * also arrive after the publish. record->revision is 0 before the publish. */
 void guard_host_observe(struct guard_host *host, const struct guard_record *record,
                         const struct presence *presence, uint64_t cluster_id);
 /* Sets record->is_base_rejected. Call it after observing all hosts, and before judging one. */

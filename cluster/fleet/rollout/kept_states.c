@@ -1,3 +1,8 @@
+/* Works in cycles of one request each: it lists the pins of the folder (KEPT_LISTING), creates one
+ * that is missing or releases one that is obsolete (KEPT_CHANGING), and lists them again
+ * (KEPT_UNKNOWN). When nothing is left to do, it is KEPT_SETTLED until the wishes change or
+ * RECHECK_MS has passed. A pin is named after a revision, and that number is called its name
+ * here. */
 #include "cluster/fleet/rollout/kept_states.h"
 
 #include <inttypes.h>
@@ -18,7 +23,8 @@ static void change_pin(struct kept_states *kept, struct history_change change, k
     buf_release(&text);
 }
 
-/* Returns the name of a pin that is no longer wanted, or 0. */
+/* Notes which of the wanted pins exist. Returns the name of a pin that is no longer wanted, or
+ * 0. */
 static kv_rev note_pins(struct kept_states *kept, const struct history_scope *scope)
 {
     const struct history_result *listed = kept->task.request.history;
@@ -40,6 +46,8 @@ static kv_rev note_pins(struct kept_states *kept, const struct history_scope *sc
     return obsolete;
 }
 
+/* Starts the next change after a listing. New pins come before the release of old ones. If none is
+ * needed, the loop leaves kept->pinning at KEPT_COUNT. */
 static void follow_list(struct kept_states *kept, struct history_scope scope,
                         const struct kept_wish wishes[KEPT_COUNT], int64_t now_ms)
 {
@@ -65,7 +73,8 @@ static void follow_list(struct kept_states *kept, struct history_scope scope,
     kept->pause_until_ms = now_ms + RECHECK_MS;
 }
 
-/* Other errors are harmless: the pin is tried again at once, exists, or has no folder to keep. */
+/* Warns once for each name if its pin has failed for a lasting reason. Other errors are harmless:
+ * the pin is tried again at once, exists, or has no folder to keep. */
 static void log_failed_pin(struct kept_states *kept, const struct rollouts_options *options,
                            struct bytes folder)
 {
@@ -85,7 +94,8 @@ static void log_failed_pin(struct kept_states *kept, const struct rollouts_optio
     buf_release(&text);
 }
 
-/* Without space, old pins are released all the same. */
+/* Ends a change or a failed listing. A pin is tried again after a passing error, but not after
+ * NO_SPACE: the retries would keep follow_list from ever releasing the old pins. */
 static void end_attempt(struct kept_states *kept, int64_t now_ms)
 {
     struct task *task = &kept->task;
@@ -97,6 +107,8 @@ static void end_attempt(struct kept_states *kept, int64_t now_ms)
     task_reset(task);
 }
 
+/* Begins again for each wish that has changed, and for all when the recheck is due. A pin stays
+ * known if it only changes its kind, as when the target becomes the confirmed state. */
 static void note_wishes(struct kept_states *kept, const struct kept_wish wishes[KEPT_COUNT],
                         int64_t now_ms)
 {

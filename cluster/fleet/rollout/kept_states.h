@@ -23,11 +23,11 @@ struct kept_states {
     /* private */
     struct {
         kv_rev name;
-        kv_rev pin;
-        bool is_tried;
+        kv_rev pin;    /* the revision that reads it; 0: none is known */
+        bool is_tried; /* its creation was requested, and is not to be repeated */
     } states[KEPT_COUNT];
     enum { KEPT_UNKNOWN, KEPT_LISTING, KEPT_CHANGING, KEPT_SETTLED } phase;
-    enum kept_kind pinning; /* KEPT_COUNT: the change is none */
+    enum kept_kind pinning; /* which pin is being created; KEPT_COUNT: none */
     int64_t pause_until_ms;
     kv_rev logged; /* the highest name whose failure was logged */
 };

@@ -2,6 +2,8 @@
 
 #include "proto/base/check.h"
 
+/* Searches by id, since the order of members can change. Without an outage, both times are
+ * REPORT_NEVER. */
 static struct outage find_outage(const struct outages *outages, uint64_t member_id)
 {
     for (size_t i = 0; i < KV_MEMBERS_MAX; i++)
@@ -18,7 +20,8 @@ void outages_update(struct outages *outages, const struct roster_view *roster)
         struct outage outage = find_outage(outages, member->id);
         bool is_silent = report_source_is_silent(member, roster->now_ms);
         if (is_silent && outage.state != OUTAGE_ONGOING) {
-            /* While the hosts of its last outage are awaited, that one continues. */
+            /* If the member fails again while the hosts of its last outage are still awaited, that
+             * outage continues and keeps its beginning. */
             if (outage.state == OUTAGE_NONE ||
                 member->heard_ms > outage.changed_ms + OUTAGE_PATIENCE_MS)
                 outage.began_ms = member->heard_ms;
@@ -33,6 +36,7 @@ void outages_update(struct outages *outages, const struct roster_view *roster)
     *outages = updated;
 }
 
+/* Returns when member has last fallen silent, come back or started. */
 static int64_t last_event_ms(const struct outages *outages, const struct report_source *member)
 {
     int64_t changed_ms = find_outage(outages, member->id).changed_ms;
@@ -49,7 +53,8 @@ int64_t outages_latest(const struct outages *outages, const struct roster_view *
     return latest_ms;
 }
 
-/* A member closes its streams before it stops, and notices broken ones only after it is back. */
+/* Returns true if the host was last seen during outage. There is a margin on both sides, because a
+ * member closes its streams before it stops, and notices broken ones only after it is back. */
 static bool has_left_during(struct outage outage, const struct presence *presence)
 {
     if (outage.state == OUTAGE_NONE || presence->seen_ms + STANDING_RECONNECT_MS < outage.began_ms)

@@ -14,7 +14,7 @@ struct outage {
     uint64_t member_id;
     enum { OUTAGE_NONE, OUTAGE_ONGOING, OUTAGE_OVER } state;
     int64_t began_ms;
-    int64_t changed_ms; /* began_ms, or when it ended */
+    int64_t changed_ms; /* when it last fell silent, or when it came back */
 };
 
 /* Zeroed memory has none. */

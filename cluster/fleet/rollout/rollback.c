@@ -1,3 +1,7 @@
+/* Compares the folder with its newest revision in up to two stages, page by page. The first begins
+ * at the publish: a difference there supersedes the publish, unless its path is excluded or has a
+ * lease. The second begins at the base, and only collects more such paths. The restore gets the
+ * collected paths as its edits, which it leaves as they are. */
 #include "cluster/fleet/rollout/rollback.h"
 
 #include <inttypes.h>
@@ -8,7 +12,7 @@
 #include "proto/rollout_edits.h"
 
 #define DIFFERENCES_MAX 128 /* of a page */
-#define MATCHES_MAX 4096    /* the leader matches each of them with all patterns, on its loop */
+#define MATCHES_MAX 4096    /* paths times patterns of a page; the leader matches on its loop */
 
 static uint32_t page_limit(const struct exclusions *exclusions)
 {
@@ -16,6 +20,7 @@ static uint32_t page_limit(const struct exclusions *exclusions)
     return limit < DIFFERENCES_MAX ? (uint32_t)limit : DIFFERENCES_MAX;
 }
 
+/* The first query needs a quorum, and fixes the newest revision for all later ones. */
 bool rollback_next_query(const struct rollback *rollback, struct history_query *ret)
 {
     *ret = (struct history_query){.kind = HISTORY_DIFF,
@@ -50,7 +55,8 @@ void rollback_take(struct rollback *rollback, const struct history_result *resul
     rollback->has_last = result->more && result->count && !rollback->is_superseded;
     if (rollback->has_last)
         return;
-    /* Excluded paths may also have changed between overlapping publishes. */
+    /* The base is normally the revision before the publish. After overlapping publishes it is
+     * older, and excluded paths may also have changed in between. */
     bool needs_base =
         is_since_publish && !rollback->is_superseded && rollback->base + 1 < rollback->published;
     rollback->stage = needs_base ? ROLLBACK_SINCE_BASE : ROLLBACK_READY;
@@ -67,11 +73,14 @@ struct history_change rollback_change(struct rollback *rollback)
     struct history_edit *paths = (void *)rollback->paths.data;
     size_t count = rollback->paths.size / sizeof *paths;
     CHECK(rollback->stage == ROLLBACK_READY && rollback->edits.size == 0);
+    /* Both stages may have found the same path. */
     if (count)
         qsort(paths, count, sizeof *paths, path_compare);
     for (size_t i = 0; i < count; i++)
         if (i == 0 || history_edit_compare(&paths[i - 1], &paths[i]) != 0)
             history_edit_append(&paths[i], &rollback->edits);
+    /* The last two fields need LEVEL_ROLLOUTS, which a cluster with a guard has. Ending the guard
+     * in the same entry keeps the command and the leader from both rolling back. */
     return (struct history_change){.action = HISTORY_RESTORE,
                                    .scope = rollback->top.scope,
                                    .revision = rollback->base,

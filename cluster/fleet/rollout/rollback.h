@@ -21,8 +21,8 @@ struct rollback {
     /* filled in by the caller, and borrowed; all else is zeroed */
     struct exclusions_top top;
     const struct exclusions *exclusions;
-    kv_rev published, base;
-    bool is_guarded;
+    kv_rev published, base; /* the publish, and the state to restore */
+    bool is_guarded;        /* the publish has stored a guard (guard.h) */
 
     bool is_superseded; /* a path that is not excluded has changed since the publish */
 

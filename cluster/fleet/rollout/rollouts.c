@@ -1,3 +1,7 @@
+/* Each turn updates a copy of the rollouts' keys. On the leader, it then runs the state machine of
+ * each folder that has a record (folder.h), and the guards (guard.h). A slot holds one folder's
+ * state in memory. It is retired when its record or the leadership ends, and freed once its
+ * requests have ended. */
 #include "cluster/fleet/rollout/rollouts.h"
 
 #include <stdlib.h>
@@ -49,7 +53,9 @@ static const struct kv_item *find_item(const struct kv_range_result *stored, con
     return item;
 }
 
-/* Moves the slot of name from earlier, which is sorted, to the end of the slots. */
+/* Moves the slot of name from earlier to the end of the slots, or creates it there. Both earlier
+ * and the calls are sorted by name, so the slots before name have lost their records, and are
+ * retired. */
 static struct slot *take_slot(struct rollouts *rollouts, struct list *earlier, struct bytes name,
                               int64_t now_ms)
 {
@@ -105,7 +111,8 @@ static void free_retired(struct rollouts *rollouts)
     }
 }
 
-/* What an earlier term has measured, such as a bake time, says nothing about the time between. */
+/* Retires all slots when the leadership changes. What an earlier term has measured, such as a bake
+ * time, says nothing about the time between the terms. */
 static void follow_term(struct rollouts *rollouts, const struct kv_status *status)
 {
     bool leads = status->leader_id == status->member_id && status->has_quorum &&
@@ -155,6 +162,8 @@ int64_t rollouts_turn(struct rollouts *rollouts)
     roster_end_turn(rollouts->roster);
     if (!turn.is_busy)
         roster_clear(rollouts->roster);
+    /* After a write, the copy is outdated, so the next turn is due at once. Without any key,
+     * nothing needs polling: the watch reports the first one. */
     bool is_empty =
         copy && range_follower_is_current(&rollouts->keys) && copy->result.range.count == 0;
     if (turn.has_written) {

@@ -20,6 +20,8 @@ static void submit(struct task *task, struct kv_request request)
     CHECK(task->state == TASK_IDLE);
     task->state = TASK_RUNNING;
     task->request = request;
+    /* privileged allows writes of system keys. is_guest makes this member's own mount treat the
+     * changes as those of another writer. */
     task->request.privileged = task->request.is_guest = true;
     task->request.done = on_done;
     kv_submit(task->kv, &task->request);
@@ -50,6 +52,7 @@ void task_change(struct task *task, struct history_change change)
                      .kind = KV_HISTORY_CHANGE, .change = &task->change, .author = &author});
 }
 
+/* A result would be the same the next time, except that space can become free. */
 bool task_may_retry(const struct task *task)
 {
     CHECK(task->state == TASK_ENDED);
