@@ -1,3 +1,7 @@
+/* An ephemeral host is one that has enrolled with an invitation of "host invite --ephemeral". Every
+ * EPHEMERAL_SWEEP_MS, a sweep reads the records of all hosts and rollouts, and collects the hosts
+ * that have expired. It then removes them one at a time, and checks each again first, because it
+ * may have returned meanwhile. */
 #include "cluster/fleet/ephemeral.h"
 
 #include "cluster/fleet/reports.h"
@@ -9,7 +13,7 @@
 struct candidate {
     struct member_key id;
     kv_rev revision; /* of its record */
-    kv_time seen;    /* as in that */
+    kv_time seen;    /* the last contact, as that record has it */
 };
 
 static int64_t now_ms(const struct ephemeral *ephemeral)
@@ -19,6 +23,8 @@ static int64_t now_ms(const struct ephemeral *ephemeral)
 
 /* ---- absence ---- */
 
+/* Restarts serving_since_ms after a gap between ticks, in which this member could not serve hosts.
+ * Restarts complete_since_ms while the reports of any member are outdated. */
 static void observe_members(struct ephemeral *ephemeral, int64_t now)
 {
     struct report_page members;
@@ -31,6 +37,9 @@ static void observe_members(struct ephemeral *ephemeral, int64_t now)
             ephemeral->complete_since_ms = now;
 }
 
+/* Returns true if host is known to have been absent since limit_ms. All members must have run since
+ * then. Their reports must also have been complete, or the host could be connected to a silent
+ * member; that does not matter if it has reported a clean stop. */
 static bool has_expired(const struct ephemeral *ephemeral, const struct candidate *host)
 {
     int64_t now = now_ms(ephemeral), limit_ms = now - EPHEMERAL_ABSENCE_MS;
@@ -48,7 +57,8 @@ static bool has_expired(const struct ephemeral *ephemeral, const struct candidat
     }
     if (presence.entry)
         return presence.seen_ms <= limit_ms && (is_complete || presence.entry->report.has_stopped);
-    /* Its stream may have broken during a recent enrolment. */
+    /* No member has a report of the host. Its stream may have broken during a recent enrolment, so
+     * its record must be old enough too. */
     kv_time age = clock_wall_ns(ephemeral->options->clock) - host->seen;
     return is_complete && age >= EPHEMERAL_ABSENCE_MS * NS_PER_MS;
 }
@@ -69,7 +79,7 @@ static bool is_held_by_rollout(const struct rollout_overview *rollouts, const st
 
 static void remove_next(struct ephemeral *ephemeral);
 
-/* The next sweep repeats what has failed. */
+/* A failure ends the sweep. The next one finds the remaining hosts again. */
 static void on_removed(struct enrolment *removal, enum err_code code)
 {
     struct ephemeral *ephemeral = container_of(removal, struct ephemeral, removal);
@@ -102,7 +112,9 @@ static void remove_next(struct ephemeral *ephemeral)
     ephemeral->options->wake(ephemeral->options->context);
 }
 
-/* A record that is newer than the last sweep may be ahead of its host's report. */
+/* Fills ephemeral->absent. stored has the records of the hosts, and at its end those of the
+ * rollouts. A record that is newer than the previous sweep is skipped, because the report of its
+ * host may not have arrived yet. */
 static void find_absent(struct ephemeral *ephemeral, const struct kv_range_result *stored)
 {
     struct rollout_overview rollouts = {0};

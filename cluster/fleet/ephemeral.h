@@ -27,11 +27,11 @@ struct ephemeral {
     /* private */
     enum { EPHEMERAL_IDLE, EPHEMERAL_READING, EPHEMERAL_REMOVING } state;
     bool has_hosts;  /* at the last sweep */
-    bool is_current; /* no record of a host has changed since that began */
+    bool is_current; /* no record of a host has changed since the last sweep began */
     bool is_stopping;
-    int64_t ticked_ms, sweep_ms;
-    int64_t serving_since_ms;  /* this member has run with a quorum since then, without a gap */
-    int64_t complete_since_ms; /* no member has been silent since then */
+    int64_t ticked_ms, sweep_ms; /* of the last tick, and of the next sweep */
+    int64_t serving_since_ms;    /* this member has run with a quorum since then, without a gap */
+    int64_t complete_since_ms;   /* no member has been silent since then */
     struct kv_request read;
     kv_rev swept;      /* the revision of the last sweep */
     struct buf absent; /* the hosts that are still to be removed */

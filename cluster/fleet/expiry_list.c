@@ -12,6 +12,7 @@ static const char *const kind_names[] = {[EXPIRY_CERTIFICATE] = "certificate",
                                          [EXPIRY_INVITATION] = "invitation",
                                          [EXPIRY_CREDENTIAL] = "credential"};
 
+/* Inserts item in order. A full list drops the item that is due last, which may be the new one. */
 void expiry_list_add(struct expiry_list *list, const struct expiry_item *item)
 {
     size_t at = list->count;
@@ -30,7 +31,7 @@ static void add_file(struct expiry_list *list, struct validity validity, const c
 {
     struct expiry_item item = {.kind = EXPIRY_CERTIFICATE, .path = path, .validity = validity};
     (void)snprintf(item.name, sizeof item.name, "%s", option);
-    if (validity.end_s)
+    if (validity.end_s) /* 0: the file was not given */
         expiry_list_add(list, &item);
 }
 

@@ -1,5 +1,6 @@
 /* The certificates, credentials and invitations that a daemon depends on, for its status and its
- * metrics. cluster/platform/validity.h decides which of them are due.
+ * metrics. An item is due when its end is near enough for a warning; cluster/platform/validity.h
+ * decides when that is.
  *
  * Pure.
  */

@@ -1,6 +1,9 @@
 /* Sends the feed (proto/feed.h) of a member's kv to its subscribers. It knows neither connections
  * nor permissions: the caller decides which prefix a subscriber gets.
  *
+ * A read barrier confirms that this member has all committed changes. A PROGRESS is the message
+ * that tells a subscriber up to which revision it is complete. feeds.c explains cohorts and rounds.
+ *
  * Invariants
  *   - A subscriber gets nothing before a read barrier has shown that this member is current and
  *     that the subscriber's position is part of its history.
@@ -28,7 +31,7 @@ struct feed_cohort;
 
 /* Embedded in its owner. */
 struct feed_subscriber {
-    uint64_t host;  /* rollout_host_number */
+    uint64_t host;  /* rollout_host_number, by which a rollout admits it */
     unsigned skips; /* how many periodic PROGRESS messages without news it can miss in a row */
     /* Returns false while the connection has enough to send; call feeds_resume afterwards. */
     bool (*is_ready)(struct feed_subscriber *subscriber);
@@ -42,10 +45,10 @@ struct feed_subscriber {
 
     /* private */
     struct feed_cohort *cohort;
-    struct list link, expecting;
+    struct list link, expecting; /* in its cohort: among all, and those due a PROGRESS */
     struct feed_position position;
     uint64_t barrier, barrier_round; /* the last request, and the first round that covers it */
-    uint64_t progress_round;         /* the last one that it was told */
+    uint64_t progress_round;         /* the round of its last PROGRESS */
     uint64_t progress_hash, repeats; /* of the periodic message, and how often it was the same */
 };
 
@@ -58,6 +61,8 @@ void feeds_stop(struct feeds *feeds);
 bool feeds_is_idle(const struct feeds *feeds);
 void feeds_free(struct feeds *feeds); /* when idle; accepts NULL */
 
+/* Sets the times of "concordfs host adopt", which decide whether a subscriber with another history
+ * must accept this cluster's state (proto/feed.h). */
 void feeds_set_adoptions(struct feeds *feeds, struct feed_adoptions adoptions);
 
 /* prefix must be valid, and is copied. position may be anything that a host has sent. */
@@ -65,8 +70,10 @@ void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, st
                      const struct feed_position *position);
 /* Ends it at once, without a call of ended. Harmless after it has ended. */
 void feeds_unsubscribe(struct feeds *feeds, struct feed_subscriber *subscriber);
+/* Reports that is_ready would return true again. */
 void feeds_resume(struct feeds *feeds, struct feed_subscriber *subscriber);
-/* Requests a PROGRESS with this barrier. It replaces an earlier request. */
+/* Requests a PROGRESS that follows all changes committed so far. barrier is the host's number for
+ * the request, which that message repeats. It replaces an earlier request. */
 void feeds_request_barrier(struct feeds *feeds, struct feed_subscriber *subscriber,
                            uint64_t barrier);
 

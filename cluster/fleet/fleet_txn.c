@@ -43,6 +43,7 @@ void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision)
     fleet_txn_guard_several(txn, 1, mod_revision);
 }
 
+/* Moves the last count operations into a nested txn with a comparison of its own. */
 void fleet_txn_guard_several(struct fleet_txn *txn, size_t count, kv_rev mod_revision)
 {
     CHECK(count > 0 && count <= txn->txn.success_count);

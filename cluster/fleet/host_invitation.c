@@ -24,6 +24,8 @@ static bool is_graphic(uint8_t byte)
     return byte > ' ' && byte <= '~';
 }
 
+/* Copies word as a string. Returns false if it is empty or too long, or cannot be part of a
+ * line. */
 static bool copy_word(struct bytes word, char *to, size_t size)
 {
     if (word.size == 0 || word.size >= size)
@@ -116,7 +118,8 @@ void host_invitation_format(const struct host_invitation *invitation, struct buf
     buf_append(ret, bytes_of_text(checksum));
 }
 
-/* Takes the next word that begins with START. It is empty if there is none. */
+/* Takes the next word that begins with START. A quote ends it like a space, so a quoted invitation
+ * is found too. The word is empty if there is none. */
 static struct bytes next_candidate(struct bytes *text)
 {
     const uint8_t *start = text->size ? memmem(text->data, text->size, START, strlen(START)) : NULL;
@@ -135,6 +138,7 @@ bool host_invitation_is_meant(struct bytes text)
     return next_candidate(&text).size > 0;
 }
 
+/* line begins with START, so it is longer than a checksum. Returns false if it is damaged. */
 static bool parse_line(struct bytes line, bool is_for_publisher, struct host_invitation *ret)
 {
     char secret[2 * HOST_INVITATION_SECRET_SIZE + 1], checksum[CHECKSUM_SIZE + 1];
@@ -173,6 +177,7 @@ static enum err_code parse(struct bytes text, bool is_for_publisher, struct host
         return err_set(err, ERR_INVALID,
                        "this is a publishing credential, which cannot mount: \"concordfs host "
                        "invite\" without --publish prints an invitation");
+    /* A line that is cut off within its version is damaged, and not of another version. */
     if (line.size >= start.size && !bytes_starts_with(line, start))
         return err_set(err, ERR_INVALID,
                        "this invitation is for another version of concordfs: install the version "

@@ -6,7 +6,8 @@
 #include "proto/base/mem.h"
 #include "proto/publisher.h"
 
-/* A day and an hour, because start and end come from different clocks. */
+/* The longest validity of an invitation for a single occasion: a day, and an hour more because its
+ * start and end come from different clocks. */
 #define OCCASION_MAX_S (INT64_C(25) * 3600)
 #define NEVER_S INT64_MAX
 
@@ -28,6 +29,7 @@ static const struct kv_item *find_record(const struct kv_range_result *records, 
     return bsearch(&key, records->items, records->count, sizeof *records->items, compare_key);
 }
 
+/* Returns true if record is an invitation that can still enrol a host. */
 static bool read_invitation(const struct kv_range_result *records, const struct kv_item *record,
                             struct candidate *ret)
 {
@@ -45,11 +47,14 @@ static bool read_invitation(const struct kv_range_result *records, const struct 
                               .is_ephemeral = invitation.is_ephemeral,
                               .is_unused = invitation.used == 0};
     memcpy(ret->item.name, invitation.group, sizeof ret->item.name);
+    /* Each refund writes that key once, so its version counts them. The uses of an ephemeral
+     * invitation return when its hosts are removed, so it is never used up. */
     int64_t spent = invitation.used - (refunds ? refunds->version : 0);
     return invitation.is_ephemeral || spent < invitation.uses;
 }
 
-/* One without receipts may be in use too: a wait, or a publish without a change, leaves none. */
+/* Returns true if record is a credential. It never counts as unused, even without the receipt that
+ * each change leaves: a wait, or a publish without a change, leaves none. */
 static bool read_credential(const struct kv_range_result *records, const struct kv_item *record,
                             struct candidate *ret)
 {
@@ -87,6 +92,7 @@ static int compare_candidates(const void *left_pointer, const void *right_pointe
     return order ? order : (left_s < right_s) - (left_s > right_s);
 }
 
+/* Returns true if the end of candidate would stop something, provided that it was not replaced. */
 static bool needs_replacement(const struct candidate *candidate, int64_t now_s)
 {
     struct validity validity = candidate->item.validity;
@@ -110,7 +116,9 @@ void invitation_use_collect(const struct kv_range_result *records, struct expiry
             read_credential(records, &records->items[i], &all[count]))
             count++;
     qsort(all, count, sizeof *all, compare_candidates);
-    const struct candidate *successor = NULL; /* of those that end later, the last one used */
+    /* Within a purpose, candidates come with the latest end first. successor is the most recently
+     * used of those so far, and replaces each later one whose last use is older. */
+    const struct candidate *successor = NULL;
     for (size_t i = 0; i < count; i++) {
         bool is_replaced = successor && compare_purposes(successor, &all[i]) == 0 &&
                            successor->last->mod_revision > all[i].last->mod_revision;

@@ -20,6 +20,9 @@ static void on_written(struct kv_request *request, enum err_code code)
     container_of(request, struct mount_record, request)->is_stored = code == ERR_OK;
 }
 
+/* Adds the writes that correct the records that were read. It deletes this member's record if it
+ * has no such mount, and those of removed members, as many as leave space in the txn for its own.
+ * It stores its own if that is missing or has another prefix. */
 static void add_changes(struct mount_record *record, const struct kv_status *status)
 {
     const struct kv_range_result *stored = &record->request.result.range;
@@ -70,6 +73,7 @@ static void on_read(struct kv_request *request, enum err_code code)
 bool mount_record_store(struct mount_record *record)
 {
     struct kv_status status;
+    /* A request has an owner while it is running. */
     if (record->is_stored || record->request.owner)
         return record->is_stored;
     kv_status_get(record->kv, &status);

@@ -1,6 +1,6 @@
-/* Stores whether this member's own mount has --on-change (records.h), so that a wait misses the
- * member while it is down. Every member runs this once after its start, and also deletes the
- * records of removed members. It writes only what differs.
+/* Stores whether this member's own mount has --on-change (records.h), so that a wait still expects
+ * that mount while the member is down. Every member runs this once after its start, and also
+ * deletes the records of removed members. It writes only what differs.
  *
  * Loop thread only.
  */

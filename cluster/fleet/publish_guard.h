@@ -1,4 +1,9 @@
-/* Decides what a publisher may request, and removes from responses what it may not see.
+/* Decides what a publisher may request, and removes from responses what it may not see. A
+ * publisher is a command with --join, whose credential is valid for one prefix. This is access
+ * control, and unrelated to the guard of "publish --rollback" (rollout/guard.h).
+ *
+ * For each request, call publish_guard_admit. If the access needs the subject, submit that and call
+ * publish_guard_take_subject. Then submit main, and filter its result. These requests are allowed:
  *
  *     range      a file in its prefix, or any attributes there; the chunks and locks of a file, if
  *                the request names it as the subject; whether any lock exists; the hosts, members'
@@ -8,7 +13,7 @@
  *     member     the reports of those hosts and mounts
  *     txn, lease, change    as apply decides (mvcc/store/publishers.h)
  *
- * What a host says may quote any file that it mounts. So its name and texts are hidden if it mounts
+ * A host's report may quote any file that it mounts. So its name and texts are hidden if it mounts
  * more than the prefix, and so are the texts of a rollout that has counted such a host, or whose
  * folder lies above the prefix. Of such a folder, the guard and the admitted hosts are left out.
  *
@@ -24,14 +29,14 @@
 
 enum publish_guard_access {
     GUARD_FILE,
-    GUARD_PIECE, /* these two need the subject */
-    GUARD_LOCKS,
+    GUARD_PIECE, /* a chunk of the subject */
+    GUARD_LOCKS, /* whether the subject has a lock */
     GUARD_ANY_LOCK,
-    GUARD_RECORDS,
+    GUARD_RECORDS, /* of hosts, members' mounts and rollouts */
     GUARD_HISTORY,
     GUARD_STATUS,  /* it has no kv request */
     GUARD_REPORTS, /* its kv request reads the records of all hosts */
-    GUARD_STAGING,
+    GUARD_STAGING, /* a txn or lease, for an upload before the change */
     GUARD_CHANGE,
 };
 
@@ -41,15 +46,15 @@ struct publish_guard {
     struct arena *arena;
 
     enum publish_guard_access access;
-    struct kv_request subject; /* is read first */
+    struct kv_request subject; /* GUARD_PIECE, GUARD_LOCKS: looks up the file that is named */
     struct kv_request main;
     struct history_query query;
 };
 
-/* Fills in the rest of guard, which borrows from request. DENIED. */
+/* Fills in the rest of guard, which borrows from request. Errors: DENIED. */
 enum err_code publish_guard_admit(struct publish_guard *guard,
                                   const struct publish_request *request, struct err *err) MUST_USE;
-/* Completes guard->main after the subject was read. origin: kv_status.origin_id. DENIED. */
+/* Completes guard->main after the subject was read. origin: kv_status.origin_id. Errors: DENIED. */
 enum err_code publish_guard_take_subject(struct publish_guard *guard, uint64_t origin,
                                          struct err *err) MUST_USE;
 /* Copies what the publisher may see of the result of guard->main. Not for status and reports. */

@@ -1,3 +1,7 @@
+/* follower->changes counts everything that may have made the copy outdated: events, and also the
+ * start and end of the watch, because changes without a watch go unnoticed. A copy is current if
+ * that count is still the same as when its read began. Reads begin only while the watch runs, so no
+ * change falls between the two. A watch or read has an owner while it is running. */
 #include "cluster/fleet/range_follower.h"
 
 #include "proto/base/check.h"
@@ -33,6 +37,8 @@ static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_
     (void)compact_revision;
     follower->is_watching = false;
     follower->changes++;
+    /* After a compaction, a new watch can start at once. Other errors are failures, and get no
+     * wake. */
     if (follower->is_stopping || code == ERR_COMPACTED)
         follower->wake(follower->context);
 }
@@ -82,6 +88,7 @@ static void start_watch(struct range_follower *follower)
 
 static void start_read(struct range_follower *follower)
 {
+    /* Uses the read that does not hold the copy. */
     bool is_second = follower->shown == &follower->reads[0];
     CHECK(!follower->arrived);
     follower->read_changes = follower->changes;

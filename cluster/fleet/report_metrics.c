@@ -16,6 +16,8 @@ struct groups {
     } items[REPORT_METRICS_GROUPS_MAX + 1];
 };
 
+/* Returns the counters of a group, which it adds if necessary. Characters that a label would have
+ * to escape become '_'. The last item takes all groups beyond the limit. */
 static struct group *group_for(struct groups *groups, const char *raw_name)
 {
     char name[REPORT_NAME_SIZE] = {0};
@@ -30,6 +32,9 @@ static struct group *group_for(struct groups *groups, const char *raw_name)
     return group;
 }
 
+/* Counts a connected host. It is late if it reports a problem, has a copy of another cluster, or
+ * lacks the revision due although no rollout holds it back. A member's own mount, whose id is
+ * empty, is never late. */
 static void count_entry(struct group *group, const struct report_entry *entry, uint64_t cluster_id,
                         kv_rev due, const struct rollout_overview *rollouts)
 {
@@ -69,6 +74,8 @@ void report_metrics_write(struct report_metrics *metrics, const struct report_ta
                           const struct rollout_overview *rollouts, const struct kv_status *status,
                           int64_t now_ms, struct buf *ret)
 {
+    /* The previous sample becomes due, so hosts have had at least REPORT_METRICS_LATE_MS to get
+     * it. */
     if (now_ms - metrics->sampled_ms >= REPORT_METRICS_LATE_MS || !metrics->sampled)
         *metrics = (struct report_metrics){metrics->sampled, status->revision, now_ms};
     struct groups groups = {.count = 1, .items[0].name = REPORT_MOUNT_GROUP};

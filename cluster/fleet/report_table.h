@@ -36,7 +36,7 @@ struct report_entry {
     int64_t seen_ms;      /* its last report, or the end of the stream */
     int64_t probed_ms;    /* when report.hook.passes last changed, if that is not 0 */
     struct host_report report;
-    struct reporter *reporter; /* for reports.c; not in pages */
+    struct reporter *reporter; /* its open stream, for reports.c; not in pages */
 
     /* private */
     uint64_t sequence;
@@ -68,7 +68,7 @@ struct report_entry *report_table_change(struct report_table *table, uint64_t me
 /* Returns the host's entry after previous (NULL: its first), in no order; NULL at the end. */
 const struct report_entry *report_table_find(const struct report_table *table, struct bytes id,
                                              const struct report_entry *previous);
-/* Readers are not told. */
+/* Pages carry no removals, so a table that has copied the entry keeps it. */
 void report_table_remove(struct report_table *table, struct report_entry *entry);
 
 /* What the sender of a page knows about a member's reports. */
@@ -76,15 +76,16 @@ struct report_source {
     uint64_t id;
     char name[REPORT_NAME_SIZE];
     bool is_outdated;    /* it runs a release that has no hosts */
-    int64_t complete_ms; /* the table has all that it knew then; or REPORT_NEVER */
+    int64_t complete_ms; /* the table has all its reports up to then; or REPORT_NEVER */
     int64_t started_ms;  /* of its process; or REPORT_NEVER */
     int64_t heard_ms;    /* the last frame of any kind; or REPORT_NEVER */
 };
 
+/* The header of a request for changes, or of the page that responds to it. */
 struct report_page {
     bool is_request;             /* for the changes after cursor */
     struct report_cursor cursor; /* otherwise: after this page */
-    uint64_t token;              /* of the request */
+    uint64_t token;              /* chosen by the requester, and repeated in the response */
     bool has_more;
     size_t source_count;
     struct report_source sources[KV_MEMBERS_MAX];
@@ -98,8 +99,8 @@ void report_table_read(const struct report_table *table, uint64_t member_id, siz
 void report_page_encode(const struct report_page *page, int64_t now_ms, struct buf *ret);
 /* Returns false if the page or one of its entries is malformed. */
 bool report_page_decode(struct bytes from, int64_t now_ms, struct report_page *ret) MUST_USE;
-/* Appends page with only the entries for which reduce returns true. That may change them; id and
- * prefix are passed separately. */
+/* Appends a copy of page that has only the entries for which reduce returns true. reduce may change
+ * an entry. It gets the id and prefix as arguments, and not in the entry. */
 void report_page_filter(struct bytes page,
                         bool (*reduce)(void *context, struct bytes id, struct bytes prefix,
                                        struct report_entry *entry),

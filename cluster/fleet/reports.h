@@ -52,12 +52,13 @@ void reports_forget(struct reports *reports, struct bytes id);
 void reports_update_mount(struct reports *reports, struct bytes prefix,
                           const struct host_report *report);
 
-/* Lets the metrics include the rollouts in keys, which is borrowed. survey requests a later call of
- * reports_count_disconnected. */
+/* Lets the metrics include the rollouts in keys, which is borrowed. To count the disconnected
+ * hosts, the module calls survey, whose owner must then call reports_count_disconnected later. */
 void reports_set_rollouts(struct reports *reports, const struct range_follower *keys,
                           void (*survey)(void *context), void *context);
 /* This member listens for hosts, so its metrics count the disconnected ones. */
 void reports_expect_hosts(struct reports *reports);
+/* Updates the metric of disconnected hosts from view, which has the hosts of the whole cluster. */
 void reports_count_disconnected(struct reports *reports, const struct roster_view *view);
 
 /* Returns all reports that this member has, sets the sources of ret_members, and requests newer

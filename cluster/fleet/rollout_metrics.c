@@ -3,7 +3,7 @@
 #include "cluster/rpc/metrics_text.h"
 #include "proto/base/limits.h"
 
-#define VALUES_MAX (ROLLOUT_PHASE_ENDED + 1)
+#define VALUES_MAX (ROLLOUT_PHASE_ENDED + 1) /* get_states has the most samples: one a phase */
 
 struct sample {
     const char *kind; /* the value of the metric's second label */
@@ -68,6 +68,7 @@ static size_t get_totals(const struct rollout_view *view, struct sample *ret)
     return 2;
 }
 
+/* Visits the results from the oldest to the newest. Undone, failed and withdrawn ones all count. */
 static size_t get_last_failure(const struct rollout_view *view, struct sample *ret)
 {
     kv_time seconds = 0;
@@ -126,7 +127,7 @@ static void write_folder(const struct metric *metric, const struct rollout_view 
         append_folder(view->folder, &labels);
         if (metric->label)
             buf_append_format(&labels, "\",%s=\"%s", metric->label, samples[i].kind);
-        buf_append(&labels, bytes_of("\"", sizeof "\""));
+        buf_append(&labels, bytes_of("\"", sizeof "\"")); /* with its NUL */
         metrics_text_sample(ret, metric->name, (const char *)labels.data, samples[i].value);
     }
     buf_release(&labels);

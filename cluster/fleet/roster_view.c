@@ -17,8 +17,10 @@ bool roster_view_is_complete(const struct roster_view *view, int64_t since_ms,
     return true;
 }
 
-/* A mount that has stopped has taken its files away, and a host whose commands have not succeeded
- * needs attention. Neither matters for an ephemeral host, which will not come back. */
+/* Classifies a clean stop. After a goodbye, no wait expects the host. That is right for a healthy
+ * sync client, whose files stay; only sync clients set output_changed. A mount that has stopped has
+ * taken its files away, and a host whose commands have not succeeded needs attention. Neither
+ * matters for an ephemeral host, which will not come back. */
 static enum fleet_stop reported_stop(const struct host_report *report,
                                      const struct fleet_host *record)
 {
@@ -38,7 +40,8 @@ struct roster_host roster_view_host(const struct roster_view *view,
     struct presence presence = presence_of_host(reports, view->members, id, view->now_ms);
     const struct host_report *report = presence.entry ? &presence.entry->report : NULL;
     presence.is_one_shot = report ? report->is_one_shot : record->is_one_shot;
-    /* Members up to 0.5 do not clear a stored stop, so the host first gets time to reconnect. */
+    /* Without a report, the stop in the record counts. It may be outdated, because members up to
+     * 0.5 do not clear it, so the host first gets time to reconnect. */
     if (report)
         presence.stop = reported_stop(report, record);
     else if (record->stop && roster_view_is_offline(view, &presence))
@@ -81,6 +84,8 @@ bool roster_view_current_mount(const struct roster_view *view, const struct repo
                                struct roster_host *ret)
 {
     bool is_reported = roster_view_reported_mount(view, reports, member, ret);
+    /* A member that responds knows whether it has a mount. For a silent one, the stored record
+     * decides, and its last report is used only if that is about the same prefix. */
     if (!report_source_is_silent(member, view->now_ms))
         return is_reported && ret->presence.is_connected;
     if (record && !(is_reported && bytes_equal(ret->prefix, record->prefix)))

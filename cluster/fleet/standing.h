@@ -12,7 +12,7 @@
 /* After a member has started or fallen silent, hosts may be looking for a member for so long. */
 #define STANDING_RECONNECT_MS 10000
 
-/* In the order of lists. */
+/* How far a host is with a change, in the order in which hosts are listed. */
 enum standing {
     STANDING_FAILED,
     STANDING_SUPERSEDED, /* only in the wait of a publish (rollout/verdict.h) */
@@ -28,14 +28,15 @@ struct presence {
     const struct report_entry *entry;   /* NULL: no running member has seen it */
     const struct report_source *member; /* of entry; NULL: it was removed */
     bool is_connected;
-    bool is_cloned;  /* it reports to two members at once */
+    bool is_cloned;  /* two mounts have its key, and report to different members */
     int64_t seen_ms; /* or REPORT_NEVER */
     /* roster_view_host sets these, since they depend on the host's record. */
-    enum fleet_stop stop;
-    bool is_one_shot;
-    bool has_left; /* no wait expects it: it is one-shot, or has said goodbye */
+    enum fleet_stop stop; /* whether it has stopped cleanly */
+    bool is_one_shot;     /* it runs "sync --once" */
+    bool has_left;        /* no wait expects it: it is one-shot, or stop is FLEET_STOP_GOODBYE */
 };
 
+/* The last change of a host's prefix that the host must have. */
 struct wanted_change {
     uint64_t cluster_id;
     kv_rev revision;
@@ -66,8 +67,8 @@ enum stream_count presence_count_streams(const struct report_table *table,
 /* Returns why the host cannot count as applied, or "". */
 const char *presence_problem(const struct presence *presence);
 
-/* An absent host keeps the result that it has reported. FAILED: --check has rejected a state that
- * has the change, or --on-change or --probe has failed on one. */
+/* Returns the standing of a host. An absent host keeps the result that it has reported. FAILED:
+ * --check has rejected a state that has the change, or --on-change or --probe has failed on one. */
 enum standing standing_of(const struct presence *presence, const struct wanted_change *change);
 /* Returns the failure for which standing_of is FAILED, for hook_failure_format; otherwise NULL. */
 const struct hook_status *standing_failure(const struct presence *presence,
