@@ -1,10 +1,13 @@
 #include "tests/sim/door/sim_home.h"
 
+/* The wrapped home and its store use copies of their tables of operations, in which some entries
+ * are replaced. These copies are part of sim_home, so their address leads back to it. */
 static struct sim_home *sim_of(const struct home *home)
 {
     return container_of(home->ops, struct sim_home, ops);
 }
 
+/* Returns true if a fault of this kind is due, and counts it as injected. */
 static bool fails(struct sim_home *sim, enum sim_home_fault fault)
 {
     if (!sim->due[fault])

@@ -3,6 +3,9 @@
  *     stream --+
  *     stream --+--> queue --(rate)--> latency and delay --> the other end
  *
+ * A piece is what a stream delivers at once: some bytes, or a signal such as FIN. A bottleneck is a
+ * queue with a rate, either of one link or of a host's uplink, which all its links share.
+ *
  * A piece that needs a bottleneck waits in its stream until the queue has space. The streams of a
  * bottleneck take turns, as TCP's do. A piece gets its time of arrival when it enters the queue, so
  * a change of the rate applies to all that still waits.
@@ -10,9 +13,10 @@
 #include "proto/base/check.h"
 #include "tests/sim/door/sim_net_internal.h"
 
-#define PACKET_BYTES 1448
-#define PACKET_HEADER_BYTES 66
-#define PIECES_PER_S 250 /* at most, of a large write: packets on a fast link arrive in groups */
+#define PACKET_BYTES 1448      /* the payload of TCP on Ethernet */
+#define PACKET_HEADER_BYTES 66 /* of Ethernet, IPv4, and TCP with timestamps */
+/* A large write is cut into at most so many pieces a second, each of one or more packets. */
+#define PIECES_PER_S 250
 
 static int64_t later(int64_t one, int64_t other)
 {
@@ -85,6 +89,7 @@ size_t sim_net_piece_size_max(const struct net_stream *stream)
     return rate ? (rate / PIECES_PER_S / PACKET_BYTES + 1) * PACKET_BYTES : SIZE_MAX;
 }
 
+/* Sets the arrival of a piece that leaves at left_ns. It never overtakes an earlier piece. */
 static void send_at(struct net_stream *stream, struct piece *piece, int64_t left_ns)
 {
     struct sim_net *sim = stream->host->sim;
@@ -97,6 +102,8 @@ void sim_net_schedule(struct net_stream *stream, struct piece *piece)
     struct sim_net *sim = stream->host->sim;
     if (stream->far)
         link_of(stream)->bytes += piece->bytes.size;
+    /* On a link without a rate or latency, the piece leaves at once, unless earlier ones still
+     * wait. */
     if (!stream->far || !(stream->waiting || bottleneck_of(stream)->rate.bytes_per_s ||
                           link_of(stream)->latency_ns)) {
         send_at(stream, piece, later(sim->now_ns, stream->host->stalled_until_ns));
@@ -113,6 +120,7 @@ int64_t sim_net_next_entry_ns(const struct net_stream *stream)
     if (!stream->waiting || link_of(stream)->cut)
         return INT64_MAX;
     const struct sim_bottleneck *bottleneck = bottleneck_of(stream);
+    /* The queue has space as soon as its content needs no more than queue_ns to leave. */
     int64_t space_ns =
         bottleneck->rate.bytes_per_s ? bottleneck->empty_ns - bottleneck->rate.queue_ns : 0;
     return later(stream->waiting->written_ns, space_ns);
@@ -136,6 +144,7 @@ static int64_t pass(struct sim_net *sim, struct sim_bottleneck *bottleneck, size
 {
     if (!bottleneck->rate.bytes_per_s)
         return sim->now_ns;
+    /* Each packet adds its headers. A piece without bytes is one packet too. */
     int64_t bytes = (int64_t)(size + (size / (PACKET_BYTES + 1) + 1) * PACKET_HEADER_BYTES);
     sim->counters.queued += bottleneck->empty_ns > sim->now_ns;
     bottleneck->empty_ns =

@@ -59,6 +59,7 @@ int64_t slow_end(struct world *world)
 
 /* ---- in ordinary runs ---- */
 
+/* Returns the number of a host. The leader is preferred in half of the cases. */
 static uint64_t draw_one_host(struct world *world)
 {
     const struct sim_host *leader = world_leader(world);
@@ -66,6 +67,7 @@ static uint64_t draw_one_host(struct world *world)
                                             : 1 + faults_below(world, world->host_count);
 }
 
+/* Returns a set of hosts: all, one, or a random selection. */
 static uint64_t draw_hosts(struct world *world)
 {
     switch (faults_below(world, 3)) {
@@ -82,6 +84,7 @@ static uint64_t draw_hosts(struct world *world)
 void slow_draw_links(struct world *world)
 {
     struct slow_links links = {.hosts = draw_hosts(world)};
+    /* 0: only a long round trip; 1: that and a low rate; 2 and 3: only a low rate. */
     uint64_t kind = faults_below(world, 4);
     if (kind != 0) {
         links.rate.bytes_per_s = (int64_t)8000 << faults_below(world, 9);

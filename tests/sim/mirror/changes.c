@@ -7,9 +7,12 @@
 #include "proto/revision_set.h"
 #include "tests/sim/mirror/source.h"
 
-#define PIECE_LEASE 1
-#define SECRET_KEY "/p2/" OUTER_WORD ".key" /* has the only runs of OUTER_BYTE, and never moves */
+#define PIECE_LEASE 1 /* source_init grants it */
+/* Its value is a run of OUTER_BYTE, so no change may move it into a prefix below "/p". */
+#define SECRET_KEY "/p2/" OUTER_WORD ".key"
 
+/* The first four are the mirrored folder "/p" and folders in it. The last two are outside, although
+ * their names begin with "/p". */
 static const char *const folders[] = {
     "/p", "/p/d", "/p/d/e", "/p/f", "/p2/" OUTER_WORD, "/p." OUTER_WORD};
 
@@ -70,6 +73,7 @@ static void move(struct change *change, struct kv_rename rename)
     apply_ops(change, &(struct kv_op){.kind = KV_OP_RENAME, .rename = rename}, 1);
 }
 
+/* Uploads a chunk that no file uses yet, and returns its id. */
 static uint64_t put_piece(struct change *change, struct bytes value)
 {
     uint64_t id = change->source->next_piece++;
@@ -88,8 +92,9 @@ static struct kv_item read_item(struct change *change, struct bytes key)
     return found.count ? found.items[0] : (struct kv_item){0};
 }
 
-/* Keeps, cuts or drops the extents that the file has, and adds one. Its piece ends with a secret
- * that no list uses. */
+/* Keeps, cuts or drops the extents that the file has, and adds one. The new chunk ends with a run
+ * of OUTER_BYTE that is outside of the extent, so a feed that sends whole chunks fails the check.
+ * An extent with the id 0 has no chunk, and reads as zeros. */
 static void put_large(struct change *change, struct bytes key)
 {
     struct kv_item old = read_item(change, key);
@@ -132,6 +137,7 @@ static void put_edit(struct change *change, struct bytes key)
     uint64_t last_id = 0;
     piece_edit_append_piece(&pieces, extent.id,
                             filled(change, 'A' + (int)below(change, 26), extent.size));
+    /* The patch keeps all old bytes, and then has the new extent count times. */
     for (size_t i = 0, count = below(change, 4) ? 1 : 700; i < count; i++) {
         buf_append_varint(&patch, i ? 0 : old.size);
         piece_list_append(&patch, &last_id, &extent);
@@ -150,6 +156,7 @@ static void put_edit(struct change *change, struct bytes key)
     buf_release(&value);
 }
 
+/* Gives a folder, or a file that exists, a random mode and sometimes an extended attribute. */
 static void put_record(struct change *change, bool is_folder)
 {
     struct bytes key = is_folder ? any_folder(change) : any_file(change);
@@ -170,7 +177,7 @@ static void put_record(struct change *change, bool is_folder)
     buf_release(&record);
 }
 
-/* One revision of several messages. */
+/* Makes one revision that is too large for one message of the feed. */
 static void put_many(struct change *change)
 {
     struct kv_op ops[8];
@@ -191,7 +198,8 @@ static void delete_range(struct change *change, struct bytes key, struct bytes e
               1);
 }
 
-/* One revision that is more than a mirror keeps in memory. */
+/* Makes one revision that is larger than what a mirror keeps in memory: it writes 6 MiB outside of
+ * all prefixes, and moves them in with one rename. Five of the six files are then deleted. */
 static void move_huge(struct change *change)
 {
     for (int i = 0; i < 6; i++) {
@@ -203,6 +211,7 @@ static void move_huge(struct change *change)
     delete_range(change, BYTES_LITERAL("/p/huge/a"), BYTES_LITERAL("/p/huge/f"));
 }
 
+/* Returns the revision of one of the last 40 entries. */
 static kv_rev any_revision(struct change *change)
 {
     const struct source *source = change->source;
@@ -221,7 +230,8 @@ static void change_history(struct change *change, enum history_action action)
     source_append(change->source, (struct entry_request){.kind = ENTRY_HISTORY, .change = request});
 }
 
-/* Below LEVEL_UNDO, and at an overlap, the entry changes nothing. */
+/* Undoes two recent revisions. The entry changes nothing below LEVEL_UNDO, or if a later change
+ * overlaps with them. */
 static void undo(struct change *change)
 {
     kv_rev last = store_revision(change->source->newest.store) - (kv_rev)below(change, 3);
@@ -238,6 +248,7 @@ static void undo(struct change *change)
     buf_release(&set);
 }
 
+/* Appends a random kind of edit of key to the edits of a publish. */
 static void add_edit(struct change *change, struct bytes key, struct buf *edits)
 {
     struct history_edit edit = {.key = key, .kind = below(change, HISTORY_EDIT_LIST + 1)};
@@ -257,7 +268,8 @@ static void add_edit(struct change *change, struct bytes key, struct buf *edits)
     buf_release(&list);
 }
 
-/* Neither its message nor a staged piece that stays unused may reach a host. */
+/* Publishes edits of some files of one folder. Its message and an unused chunk have the markers of
+ * source.h, because neither may reach a host. */
 static void publish(struct change *change)
 {
     const char *folder = folders[below(change, ARRAY_COUNT(folders))];
@@ -276,6 +288,7 @@ static void publish(struct change *change)
     buf_release(&edits);
 }
 
+/* Renames, links or exchanges two files, or renames or exchanges two folders other than "/p". */
 static void move_any(struct change *change)
 {
     size_t kind = below(change, 6);
@@ -295,6 +308,7 @@ static void move_any(struct change *change)
 void source_change(struct source *source, bool may_be_huge)
 {
     struct change change = {.source = source};
+    /* The width of each range of kind is the weight of that change. Only 39 reaches move_huge. */
     size_t kind = below(&change, 48);
     if (kind < 10)
         put(&change, (struct kv_put){.key = any_file(&change),

@@ -10,7 +10,7 @@
 
 struct host {
     struct source *source;
-    size_t prefix; /* in prefixes */
+    size_t prefix; /* an index of prefixes */
     struct clock *clock;
     struct checked *checked; /* NULL: it has no --check */
     bool is_old;             /* it subscribes like a host of 0.3 */
@@ -20,27 +20,31 @@ struct host {
     struct backend_memory *disks[MIRROR_SLOT_COUNT];
     bool is_full;
     struct worker worker;
-    struct worker_job *job;
-    bool job_has_run;
+    struct worker_job *job; /* the one job that the mirror has submitted, or NULL */
+    bool job_has_run;       /* only its done callback is left; a crash can come in between */
 
     struct source_member *member; /* NULL: no connection */
     struct feed_subscriber subscriber;
     struct mirror_feeder feeder;
-    struct blob *messages[HOST_MESSAGES_MAX];
-    size_t message_count, window;
+    struct blob *messages[HOST_MESSAGES_MAX]; /* sent by the member, and not yet delivered */
+    size_t message_count, window;             /* window: how many of them this connection holds */
 
+    /* A strict read must see at least strict_revision, unless the cluster has gone back since it
+     * began, that is, unless source->history differs from strict_history. */
     struct kv_request strict;
-    kv_rev strict_revision; /* that it must at least see */
+    kv_rev strict_revision;
     unsigned strict_history;
 
     /* what the checks have seen */
     struct kv_observer observer;
+    /* Whether the observer was notified since the last check of the content, and whether the copy
+     * came from a pin at that check. */
     bool was_told, was_pinned;
-    struct mirror_state seen;
-    uint64_t digest;
-    kv_rev reported;
-    kv_time reported_adoption;
-    uint64_t seeds;
+    struct mirror_state seen;  /* after the last step */
+    uint64_t digest;           /* of the files, at the last check of the content */
+    kv_rev reported;           /* it was durable, so a restart must not go back before it */
+    kv_time reported_adoption; /* only an adoption after this time excuses that */
+    uint64_t seeds;            /* how often it has begun to fetch a whole copy */
 };
 
 void host_init(struct host *host, struct source *source, size_t prefix, struct clock *clock);
@@ -53,11 +57,12 @@ void host_crash(struct host *host);
 void host_stop_cleanly(struct host *host);
 void host_fill_disk(struct host *host, bool is_full);
 void host_read_strictly(struct host *host);
+/* Returns true if it is connected, has stored the newest revision, and has finished all scrubs. */
 bool host_is_current(struct host *host);
 /* Checks a host that is current: also the times of folders, and that it keeps no unused piece. */
 void host_check_end(struct host *host);
 
-/* For checked.c. */
+/* For checked.c. host_advance_job either runs the job or completes it. */
 void host_open_mirror(struct host *host);
 void host_advance_job(struct host *host);
 uint64_t host_digest(struct host *host, enum digest_detail detail);

@@ -9,6 +9,9 @@
 #define STEPS 2500
 #define SETTLE_STEPS_MAX 20000
 
+/* The first four strike a host, and the others a member or the cluster. "guards" switches whether
+ * the keys of etcd's clients are private, and "days" advances the clock by up to twice the history
+ * of a mirror. */
 #define FAULTS(X)                                                                                  \
     X(kills)                                                                                       \
     X(stops)                                                                                       \
@@ -100,6 +103,7 @@ static void step(struct run *run)
     host_step(&run->hosts[below(run, HOST_COUNT)]);
 }
 
+/* Runs without faults until each host in turn is current, and checks it. */
 static void settle(struct run *run)
 {
     for (size_t i = 0, steps = 0; i < HOST_COUNT; steps++) {
@@ -117,6 +121,8 @@ static void run_faults(struct run *run)
 {
     size_t rates[FAULT_COUNT], changes = 4 + below(run, 30);
     bool may_be_huge = below(run, 20) == 0;
+    /* Each step picks one kind of fault, which happens with its rate in 1000. Each kind is off in a
+     * quarter of the runs, and faults of hosts are ten times as frequent as the others. */
     for (size_t i = 0; i < FAULT_COUNT; i++)
         rates[i] = below(run, 4) ? below(run, i < FAULT_member_restarts ? 200 : 20) : 0;
     for (size_t i = 0; i < STEPS; i++) {
@@ -148,9 +154,11 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
         host_fill_disk(&run.hosts[i], false);
     for (size_t i = 0; i < SOURCE_MEMBERS; i++)
         run.source.members[i].has_quorum = true;
+    /* If the cluster has gone back, hosts may keep their copies until "host adopt". */
     if (run.source.history)
         source_adopt(&run.source);
     settle(&run);
+    /* Without any file, host_check_end can require that no chunk is left. */
     source_append(&run.source,
                   (struct entry_request){.kind = ENTRY_TXN,
                                          .txn = {.success = &everything, .success_count = 1}});

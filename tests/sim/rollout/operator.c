@@ -41,6 +41,7 @@ static void commit_record(struct world *world, const struct rollout_record *reco
     buf_release(&value);
 }
 
+/* Returns a policy with up to two random steps before the last one, which is always 100%. */
 static struct rollout_policy any_policy(struct world *world)
 {
     struct rollout_policy policy = {.bake_ms = below(world, 3) ? (int64_t)below(world, 3000) : 0,
@@ -65,9 +66,11 @@ void operator_set_policy(struct world *world)
     struct buf folders = {0};
     if (record.request == ROLLOUT_REQUEST_UNSET)
         return;
+    /* The folder has no policy, so its current files become the confirmed ones. */
     if (record.state == ROLLOUT_ENDED) {
         record = (struct rollout_record){.confirmed = store_revision(world->source.newest.store)};
-        if (below(world, 4) == 0) /* between the command's read and its write */
+        /* Another writer may come between the command's read and its write. */
+        if (below(world, 4) == 0)
             source_change(&world->source, false);
         rollout_folders_append(folder_of(world), &folders);
         fleet_txn_put(&txn, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY), buf_bytes(&folders));
@@ -80,6 +83,7 @@ void operator_set_policy(struct world *world)
 void operator_request(struct world *world, enum rollout_request request)
 {
     struct rollout_record record = world->record;
+    /* A request needs a policy, and the record holds only one request at a time. */
     if (record.state == ROLLOUT_ENDED || record.request)
         return;
     record.request = request;
@@ -110,6 +114,7 @@ void operator_enrol(struct agent *agent, bool is_enrolled)
 void operator_poison(struct world *world, bool is_poisoned)
 {
     struct fleet_txn txn = {0};
+    /* The value has zero or one byte, so that --check notices half of the bad changes (world.h). */
     if (is_poisoned)
         fleet_txn_put(&txn, BYTES_LITERAL(POISON_KEY), bytes_of("x", below(world, 2)));
     else

@@ -10,7 +10,8 @@
 #define FAULTS_MS 120000
 #define SETTLE_MS_MAX 240000 /* several rollouts, whose steps may each wait for a lost host */
 
-/* With the highest number of times that it happens in a minute. */
+/* Each event has the highest number of times that it happens in a minute. Promotions, aborts and
+ * unsets must stay in the order of enum rollout_request. */
 /* clang-format off */
 #define FAULTS(X) \
     X(changes, 30) X(bursts, 8) X(bad_changes, 8) X(repairs, 8) \
@@ -53,6 +54,8 @@ static void step(struct world *world)
 
 /* ---- faults ---- */
 
+/* Restores the cluster from an older backup, runs "host adopt", and restarts all hosts. The
+ * callback for new entries is off until the judge has read the shortened log. */
 static void restore_cluster(struct world *world)
 {
     void (*appended)(struct source * source) = world->source.appended;
@@ -71,6 +74,7 @@ static void restore_cluster(struct world *world)
     }
 }
 
+/* After a boot, a host runs again at once. After an absence, it stays off until its return. */
 static void inject_on_host(struct world *world, enum fault fault)
 {
     struct agent *agent = &world->agents[below(world, AGENT_COUNT)];
@@ -155,12 +159,13 @@ static void run_faults(struct world *world)
         FAULTS(X)
 #undef X
     };
+    /* Each event other than changes is off in a third of the runs. */
     for (size_t i = 0; i < FAULT_COUNT; i++)
         rates[i] = i == FAULT_changes || below(world, 3) ? 1 + below(world, rates[i]) : 0;
     world->has_faults = true;
     while (now_ms(world) < FAULTS_MS) {
         for (enum fault fault = 0; fault < FAULT_COUNT; fault++)
-            if (below(world, 3000) < rates[fault]) /* a minute has so many steps */
+            if (below(world, 3000) < rates[fault]) /* a minute has 3000 steps of 20 ms */
                 inject(world, fault);
         if (world->record.state == ROLLOUT_ENDED && below(world, 300) == 0)
             operator_set_policy(world);
@@ -173,6 +178,8 @@ static void run_faults(struct world *world)
 
 /* ---- the end of a run ---- */
 
+/* Runs until is_done, and reports rule as violated if that takes too long. A blocked rollout gets
+ * "rollout retry". */
 static void settle(struct world *world, bool (*is_done)(struct world *world), const char *rule)
 {
     int64_t until_ms = now_ms(world) + SETTLE_MS_MAX;
@@ -186,6 +193,7 @@ static void settle(struct world *world, bool (*is_done)(struct world *world), co
     }
 }
 
+/* Returns true if the rollout has ended, or has declared that it cannot continue. */
 static bool has_nothing_to_await(struct world *world)
 {
     enum rollout_phase phase = rollout_phase_of(&world->record, false);
@@ -212,7 +220,8 @@ static void repair_hosts(struct world *world)
         agent->is_broken = false;
         if (agent->hook.outcome != HOOK_FAILED && !agent->hook.is_running)
             continue;
-        agent->fingerprint = agent->result_fingerprint = FINGERPRINT_NONE; /* host retry */
+        /* Like "host retry", this makes a command that has failed or may fail run again. */
+        agent->fingerprint = agent->result_fingerprint = FINGERPRINT_NONE;
         agent->examined = 0;
     }
 }
@@ -224,6 +233,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     world->is_verbose = is_verbose;
     world->term = 1;
     rand_init(&world->rand, seed);
+    /* The policy is on "/p/", or in a quarter of the runs on "/p/d/". */
     world->folder = below(world, 4) == 0;
     source_init(&world->source, &world->rand, seed % 2 ? LEVEL_ROLLOUTS : LEVEL_RESTARTS);
     world->source.has_generations = true;
@@ -243,10 +253,13 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     settle(world, has_nothing_to_await, "a rollout waits for hosts that are absent or failing");
     repair_hosts(world);
     settle(world, judge_is_settled, "a rollout does not end although its hosts are connected");
-    for (int attempt = 0; attempt < 2; attempt++) { /* hosts may still report old failures */
+    /* Writing and deleting the poison makes a good change. It is made twice, because the first
+     * rollout can fail on hosts that still report old failures. */
+    for (int attempt = 0; attempt < 2; attempt++) {
         operator_poison(world, true);
         operator_poison(world, false);
-        if (world->source.level >= LEVEL_SAFEGUARDS) /* where those two are no change */
+        /* From this level on, two writes that cancel each other do not count as a change. */
+        if (world->source.level >= LEVEL_SAFEGUARDS)
             operator_request(world, ROLLOUT_REQUEST_RETRY);
         settle(world, judge_is_settled, "the rollout of a good change does not end");
     }

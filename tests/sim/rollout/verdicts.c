@@ -1,4 +1,10 @@
-/* Overlapping publishes with waits and guards, in a folder without a policy; see README.md. */
+/* Overlapping publishes with waits and guards, in a folder without a policy; see README.md.
+ *
+ * The folder has one file of one byte, and each host's command fails on some of its values. Several
+ * jobs publish it and wait, most of them with a guard, as "publish --rollback" does. Both a job and
+ * the leader may then roll the change back. Each struct version notes what the hosts have really
+ * done with it, and the verdicts and rollbacks are checked against that.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,11 +40,12 @@ struct version {
 struct machine {
     struct fleet_host record;
     struct report_entry *entry;
-    struct version *shown;
-    bool fails_on[CONTENTS];
+    struct version *shown;   /* for which its command runs, or has last run */
+    bool fails_on[CONTENTS]; /* content 0 fails on every host */
 };
 
-/* A command. */
+/* A "publish" that waits. With a guard, it concludes by rolling back a failed change, and by
+ * removing the guard. */
 struct job {
     enum { JOB_ENDED, JOB_WAITING, JOB_CONCLUDING } state;
     struct version *version;
@@ -61,7 +68,7 @@ struct run {
     struct roster_view view;
     struct machine machines[HOSTS];
     struct job jobs[JOBS];
-    struct version versions[VERSIONS_MAX], *newest;
+    struct version versions[VERSIONS_MAX], *newest; /* the first is a placeholder, of revision 0 */
 };
 
 static bool one_in(struct run *run, uint64_t count)
@@ -97,6 +104,8 @@ static bool note_version(struct run *run, const char *cause)
     return true;
 }
 
+/* Checks an attempt to roll back the revision published, if it has changed the folder. A host must
+ * have failed on that version or a later one. */
 static void note_rollback(struct run *run, kv_rev published, enum total total)
 {
     if (!note_version(run, "rollback"))
@@ -121,6 +130,8 @@ static void apply(struct run *run, struct history_change change)
     arena_release(&result.arena);
 }
 
+/* Publishes a content that differs from the current one. guard is empty or an encoded
+ * guard_record. */
 static void publish(struct run *run, struct bytes guard)
 {
     uint8_t content = (run->newest->content + 1 + rand_below(&run->rand, CONTENTS - 1)) % CONTENTS;
@@ -217,11 +228,13 @@ static void begin_job(struct run *run, struct job *job)
     publish(run, buf_bytes(&guard));
     job->state = JOB_WAITING;
     job->version = run->newest;
+    /* The store has set these two fields in the stored guard, so the job's copy follows. */
     job->guard.revision = job->version->revision;
     job->guard.base = job->guard.revision - 1;
     buf_release(&guard);
 }
 
+/* Checks that the leader's rules blame the same host as the command's, in the same view. */
 static void compare_with_leader(const struct run *run, struct job *job)
 {
     struct verdict leader = {.guard = &job->guard};
@@ -246,6 +259,7 @@ static void poll_job(struct run *run, struct job *job)
                                    .now = clock_wall_ns(&run->time.clock)};
     for (size_t i = 0; i < HOSTS; i++)
         prefixes[i] = &prefix;
+    /* Look for the next version when the verdict needs it, and sometimes also when it does not. */
     if (verdict_needs_successors(verdict, &run->view, &change) || one_in(run, 4))
         prefix.successor = version < run->newest ? version[1].revision : 0;
     verdict_judge(verdict, &run->view, &change,
@@ -266,7 +280,7 @@ static void poll_job(struct run *run, struct job *job)
 
 static void conclude_job(struct run *run, struct job *job)
 {
-    /* Without exclusions, it needs no queries. */
+    /* The publish has excluded no files, so the rollback is ready without any query. */
     struct rollback rollback = {.published = job->guard.revision,
                                 .base = job->guard.base,
                                 .is_guarded = true,
@@ -314,7 +328,9 @@ static void log_line(void *context, enum log_level level, const char *line)
         puts(line);
 }
 
-/* Its writes wait for a step, and some responses are lost. */
+/* Applies the writes that the leader has submitted in its last step, and runs its next turn. Some
+ * responses are lost, and now and then a new term begins. A restore among the writes is a rollback,
+ * whose unchanged_since names the publish. */
 static void step_leader(struct run *run)
 {
     kv_rev published = 0;

@@ -12,6 +12,8 @@ static struct mirror *fed_mirror(const struct daemon *daemon)
     return host_fed_mirror(&daemon->process.host);
 }
 
+/* Returns the entry that a member has for this host, and marks the host as seen now. member is an
+ * index, which is one less than the member's id. */
 static struct report_entry *change_entry(struct daemon *daemon, size_t member)
 {
     const struct member_key *id = &daemon->machine->id;
@@ -31,6 +33,8 @@ static void send_report(struct daemon *daemon)
     entry->report = daemon->process.report;
 }
 
+/* Ends the feed. The member notices that after member_notices_ms, and the host dials again after
+ * host_notices_ms. */
 static void break_link(struct daemon *daemon, int64_t member_notices_ms, int64_t host_notices_ms)
 {
     if (daemon->link == LINK_UP) {
@@ -43,6 +47,8 @@ static void break_link(struct daemon *daemon, int64_t member_notices_ms, int64_t
     daemon->dial_ms = daemon->site->now_ms + host_notices_ms;
 }
 
+/* Ends a connection with the host's knowledge. The member learns it at once if the network works,
+ * and otherwise from the silence. why may be NULL. */
 static void close_link(struct daemon *daemon, const char *why, int64_t pause_ms)
 {
     bool is_heard = machine_is_reachable(daemon->machine, false);
@@ -53,7 +59,8 @@ static void close_link(struct daemon *daemon, const char *why, int64_t pause_ms)
 
 void daemon_lose_member(struct daemon *daemon, size_t member, int64_t pause_ms)
 {
-    /* The pause stands for failed attempts, and the first of those ends --once. */
+    /* The pause models failed attempts to connect. The first failure would end a client with
+     * --once, so that one gets no pause. */
     if (daemon->process.host.options.is_once)
         pause_ms = 0;
     if (daemon->link == LINK_UP && daemon->member == member)
@@ -105,7 +112,8 @@ void connection_tick(struct daemon *daemon)
         daemon->machine->contact_ms = daemon->site->now_ms;
     else if (daemon->site->now_ms >= daemon->dial_ms)
         dial(daemon);
-    if (daemon->link == LINK_UP && daemon->process.host.options.is_once) /* no rollout awaits it */
+    /* No rollout waits for a client with --once, so the checks treat it like one that has left. */
+    if (daemon->link == LINK_UP && daemon->process.host.options.is_once)
         promises_note_goodbye(daemon->machine);
 }
 
@@ -123,6 +131,7 @@ static void deliver(struct feed_subscriber *subscriber, struct blob *message)
         mirror_receive(fed_mirror(daemon), blob_bytes(message));
 }
 
+/* In this scenario, a member never has a reason to end a feed. */
 static void on_feed_ended(struct feed_subscriber *subscriber, const struct err *why)
 {
     promises_require(container_of(subscriber, struct daemon, subscriber)->site, false, why->text);

@@ -5,9 +5,9 @@
 
 #include "proto/base/mem.h"
 
-#define STOP_MAX_MS SECONDS(18)
+#define STOP_MAX_MS SECONDS(18) /* promise S1 in README.md */
 #define COMMAND_MAX_MS SECONDS(2)
-#define TURNS_MAX 10000 /* at one instant */
+#define TURNS_MAX 10000 /* at one simulated instant; more count as a busy loop */
 
 static const struct client_kind *kind_of(const struct daemon *daemon)
 {
@@ -84,6 +84,7 @@ static uint64_t free_bytes(struct mirror_slots *slots)
     return UINT64_MAX;
 }
 
+/* Drops all that was not flushed. */
 static void cut_power(struct disks *disks)
 {
     for (size_t i = 0; i < MIRROR_SLOT_COUNT; i++)
@@ -109,6 +110,8 @@ static bool run_job(struct daemon *daemon)
 
 /* ---- commands ---- */
 
+/* Runs --render, --check, --on-change or --probe, and returns true if it succeeds. A probe tests
+ * the files that the service has loaded; the others see those of the client. */
 static bool run_command(struct system *system, const struct run *run, int64_t *ret_duration_ms)
 {
     struct daemon *daemon = container_of(system, struct daemon, system);
@@ -185,6 +188,8 @@ const struct host_report *daemon_report(const struct daemon *daemon)
     return &daemon->process.report;
 }
 
+/* Lets the pending callbacks run, and frees the process. Even after a clean stop, the next process
+ * finds only what was flushed. */
 static void end_process(struct daemon *daemon)
 {
     while (system_step(&daemon->system))
@@ -196,6 +201,7 @@ static void end_process(struct daemon *daemon)
     daemon->process = (struct process){0};
 }
 
+/* Runs turns, worker jobs and callbacks until all that is left waits for a later time. */
 static void run_until_blocked(struct daemon *daemon)
 {
     struct process *process = &daemon->process;

@@ -14,37 +14,40 @@ struct disks {
 /* What a reboot clears. */
 struct process {
     struct host host;
-    struct sync_output sync; /* either this or the next is used */
+    struct sync_output sync; /* a sync client uses this, and a client mount the next field */
     struct mount_model {
         struct host_output output;
-        struct runner *checker;
-        struct hook *hook;
+        struct runner *checker; /* runs --check */
+        struct hook *hook;      /* NULL while it is not mounted */
     } mount;
     struct host_report report; /* the last one that the feeder got */
     bool wants_turn;
-    int64_t due_ns;
-    int64_t end_by_ms; /* of a stop or --once; otherwise NEVER */
+    int64_t due_ns;    /* of the next turn, unless wants_turn is set earlier */
+    int64_t end_by_ms; /* the deadline of a stop or of --once; otherwise NEVER */
 };
 
+/* The client of one machine, with all that survives the end of its process. */
 struct daemon {
     struct machine *machine;
     struct site *site;
     struct system system;
     struct disks shown_disks, received_disks;
-    uint64_t unapplied; /* the gate's, which is stored */
+    uint64_t unapplied; /* gate_state.unapplied, which a real client keeps in its data folder */
     struct worker worker;
     struct list jobs;
     struct process process;
 
     /* sync_client.c */
-    char *directory;
-    bool has_committed;
+    char *directory;    /* into which it installs; NULL for a mount */
+    bool has_committed; /* it has used a copy before, so the next start is not its first */
 
     /* connection.c */
     enum { LINK_DOWN, LINK_UP, LINK_BROKEN /* the host has not noticed yet */ } link;
-    size_t member;
-    int64_t dial_ms;
-    int64_t dropped_ms[MEMBER_COUNT]; /* when each notices a broken connection; 0: it has none */
+    size_t member;   /* the index of the one that it has dialled last */
+    int64_t dial_ms; /* when it tries to connect, unless the link is up */
+    /* When each member will notice that its connection to this host is broken; 0: none is broken.
+     */
+    int64_t dropped_ms[MEMBER_COUNT];
     struct feed_subscriber subscriber;
     struct mirror_feeder stream;
     struct feeder feeder;
@@ -55,7 +58,7 @@ struct daemon {
 void connection_init(struct daemon *daemon);
 /* Call it also while the daemon does not run. */
 void connection_tick(struct daemon *daemon);
-/* Ends it without a word to the member. */
+/* Ends the connection as a crash does: the member notices only the silence. */
 void connection_drop(struct daemon *daemon);
 
 /* ---- the two kinds of clients ---- */
@@ -72,7 +75,9 @@ struct client_kind {
 
 extern const struct client_kind mount_client, sync_client;
 
+/* Creates the data folder of a new sync client, and chooses its directory. */
 void sync_client_install(struct daemon *daemon);
+/* Models --render: copies the files that the machine uses into the candidate folder. */
 void sync_client_render(const struct daemon *daemon, const struct launch *launch);
 
 #endif

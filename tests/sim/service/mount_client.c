@@ -7,6 +7,7 @@ static struct process *process_of(struct host_output *output)
     return container_of(output, struct process, mount.output);
 }
 
+/* Without a kernel, there are no caches whose invalidation the hook would have to wait for. */
 static void settle(void *context, void (*settled)(void *argument), void *argument)
 {
     (void)context;
@@ -47,6 +48,7 @@ static const char *get_problem(struct host_output *output)
     return NULL;
 }
 
+/* Returns true while --on-change runs or is about to, so that the shown files must not change. */
 static bool is_reloading(struct host_output *output)
 {
     return hook_needs_standstill(get_hook(output));
@@ -78,6 +80,9 @@ static void end_check(void *context, const struct hook_status *result)
     gate_decide(host->gate, result);
 }
 
+/* Opening the hook stands for mounting. That needs a copy. If the copy has unconfirmed files from
+ * before a reboot, it also waits for the result of their rollout. Returns true once it is
+ * mounted. */
 static bool after_gate(struct host_output *output)
 {
     struct process *process = process_of(output);

@@ -20,8 +20,10 @@
 #define VERSIONS_MAX 256
 #define TICK_MS 250
 #define SECONDS(count) (INT64_C(1000) * (count))
-#define NEVER (INT64_MAX / 2)
+#define NEVER (INT64_MAX / 2) /* a time to which a duration can still be added */
 
+/* The counters that a run prints. services.c has their labels in the same order. Those of the
+ * events begin at SITE_EVENTS. */
 enum site_total {
     SITE_ATTEMPTS,
     SITE_CONFIRMED,
@@ -66,7 +68,7 @@ struct version {
 
 /* The content of the folder, without the swap file and the key with a lease. */
 struct files {
-    uint8_t versions[FILE_COUNT]; /* 0: the file does not exist */
+    uint8_t versions[FILE_COUNT]; /* indexes of site.versions; 0: the file does not exist */
 };
 
 /* A fault of one machine that no change has caused. */
@@ -83,11 +85,15 @@ struct machine {
 
     /* its service */
     unsigned unused; /* a bit for each file that its renderer ignores */
+    /* Whether it has --check, whether that fails while the service is dead, and whether
+     * --on-change revives a dead service. */
     bool has_check, check_needs_service, reload_starts_service;
-    int64_t start_delay_ms;
+    int64_t start_delay_ms; /* from a start of the service until its probe can pass */
     enum defect defect;
-    bool awaits_mount; /* it has booted during a trial, and its service has not started yet */
-    struct files loaded;
+    bool awaits_mount;   /* it has booted during a trial, and its service has not started yet */
+    struct files loaded; /* by the service */
+    /* When the service has finished starting, when it dies, and when HARM_HALT shuts the machine
+     * down. The last two may be NEVER. */
     int64_t ready_ms, dies_ms, halts_ms;
 
     /* its network */
@@ -98,23 +104,23 @@ struct machine {
 
 struct site_member {
     int64_t started_ms; /* in the future while it is down */
-    int64_t heard_ms;
+    int64_t heard_ms;   /* when it was last up */
 };
 
 struct writer {
-    struct files change; /* its last one; 0: not this file */
+    struct files change; /* the versions of its last change; 0: it leaves that file alone */
     struct files copied; /* what its job writes */
     unsigned unsaved;    /* a bit for each file that is still to be saved */
     int64_t next_save_ms;
-    kv_time saved;
-    unsigned job;
+    kv_time saved; /* the time of its last save */
+    unsigned job;  /* the number of the job of that save; 0: none */
 };
 
 struct site {
     struct scenario_clock time;
     int64_t now_ms;
     struct rand rand;
-    struct rand operator_rand; /* when "rollout restart" is typed */
+    struct rand operator_rand; /* decides when "rollout restart" is typed */
     bool has_operator;
     uint64_t *totals;
     bool is_verbose;
@@ -140,8 +146,8 @@ struct site {
     size_t version_count;
     struct writer writers[WRITER_COUNT];
     unsigned job_count;
-    kv_rev last_edit;
-    kv_rev corrected; /* the last change of a run */
+    kv_rev last_edit; /* the last revision that wrote a file, even the leader's undo */
+    kv_rev corrected; /* the change whose result the end of a run waits for */
 
     /* promises.c keeps these current */
     struct rollout_record record;
@@ -153,6 +159,7 @@ struct site {
     for (struct machine * (name) = (site)->machines;                                               \
          (name) < (site)->machines + (site)->machine_count; (name)++)
 
+/* Returns a random number from 0 to bound - 1. */
 static inline int64_t draw(struct site *site, int64_t bound)
 {
     return (int64_t)rand_below(&site->rand, (uint64_t)bound);
@@ -201,11 +208,11 @@ const struct host_report *daemon_report(const struct daemon *daemon);
 /* ---- sync_client.c: the directory of a sync client ---- */
 
 struct files directory_files(const struct daemon *daemon);
-/* Appends a comment, which means nothing to the service. Returns false without such a file. These
- * two accept a mount. */
+/* Edits a file locally: appends a comment, which means nothing to the service. Returns false
+ * without such a file. For a client mount, this function and the next return false. */
 bool directory_edit(const struct daemon *daemon, size_t file);
 bool directory_has_edit(const struct daemon *daemon);
-/* Replaces a file with a foreign folder, and removes that. */
+/* The first replaces a file with a folder that the client does not own; the second removes it. */
 void directory_block(const struct daemon *daemon, size_t file);
 void directory_unblock(const struct daemon *daemon, size_t file);
 
@@ -237,8 +244,11 @@ void machine_start_service(struct machine *machine);
 struct files folder_files_at(struct store *store, kv_rev revision);
 void writers_init(struct site *site);
 void writers_tick(struct site *site);
+/* Begins a job that gives up to three files new versions, one of them with harm. */
 void writer_change(struct site *site, struct writer *writer, enum harm harm);
 void writer_change_file(struct site *site, struct writer *writer, size_t file, enum harm harm);
+/* The first writes the writer's last change again. The second gives the files of that change their
+ * confirmed versions. */
 void writer_repeat(struct site *site, struct writer *writer);
 void writer_revert(struct site *site, struct writer *writer);
 /* Takes the last save or publish back, with "undo" or "restore". */
@@ -247,8 +257,11 @@ void writer_undo(struct site *site, struct writer *writer);
 void write_files(struct site *site, struct files files);
 /* Publishes a new, good version of each file. */
 void write_correction(struct site *site);
+/* Two kinds of noise in the folder, which no service reads: a key with a lease, and the swap file
+ * of an editor. */
 void write_heartbeat(struct site *site);
 void write_swap_file(struct site *site);
+/* These two write the requests of "rollout retry" and "rollout restart". */
 void write_retry(struct site *site);
 void write_restart(struct site *site);
 void write_enrolment(struct machine *machine, bool is_enrolled);

@@ -9,7 +9,7 @@
 #include "proto/base/mem.h"
 #include "tests/sim/service/daemon.h"
 
-#define ONCE_MAX_MS SECONDS(60)
+#define ONCE_MAX_MS SECONDS(60) /* promise S1 in README.md */
 #define FILE_MODE 0644
 #define FOLDER_MODE 0755
 
@@ -72,6 +72,7 @@ bool directory_edit(const struct daemon *daemon, size_t file)
     return true;
 }
 
+/* An installed file has exactly one byte. */
 bool directory_has_edit(const struct daemon *daemon)
 {
     struct stat status;
@@ -127,6 +128,8 @@ static enum err_code configure(void *context, struct bytes prefix, struct engine
     return ERR_OK;
 }
 
+/* The copy is about to be used, so the time limit of --once begins. Returns true at the first
+ * start. */
 static bool commit(void *context)
 {
     struct daemon *daemon = context;
@@ -177,7 +180,7 @@ static void stop(struct daemon *daemon)
                       daemon->process.host.options.is_once ? &canceled : NULL);
 }
 
-/* Steps take no time, so this never interrupts one. */
+/* The engine's work on the disk takes no simulated time, so this never interrupts it halfway. */
 static void kill_engine(struct daemon *daemon)
 {
     if (daemon->process.sync.engine)

@@ -7,11 +7,12 @@
 #include "proto/revision_set.h"
 #include "tests/sim/service/site.h"
 
-#define LEASE 1
-#define JOB_PAUSE_MS SECONDS(15)
+#define LEASE 1                  /* of the heartbeat key */
+#define JOB_PAUSE_MS SECONDS(15) /* after a longer pause, a save begins a new job */
 
 static const char *const keys[FILE_COUNT] = {FOLDER "f0", FOLDER "f1", FOLDER "f2", FOLDER "f3"};
 
+/* The last character of a key is the number of its file, and the value is its version. */
 struct files folder_files_at(struct store *store, kv_rev revision)
 {
     struct kv_range range = {.key = BYTES_LITERAL(FOLDER "f"),
@@ -48,6 +49,7 @@ static void commit(struct site *site, struct fleet_txn *txn, uint32_t session)
     fleet_txn_release(txn);
 }
 
+/* Commits a write that changes no file of a service, in a session that no writer has. */
 static void commit_other(struct site *site, struct fleet_txn *txn)
 {
     commit(site, txn, WRITER_COUNT + 1);
@@ -61,6 +63,7 @@ static uint32_t session_of(const struct site *site, const struct writer *writer)
     return (uint32_t)(writer - site->writers) + 1;
 }
 
+/* Saves one file, or deletes it if version is 0. */
 static void save(struct site *site, struct writer *writer, size_t file, uint8_t version)
 {
     struct fleet_txn txn = {0};
@@ -113,6 +116,8 @@ static uint8_t new_version(struct site *site, enum harm harm)
     struct version *version = &site->versions[site->version_count];
     if (harm) {
         *version = (struct version){harm, ALL_MODELS};
+        /* A third of the harms other than typos hit only some models. Each random mask keeps about
+         * half of them. */
         bool is_selective = harm != HARM_TYPO && draw(site, 3) == 0;
         for (int64_t halvings = is_selective ? 1 + draw(site, 2) : 0; halvings > 0; halvings--)
             version->victims &= (unsigned)draw(site, ALL_MODELS);
@@ -143,6 +148,7 @@ static void begin_job(struct site *site, struct writer *writer, struct files sou
 void writer_change(struct site *site, struct writer *writer, enum harm harm)
 {
     writer->change = (struct files){0};
+    /* The version with the harm comes last, so that no harmless one replaces it. */
     for (int64_t others = draw(site, 2) ? 0 : 1 + draw(site, 2); others >= 0; others--) {
         uint8_t version = new_version(site, others ? HARM_NONE : harm);
         writer->change.versions[draw(site, FILE_COUNT)] = version;
@@ -172,6 +178,7 @@ void writer_undo(struct site *site, struct writer *writer)
     struct buf undone = {0};
     struct history_change change = {.action = HISTORY_UNDO,
                                     .scope = history_scope_of_directory(BYTES_LITERAL(FOLDER))};
+    /* There is nothing to take back if the edit is confirmed, or its effect is gone already. */
     if (site->last_edit <= site->record.confirmed ||
         files_equal(site->folder, folder_files_at(site->store.store, site->last_edit - 1)))
         return;
@@ -189,6 +196,8 @@ void writer_undo(struct site *site, struct writer *writer)
     promises_note_write(site, ORIGIN_UNDO, ++site->job_count, 0);
 }
 
+/* Continues the slow copies. Each saves its lowest unsaved file, and pauses too briefly to end its
+ * job. */
 void writers_tick(struct site *site)
 {
     for (struct writer *writer = site->writers; writer < site->writers + WRITER_COUNT; writer++) {
@@ -291,6 +300,7 @@ void writers_init(struct site *site)
           (struct entry_request){.kind = ENTRY_LEASE_GRANT,
                                  .lease = {.id = LEASE, .ttl_s = LEASE_TTL_MAX_S}},
           0);
+    /* The last file does not exist at first. */
     for (size_t i = 0; i + 1 < FILE_COUNT; i++)
         first.versions[i] = new_version(site, HARM_NONE);
     publish(site, site->writers, first);

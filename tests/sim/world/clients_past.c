@@ -9,11 +9,14 @@
 
 enum operation_kind past_draw_kind(const struct world *world, struct client *client)
 {
+    /* A kind is listed as often as its weight says. OP_SECRET is a put of a value that a scrub must
+     * erase from the disks. */
     static const enum operation_kind kinds[] = {
         OP_SECRET,  OP_SECRET,  OP_LOG, OP_LOG, OP_TIME,  OP_TIME,    OP_RESTORE,
         OP_RESTORE, OP_RESTORE, OP_PIN, OP_PIN, OP_UNPIN, OP_GET_PIN, OP_GET_PIN};
     enum operation_kind kind = kinds[rand_below(&client->rand, ARRAY_COUNT(kinds))];
-    /* The model does not know the size of records, which decides when a small quota is full. */
+    /* With large_bytes, the quota is small. The model does not know the size of the records that
+     * restores and pins write, and so could not predict when that quota is full. */
     bool has_records = kind != OP_SECRET && kind != OP_LOG && kind != OP_TIME;
     if (has_records && PARAM(world->params, large_bytes))
         return OP_SECRET;
@@ -33,14 +36,15 @@ static struct history_scope draw_folder(struct client *client)
         HISTORY_TREE, bytes_of_text(folders[rand_below(&client->rand, ARRAY_COUNT(folders))])};
 }
 
-/* It may have been released. */
+/* Returns the revision that reads one of the last pins. That pin may have been released. */
 static kv_rev draw_pin(const struct clients *clients, struct client *client)
 {
     size_t known = clients->pin_count < PINS_KNOWN ? clients->pin_count : PINS_KNOWN;
     return clients->pins[rand_below(&client->rand, known)];
 }
 
-/* Mostly a recent one; it may be compacted, in the future, or a pin. */
+/* Returns the revision to restore or pin. It is a pin, or a recent revision, which may be compacted
+ * or up to two ahead of the host. */
 static kv_rev draw_source(struct client *client, const struct operation *operation)
 {
     const struct clients *clients = operation->world->clients;
@@ -50,6 +54,7 @@ static kv_rev draw_source(struct client *client, const struct operation *operati
     return revision > 0 ? revision : 1;
 }
 
+/* Fills in a restore, a pin, or the release of a pin. */
 static void ask_change(struct client *client, struct operation *operation)
 {
     struct history_change *change = &operation->change;
@@ -71,6 +76,7 @@ static void ask_change(struct client *client, struct operation *operation)
         change->revision = draw_source(client, operation);
 }
 
+/* Fills in a query for the log of a folder, or for the revision at a recent time. */
 static void ask_query(struct client *client, struct operation *operation, struct sim_host *host)
 {
     operation->request.kind = KV_HISTORY_QUERY;

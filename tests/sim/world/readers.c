@@ -10,8 +10,8 @@
 #define READS_AT_ONCE 4
 #define READ_TIMEOUT_MS 500
 #define READ_GAP_MAX_NS (150 * NS_PER_MS)
-#define ROUNDS_PER_IDLE 30
-#define IDLE_NS (600 * NS_PER_MS)
+#define ROUNDS_PER_IDLE 30        /* on average, a reader rests after so many rounds of reads */
+#define IDLE_NS (600 * NS_PER_MS) /* long enough for its read lease to expire */
 
 struct read {
     struct kv_request request;
@@ -22,20 +22,23 @@ struct read {
 
 struct readers {
     struct rand rand;
-    uint64_t hosts; /* that have a reader, a bit each */
-    kv_rev newest;  /* that any host has applied */
-    uint64_t due;   /* hosts that are read at once, a bit each */
-    int64_t next_ns;
+    uint64_t hosts;  /* that have a reader, a bit each */
+    kv_rev newest;   /* that any host has applied */
+    uint64_t due;    /* hosts on which a read is due now, a bit each */
+    int64_t next_ns; /* of the next round, in which all hosts become due */
     struct reader {
         struct read reads[READS_AT_ONCE];
-        uint64_t grants;       /* of its host, as last seen */
-        int64_t idle_until_ns; /* it lets its lease expire, then waits for news; 0: not idle */
+        uint64_t grants; /* the read leases that its host had received at its last step */
+        /* It rests until then, and afterwards until a grant or a new revision makes it due.
+         * 0: it does not rest. */
+        int64_t idle_until_ns;
     } readers[WORLD_HOSTS_MAX];
 };
 
 struct readers *readers_new(struct world *world)
 {
     struct readers *readers = mem_xzalloc(sizeof *readers);
+    /* The constant is arbitrary. It gives the readers random numbers of their own. */
     rand_init(&readers->rand, world->params->seed ^ 0x4ead);
     for (uint64_t number = 1; number <= WORLD_HOSTS_MAX; number++)
         if ((int64_t)rand_below(&readers->rand, 1000) < PARAM(world->params, readers))
@@ -52,6 +55,7 @@ void readers_free(struct readers *readers)
 static void on_response(struct kv_request *request, enum err_code code)
 {
     struct read *read = container_of(request, struct read, request);
+    /* 5000 only distinguishes these events from others in the hash of the run. */
     world_note(read->world, 5000 + read->host, (uint64_t)request->revision << 8 | code);
     if (code == ERR_OK && request->revision < read->floor)
         world_fail(read->world,
@@ -64,6 +68,7 @@ static void send_read(struct world *world, struct sim_host *host)
 {
     struct reader *reader = &world->readers->readers[host->number - 1];
     struct read *read = reader->reads, *end = read + READS_AT_ONCE;
+    /* A request has an owner until it is answered. */
     while (read < end && read->request.owner)
         read++;
     if (read == end || world->now_ns < reader->idle_until_ns)

@@ -8,6 +8,7 @@
 #define DISK_EPISODES 3
 #define DISK_SLOW_NS (6 * NS_PER_S)
 #define RECOVER_NS (3 * NS_PER_S) /* in which members measure that all is fast again */
+/* The longest random election timeout, while all is fast. */
 #define TIMEOUT_MAX_NS (2 * ELECTION_DEFAULT_MS * NS_PER_MS)
 #define TICK_NS (HEARTBEAT_DEFAULT_MS * NS_PER_MS)
 #define HANG_NS (8 * NS_PER_S)
@@ -22,7 +23,8 @@ static void run_for(struct world *world, int64_t span_ns)
         ;
 }
 
-/* Runs until is_reached. Returns false if the run has failed; it does if that takes too long. */
+/* Runs until is_reached. If that takes longer than limit_ns, the run fails with the text missing.
+ * Returns false if the run has failed, for any reason. */
 static bool await(struct world *world, bool (*is_reached)(struct world *world), int64_t limit_ns,
                   const char *missing, const struct progress_span *span)
 {
@@ -67,6 +69,7 @@ static bool is_quiet(struct world *world)
     return true;
 }
 
+/* Returns true if no running host still follows a host that is down. */
 static bool is_dead_leader_given_up(struct world *world)
 {
     for (size_t i = 0; i < world->host_count; i++) {
@@ -96,6 +99,7 @@ static void slow_down_links(struct world *world)
 {
     const struct sim_params *params = world->params;
     bool shares_uplink = PARAM(params, slow_uplink);
+    /* A shared uplink has the sum of the rates of the links to all peers. */
     int64_t links = shares_uplink ? PARAM(params, members) - 1 : 1;
     slow_set_links(world, &(struct slow_links){
                               .hosts = sim_slow_hosts(params),
@@ -106,7 +110,8 @@ static void slow_down_links(struct world *world)
                           });
 }
 
-/* Starts a copy on some host that takes the links about so many seconds. Returns its puts. */
+/* Starts a copy on a random host: as many large puts as a link carries in so many seconds, but
+ * about COPY_BYTES_MAX at most, and that much without a limit on the rate. Returns their number. */
 static int64_t start_copy(struct world *world, int64_t seconds)
 {
     int64_t bytes = PARAM(world->params, slow_kbit) * 1000 / 8 * seconds;
@@ -133,7 +138,7 @@ static bool is_follower(struct world *world, const struct sim_host *host)
     return host != world_leader(world);
 }
 
-/* ---- the steps ---- */
+/* ---- the steps; tests/sim/README.md has the limits that they check ---- */
 
 static void form(struct world *world)
 {
@@ -186,6 +191,7 @@ static void restart_follower(struct world *world)
     world_start_host(world, follower);
     if (!finish(world, &span, puts))
         return;
+    /* Such a handover is the only election that is allowed. */
     check_elections(world, &span, has_handed_over(world, leader));
     check_no_timeouts(world, &span);
     check_wire_bytes(world, &span, 1);
@@ -220,6 +226,7 @@ static void restart_all(struct world *world)
         if (world->hosts[i].busy_until_ns > started_ns)
             started_ns = world->hosts[i].busy_until_ns;
     }
+    /* The time for the election begins when the slowest host has finished its start. */
     int64_t limit_ns = started_ns - world->now_ns + progress_election_ns(world);
     if (await(world, is_led, limit_ns, "no leader", &span) && finish(world, &span, 0))
         check_elections(world, &span, 3);
@@ -249,6 +256,7 @@ static void hang_leader(struct world *world)
     struct progress_span span;
     progress_begin(world, &span, "when the leader's disk hangs");
     slow_hang_disk(world, world_leader(world)->number, HANG_NS);
+    /* A write makes the leader begin a flush, which then hangs. */
     clients_copy(world, faults_draw_host(world, is_follower)->number, 1);
     if (!await(world, has_leader_with_working_disk, HAND_OVER_NS, "no other leader", &span))
         return;
