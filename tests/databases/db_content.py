@@ -14,6 +14,10 @@ LARGE_SLOT_SIZE = 60 << 10  # the file grows past 1 MiB, where concordfs starts 
 
 
 def slot_value(number: int, slot_size: int) -> bytes:
+    """Return the bytes of commit `number`: its 8-byte label, repeated.
+
+    The large factor scatters the sizes of consecutive commits between 0 and twice `slot_size`.
+    """
     return b"%07d " % number * (1 + number * 2654435761 % (slot_size // 4))
 
 

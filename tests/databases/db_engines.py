@@ -50,12 +50,16 @@ class Database:
         return self.is_lmdb or self.mode == "wal"
 
     def connect(self, mount: Path, count: int, rng: random.Random, create: bool = False) -> list[Connection]:
-        # The folder does not exist below the mount point, so nothing is created there during a remount.
+        """Open `count` connections. Only `create` makes the folder.
+
+        During a remount, the bare mount point lacks that folder, so no database is created there.
+        """
         folder = mount / self.name
         if create:
             folder.mkdir()
         if not self.is_lmdb:
-            # A connection that is only dropped keeps its locks until the garbage collector runs.
+            # If one fails to open, close the others: they would keep their locks until the garbage
+            # collector runs.
             with ExitStack() as opened:
                 connections: list[Connection] = [
                     opened.enter_context(closing(SqliteConnection(folder / "app.db", self, rng, create)))

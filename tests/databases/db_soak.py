@@ -38,7 +38,7 @@ class Fault:
     seconds: tuple[float, float]  # the range of its duration
     start: str = ""  # commands of contrib/fleet
     repair: str = ""
-    loses_locks: bool = False
+    loses_locks: bool = False  # the host's lease may end, and its locks with it
 
 
 # A lease lasts 10 s, and starts again after an election.
@@ -105,7 +105,10 @@ class Soak:
         self.counts: Counter[str] = Counter()  # of this run
         self.folder = folder
         self.fleet = Fleet(options.program, folder)
+        # The number of earlier faults makes a continued run choose other faults than its first
+        # part.
         self.rng = random.Random(f"{options.seed} {sum(self.earlier[kind] for kind in FAULTS)}")
+        # About a quarter of the databases grow past 1 MiB: three of ten.
         self.large = self.rng.sample(options.databases, (len(options.databases) + 2) // 4)
         for name in ("ledgers", "logs", "waiting"):
             (folder / name).mkdir()
@@ -142,12 +145,17 @@ class Soak:
         self.start_worker("work", worker.database, worker.host, worker.name)
 
     def may_crash(self, worker: Worker) -> bool:
-        """A mapped page reports an error by SIGBUS. Under a lost lock it can also change while it is read."""
+        """Tell whether the current fault of the worker's host excuses the signal that ended it.
+
+        A mapped page reports an error by SIGBUS. Under a lost lock it can also change while it is
+        read, so then any signal is excused.
+        """
         status = worker.process.returncode
         return (worker.host == self.control.target and bool(self.fault.start) and status < 0
                 and (self.fault.loses_locks or status == -signal.SIGBUS))
 
     def supervise(self) -> None:
+        """Read the ledgers, and handle workers that have ended. Raise Violation for a failure."""
         for name, ledger in self.ledgers.items():
             try:
                 ledger.refresh()
@@ -173,6 +181,7 @@ class Soak:
             time.sleep(0.1)
 
     def require(self, goal: str, pending: Callable[[], list[Worker]]) -> None:
+        """Wait until `pending` returns no worker. `goal` completes "these workers did not"."""
         if not self.wait(RECOVER_S, lambda: not pending()):
             raise Violation(f"these workers did not {goal} within {RECOVER_S} s; their last lines:"
                             + "".join(f"\n  {worker.name}: {worker.last_line()}" for worker in pending()))
@@ -186,6 +195,7 @@ class Soak:
                 if self.ledgers[worker.database].repairs.get(worker.name) != self.control.repairs]
 
     def waiting(self) -> list[Worker]:
+        """Return the workers that keep a transaction open for the fault that is being prepared."""
         return [self.workers[name] for name in sorted(os.listdir(self.folder / "waiting"))]
 
     def run_on_each_database(self, task: str, host: str) -> None:
@@ -214,12 +224,14 @@ class Soak:
         return self.waiting()
 
     def run_fault(self, kind: str) -> None:
+        """Inject one fault, repair it, and wait until every worker has committed again."""
         fault, host = FAULTS[kind], self.rng.choice(HOSTS)
         seconds = self.rng.uniform(*fault.seconds)
         interrupted = self.prepare_fault(host) if kind != "none" else []
         what = "a period without faults" if kind == "none" else f"{kind} of {host} for {seconds:.1f} s"
         self.say(f"{self.progress.counts['seconds']} s: {what}, {len(interrupted)} transactions open")
         self.fault, self.stage = fault, f"during {what}"
+        # Until the repair, any lock of this host may be lost.
         if fault.loses_locks:
             self.control.locks_lost_until[host] = float("inf")
         self.announce(Phase.STARTING)
@@ -251,6 +263,7 @@ class Soak:
             errors=logs.count(" failed: "), excused=logs.count(" excused: "))
 
     def rarest_fault(self) -> str:
+        """Return the kind that has happened least often. The shuffle breaks ties."""
         kinds: list[str] = self.rng.sample(self.options.faults, len(self.options.faults))
         return min(kinds, key=lambda kind: self.progress.counts[kind])
 
@@ -266,7 +279,8 @@ class Soak:
         self.stage = "before the first fault"
         self.require("commit", self.without_commit)
         while not is_complete(self.options, self.progress):
-            self.progress.save()  # never a complete run: that needs the final check
+            # A complete state is saved only below, after the final check has passed.
+            self.progress.save()
             self.run_fault(self.rarest_fault())
             self.fleet.check_logs()
             self.fleet.compact()

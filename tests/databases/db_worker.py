@@ -41,7 +41,7 @@ class Worker:
         self.ledger = Ledger(self.folder, database)
         self.connections: list[Connection] = []
         self.locked_since = 0.0  # no lock of this process is older
-        self.checked_repairs = -1
+        self.checked_repairs = -1  # Control.repairs when it last checked its whole database
         self.attempts = 0
         self.parent = os.getppid()
 
@@ -85,6 +85,11 @@ class Worker:
         time.sleep(self.rng.uniform(0, 0.2))
 
     def write(self, writer: Connection, readers: list[Connection]) -> None:
+        """Make one commit. `readers` have open read transactions, which end before the commit.
+
+        After each repair, the first write checks the whole database. A wrong read may be excused,
+        but a commit that is based on it is not.
+        """
         repairs = self.control().repairs
         problem = self.begin(writer, write=True, thorough=repairs != self.checked_repairs)
         waits_early = self.rng.random() < 0.5
@@ -107,6 +112,8 @@ class Worker:
 
     def transact(self) -> None:
         """Run a read, a write, or a write that overlaps with a read on another connection."""
+        # With a rollback journal, locks end with each transaction. With shared memory, they last as
+        # long as the connections.
         if not self.connections or not self.database.is_single_host:
             self.locked_since = time.monotonic()
         if not self.connections:
@@ -122,6 +129,7 @@ class Worker:
         self.write(connection, readers)
 
     def handle_error(self, error: Exception) -> None:
+        """Treat corruption as a wrong read. Close the connections, unless a rollback is enough."""
         if is_corruption(error):
             self.report_read(f"the database is corrupt: {error}")
         log(f"{'busy' if is_busy(error) else 'failed'}: {error}")
@@ -153,6 +161,7 @@ class Worker:
     def use_continuously(self) -> None:
         self.try_transaction()
         control = self.control()
+        # The soak waits for this worker before and after a fault, so it pauses less then.
         is_awaited = control.repairs != self.checked_repairs or control.phase == Phase.PREPARING
         time.sleep(self.rng.uniform(0, self.pause_s * (1 if is_awaited else 2)))
 
@@ -169,6 +178,7 @@ class Worker:
         for number in range(1, SLOTS + 1):
             write_commit(self.connections[0], number, "creator", self.slot_size)
         self.connections[0].commit()
+        # One transaction has filled all slots. Its last number stands for it.
         self.ledger.append(SLOTS, "creator", self.name, 0)
 
     def check(self) -> None:
