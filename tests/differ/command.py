@@ -126,7 +126,11 @@ class Run(Generic[P, D]):
 
     def run_round(self, sources: list[Source], mounts: Mounts, places: Places,
                   pool: ProcessPoolExecutor) -> None:
-        """Take programs from `sources` until the round is over or a member has failed."""
+        """Take programs from `sources` until the round is over or a member has failed.
+
+        A round is the life of one set of members. The pool checks programs and shrinks those that
+        differ; `running` maps each job to its source, and to whether it is a shrink.
+        """
         suite = self.suite
         running: dict[Future[tuple[P, D | None]], tuple[Source, bool]] = {}
         left = suite.round_size
@@ -142,6 +146,7 @@ class Run(Generic[P, D]):
             problem = ""
             if difference:
                 self.report(source, program, difference, is_shrunk)
+            # Test the members after a call has failed, and after the last job of the round.
             if (difference and difference.is_failure()) or not (running or (sources and left)):
                 problem = mounts.find_problem(places.timeout)
             if ended := mounts.find_ended():
@@ -161,6 +166,7 @@ class Run(Generic[P, D]):
 
     @contextlib.contextmanager
     def start(self) -> Iterator[tuple[Mounts, Places, ProcessPoolExecutor]]:
+        """Start fresh members and a pool of processes for one round."""
         options = self.options
         mounts = Mounts(os.path.abspath(options.concordfs), options.mount_options, options.output,
                         options.rights)
@@ -182,6 +188,8 @@ class Run(Generic[P, D]):
                 print(f"{len(sources)} programs left")
 
     def replay(self) -> None:
+        """Run the given files, and seeds if --seed is given. No progress is saved."""
+        # Reject a malformed file before any member is started.
         for path in self.options.files:
             self.suite.load(path, [])
         first = self.options.seed
@@ -189,6 +197,7 @@ class Run(Generic[P, D]):
         self.run([*self.options.files, *seeds])
 
     def search(self) -> None:
+        """Run a range of seeds, without those that an interrupted run has finished."""
         options = self.options
         binary = os.stat(options.concordfs)
         settings = (binary.st_ino, binary.st_mtime_ns, options.programs, options.without,

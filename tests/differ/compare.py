@@ -35,6 +35,8 @@ def run_on_disk(planned: list[Planned], folder: str) -> list[str]:
         with contextlib.closing(Controller(planned, [folder] * len(HOSTS), DISK_TIMEOUT)) as run:
             for each, result in zip(planned, run.results()):
                 failure = result.removeprefix("error ") if is_failure(result) else ""
+                # The model predicts whether each step fails, with which errno, and whether it
+                # blocks.
                 if failure != each.error or each.waits != (result == "waits"):
                     raise RuntimeError(f'the model is wrong: "{each.step}" on the disk: {result}')
                 results.append(result)

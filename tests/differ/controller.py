@@ -21,12 +21,13 @@ class Controller:
         self.folders = dict(zip(HOSTS, folders))
         self.timeout = timeout
         self.workers: dict[str, Remote] = {}  # by process number
-        self.clean: list[Remote] = []
+        self.clean: list[Remote] = []  # they have closed everything, and can be reused
 
     def close(self) -> None:
         end_workers(self.clean, list(self.workers.values()))
 
     def get_worker(self, process: str) -> Remote:
+        """Return the worker of a process such as "a1". Process 0 has one worker for all hosts."""
         if process[1:] not in self.workers:
             self.workers[process[1:]] = take_worker()
         return self.workers[process[1:]]
@@ -39,6 +40,11 @@ class Controller:
         return "ok"
 
     def perform(self, planned: Planned) -> str:
+        """Run one step, and return the text that is compared.
+
+        A step that must block gives "waits". Its own response is read by the later step that frees
+        the lock. A result that may differ from that of a local disk becomes "ok".
+        """
         step = planned.step
         if step.op == "fork":
             return self.fork(step)

@@ -27,7 +27,8 @@ class Generator:
         self.counts: dict[str, int] = {}
         self.features = {name for name, share in FEATURES.items()
                          if self.chance(share) and name not in without}
-        # Above 8 KiB, a small change is saved as an edit.
+        # The scale is the typical size of the files. Above 8 KiB, a small change is saved as an
+        # edit, and above 1 MiB, a file is stored in chunks.
         scales = [60, 6000, 20000, 150000]
         self.scale = MIB if "large" in self.features else self.random.choice(scales)
         kinds = [["posix"], ["ofd"], ["posix", "ofd"]]
@@ -45,6 +46,7 @@ class Generator:
         return self.random.random() < share
 
     def fresh(self, prefix: str) -> str:
+        """Return a name that is not used yet, such as "d3" for the prefix "d"."""
         self.counts[prefix] = self.counts.get(prefix, 0) + 1
         return f"{prefix}{self.counts[prefix]}"
 
@@ -89,7 +91,10 @@ class Generator:
         return offset, min(size, end - offset)
 
     def pick_lock_range(self, process: Process, file: File) -> tuple[int, int]:
+        """Return the offset and size of a lock. A size of 0 means to infinity."""
         if self.record_size and self.chance(0.85):
+            # Six records lie around a page boundary, or at the end of a file that is too short. The
+            # seventh choice is all that follows them.
             middle = min(self.scale // PAGE_SIZE * PAGE_SIZE, file.size - 3 * self.record_size)
             first = max(0, middle - 3 * self.record_size)
             index = self.random.randint(0, 6)
@@ -182,6 +187,7 @@ class Generator:
             self.emit(process.name, "link", self.pick_name(), self.fresh("f"))
 
     def look(self, process: Process) -> None:
+        """List the folder or stat a name without a lock, mostly as the bystander (process 0)."""
         name = process.name if self.chance(0.2) else self.random.choice(HOSTS) + "0"
         if self.chance(0.5):
             self.emit(name, "list")
@@ -212,11 +218,13 @@ class Generator:
         return self.emit_lock(process, kind, fd, "try-" * self.chance(0.2) + mode, offset, size)
 
     def release(self, file: File, lock: Lock) -> None:
+        """Make a holder give up all or part of `lock`, by unlock, downgrade, close or munmap."""
         holders = [each for each in self.model.processes.values() if lock.owner in each.owners()]
         if not holders:
             return
         process = self.random.choice(holders)
         fd = self.pick_fd(process, lambda each: each.file is file and lock.owner in (process, each))
+        # Without a descriptor, only a map still keeps the open file and its lock.
         if fd not in process.fds:
             self.unmap(process)
         elif self.chance(0.15):
@@ -249,6 +257,7 @@ class Generator:
                 if lock.owner in owners]
 
     def access(self, process: Process) -> None:
+        """Read or change bytes that the process has locked. Try up to four steps."""
         held = self.held_by(process)
         for _ in range(4 if held else 0):
             file, lock = self.random.choice(held)
@@ -271,6 +280,7 @@ class Generator:
         return self.emit(process.name, "load", name, *self.pick_span(file, start, end))
 
     def pick_usable_fd(self, process: Process, file: File, mode: Callable[[OpenFile], bool]) -> str:
+        """Prefer the open files with a pending O_TRUNC, since the model then rejects the others."""
         usable = file.truncators if file.truncators and self.chance(0.7) else file.opens
         return self.pick_fd(process, lambda each: each in usable and mode(each))
 
@@ -298,6 +308,7 @@ class Generator:
         if op == "ftruncate":
             return self.emit(process.name, op, fd, self.pick_size())
         offset, size = self.pick_span(file, lock.start, lock.end)
+        # Give an empty file some content, but keep files from growing far beyond the scale.
         size = min(size if file.size else size + self.pick_size(), self.scale * 3 // 2)
         if file.size > 2 * self.scale:
             size = min(size, 30)
@@ -326,6 +337,7 @@ class Generator:
                 self.continue_rewrite(process.fds[fd])
 
     def continue_rewrite(self, opened: OpenFile) -> None:
+        """Take the next step with an open file that had O_TRUNC: lock, access, sync or close it."""
         users = [each for each in self.model.processes.values() if opened in each.opens()]
         process = self.random.choice(users)
         fd = self.pick_fd(process, lambda each: each is opened)
@@ -341,6 +353,7 @@ class Generator:
     # The program
 
     def pick_weights(self) -> dict[Callable[[Process], None], float]:
+        """Return the actions of this program with their weights, each halved, kept or doubled."""
         actions: list[tuple[Callable[[Process], None], float, str]] = [
             (self.lock, 10, ""), (self.access, 14, ""), (self.unlock, 4, ""), (self.open, 3, ""),
             (self.close, 1, ""), (self.dup, 0.6, ""), (self.fsync, 0.6, ""), (self.exit, 0.5, ""),
@@ -351,6 +364,7 @@ class Generator:
                 for action, weight, feature in actions if not feature or feature in self.features}
 
     def act(self, weights: dict[Callable[[Process], None], float]) -> None:
+        """Try one action. Pending truncations and a waiting lock get extra chances to end."""
         hidden = [opened for file in self.model.files for opened in file.truncators]
         waiter = self.model.waiter
         if len(self.model.processes) < self.process_count and self.chance(0.5):
@@ -376,10 +390,12 @@ class Generator:
             try:
                 self.act(weights)
             except ImproperResult:
+                # The rejected step has changed the model, so rebuild it from the accepted steps.
                 self.model = Model()
                 for step in self.steps:
                     self.model.apply(step)
-        while not is_proper(self.steps):  # the ending must be proper too
+        # Closing everything at the end can break a rule too, so drop steps until it does not.
+        while not is_proper(self.steps):
             self.steps.pop()
         return self.steps
 

@@ -44,6 +44,7 @@ class Remote:
             self.channel.send(marshal.dumps((folder, op, arguments)))
 
     def receive(self, timeout: float) -> str:
+        """Return the response, how the worker has ended, or HANG if neither happens in time."""
         if not select.select([self.channel], [], [], timeout)[0]:
             return HANG
         with contextlib.suppress(ConnectionResetError):
@@ -85,6 +86,7 @@ def take_worker() -> Remote:
     with theirs:
         pid = os.fork()
         if pid == 0:
+            # A worker must not keep the channels of other workers open.
             os.closerange(3, theirs.fileno())
             os.closerange(theirs.fileno() + 1, os.sysconf("SC_OPEN_MAX"))
             Worker(theirs).serve()

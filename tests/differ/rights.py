@@ -35,7 +35,10 @@ def give_to_user(rights: str, path: str) -> None:
 
 
 def become_user(rights: str) -> None:
-    """A change of the uid hides a process in /proc from its new user, unless it is dumpable."""
+    """Become the user of the mounts, if that is not root.
+
+    A change of the uid hides a process in /proc from its new user, so it is made dumpable again.
+    """
     if rights == YAMA:
         os.setgroups([])
         os.setgid(NOBODY)
@@ -49,7 +52,10 @@ def enter_mount_namespace() -> None:
 
 
 def share_mounts(folder: str, cleanup: contextlib.ExitStack) -> None:
-    """Receive the mounts that daemons make in `folder`. Their own /proc needs a mount namespace."""
+    """Make the mounts that daemons create in `folder` visible to this process.
+
+    A daemon in a PID namespace needs its own /proc, and so runs in another mount namespace.
+    """
     enter_mount_namespace()
     call("mount", "--bind", "--make-shared", folder, folder)
     cleanup.callback(call, "umount", "--lazy", folder)
@@ -68,7 +74,7 @@ def provide_fuse(folder: str, cleanup: contextlib.ExitStack) -> None:
 
 
 def provide_yama(folder: str) -> list[str]:
-    """Return the variables that preload the stand-in, if the kernel needs it."""
+    """Return the variables that preload yama.c, unless the kernel has ptrace_scope=1 itself."""
     if PTRACE_SCOPE.exists() and int(PTRACE_SCOPE.read_text()) == 1:
         return []
     library = os.path.join(folder, "yama.so")

@@ -11,10 +11,11 @@ from .processes import HANG
 from .program import LOCK_OPS, Step
 
 SECONDS_MAX = 90
-HANG_SECONDS = 2
+HANG_SECONDS = 2  # the limit of a step while a hang is shrunk, so that many candidates fit
 
 
 def without_steps(steps: list[Step], size: int) -> Iterator[list[Step]]:
+    """Remove each run of `size` steps in turn, from the end of the program."""
     for end in range(len(steps), 0, -size):
         yield steps[:max(0, end - size)] + steps[end:]
 
@@ -46,6 +47,7 @@ def merged(steps: list[Step]) -> Iterator[list[Step]]:
 
 
 def simpler_forms(step: Step) -> Iterator[Step]:
+    """Yield the step without one of its open flags, or with one smaller number."""
     if step.op == "open":
         flags = step.words[2].split(",")
         for flag in flags[1:]:
@@ -65,6 +67,7 @@ def simplified(steps: list[Step]) -> Iterator[list[Step]]:
 
 
 def candidates(steps: list[Step], position: int) -> Iterator[list[Step]]:
+    """Yield smaller programs, the boldest cuts first. `position` is the step that differs."""
     yield steps[:position + 1]
     yield from without_object(steps)
     for size in (16, 8, 4, 2, 1):
@@ -82,7 +85,11 @@ def narrow(places: Places, layout: str, is_hang: bool) -> Places:
 
 def minimize(program: P, difference: D, smaller: Callable[[P, D], Iterable[P]],
              test: Callable[[P], D | None]) -> tuple[P, D]:
-    """Return the smallest program found within SECONDS_MAX, and its difference."""
+    """Return the smallest program found within SECONDS_MAX, and its difference.
+
+    The first candidate of `smaller` for which `test` finds a difference replaces the program, and
+    the search begins again from it.
+    """
     deadline = time.monotonic() + SECONDS_MAX
     tried = {repr(program)}
     while True:

@@ -14,7 +14,7 @@ class File:
     is_announced: bool = True
     # Another host has created it too, and finds out only when it saves, locks or looks it up.
     is_created_twice: bool = False
-    # Changed under an exclusive lock that is still held.
+    # It was changed under an exclusive lock that is still held, so the change may be unsaved.
     is_changed: bool = False
     locks: LockTable = field(default_factory=LockTable)
     opens: list["OpenFile"] = field(default_factory=list)
@@ -59,7 +59,7 @@ class Process:
         return [*self.fds.values(), *(each.opened for each in self.maps.values())]
 
     def owners(self) -> list[object]:
-        """Return the lock owners that this process acts for."""
+        """Return the owners of its locks: itself for POSIX locks, and its open files for others."""
         return [self, *self.opens()]
 
     def holds(self, file: File, exclusive: bool, start: int = 0, end: int = INFINITY) -> bool:

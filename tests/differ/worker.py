@@ -110,6 +110,7 @@ class Worker:
         fcntl.flock(self.fds[fd], FLOCK_MODES[mode[-2:]] | (fcntl.LOCK_NB if "try" in mode else 0))
 
     def lock_range(self, fd: str, command: int, mode: str, offset: int, size: int) -> None:
+        # This is struct flock: type, whence, start, length, pid and padding.
         lock = struct.pack("hhqqi4x", RANGE_MODES[mode[-2:]], os.SEEK_SET, offset, size, 0)
         fcntl.fcntl(self.fds[fd], command, lock)
 
@@ -216,6 +217,7 @@ class Worker:
         reap_children()
 
     def do_await_unlocked(self, name: str) -> None:
+        """Wait until no lock of either family is left on the file."""
         with open(self.path(name), "r+b", buffering=0) as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             fcntl.lockf(file, fcntl.LOCK_EX)

@@ -61,12 +61,14 @@ class Controller:
         os.write(self.channel, pickle.dumps(message))
 
     def write(self, writer: Step, readers: Readers) -> None:
+        """Run a writer on the mounts. Its reference run on the local disk is made only once."""
         is_new = readers.subject.current is None
         if writer.line not in self.references:
             self.send(("disk", writer.line))
             self.references[writer.line] = run_on_disk(writer, is_new, self.folder)
             self.note_step(writer)
         kind = Creation if is_new else Rewrite
+        # An outage is the last step, and kills the daemon of the writer before it.
         is_fatal = has_outage(self.program) and writer is self.program[-2]
         reference = self.references[writer.line]
         kind(writer, reference, readers, self.note_step, is_fatal).run(self.folder)
@@ -105,7 +107,10 @@ class Controller:
         readers.finish_all()
 
     def run_in_time(self, mounts: list[str]) -> None:
-        """Repeat an inconclusive run with a new file. If all are, the mount is the cause."""
+        """Repeat a run with a new file while it is too slow to be conclusive.
+
+        If every run is, the mount is the cause, and the last one reports its difference.
+        """
         for _ in range(REPEATS_MAX):
             with contextlib.suppress(Inconclusive):
                 return self.run_once(mounts)
@@ -140,7 +145,11 @@ class Controller:
 
 
 def await_result(channel: int, places: Places) -> Difference | None:
-    """The controller's own time limits expire before this one."""
+    """Read the controller's messages until its result, and report a hang if it falls silent.
+
+    A tuple is its position, a string an error of the tool, and anything else the result. The limit
+    is doubled, so that the controller's own limits expire first.
+    """
     layout, line = next(iter(places.layouts)), 0
     while select.select([channel], [], [],
                         2 * (DISK_TIMEOUT if layout == "disk" else places.timeout))[0]:

@@ -28,7 +28,11 @@ def make_channel(kind: str) -> tuple[int, int]:
 
 
 class Console:
-    """The caller is a subreaper. See shell.py for the descriptors and the files in `scratch`."""
+    """A shell in a process group of its own. A leftover is a process that outlives its command.
+
+    The caller must be a subreaper, so that leftovers become its children when their parents end.
+    See shell.py for the descriptors and the files in `scratch`.
+    """
 
     def __init__(self, shell: str, channel: str, scratch: Path, timeout: float,
                  spare_count: int) -> None:
@@ -39,7 +43,7 @@ class Console:
         self.output, theirs[1] = make_channel(channel)
         theirs[LINGER_FD], linger = make_pipe()
         theirs[WAKE_FD], self.wake = make_pipe()
-        self.gates = [linger, self.wake]
+        self.gates = [linger, self.wake]  # leftovers wait until these pipes are closed
         self.pid = spawn_shell(interpreter(shell), {**ENVIRONMENT, "T": str(scratch)},
                                {**theirs, 2: 1}, spare_count)
         for fd in theirs.values():
@@ -61,7 +65,10 @@ class Console:
         return text[:end.start()]
 
     def reap_leftovers(self, number: int = 0) -> list[int]:
-        """Return the leftovers whose parents have ended, and send them the signal `number`."""
+        """Reap the leftovers that have exited, and return the others whose parents have ended.
+
+        These get the signal `number`; 0 sends none.
+        """
         path = Path("/proc/thread-self/children")
         while True:
             pids = [pid for pid in map(int, path.read_text().split())

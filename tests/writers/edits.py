@@ -22,10 +22,10 @@ class Edit:
         self.host = edit.get("HOST")
         self.subject = subject
         self.old = subject.current or b""
-        self.states = [self.old]  # on this host
+        self.states = [self.old]  # the content on this host after each change
         self.writes: list[tuple[int, bytes]] = []
-        self.strangers: set[str] = set()
-        self.is_stale = False
+        self.strangers: set[str] = set()  # the kinds of saves that other hosts have made meanwhile
+        self.is_stale = False  # a write or the close has failed with ESTALE
 
     @contextlib.contextmanager
     def noting_estale(self) -> Iterator[None]:
@@ -54,6 +54,7 @@ class Edit:
     def perform(self, fd: int, step: Step) -> None:
         if step.op == "look":
             is_local = self.subject.is_same_host(step.get("HOST"), self.host)
+            # This host shows each change at once. Other hosts may still have any earlier state.
             allowed = self.states[-1:] if is_local else self.states
             self.subject.look("content", step.get("HOST"), step.get("STYLE"), *allowed)
         elif step.op not in ("put", "append"):
@@ -64,7 +65,11 @@ class Edit:
             self.strangers.add(step.op)
 
     def check_outcome(self) -> None:
-        """A descriptor may have moved to an extended version, which is then not outdated."""
+        """Check ESTALE, which needs both a write of ours and a save of another host.
+
+        It is required if that save has replaced the content. After a mere append, both results are
+        right: the descriptor may have moved to the extended version, and is then not outdated.
+        """
         must_succeed = not (self.strangers and self.writes)
         if self.is_stale and must_succeed:
             raise Mismatch("refused", "ESTALE for changes that can be merged")
@@ -80,6 +85,8 @@ class Edit:
         with self.noting_estale():
             os.close(fd)
         self.check_outcome()
+        # The file now has our content; or the stranger's after ESTALE; or that with our writes on
+        # top.
         if not self.strangers:
             subject.current = self.states[-1]
         elif not self.is_stale:

@@ -20,11 +20,14 @@ WAKE_SHARE = 0.35  # of the sessions
 OUTAGE_SHARE = 0.06  # of the programs that end with a writer
 DESCRIPTOR_SHARES = {"50": 0.15, "2000": 0.03}
 
+# How often a step is picked, relative to the others that are allowed. The default is 1.
 WEIGHTS = {"shell": 12, "process": 6, "edit": 1.5, "race": 1, "log": 1, "out": 4, "write": 4,
            "pause": 3, "block": 2, "look": 2, "kill": 3, "extend": 2, "appender": 2, "idle": 3,
            "mapped": 0.5, "orphan": 3, "late": 2, "save": 2, "crash": 2, "add": 2, "session": 5,
            "leave": 3, "next": 3, "other": 4}
+# A program is built around one or two of these.
 MAIN = ops("shell process edit mapped race log session")
+# The least and most children of a step. The default is 1 to 3.
 CHILD_COUNTS = {"shell": (0, 6), "process": (0, 6), "edit": (1, 4), "race": (2, 5), "log": (3, 6),
                 "command": (0, 3), "wake": (0, 2)}
 
@@ -33,7 +36,7 @@ class Generator:
     def __init__(self, seed: int, without: list[str]) -> None:
         self.random = random.Random(seed)
         self.without = set(without)
-        self.unused: set[str] = set()
+        self.unused: set[str] = set()  # the steps that the current attempt leaves out
 
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
@@ -47,6 +50,7 @@ class Generator:
         limits = {"TURNS": 3, "COUNT": 8, "WIDTH": 90}
         if kind in limits:
             return str(pick.randint(1, limits[kind]))
+        # Most sizes are small. Some are around the size of a page, and a few are large.
         low, high = pick.choices(((4, 60), (4090, 4100), (60, 20000), (60000, 200000)),
                                  (70, 8, 19, 3))[0]
         return str(pick.randint(low, high))
@@ -59,6 +63,7 @@ class Generator:
         return step._replace(children=self.steps(allowed_in(step, around), count, depth + 1))
 
     def inserted(self, steps: Program, *more: Step) -> Program:
+        """Insert each of `more` at a random place, unless --without excludes it."""
         for step in without_ops(more, frozenset(self.without)):
             index = self.random.randint(0, len(steps))
             steps = (*steps[:index], step, *steps[index:])
@@ -69,6 +74,7 @@ class Generator:
         return step._replace(children=self.inserted(step.children, self.step("out"), *more))
 
     def session(self) -> Program:
+        """Return a command that leaves a child behind, and the steps that follow it."""
         following = self.steps(ops("next other await dismiss"), self.random.randint(1, 4), 1)
         if not self.chance(WAKE_SHARE):
             return (self.with_output("command", self.step("leave")), *following)
@@ -101,6 +107,7 @@ class Generator:
         return ()
 
     def attempt(self, main: list[str], is_slow: bool) -> Program:
+        """Return a program around the steps `main`. It may be improper."""
         self.unused = {op for op, share in OPTIONAL.items() if not self.chance(share)}
         if self.chance(SILENT_SHARE):
             self.unused = (self.unused | WRITING) - {"pause", "put", "grow", "append"}
@@ -121,6 +128,7 @@ class Generator:
 
 
 def generate(seed: int, without: list[str]) -> Program:
+    # A log needs an appender, and a session needs output.
     if "appender" in without:
         without = [*without, "log"]
     if "out" in without:

@@ -22,6 +22,7 @@ ACCESS_MODES = (os.O_RDONLY, os.O_WRONLY, os.O_RDWR)
 
 
 def raised(fd: int) -> int:
+    """Move a descriptor to HIGH_FD or above, so that setting up a writer cannot overwrite it."""
     high = fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, HIGH_FD)
     os.close(fd)
     return high
@@ -50,7 +51,11 @@ def write_data(writer: Step, scratch: Path) -> None:
 
 
 class Launch:
-    """One run of a writer. The caller is a subreaper, and has no other children meanwhile."""
+    """One run of a writer. The caller is a subreaper, and has no other children meanwhile.
+
+    The writer sends a report, "EVENT LINE", on one pipe, and then waits for a line on another. Each
+    "late" or "idle" job waits at a gate, a FIFO that events() writes to after the writer has ended.
+    """
 
     def __init__(self, writer: Step, variables: dict[str, str], folder: str, timeout: float,
                  spare_count: int = 0) -> None:
@@ -66,6 +71,7 @@ class Launch:
         self.reports, their_reports = map(raised, os.pipe())
         their_resume, self.resume = map(raised, os.pipe())
         self.wakeup, self.waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        # With a handler, the end of a child writes to the wakeup pipe, so one select covers both.
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.set_wakeup_fd(self.waker)
         null = raised(os.open(os.devnull, os.O_RDWR))
@@ -104,7 +110,7 @@ class Launch:
         return fork(become_writer)
 
     def kill(self, step: Step) -> None:
-        """Perform "kill" or "orphan"."""
+        """Perform "kill" on all processes, or "orphan" on the opener, whose child continues."""
         self.is_killed = True
         number = signal.Signals["SIG" + step.words[0]]
         if step.op == "kill":
@@ -158,11 +164,11 @@ class Launch:
             raise Mismatch("error", f"exit status {self.status}: {''.join(errors[-1:])}")
 
     def close(self) -> None:
-        """After a difference, processes may be left."""
+        """Kill the processes that a difference may have left, and remove the scratch folder."""
         with contextlib.suppress(ChildProcessError, ProcessLookupError):
             os.waitpid(-1, os.WNOHANG)
             os.killpg(self.pid, signal.SIGKILL)
-            while True:  # or the next run would take them for its own
+            while True:  # reap them, or the next run would take them for its own
                 os.waitpid(-self.pid, 0)
         signal.set_wakeup_fd(-1)
         for fd in (self.reports, self.resume, self.wakeup, self.waker, *self.gates.values(),

@@ -40,6 +40,7 @@ def in_thread(work: Callable[[], object]) -> None:
 
 
 def report(event: str, step: Step) -> None:
+    """Tell the controller that `step` has reached `event`, and wait for its checks."""
     os.write(REPORT_FD, f"{event} {step.line}\n".encode())
     os.read(RESUME_FD, 1)
 
@@ -102,7 +103,7 @@ class Process:
             await_success(fork(lambda: None))
 
     def do_exec(self, step: Step) -> None:
-        """Without output, the exec closes the file."""
+        """Become printf with the file as its output. With LENGTH 0, the exec closes the file."""
         if length := step.number("LENGTH"):
             os.dup2(self.fd, 1)
             os.set_inheritable(1, True)  # dup2 does nothing if the file is there already
@@ -182,7 +183,10 @@ class Process:
         fork(lambda: self.await_gate(step))
 
     def do_late(self, step: Step) -> None:
-        """The child becomes a user: by descriptor 1, or if that is hidden, by a write."""
+        """Fork a job, and wait until it is a user of the rewrite (README.md, exception 1).
+
+        It becomes one by having the file as descriptor 1, or with "hidden", by writing to it.
+        """
         ready, signal_ready = os.pipe()
 
         def job() -> None:
@@ -201,6 +205,11 @@ class Process:
 
 
 def perform(writer: Step, environment: dict[str, str]) -> None:
+    """Open the file with O_TRUNC as MODE says, and run the steps of `writer`.
+
+    With "stay", the writer closes the file and reports that; otherwise its exit closes it. Before
+    an outage, $D names the daemon to kill.
+    """
     mode = writer.get("MODE")
     flags = FLAGS.get(mode, os.O_RDWR) | os.O_CREAT | os.O_TRUNC
     process = Process(environment, os.open(environment["F"], flags, 0o644))

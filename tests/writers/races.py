@@ -32,7 +32,11 @@ def pieces(step: Step) -> list[bytes]:
 
 
 class Race:
-    """Shells start first, so that they inherit no descriptor from a thread."""
+    """Rewriters and readers ("watchers") of one file, each driven by a thread.
+
+    Every read must return a whole version, and the history must have each version once. Shells
+    start before the threads, so that they inherit no descriptor of the file.
+    """
 
     def __init__(self, race: Step, subject: Subject, folder: str) -> None:
         self.subject = subject
@@ -52,6 +56,7 @@ class Race:
         return child
 
     def shell_command(self, step: Step, turn: int, data: bytes) -> str:
+        """Return the command for one piece. A rewrite has two parts, from printf and from cat."""
         path = shlex.quote(self.subject.path(step.get("HOST")))
         if step.op == "appender":
             return f"echo '{data.decode().strip()}' >>{path}"
@@ -95,6 +100,7 @@ class Race:
         return content in (self.old, *own[:own.index(piece)])
 
     def arrival_hosts(self, writer: Step) -> list[str]:
+        """Return one host with another mount, on which saves are checked; none with one member."""
         return self.subject.others(writer.get("HOST"))[:1]
 
     def check_arrival(self, step: Step, piece: bytes) -> None:
@@ -108,6 +114,8 @@ class Race:
         versions = [self.old, *(data for each in self.written for data in each)]
         busy = [other.get("HOST") for other in self.writers + self.watchers if other != step]
         busy += [host for writer in self.writers for host in self.arrival_hosts(writer)]
+        # In a PID namespace, fstat may give the size of another descriptor on the same host. The
+        # reader then reads to the end instead (README.md, exception 13).
         is_confused = any(self.subject.may_confuse_sizes(step.get("HOST"), host) for host in busy)
         style = "blocks" if is_confused else step.get("STYLE")
 
@@ -171,6 +179,7 @@ class Log(Race):
         subject.take_versions()
 
     def follow(self, step: Step, read: Callable[[], bytes]) -> None:
+        """Read the log while it grows. In the end, the bytes read must be exactly the log."""
         seen = b""
         while not self.is_over.wait(READ_SECONDS):
             seen += read()
@@ -179,6 +188,7 @@ class Log(Race):
             nonlocal seen
             seen += read()
             content = self.subject.current or b""
+            # Wrong bytes end the wait too, because more reads cannot correct them.
             return seen == content or not content.startswith(seen)
 
         self.subject.wait_until(is_complete)

@@ -11,6 +11,10 @@ def ops(names: str) -> Ops:
     return frozenset(names.split())
 
 
+# Groups of steps; program.SYNTAX explains each step. STRANGERS are saves by the controller,
+# CREATORS can make the file, LAST must end their list, and TOP may be outside of any other step.
+# OUTPUT writes to the file, COMMON suits both kinds of writers, and PIPED may run with a pipe as
+# its output.
 STRANGERS = ops("put grow append")
 READING = ops("look open read fstat poll sleep")
 KILLS = ops("kill orphan")
@@ -62,6 +66,7 @@ def allowed_in(step: Step, around: Ops) -> Ops:
 
 
 def variant(writer: Step) -> str:
+    """Return how a writer opens its file: the FORM of a shell, or the MODE of a process."""
     return writer.get("FORM" if writer.op == "shell" else "MODE")
 
 
@@ -82,13 +87,18 @@ def check_nesting(steps: Program, allowed: Ops) -> None:
 
 
 def check_job(job: Step) -> None:
-    """Until its first output, a late job may be an orphan."""
+    """Until its first output, a late job may be an orphan (README.md, exception 7)."""
     silent = tuple(itertools.takewhile(lambda step: step.op not in OUTPUT, job.children))
     require(all(step.op not in ops("again store") for step in walk(silent)), job,
             "no again or store before the first output")
 
 
 def check_writer(writer: Step, exists: bool) -> None:
+    """Reject the combinations of steps whose result README.md leaves open.
+
+    `exists` tells whether the file is there before the writer. Each reason completes the message of
+    the error.
+    """
     inner = list(walk(writer.children))
     used = [step.op for step in inner]
     names = {str(step) for step in inner}

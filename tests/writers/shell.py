@@ -12,6 +12,7 @@ from .program import Program, Step
 LINGER_FD = 7  # in a session, leftovers wait for the end of this pipe
 WAKE_FD = 8  # or for a line in this one
 
+# How a script opens the file. %s stands for its body.
 FORMS = {
     "group": '{ %s; } >"$F"',
     "subshell": '( %s ) >"$F"',
@@ -28,8 +29,10 @@ FORMS = {
     "tee": '{ %s; } | tee "$F" >/dev/null',
     "dd": '{ %s; } | dd of="$F" status=none',
 }
-CLOSES = {"exec": "; exec >&-", "fd3": "; exec 3>&-"}  # otherwise the exit closes these
+# These forms leave the close to the exit, so a writer with "stay" has to add it.
+CLOSES = {"exec": "; exec >&-", "fd3": "; exec 3>&-"}
 OUTAGE = 'test -z "$D" || kill -KILL "$D"'
+# Ways to group commands. @ becomes the line of the step, so that each function has its own name.
 BLOCKS = {
     "group": "{ %s; }",
     "subshell": "( %s )",
@@ -40,7 +43,8 @@ BLOCKS = {
     "swapped": "{ { %s; } >&6; :; } 6>&1 >/dev/null",  # dash may drop a last ">&6"
 }
 LINGER = f"cat <&{LINGER_FD}"
-LEFTOVERS = {  # %s starts a background job
+# Children that outlive their command. %s is the operator that starts a background job.
+LEFTOVERS = {
     "direct": f"{LINGER} %s :",
     "builtin": f"{{ read go <&{LINGER_FD}; :; }} %s :",
     "subshell": f"( {LINGER} %s : )",
@@ -69,6 +73,7 @@ def report(event: str, step: Step) -> str:
 
 
 def printf(step: Step, kind: str = "SIZE") -> str:
+    """Return a command that prints the line number of the step, and as many zeros as its size."""
     return f"printf '{step.line}:%0{step.number(kind)}d\\n' 0"
 
 
@@ -93,6 +98,7 @@ def pause(step: Step) -> str:
 
 
 def translate(step: Step, shell: str) -> str:
+    """Return the shell code of one step and its children. program.SYNTAX explains the steps."""
     inner_shell = step.get("SHELL") if step.op == "child" else shell
     body = "" if step.op == "pause" else sequence(step.children, inner_shell)
     detach = "&!" if shell == "zsh" else "&"  # a subshell of zsh may wait for its jobs
@@ -171,7 +177,10 @@ def rewriting_command(step: Step, caller: str) -> str:
 
 
 def session_command(step: Step, shell: str) -> str:
-    """For "wake", return a command with the effect that it should have."""
+    """Return the command of a step of a session.
+
+    A "wake" is really performed by a leftover. For it, return the append that it should equal.
+    """
     if step.op == "command":
         return rewriting_command(step, shell)
     if step.op == "wake":

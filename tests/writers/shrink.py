@@ -10,7 +10,7 @@ from .difference import Difference
 from .program import SYNTAX, WORDS, Program, Step, numbered, walk
 from .rules import is_proper
 
-RACE_ATTEMPTS = 4
+RACE_ATTEMPTS = 4  # runs of a candidate whose difference depends on timing
 LATE_KINDS = ("delayed", "durable")  # a late save races with the check
 
 Change = Callable[[Step], Iterator[Program]]
@@ -26,6 +26,7 @@ def unwrapped(step: Step) -> Iterator[Program]:
 
 
 def simplified(step: Step) -> Iterator[Program]:
+    """Yield the step with one simpler argument: the first word of its kind, or a smaller number."""
     for index, (kind, word) in enumerate(zip(SYNTAX[step.op].split(), step.words)):
         if kind in WORDS:
             values = [] if word == WORDS[kind][0] else [WORDS[kind][0]]
@@ -53,7 +54,9 @@ def candidates(program: Program, _: Difference) -> Iterator[Program]:
 
 def shrink(program: Program, difference: Difference,
            places: Places) -> tuple[Program, Difference]:
-    if difference.layout in places.layouts:  # an outage has its own
+    # An outage runs on members of its own, whose layout may not be among the places.
+    if difference.layout in places.layouts:
+        # These kinds usually show when a wait times out, so their timeout is shortened.
         is_slow = difference.kind in ("hang", "conflict", "follower", "mark")
         places = narrow(places, difference.layout, is_slow)
 
