@@ -16,7 +16,7 @@ from collections.abc import Callable
 from differ.mounts import Mounts
 
 CONNECTIONS = 16
-IN_FLIGHT = 16  # on each: what the socket accepts
+IN_FLIGHT = 16  # open requests on each connection, as many as the member accepts
 KEYS = 1000
 VERSIONS = 50  # of the file whose log is read
 ROUNDS = 15
@@ -33,6 +33,11 @@ def field(number: int, content: bytes) -> bytes:
 
 
 def put_request(key: bytes, value: bytes) -> bytes:
+    """Encode a put for the member's local socket, with its length in front.
+
+    The nested fields are SocketRequest.txn, TxnRequest.success and RequestOp.request_put
+    (kv.proto).
+    """
     message = field(2, field(2, field(2, field(1, key) + field(2, value))))
     return struct.pack("<I", len(message)) + message
 
@@ -50,8 +55,8 @@ class Member:
         mounts.start(["one"], 60)
         self.top = mounts.path("one")
         self.socket_path = mounts.path("one.data/sock")
-        self.times = (0, 0)
-        self.undone = 0
+        self.times = (0, 0)  # the first and last instant of the revisions of fill(), in ns
+        self.undone = 0  # the number of the file that undo() takes next
 
     def put_many(self, keys: list[bytes]) -> None:
         """Make a revision with a note for each key."""
@@ -76,6 +81,7 @@ class Member:
         for number in range(30):
             save(f"{self.top}/quiet/{number}", "quiet\n")
         os.mkdir(self.top + "/old")
+        # Each undo needs a file of its own, and compare_commands runs twice.
         for number in range(2 * ROUNDS * RUNS):
             save(f"{self.top}/old/{number}", "port = 80\n")
             subprocess.run(["sed", "-i", "s/80/8080/", f"{self.top}/old/{number}"], check=True)
@@ -189,6 +195,8 @@ def main() -> None:
             compare(f"ls {folder}/.snapshot", list_snapshots, 20, members)
         compare("log -n 20 FILE", Member.log, 5, members)
         compare_commands(members)
+        # The numbers of the undone files continue after those of old/, so three times as many are
+        # needed.
         members[0].remove_many("many", 3 * ROUNDS * RUNS)
         members[1].remove_many("many", REMOVED)
         print(f"behind an rm -r of {3 * ROUNDS * RUNS} files, then of {REMOVED}")

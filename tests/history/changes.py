@@ -66,6 +66,7 @@ class Generator:
 
     def touching(self, name: str, action: Callable[[str], object]) -> Change:
         """Return a change that calls action with the path of name, and then sets its time."""
+        # A fixed time, between 2001 and 2023, makes the local tree and the mounts equal.
         time_ns = self.rng.randrange(10**18, 17 * 10**17)
 
         def change(top: str) -> None:
@@ -78,6 +79,7 @@ class Generator:
 
     def write_large(self) -> Change:
         size = self.rng.choice([100, 70000, 70000, MIB + 5, 3 * MIB])
+        # The first byte makes diff treat the file as binary.
         content = b"\0" + self.rng.randbytes(size)
         return self.touching(self.new_name(".bin"), functools.partial(put, "wb", 0, content))
 
@@ -85,6 +87,7 @@ class Generator:
         name = self.old_name(".txt", ".bin")
         if not name:
             return None
+        # The lowest offset in a .bin file is 1, so that it keeps its first byte.
         offset = self.rng.randint(name.endswith(".bin"), os.path.getsize(f"{self.top}/{name}"))
         mode = self.rng.choice(["ab", "r+b"])
         return self.touching(name, functools.partial(put, mode, offset, self.text()))
@@ -150,6 +153,7 @@ class Generator:
         """A user saves a file, directly or after sudo."""
         login_uid = self.rng.choice([1001, 1002])
         uid = self.rng.choice([0, login_uid])
+        # The script sets the login uid, as a login does, and then writes as uid.
         script = ('echo "$1" >/proc/self/loginuid && exec setpriv --reuid "$2" --regid "$2" '
                   '--clear-groups sh -c \'echo "$2" >"$1" && touch -d @1500000000 "$1"\' - "$3" "$4"')
         line = str(self.rng.randrange(1000))

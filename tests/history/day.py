@@ -28,6 +28,8 @@ Description = dict[str, tuple[object, ...]]
 
 @dataclass
 class Point:
+    """A moment of the day, with the local tree as it was then."""
+
     revision: int
     time_ns: int
     description: Description
@@ -65,7 +67,10 @@ def enter_folders(top: str) -> Iterator[tuple[str, str]]:
 
 
 def describe(top: str) -> Description:
-    """Return content and attributes of each name. Hard links are told by their first name."""
+    """Return content and attributes of each name.
+
+    Inode numbers differ between trees, so a file with hard links is identified by its first name.
+    """
     description: Description = {}
     first_names: dict[int, str] = {}
     for name, path in enter_folders(top):
@@ -95,11 +100,11 @@ class Day:
     def __init__(self, program: str, mounts: Mounts, seed: int) -> None:
         self.program = program
         self.rng = random.Random(seed)
-        self.mirror = mounts.path("disk")
+        self.mirror = mounts.path("disk")  # the local tree, which gets every change too
         self.scratch = mounts.path("patched")
         self.tops = {host: mounts.path(host) + "/day" for host in HOSTS}
         self.points: list[Point] = []
-        self.authors: dict[int, tuple[str, Change]] = {}
+        self.authors: dict[int, tuple[str, Change]] = {}  # by revision: its host and change
         self.failures = 0
 
     def any_top(self) -> str:
@@ -146,6 +151,7 @@ class Day:
                                          read_texts(self.mirror)))
 
     def time_name(self, point: Point) -> str:
+        """Return the time of `point` as a name in .snapshot, in seconds or in some time zone."""
         seconds, nanoseconds = divmod(point.time_ns, 10**9)
         zone = datetime.timezone(datetime.timedelta(minutes=self.rng.choice([0, 60, -330])))
         civil = datetime.datetime.fromtimestamp(seconds, zone).isoformat()
@@ -161,6 +167,7 @@ class Day:
                    for name in (str(point.revision), self.time_name(point)))
 
     def check_patch(self, point: Point) -> bool:
+        """Check that patch turns the texts of a random point into those of `point`."""
         start = self.rng.choice(self.points)
         shutil.rmtree(self.scratch, ignore_errors=True)
         os.mkdir(self.scratch)
@@ -172,7 +179,8 @@ class Day:
             with open(f"{self.scratch}/{name}", "wb") as file:
                 file.write(content)
         for name in start.description:
-            if name.endswith(".bin"):  # patch changes their modes
+            # The diff may change the mode of a binary file, for which patch needs the file.
+            if name.endswith(".bin"):
                 os.makedirs(os.path.dirname(f"{self.scratch}/{name}"), exist_ok=True)
                 with open(f"{self.scratch}/{name}", "wb"):
                     pass
@@ -180,6 +188,7 @@ class Day:
         patch = self.run("diff", self.any_name(start), self.any_name(point))
         result = subprocess.run(["patch", "-p1", "--batch", "--silent"], input=patch,
                                 cwd=self.scratch, capture_output=True, check=False)
+        # The status of patch counts only if there was a text to change.
         if result.returncode and start.texts != point.texts:
             self.fail(f"{what}: patch says {result.stdout + result.stderr!r}")
             return False

@@ -24,6 +24,7 @@ from .commands import read_tree
 BALLAST_BYTES = 8 << 20
 USED_SHARE = 0.85
 FILE_COUNT = 4
+# The mistakes. They touch only the files own*, and strangers touch only other files.
 LOOPS = ['for f in own*; do sed -i s/good/bad/ "$f"; chmod 600 "$f"; done',
          'for f in own*; do cp "$f" "$f.old"; echo bad >"$f"; done',
          'for f in own*; do mv "$f" "$f.off"; done',
@@ -40,6 +41,7 @@ class ApiMounts(Mounts):
 
     def start_member(self, name: str, command: list[str]) -> None:
         if not self.api_port:
+            # Choose a free port that is not among those of the three members.
             self.api_port = max(set(pick_ports(len(HOSTS) + 1)) - set(pick_ports(len(HOSTS))))
             command = [*command, "--listen-client", f"127.0.0.1:{self.api_port}"]
         super().start_member(name, command)
@@ -79,7 +81,7 @@ class JobDay:
         return int(json.loads(self.call("status", "--json"))[name])
 
     def fill_quota(self) -> int:
-        """Return the new quota."""
+        """Set the quota so that USED_SHARE of it is used, without any history. Return it."""
         Path(self.top, "ballast").write_bytes(self.rng.randbytes(BALLAST_BYTES))
         self.call("compact", Path(self.top, ".fs/revision").read_text().strip())
         quota = int(self.read_status("quota_used") / USED_SHARE)
@@ -87,7 +89,7 @@ class JobDay:
         return quota
 
     def make_mistakes(self, folder: str, loop: str) -> str:
-        """Return the revision of the deletion."""
+        """Run `loop` and delete a key, among strangers. Return the revision of the deletion."""
         host, other = self.rng.sample(HOSTS, 2)
         scripts = [(host, loop, "loop"), (host, STRANGER, "session"), (other, STRANGER, "host")]
         writers = [subprocess.Popen(["sh", "-ec", script, name], start_new_session=True,
@@ -112,7 +114,7 @@ class JobDay:
         target.unlink(missing_ok=True)
 
     def undo_loop(self, folder: str) -> None:
-        """Undo its last command, and then the most that undo offers."""
+        """Undo the loop's last command, and then run the command that undo prints for the rest."""
         entries = map(json.loads, self.call("log", "--json", folder).splitlines())
         last = next(entry["revision"] for entry in entries
                     if any("/own" in change["path"] for change in entry["changes"]))
@@ -148,6 +150,7 @@ class JobDay:
         compacted = self.read_status("compacted")
         for number in range(count):
             self.run_round(f"job{number}", loops[number % len(loops)], dump)
+            # A refused copy must not make the cluster delete history, which the undos need.
             if self.read_status("compacted") != compacted:
                 raise Failure(f"round {number} has cost history")
         print(f"jobs: with {USED_SHARE:.0%} of the quota used, {count} loops and {count} API "

@@ -20,7 +20,7 @@ from .world import World
 
 ROUNDS_PER_MINUTE = 4
 DAYS = 731
-STEPS = 80  # of the clock; each costs an election
+STEPS = 80  # how often the clock jumps forward; each jump costs an election
 STEP_MAX_DAYS = 28  # the spare host is off during a step, and would be removed after 30 days
 RENEWAL_DAYS = 56
 
@@ -54,7 +54,8 @@ def play(world: World, options: argparse.Namespace) -> Iterator[Sample]:
     steps = range(0, options.rounds, max(1, options.rounds // STEPS))
     for number in range(options.rounds):
         if number in steps:
-            # The step also skips the two minutes for which rollouts wait after a member's restart.
+            # A renewal restarts a member, after which rollouts wait for two minutes. It comes
+            # before the step of the clock, so that the step skips this wait.
             if world.day // RENEWAL_DAYS > fleet.renewals:
                 fleet.renew()
                 cluster.renew(options.keep_keys)

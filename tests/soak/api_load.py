@@ -13,7 +13,7 @@ from .world import PATIENCE_S, Failure, expect, wait_until
 
 KEYS_PER_ROUND = 100
 KEYS_PER_TRANSACTION = 10
-SIZES = (15, 150, 500, 2000)  # half of the size of a value
+SIZES = (15, 150, 500, 2000)  # random bytes of a value, which is twice as long in hex
 LONG_LEASE_S, SHORT_LEASE_S = 3600, 2
 
 
@@ -22,12 +22,14 @@ def encode(data: bytes) -> str:
 
 
 def keys_of_round(number: int) -> dict[str, bytes]:
+    """Return the range of the keys below /api/NUMBER/. "0" is the character after "/"."""
     return {"key": b"/api/%d/" % number, "range_end": b"/api/%d0" % number}
 
 
 class Gateway(HTTPSConnection):
     def __init__(self, member: Member) -> None:
-        # This process has the real clock, so only the gRPC clients can verify the certificate.
+        # The certificates are issued by the shifted clock, and this process has the real one.
+        # So only the gRPC clients, which run with the shifted clock, can verify them.
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
@@ -69,6 +71,7 @@ class ApiLoad:
             reader.call("lease/revoke", ID=lease)
             if number:
                 deleted = reader.call("kv/deleterange", **keys_of_round(number - 1))["deleted"]
+                # The other half was deleted with the lease of that round.
                 expect("the keys without a lease", int(deleted), KEYS_PER_ROUND // 2)
             wait_until("the abandoned lease expires",
                        lambda: reader.call("lease/timetolive", ID=abandoned).get("TTL") == "-1")

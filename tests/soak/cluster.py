@@ -49,6 +49,8 @@ class Member(Daemon):
 class Cluster:
     def __init__(self, world: World) -> None:
         self.members = [Member(world, index) for index in range(len(NAMES))]
+        # Two members run all the time, so that their growth shows. The third is stopped at each
+        # renewal.
         *self.permanent, self.rebooted = self.members
         world.run("openssl", "req", "-x509", *NEW_KEY, "-subj", "/CN=authority", "-days", 3650,
                   "-keyout", "ca.key", "-out", "ca.crt")

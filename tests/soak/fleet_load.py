@@ -15,6 +15,7 @@ BUNDLE_SIZE = 300000
 PODS_PER_ROUND = 2
 BAD_CHANGE_PERIOD = 5  # rounds
 DEPARTURES = ("stop", "crash", "forget", "revoke")
+# /live has no policy, so its hosts get each change at once. /app has one.
 INVITATIONS = {
     "live": ("--prefix", "/live/", "--uses", 1000),
     "app": ("--prefix", "/app/", "--uses", 1000),
@@ -31,7 +32,7 @@ class FleetLoad:
         self.random = random
         self.admin = cluster.permanent[0]
         self.renewals = 0
-        self.confirmed: Tree = {}
+        self.confirmed: Tree = {}  # the last good files of /app
         for folder in "live", "app":
             (self.admin.files / folder).mkdir()
         self._invite()
@@ -45,7 +46,10 @@ class FleetLoad:
         self.admin.concordfs("rollout", "set", "/app", "--steps", "1,100%", "--bake", "1s")
 
     def renew(self) -> None:
-        """Replaces the invitations and the credential, and every second time the fleet key."""
+        """Replaces the invitations and the credential, and every second time the fleet key.
+
+        One renewal announces a new key, and the next one drops the old key.
+        """
         self.renewals += 1
         self.admin.concordfs("host", "rekey", *([] if self.renewals % 2 else ["--finish"]))
         self._invite()
@@ -108,6 +112,7 @@ class FleetLoad:
         return source
 
     def _publish(self, number: int) -> None:
+        """Publishes to /app and waits. A change with the file "bad" fails --check."""
         is_bad = number % BAD_CHANGE_PERIOD == 2
         tree = {"main.conf": self.random.randbytes(500),
                 "bad" if is_bad else f"sites/{number}.conf": self.random.randbytes(500)}

@@ -65,7 +65,8 @@ class Sampler:
         uses = {daemon.name: measure_disk(daemon)
                 for daemon in (*self.pids, self.cluster.rebooted, self.fleet.spare)}
         for daemon, pid in self.pids.items():
-            expect(f"the process of {daemon.name}", daemon.pid, pid)  # a keeper hides a crash
+            # The keeper of a mount restarts a crashed daemon, which only its new pid reveals.
+            expect(f"the process of {daemon.name}", daemon.pid, pid)
             uses[daemon.name] += measure_processes(daemon)
         uses["cluster"] = self._measure_cluster()
         return {f"{subject} {measure}": amount

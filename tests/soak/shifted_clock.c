@@ -15,7 +15,8 @@
 #include <unistd.h>
 
 static const _Atomic int64_t *shared_shift_s;
-/* At this thread's last reading of a clock, from which it computes its deadlines. */
+/* The shift when this thread last read a clock. Its deadlines contain this shift, even if the
+ * shared one has changed since. */
 static _Thread_local int64_t seen_shift_s __attribute__((tls_model("initial-exec")));
 
 __attribute__((constructor)) static void map_shift(void)
@@ -64,7 +65,7 @@ int gettimeofday(struct timeval *ret, void *zone)
     return 0;
 }
 
-/* The kernel compares the deadline with the real clock. */
+/* The kernel compares the deadline with the real clock, so the shift is taken out again. */
 int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex,
                            const struct timespec *deadline)
 {

@@ -34,6 +34,8 @@ class Browser:
     def __init__(self, profile: Path) -> None:
         commands, self.commands = os.pipe()
         self.responses, responses = os.pipe()
+        # Chromium reads commands from descriptor 3, and responds on 4. The shell moves the pipes
+        # there.
         self.process = subprocess.Popen(
             ["sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >&2', "sh", "chromium", *FLAGS]
             + [f"--user-data-dir={profile}"],
@@ -46,8 +48,8 @@ class Browser:
         os.close(responses)
         self.received, self.count = b"", 0
         self.session: dict[str, str] = {}
-        self.errors: list[str] = []  # of the console, and dialogs
-        self.requests: list[str] = []
+        self.errors: list[str] = []  # errors and output of the console, and opened dialogs
+        self.requests: list[str] = []  # every URL that the page has requested
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)
         for domain in ("Runtime", "Log", "Page", "Network"):
@@ -63,6 +65,7 @@ class Browser:
             self.process.kill()
 
     def receive(self) -> Any:
+        """Returns the next message, which is JSON that ends with a NUL byte."""
         while b"\0" not in self.received:
             assert select.select([self.responses], [], [], PATIENCE_S)[0], "Chromium is silent"
             more = os.read(self.responses, 1 << 20)
@@ -80,6 +83,7 @@ class Browser:
             self.errors.append(json.dumps(details))
 
     def call(self, method: str, **params: object) -> Any:
+        """Sends a command, and returns its result. Events that arrive meanwhile are noted."""
         self.count += 1
         request = {"id": self.count, "method": method, "params": params, **self.session}
         os.write(self.commands, json.dumps(request).encode() + b"\0")

@@ -23,6 +23,8 @@ from urllib.request import urlopen
 
 from browser import Browser
 
+# Text that would run a script if the page treated it as markup, and a name that also needs quoting
+# in a shell and a URL. ODD_SHOWN is how the page must show that name.
 HTML = "<img src=x onerror=alert(1)><script>alert(2)<"
 ODD_NAME = b"it's \"$(touch x)\" &=#%zz?\xff\xc3\n" + HTML.encode()
 ODD_SHOWN = "it's \"$(touch x)\" &=#%zz?\\xff\\xc3\\x0a" + HTML
@@ -30,6 +32,8 @@ SEARCH_S = 1.5  # WEB_SEARCH_MS: a page ends early when its search has taken thi
 
 
 class Test:
+    """The steps share one cluster and one browser, and later ones use the files of earlier ones."""
+
     def __init__(self, program: Path, work: Path) -> None:
         self.program, self.work = program, work
         self.app = work / "b/mnt/app"
@@ -72,6 +76,7 @@ class Test:
         os.kill(int((self.work / member / "pid").read_text()), signal.SIGKILL)
 
     def run_shown_command(self, name: str = "restore") -> None:
+        """Runs the command that the page offers, as a user would paste it into a shell."""
         path = f"{self.program.parent}:{os.environ['PATH']}"
         command = self.browser.wait_for(".command code", f"concordfs {name}")
         subprocess.run(
@@ -83,7 +88,10 @@ class Test:
     def refuses_strangers(self) -> None:
         address = urlsplit(self.address)
         root, other = address.path, "/" + "0" * 32 + "/"
+        # These are more idle connections than the server keeps (WAITING_MAX). They must not lock
+        # out a user.
         idle = [socket.create_connection(("127.0.0.1", address.port or 0)) for _ in range(300)]
+        # The path of the address is a secret token. A wrong token, Host or Origin is refused.
         for name in ("", "main.js", "api/status"):
             assert self.get(root + name)[0] == 200
             assert self.get(root + name, Host="localhost:8080")[0] == 200
@@ -118,6 +126,7 @@ class Test:
         page.wait_for(".removed", "-port = 80")
         page.wait_for(".added", "+port = 81")
         page.activate("button", "Copy")
+        # This matches both "Copied" and "Press Ctrl+C to copy it".
         page.wait_for("#notice", "op")
         self.run_shown_command("undo")
         assert (self.app / "conf").read_text() == "port = 80\n"
@@ -162,6 +171,7 @@ class Test:
         page.wait_for(".patch", "text 7")
         self.open("history").activate(".timeline > li:first-child summary", "deleted 30 files")
         page.wait_for("details[open]", "/app/etc/sub/00", "concordfs undo")
+        # These are the 30 files and their two folders.
         page.activate("details[open] a", "All 32 changes")
         page.wait_for(".removed", "-text 0")
         restore = json.loads(self.api("diff?command=now"))["files"][0]["commands"][0]["text"]
@@ -199,6 +209,7 @@ class Test:
         path.chmod(0o600)
         page.wait_for(".withheld", "not world-readable")
         assert not page.texts("a[download]")
+        # The path of the earlier link, after "http://HOST", no longer gives the file.
         assert self.get(address[address.index("/", 8) :])[0] == 403
         page.activate("button", "Show the content")
         page.wait_for("a[download]", "Download")
@@ -207,6 +218,7 @@ class Test:
         path.unlink()
 
     def keeps_a_command_with_its_file(self) -> None:
+        """A new file above the focused one must move neither the focus nor the open details."""
         folder = self.app / "live"
         folder.mkdir()
         self.run("pin", "empty", "/app")
@@ -222,6 +234,7 @@ class Test:
         assert len(page.texts("details[open]")) == 1
 
     def offers_no_command_with_another_pin(self) -> None:
+        """Two folders have a pin "twice". A command for the file would select the inner one."""
         self.run("pin", "twice", "/app/live")
         (self.app / "live/b").write_text("wanted\n")
         self.run("pin", "twice", "/app")
@@ -263,6 +276,7 @@ class Test:
         page.wait_for(".card", ODD_SHOWN, "+" + HTML)
         assert not page.texts("main img, main script")
         self.run_shown_command()
+        # The file x would exist if the shell had run the $(touch x) in the name.
         assert path.read_bytes() == b"first\n" and not (self.work / "x").exists()
 
     def hides_private_files(self) -> None:
@@ -330,6 +344,7 @@ class Test:
         page = self.open("files?path=/app/many/")
         page.activate(".pager a", "More names")
         page.wait_for("td a", "119")
+        # A page has 100 names (NAMES_MAX).
         assert page.texts("td a") == [f"{number:03}" for number in range(100, 120)]
 
         def turn_page(view: str, link: str, full: range) -> int:
@@ -343,6 +358,8 @@ class Test:
             page.activate(".pager a", link)
             return len(shown)
 
+        # A page of history has 50 entries, newest first. One of a diff has 20: the folder and 19
+        # links.
         count = turn_page("history?path=/app/many&each=1", "Older", range(119, 69, -1))
         page.wait_for(".timeline > li:first-child", f"/app/many/{119 - count:03}")
         count = turn_page("diff?path=/app/many&from=1", "More files", range(19))
@@ -388,6 +405,7 @@ class Test:
         page.wait_for(".card", "/large/00")
 
     def undoes_all_of_a_large_change(self) -> None:
+        """The offered restore must also cover the files beyond the first page of a change."""
         (self.work / "outer").mkdir()
         (self.work / "large").rename(self.work / "outer/first")
         for content, restored in (("1", "/outer"), ("2", "/outer/first/"), ("3", "/outer/")):
@@ -484,6 +502,7 @@ class Test:
         self.run("wait")
 
     def shows_a_disconnected_host(self) -> None:
+        # Kill the keeper first, or it would restart the daemon. The socket tells the daemon's pid.
         lines = (self.work / "web1/.fs/status").read_text().splitlines()
         os.kill(int(dict(line.split(": ", 1) for line in lines)["keeper"]), signal.SIGKILL)
         with socket.socket(socket.AF_UNIX) as daemon:
