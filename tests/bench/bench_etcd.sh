@@ -31,14 +31,14 @@ pids_of() { # SIDE
     fi
 }
 
-# Processor time of all members, in us.
+# Processor time of all members, in us. After the name is cut off, $12 and $13 are utime and stime.
 cpu_us() {
     for pid in $(pids_of "$1"); do
         awk -v hertz="$(getconf CLK_TCK)" '{ sub(/.*\) /, ""); print ($12 + $13) * 1000000 / hertz }' "/proc/$pid/stat"
     done | awk '{ sum += $1 } END { printf "%.0f\n", sum }'
 }
 
-# figure_of SIDE FILE FIELD: of /proc, of all members
+# figure_of SIDE FILE FIELD: the sum of that field of /proc/PID/FILE over all members
 figure_of() {
     for pid in $(pids_of "$1"); do
         awk -v field="$3:" '$1 == field { print $2 }' "/proc/$pid/$2"
@@ -63,6 +63,7 @@ round() { # SIDE KIND CLIENTS TOTAL [OPTION..]
 
 best() { sort -rn "$1" | head -n 1; }
 
+# The median over the rounds of our rate divided by that of etcd.
 median_ratio() {
     paste "$work/ours.rounds" "$work/etcd.rounds" | awk '{ print $1 / $4 }' | sort -g |
         awk '{ ratio[NR] = $1 } END { print (ratio[int((NR + 1) / 2)] + ratio[int(NR / 2) + 1]) / 2 }'
@@ -75,6 +76,7 @@ report_goal() { # NAME RATIO least|most BOUND
         printf "  goal: %s at %s %s times: %s (%.3f)\n", name, kind, bound, is_met ? "met" : "missed", ratio }'
 }
 
+# Runs the rounds of one workload, and prints its line. The sides take turns to begin.
 compare() { # NAME KIND CLIENTS TOTAL [OPTION..]
     rm -f "$work/ours.rounds" "$work/etcd.rounds"
     local sides=(ours etcd) side
@@ -96,6 +98,7 @@ measure() { # NAME KIND CLIENTS TOTAL [OPTION..]
 single() { # NAME IS_LEADER
     local side
     for side in ours etcd; do
+        # The ninth column of "endpoint status" says whether the member is the leader.
         only[$side]=$(ctl "$side" endpoint status | awk -F ', ' -v role="$2" '$9 == role { print $1; exit }')
         [ -n "${only[$side]}" ] || { echo "$side: no member has the role for $1" >&2; exit 1; }
     done
@@ -214,6 +217,7 @@ run() {
 }
 
 if [ -n "${BASELINE:-}" ]; then
+    # The baseline runs as the side "etcd", so this replaces the function of etcd/lib.sh.
     start_etcd() { # SIDE NAME LIST
         "$BASELINE" serve --data "$(data "$1.$2")" --name "$2" --cluster "$(list_of "$1" '')" \
             --listen-client "${client[$1.$2]}" "${our_tls[@]}" || exit 1

@@ -40,8 +40,11 @@ Request = Callable[[], object]
 
 
 class Mounts(Cluster):
+    """Our side. Etcd has the same methods, so that run_trial can use either."""
+
     @contextmanager
     def prepared(self, host: int, workload: str) -> Iterator[Request]:
+        # Only the yielded function is timed.
         path = self.mount(host) / "file"
         path.write_bytes(CONTENT)
         if workload == "lock":
@@ -88,6 +91,7 @@ class Etcd:
             connection.close()
 
     def repeat(self, host: int, method: str, body: object) -> None:
+        """Sends the request again every ETCD_REPEAT_S, until it succeeds."""
         for _ in range(int(TIMEOUT_S / ETCD_REPEAT_S)):
             began = time.monotonic()
             with suppress(OSError):

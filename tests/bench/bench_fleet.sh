@@ -32,6 +32,7 @@ start_ours() { # NAME LIST
         --listen-client "${client[ours.$1]}" "${our_tls[@]}" 2>>"$work/log" &
 }
 term() { status_has a '^term:' | tr -dc 0-9; }
+# Counts the hosts that are connected to the member $1.
 hosts_on() { c host list --data "$(data a)" | awk -v on="$1" '$9 == "now" && $10 == on' | wc -l; }
 running=("${members[@]}")
 members_files() { for name in "${running[@]}"; do echo "/proc/$(pid_of "$name")/$1"; done; }
@@ -45,6 +46,8 @@ members_mib() { # FIELD
     members_files status | xargs cat |
         awk -v field="$1:" '$1 == field { sum += $2 } END { print int(sum / 1024) }'
 }
+# begin and end enclose a measurement. end prints it, and sets $took_ms, $members_ms and
+# $receivers_ms. The receivers are the client mounts and the generator.
 begin() {
     begun_term=$(term) begun_cpu_ms=$(members_cpu_ms) begun_receivers_ms=$(receivers_cpu_ms)
     begun_ms=$(now_ms)
@@ -65,6 +68,7 @@ change_and_wait() { # WHAT VALUE TEXT: wait must print TEXT
     holds "$1" "$result" "$3"
 }
 settle() { sleep 3; } # hosts report their progress, and may make a checkpoint again
+# GOAL is the largest ratio to the baseline's VALUE that meets the goal.
 record() { printf '%s\t%s\t%s\n' "$1" "$2" "${3-}" >>"$results"; } # WHAT VALUE [GOAL]
 compare_with_baseline() {
     paste "$results" "$work/baseline" | awk -F '\t' '$5 > 0 {
@@ -111,6 +115,8 @@ done
 
 echo "$("$ETCD" --version | head -n 1); $(nproc) cores, load $(cut -d ' ' -f 1 /proc/loadavg)"
 begin
+# The generator (bench_fleet.c) plays all hosts that are not real mounts. It measures the changes
+# beside etcd, prints "measured", and keeps its hosts connected until descriptor 7 is closed.
 mkfifo "$work/input" "$work/output"
 "$generator" change "$(cat "$work/invitation")" $((feeds - mounts)) "$authority" \
     "${client[ours.$leader]}" "$etcd_leader" "$etcd_endpoints" "$work"/mnt/host* \
@@ -130,6 +136,7 @@ settle
 begin
 sleep 15 # whole periods of the keepalives of both sides
 end "idle"
+# The unit is microseconds of CPU time in each second.
 record "idle: CPU of the members" $((members_ms * 1000000 / took_ms)) 0.5
 record "idle: CPU of the receivers" $((receivers_ms * 1000000 / took_ms))
 begin

@@ -59,7 +59,10 @@ def populate(cluster: Path) -> None:
 
 
 def await_lease(mount: Path) -> None:
-    """Waits until an exclusion has ended that a slow flush of an earlier round has caused."""
+    """Reads until the mount holds a read lease.
+
+    After a slow flush in an earlier round, the leader may refuse it leases for up to 60 s.
+    """
     deadline = time.monotonic() + 70
     while (mount / "serves").exists() and time.monotonic() < deadline:
         if "read lease: held" in (mount / ".fs/status").read_text():
@@ -125,6 +128,7 @@ WORKLOADS: dict[str, Callable[[Path], int]] = {
 
 def count_requests(cluster: Path) -> int:
     """Returns the requests of all mounts, once their replays of inotify events have ended."""
+    # Reading the status makes requests too, so the count never stands still.
     previous = -IDLE_REQUESTS
     while True:
         status = "".join((cluster / host / ".fs/status").read_text() for host in "abc")

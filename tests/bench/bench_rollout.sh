@@ -32,6 +32,7 @@ start_side() { # SIDE
         start_host "$1" sync sync &&
         on "$1" rollout set /app --steps 100% --bake 0 >/dev/null
 }
+# Notes the used quota, and the bytes that each host has written so far.
 count() { # ROUND
     sleep 3 # hosts save the confirmation, and erase what they kept for a return
     for side in "${sides[@]}"; do
@@ -60,6 +61,7 @@ echo "$files files of $file_size bytes, $rounds rollouts, $(stat -f -c %T "$work
 count 0
 [ "${counts[ours.mount.0]:-0}" -gt 0 ] || die "the kernel counts no writes to this filesystem"
 for round in $(seq "$rounds"); do
+    # The prime factor spreads the changed files over the folder.
     sed -i "1s/.*/round $round/" "$work/app/$(printf %06d $((round * 997 % files)))"
     for side in "${sides[@]}"; do
         holds "rollout $round" "$(on "$side" publish --wait "$work/app" /app 2>&1)" confirmed

@@ -1,4 +1,4 @@
-/* What a large request costs the others.
+/* The helper of bench_scale.sh, which measures how a large request delays other programs.
  *
  *   bench_scale fill DATA PREFIX COUNT      puts COUNT small keys below PREFIX, many in one
  *                                           transaction
@@ -59,7 +59,7 @@ static void probe(const char *folder)
     sigset_t term;
     sigemptyset(&term);
     sigaddset(&term, SIGTERM);
-    sigprocmask(SIG_BLOCK, &term, NULL); /* it would interrupt a save */
+    sigprocmask(SIG_BLOCK, &term, NULL); /* so that it cannot interrupt a save */
     snprintf(saved, sizeof(saved), "%s/saved", folder);
     snprintf(kept, sizeof(kept), "%s/kept", folder);
     save_ns(kept);

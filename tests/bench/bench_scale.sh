@@ -43,7 +43,10 @@ run() {
     esac
 }
 
-# Writes: STEP ms peak-KiB kept-KiB longest-save longest-read
+# Runs a step beside the probe, and appends a line to $results:
+#   STEP ms peak-KiB kept-KiB longest-save longest-read
+# Both sizes are the growth of the daemon's memory. The output of the step is discarded, because
+# writing it to the same disk would delay the probe.
 measure() {
     before=$(figure_of VmRSS)
     echo 5 >"/proc/$daemon/clear_refs"          # the peak begins anew
@@ -78,7 +81,7 @@ mkdir -p "$mnt"
 for count; do
     data=$base/data-$count results=$base/results-$count
     ! is_done compact || continue
-    # A delete or a compaction that was stopped has done a part of its work.
+    # An interrupted delete or compaction has done a part of its work, so the store is filled again.
     if [ ! -e "$results" ] || [ -e "$base/changing" ]; then
         begin "$count"
     fi
@@ -95,6 +98,8 @@ for count; do
     rm -rf "$data"
 done
 
+# The empty loop sets $last to the last argument. Growth is counted from at least 20 ms and 8 MiB,
+# because below that, the start of a process and the caches dominate.
 first=$1
 for last; do :; done
 awk -v first="$first" -v last="$last" '

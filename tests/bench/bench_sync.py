@@ -34,7 +34,7 @@ RENDER = f'cd "$CONCORDFS_SOURCE" && cut -b -{LINE_SIZE} */* >"$CONCORDFS_CANDID
 TIMEOUT_S = 60
 
 program, work, member = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
-programs = [program, *filter(None, [os.getenv("BASELINE")])]
+programs = [program, *filter(None, [os.getenv("BASELINE")])]  # a side is an index of this list
 gateway = http.client.HTTPConnection(sys.argv[4], timeout=TIMEOUT_S)
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -75,7 +75,7 @@ class Tree:
         self.name = f"{count}-{side}"
         self.prefix = f"/{self.name}/"
         self.source = work / f"source-{self.name}"
-        self.generation = 0
+        self.generation = 0  # counts the clients; each gets new folders
         for number in range(count):
             file = self.source / path_of(number)
             file.parent.mkdir(parents=True, exist_ok=True)
@@ -86,6 +86,7 @@ class Tree:
         return work / f"{role}-{self.name}-{self.generation}"
 
     def start_client(self, *options: str) -> float:
+        """Replaces the client by a new one. Returns the seconds of its first copy."""
         if self.generation:
             run(program, "stop", "--data", self.place("data"))
         self.generation += 1
@@ -110,6 +111,7 @@ class Tree:
         return self.place("synced") / path
 
     def change(self, number: int) -> float:
+        """Changes one file. Returns the seconds until the client has renamed it into place."""
         path, content = path_of(number % self.count), new_content()
         target = self.target_of(path)
         events = libc.inotify_init()

@@ -22,7 +22,7 @@ from three_mounts import Cluster, isolate, program_path, shell, wait_until, work
 
 LEADER, FOLLOWER = 1, 2
 FILES_PER_FOLDER = 25
-EXPIRY_S = 1.1  # of read leases and cached names
+EXPIRY_S = 1.1  # the pause before a job, in which read leases and cached names expire
 COUNTERS = ("requests", "read_rounds", "entries", "flushes", "term")
 
 # $M is the mount, $L a local folder, and $R a revision.
@@ -94,12 +94,13 @@ def measure(cluster: Cluster, host: int, job: str, files: int,
                    f"sleep {SINGLE_PAUSE_S}; {SINGLE_JOBS[job]}; done")
     time.sleep(EXPIRY_S)
     wait_until(f"m{LEADER} leads", lambda: try_to_lead(cluster))
+    # Reading the counters makes requests too. Two readings show how many to subtract.
     first, before = read_counters(cluster, host), read_counters(cluster, host)
     began = time.monotonic()
     shell(command, variables)
     elapsed_s = time.monotonic() - began - paused_s
     after = read_counters(cluster, host)
-    after["requests"] -= before["requests"] - first["requests"]  # those that read the counters
+    after["requests"] -= before["requests"] - first["requests"]
     return {"ms": elapsed_s * 1000 / files,
             **{name: (after[name] - before[name]) / files for name in COUNTERS}}
 

@@ -29,7 +29,7 @@ def isolate() -> None:
         os.environ["BENCH_IS_ISOLATED"] = "yes"
         os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, "-B", *sys.argv])
     shell("ip link set lo up")
-    with suppress(PermissionError):  # without this, other programs add to each time
+    with suppress(PermissionError):  # real-time priority keeps other programs out of the times
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
 
@@ -63,7 +63,10 @@ def wait_until(what: str, condition: Callable[[], object]) -> None:
 
 
 def forward(source: socket.socket, target: socket.socket, delay_s: ctypes.c_double) -> None:
-    """Delays each byte, but not the ones behind it: the link has no limit on its rate."""
+    """Copies source to target, each part delay_s after its arrival.
+
+    The delays overlap, so the link has a latency, but no limit on its rate.
+    """
     parts: queue.SimpleQueue[tuple[float, bytes]] = queue.SimpleQueue()
 
     def deliver() -> None:
@@ -103,7 +106,7 @@ class Cluster:
         self.program, self.work, self.address = program, work, address
         self.reads, self.has_proxy = reads, has_proxy
         self.members: dict[int, subprocess.Popen[bytes]] = {}
-        self.delay_s = FORKING.RawValue(ctypes.c_double, 0)
+        self.delay_s = FORKING.RawValue(ctypes.c_double, 0)  # one way; the proxies share it
 
     def set_round_trip(self, ms: float) -> None:
         self.delay_s.value = ms / 2000
@@ -120,6 +123,7 @@ class Cluster:
         command = [self.program, "mount", "-f", "-o", f"restart=off,reads={self.reads}",
                    "--name", f"m{host}", "--data", str(self.data(host)),
                    "--cluster", ",".join(f"m{peer}={peers[peer]}" for peer in HOSTS)]
+        # The proxy has the address that the peers know, and forwards to the real one.
         if self.has_proxy:
             command += ["--listen", f"127.0.0.1:{PROXIED_PORT + host}", "--advertise", peers[host]]
         with open(self.work / f"log{host}", "a") as log:

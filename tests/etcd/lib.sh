@@ -26,7 +26,7 @@ build_program() {
     (cd "$SRCDIR/tests/etcd" && go build -buildvcs=false -mod=readonly -o "$etcd_folder/bin/$1" "./$1") >&2 ||
         skip "$1 cannot be built"
 }
-# Before the home folder changes, where Go keeps what it built.
+# Build before script/lib.sh changes $HOME, because Go keeps its cache there.
 [ -n "$ETCD" ] || { build_program etcd && ETCD=$etcd_folder/bin/etcd; }
 [ -n "$ETCDCTL" ] || { build_program etcdctl && ETCDCTL=$etcd_folder/bin/etcdctl; }
 for name in ${PROGRAMS-}; do build_program "$name"; done

@@ -5,7 +5,8 @@
 #   set_links KBIT QUEUE_MS ROUND_TRIP_MS    the conditions of all links; a rate of 0 is unlimited
 #   set_flushes MS            the time of a flush, for members that were started with $has_slow_disk set
 #   new_cluster SIDE          sets $cluster to a new folder; SIDE is ours, old or etcd
-#   start HOST..              starts members of $cluster;  stop HOST  in order;  signal NAME HOST
+#   start HOST..              starts members of $cluster
+#   stop HOST                 stops one cleanly;  signal NAME HOST  sends it a signal
 #   form                      starts all three, and waits until each can save
 #   end_cluster               kills them, and removes the folder
 #   store HOST NAME FILE      saves FILE with cp, or as puts of 1 MB;  fetch HOST NAME  prints it
@@ -147,6 +148,7 @@ form() {
     for host in "${hosts[@]}"; do lib_wait '' serves "$host" || return; done
 }
 
+# The ids of etcd are compared as strings, because awk would round such large numbers.
 status_of() { # HOST: lines "NAME: VALUE", for the term and, on the leader, the leader
     if is_etcd; then
         ctl "$1" endpoint status -w fields | awk '/"RaftTerm"/ { term = $3 } /"MemberID"/ { id = $3 }

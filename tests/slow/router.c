@@ -63,7 +63,8 @@ static int64_t now_ns(void)
     return now.tv_sec * NS_PER_S + now.tv_nsec;
 }
 
-/* Takes `packet`, which reaches `link` at `arrival_ns`. Drops it if the queue is full. */
+/* Takes `packet`, which reaches `link` at `arrival_ns`. Drops it if the queue is full, that is, if
+ * the packets before it need more than queue_ms. It is due `delay_ns` after it has been sent. */
 static void enqueue(struct link *link, struct packet *packet, int64_t arrival_ns, int64_t delay_ns)
 {
     if (!rate_kbit || link->idle_ns < arrival_ns)
@@ -138,6 +139,7 @@ static int64_t earlier(int64_t due_ns, const struct link *link)
 
 static void wait_for_work(void)
 {
+    /* The wait is shorter than a second, so that it fits into tv_nsec. */
     int64_t now = now_ns(), due_ns = now + NS_PER_S - 1;
     for (long host = 0; host < host_count; host++)
         due_ns = earlier(earlier(due_ns, &uplinks[host]), &downlinks[host]);

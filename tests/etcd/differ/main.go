@@ -21,6 +21,7 @@ const (
 	differencesMax = 10 // then the states have little in common
 )
 
+// A round is one run. servers[0] is etcd, whose answers are the reference, and servers[1] is ours.
 type round struct {
 	draw
 	servers              [2]*server
@@ -85,6 +86,7 @@ func (r *round) askAsAnyUser(request message) answer {
 	return r.ask(request)
 }
 
+// learn counts an error, or notes the revision of an answer for later requests.
 func (r *round) learn(from answer) {
 	if from.err != "" {
 		r.errors++
@@ -95,7 +97,7 @@ func (r *round) learn(from answer) {
 }
 
 func (r *round) compact() {
-	for _, w := range r.watches { // what they have to tell is still readable
+	for _, w := range r.watches { // compare their events before the compaction deletes them
 		r.settle(w)
 	}
 	request := r.compaction()
@@ -104,7 +106,8 @@ func (r *round) compact() {
 	}
 }
 
-// Another member is asked from now on. It has to be current for what is serializable.
+// changeMember sends all further requests to a random member. The linearizable read makes that member catch up,
+// so that serializable reads give the same answers on both sides.
 func (r *round) changeMember() {
 	member := r.Int()
 	for _, s := range r.servers {
@@ -121,6 +124,7 @@ func (r *round) watchStep() {
 	}
 }
 
+// step sends one random request. Leases have the ids 1 to 12, so that requests often meet existing ones.
 func (r *round) step() {
 	switch number := r.Intn(1000); {
 	case number < 300:
@@ -158,6 +162,7 @@ func (r *round) begin() error {
 		for id := int64(1); id <= 12; id++ {
 			s.ask(&pb.LeaseRevokeRequest{ID: id})
 		}
+		// With at least one key, the deletion makes a revision on both sides.
 		s.ask(&pb.PutRequest{Key: []byte("a")})
 		deleted := s.ask(&pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
 		if deleted.err != "" {

@@ -28,7 +28,8 @@ const (
 	pause   = 10 * time.Millisecond // before a new connection: what is measured is the member, not this program
 )
 
-// A flood writes its frame number turn. Streams have odd ids, and each one is used once.
+// A flood writes the frames of one turn; turns count from 0 on each connection. A client's streams must have
+// odd ids, and none may be used twice, hence 2*turn+1.
 type flood func(framer *http2.Framer, turn uint32) error
 
 func headers(path string) []byte {
@@ -43,6 +44,7 @@ func headers(path string) []byte {
 	return block.Bytes()
 }
 
+// begin opens a stream for a Range call. Unless isWhole, the member has to wait for more headers.
 func begin(framer *http2.Framer, stream uint32, isWhole bool) error {
 	return framer.WriteHeaders(http2.HeadersFrameParam{StreamID: stream, BlockFragment: headers("/etcdserverpb.KV/Range"), EndHeaders: isWhole})
 }
@@ -76,6 +78,7 @@ var floods = []struct {
 		if err := begin(framer, 2*turn+1, true); err != nil {
 			return err
 		}
+		// A gRPC message of 6 bytes: a RangeRequest whose key and range_end are both a zero byte.
 		return framer.WriteData(2*turn+1, true, []byte{0, 0, 0, 0, 6, 0x0a, 1, 0, 0x12, 1, 0})
 	}},
 }

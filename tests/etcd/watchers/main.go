@@ -89,6 +89,7 @@ func watchAll(endpoints string, watchers, events int) int {
 	}
 	for i := range watchers {
 		watch := clients[i%connections].Watch(ctx, "watched/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+		// The first response says that the watch exists, so it cannot miss a put.
 		<-watch
 		all.Go(func() { results[i] = heard(watch, events) })
 	}
@@ -137,6 +138,7 @@ func ratio(endpoints string, rounds int, begin func(ctx context.Context)) float6
 	client := connect(endpoints)
 	defer client.Close()
 	var with, without []time.Duration
+	// The first measurement only warms up.
 	p99(client)
 	for range rounds {
 		without = append(without, p99(client))
