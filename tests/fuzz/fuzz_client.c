@@ -28,6 +28,7 @@ static void rewrite_inner_mounts(struct bytes from, struct buf *ret)
     inner_mounts_release(&mounts);
 }
 
+/* What was parsed and formatted once must not change when that is done again. */
 static void check_stable(void (*rewrite)(struct bytes from, struct buf *ret), struct bytes from)
 {
     struct buf first = {0}, second = {0};
@@ -63,6 +64,7 @@ static void try_owner(const char *text)
     const struct layout_owner *owner = &options.fs.owner;
     bool is_resolved = shown_owner_resolve(&options, NULL) == ERR_OK;
     CHECK(is_resolved == (owner->has_uid || owner->has_gid));
+    /* An id of -1 means "no id" to the kernel, so it must never be accepted. */
     CHECK(!owner->has_uid || owner->uid != UINT32_MAX);
     CHECK(!owner->has_gid || owner->gid != UINT32_MAX);
 }

@@ -5,6 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* Whatever was received, the copy shows no key outside of its prefix. */
 static void read_everything(struct copy *copy)
 {
     struct kv_request request = {
@@ -16,8 +17,9 @@ static void read_everything(struct copy *copy)
     kv_request_release(&request);
 }
 
-/* is_seed: the items continue a seed, instead of following an empty one. is_checked: the copy has
- * the settings of those of --check. */
+/* Applies message to a new copy, and then reads and compacts that. A new copy expects a seed. With
+ * is_seed, the items belong to it; otherwise a FEED_END completes it first, and they are ordinary
+ * changes. With is_checked, the copy has the settings that a host with --check uses. */
 static void apply(struct bytes message, bool is_seed, bool is_checked)
 {
     struct copy_label label = {.source = {.cluster_id = 1, .prefix = BYTES_LITERAL("/p/")},
@@ -53,6 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(position.point.revision >= 0 && !kv_is_pin(position.point.revision));
     if (host_report_decode(from, &report))
         CHECK(strlen(report.hook.message) < sizeof report.hook.message);
+    /* Whatever list was decoded, it must not miss a deletion that is added to it. */
     struct undone_keys undone = undone_keys_decode(from);
     undone_keys_note(&undone, &(struct feed_item){.key = BYTES_LITERAL("key")}, 1);
     CHECK(undone_keys_may_have(&undone, BYTES_LITERAL("key"), 0));

@@ -8,6 +8,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* The parsers of arguments and of names in .snapshot must agree on what is a pin, and a formatted
+ * name must give its revision back. The present is fixed, at 2026-12-24, so that runs repeat. */
 static void check_when(struct bytes text)
 {
     char name[WHEN_NAME_SIZE];
@@ -24,6 +26,7 @@ static void check_when(struct bytes text)
     CHECK(when_parse_name(bytes_of_text(name)).revision == 7);
 }
 
+/* The runs of a set ascend without overlap, and a malformed set has no bounds. */
 static void check_revision_set(struct bytes from)
 {
     struct revision_run run = {0}, bounds = revision_set_bounds(from);

@@ -24,7 +24,8 @@ static void try_messages(struct bytes from, struct buf *again)
     }
 }
 
-/* The checksum would keep mutations away from the parser, so the directory is also tried alone. */
+/* An invitation has a checksum, which nearly every mutation breaks. So the directory that it
+ * contains is also parsed alone. */
 static void try_texts(struct bytes from, struct buf *again)
 {
     struct host_identity identity = {.invitation.group = "web"};

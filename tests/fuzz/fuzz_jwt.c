@@ -16,6 +16,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* jwt_new reads its key from a file, for which a pipe stands in. */
 static const struct jwt *jwt_get(void)
 {
     static struct jwt *jwt;
@@ -32,6 +33,7 @@ static const struct jwt *jwt_get(void)
     return jwt;
 }
 
+/* Signs header and claims with the right key, so that the input gets past the signature check. */
 static bool read_signed(struct bytes header, struct bytes claims, struct arena *arena,
                         struct auth_client *ret)
 {

@@ -19,7 +19,8 @@ static void check_pieces(struct bytes list)
     buf_release(&again);
 }
 
-/* The first byte divides the rest into a base and a patch. */
+/* The first byte is the size of a base, which a patch follows. If that patch applies, a patch that
+ * is computed from its result must give the same list. */
 static void check_patch(struct bytes input)
 {
     struct buf list = {0}, patch = {0}, again = {0};
@@ -51,6 +52,7 @@ static void check_locks(struct bytes list)
     lock_set_decode(&back, buf_bytes(&again), 1, 1);
     CHECK(back.count == set.count);
     if (set.count)
+        /* A request can only deadlock if some lock blocks it. */
         CHECK(!lock_set_would_deadlock(&set, set.items) || lock_set_blocker(&set, set.items));
     buf_release(&again);
     lock_set_release(&set);
@@ -64,6 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_pieces(input);
     check_patch(input);
     check_locks(input);
+    /* After a chmod, any ACL yields the new mode. */
     CHECK(acl_mode(acl_with_mode(input, 0640, &arena), 0640) == 0640);
     arena_release(&arena);
     return 0;

@@ -14,6 +14,7 @@ static void try_guard(const struct publish_request *request, struct arena *arena
     struct err err;
     if (publish_guard_admit(&guard, request, &err) != ERR_OK)
         return;
+    /* Exactly the writes name the publisher's credential. */
     CHECK((guard.access == GUARD_STAGING || guard.access == GUARD_CHANGE) ==
           (guard.main.publisher.id != 0));
     if (guard.access == GUARD_FILE)
@@ -25,8 +26,8 @@ static void try_guard(const struct publish_request *request, struct arena *arena
     if (guard.access == GUARD_HISTORY)
         CHECK(publisher_covers_scope(&publisher, &guard.query.scope));
     if (guard.access == GUARD_PIECE)
-        CHECK(publish_guard_take_subject(&guard, 1, &err) ==
-              ERR_DENIED); /* the subject has no pieces */
+        /* The file to which the chunk must belong was never read, so no chunk is permitted. */
+        CHECK(publish_guard_take_subject(&guard, 1, &err) == ERR_DENIED);
 }
 
 static void try_messages(struct bytes from, struct buf *again)
@@ -77,6 +78,7 @@ static void try_records(struct bytes from, struct buf *again)
     buf_clear(again);
     publish_guard_filter_reports(&(struct publish_guard){.publisher = &publisher}, BYTES_EMPTY,
                                  from, again);
+    /* Filtering a valid page for a publisher leaves a valid page. */
     struct report_page page;
     CHECK(!report_page_decode(from, 0, &page) || report_page_decode(buf_bytes(again), 0, &page));
     buf_clear(again);
@@ -88,6 +90,7 @@ static void try_records(struct bytes from, struct buf *again)
     receipts_add(from, 1, 2, again);
     CHECK(receipts_have_revision(buf_bytes(again), 2));
     CHECK(receipts_are_complete(buf_bytes(again), INT64_MAX));
+    /* A publisher's credential never works as the invitation of a host. */
     if (publish_credential_parse(from, &credential, NULL) == ERR_OK)
         CHECK(host_invitation_parse(from, &credential, NULL) == ERR_INVALID);
 }
