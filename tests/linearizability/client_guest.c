@@ -1,6 +1,6 @@
-/* What the guest finds: a user without privileges, who may do only what the newest modes and owners
- * permit, whoever changed them. He has a process of his own, because this one sees the attributes
- * of files that it has open. */
+/* The operations of the guest: a user without privileges, who may do only what the newest modes and
+ * owners permit, whichever host has changed them. A child process performs them, because the
+ * client's own process sees the attributes of the files that it has open. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,7 +24,7 @@ struct found {
     uint64_t ino;
 };
 
-static int guest; /* a socket */
+static int guest; /* this process's end of the socket between the client and the child */
 
 /* ---- the guest's process ---- */
 
@@ -72,7 +72,7 @@ void guest_begin(const struct client *client)
     _exit(0);
 }
 
-/* ---- what he is asked for ---- */
+/* ---- the client's side ---- */
 
 static struct found ask_guest(const char *path, int flags)
 {
@@ -113,5 +113,7 @@ void guest_make(struct client *client, const char *path)
     else if (error == ENOENT || error == EACCES || error == EEXIST)
         answer(client, error == ENOENT ? "ENOENT" : error == EACCES ? "EACCES" : "EEXIST");
     else
+        /* EROFS means that nothing happened. After any other error, the file may have been
+         * created. */
         answer_errno(client, error == EROFS ? "none" : "unknown", error);
 }

@@ -44,6 +44,7 @@ run_on() { # OS_RELEASE
         mount --bind "$0/os-release" $file; done
         "$0/top/contrib/run" "$0/mnt" --data "$0/data"; "$0/top/build/concordfs" umount "$0/mnt"' "$work"
 }
+# Each word is the content of os-release, a colon, and a text that the output must have.
 for system in 'ID="rocky"\nID_LIKE="rhel centos fedora":dnf install' 'ID=sles:zypper install' 'ID=alpine:apk add' \
     'ID=manjaro\nID_LIKE=arch:pacman -S' 'ID=nixos:LevelDB'; do
     ends 0 run_on "$(printf %b "${system%:*}")"
@@ -69,6 +70,8 @@ mount_after() { # COMMAND [PREFIX..]: runs COMMAND in a new mount namespace, and
     shift
     unshare -m sh -c "$first"' && exec "$@"' sh "$@" "$work/top/build/concordfs" mount --data "$work/own/data" "$mnt"
 }
+# User 1234 meets a /dev/fuse that only root may open, and then a mount point of root's. Last, root
+# finds no /dev/fuse.
 empty_dev='mount -t tmpfs none /dev && mknod -m 666 /dev/null c 1 3'
 install -d -o 1234 "$work/own"
 fails_with "/dev/fuse: Permission denied; mount as root" mount_after "$empty_dev && mknod -m 600 /dev/fuse c 10 229" \

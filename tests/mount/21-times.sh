@@ -35,7 +35,8 @@ for count in $(seq 25); do
     echo "$count" >f
     echo "$count" >../elsewhere
 done
-# A full hour during the test adds a name.
+# The listing has the last 20 changes of this folder, and none of those elsewhere. If a full hour
+# passes during the test, it has one more name.
 names .snapshot >"$work/names"
 case $(wc -l <"$work/names") in 20 | 21) ;; *) wrong "listed: $(cat "$work/names")" ;; esac
 is "the listed changes, in order" "$(while read -r name; do plain cat ".snapshot/$name/f"; done <"$work/names" |
@@ -45,7 +46,8 @@ is "folders in ls -l" "$(grep -c '^drwxr-xr-x' "$work/out")" "$(wc -l <"$work/na
 last=$(tail -n 1 "$work/names")
 is "cd to a completed name" "$(cd .snapshot && cd "${last%_r*}"*"${last#*_r}" && cat f)" 25
 
-# A buffer of one entry, and a rewind.
+# List with a buffer of 56 bytes, which holds one entry, whose name begins at byte 19. No name may
+# be missing or repeated, and a rewind must show a new change.
 python3 - "$(wc -l <"$work/names")" <<'END' || wrong "getdents with a small buffer"
 import ctypes, os, sys
 folder = os.open(".snapshot", os.O_RDONLY)
@@ -67,7 +69,7 @@ chmod 700 .
 cd "$mnt"
 fails_with 'permission denied' plain cat ".snapshot/@$between/d/f"
 
-# The kernel has this name in its cache.
+# A compaction must also remove a name that the kernel has in its cache.
 is "before the compaction" "$(cat "d/.snapshot/@$between/f")" first
 concordfs compact "$second" >/dev/null
 fails_with 'no such file' cat "d/.snapshot/@$between/f"

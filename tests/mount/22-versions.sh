@@ -18,6 +18,7 @@ echo three >f.new
 mv f.new f
 rm f
 is "the versions of a deleted file" "$(cat "$history"/f/* | xargs)" "one two three"
+# The name of a version ends with _r and its revision, which has leading zeros.
 for version in "$history"/f/*; do
     at=$(echo "${version##*_r}" | sed 's/^0*//')
     is "the attributes of $version" \
@@ -40,7 +41,8 @@ set -- "$history"/large/*
 shift $(($# - 1))
 cmp "$work/large" "$1" || wrong "a version of a large file"
 
-# Root looks at each name first, so that the kernel knows it.
+# A user needs permission both at a version's revision and now; a deleted file keeps its last mode.
+# Root looks at each name first ("set --"), so that the kernel has cached it when the user tries.
 echo secret >closed
 set -- "$history"/closed/*
 chmod 600 closed
@@ -64,6 +66,7 @@ chmod 755 sub
 is "a version in a closed folder, for root" "$(cat "$1")" secret
 fails_with 'no such file' plain stat "$history/sub/hidden"
 
+# "two" was current at the compacted revision, so it stays. The second "three" is the copy.
 concordfs compact "$((floor + 1))" >/dev/null
 is "the versions after a compaction" "$(cat "$history"/f/* | grep . | xargs)" "two three three"
 finish

@@ -14,6 +14,7 @@ options_of() {
     c) echo "-o timeo=2s,reads=local" ;;
     esac
 }
+# Runs the README's own line, with the mount of HOST in place of /mnt/cfg.
 back_up() { # HOST [WRAPPER..]
     line=$(sed -n "/^a\\$ cp .*fs.now/{s/^a. //; s,/mnt/cfg,$(at "$1"),; p}" "$SRCDIR/README.md")
     shift
@@ -38,6 +39,8 @@ path=$(cat "$(at b)/.fs/now")
 save a two
 is "the file after a change" "$(cat "$path/latest")" one
 
+# HOST is stopped during a save, and continues just as its backup begins. The copy must have that
+# save.
 copies_while_behind() { # HOST WRITER [WRAPPER..]
     reader=$1 writer=$2 text=$(now_ms)
     shift 2
@@ -58,7 +61,8 @@ for offset in +1d -1d; do
 done
 
 say "no quorum"
-# A read lease proves for 0.4 s that nothing was saved, even if an election begins meanwhile.
+# For 0.4 s, a read lease still proves that nothing was saved, and a backup may rightly succeed. So
+# wait until the quorum has been lost for at least a second.
 has_no_quorum() { grep '^quorum: lost [1-9]' "$(at "$1")/.fs/status"; }
 for alone in a b c; do
     until_serves $alone "$(now_ms)"

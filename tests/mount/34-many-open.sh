@@ -63,6 +63,7 @@ hold "$count"
 is "files that are open and whole" "$(cat "$work/held")" "$count"
 memory=$(($(memory_kib) - memory))
 figure "$count MiB unsaved take $((memory / 1024)) MiB of memory"
+# The limit is 128 MiB, far below the unsaved data. Sanitizers need more memory of their own.
 has_tsan || grep -q __asan_init "$program" || [ "$memory" -lt 131072 ] || wrong "they take $memory KiB of memory"
 is "files that are saved before they are closed" "$(whole)" 0
 others_go_on one
@@ -73,7 +74,7 @@ is "files that are saved after their program was terminated" "$(whole)" "$count"
 is "files left in the data folder" "$(find "$data" -maxdepth 1 -name 'unsaved*' | wc -l)" 0
 stop_mount
 
-# ---- the disk is small: the share ends ----
+# ---- on a small disk, the program uses up its share of the space for unsaved data ----
 
 rm -rf "$data"
 mkdir "$data"

@@ -6,7 +6,7 @@ start_mount
 value() { concordfs get --print-value-only "$1"; }
 names='100% 100%25 100%2525 % %% %41 a%20b busybox_%.bbappend tool_2%3a1.0_all.deb %home%me%x.swp %2Ea a%00% %+ a%+'
 
-# A folder of them, as a folder and each as a file in it, copied and back.
+# Each name becomes a folder that has a file of each name. The keys have the same names.
 mkdir "$work/local"
 for name in $names; do
     mkdir "$work/local/$name"
@@ -37,7 +37,9 @@ for name in $names; do
 done <"$mnt/.fs/watch?rev=$((before + 1))"
 silent "removal" rm -r "$mnt/copy"
 
-# Keys that cannot be file names, and those that are spelled as one of these would be.
+# Keys that cannot be file names get escapes: %@ is the folder's own value, %_ an empty component,
+# and %2E a dot. A long component is cut into folders of 253 bytes and %+. In a key that itself
+# looks like an escape, % becomes %25.
 concordfs put /keys own >/dev/null
 for key in / /. /.. /.snapshot /%_ /%@ /%2E /%2Esnapshot /a%00b "/$(printf '%0300d' 0)"; do
     concordfs put "/keys$key" "$key" >/dev/null

@@ -13,7 +13,8 @@ rounds=30
 [ -z "$FULL" ] || rounds=1000
 
 user() { setpriv --reuid 1000 --regid 1000 --clear-groups sh -c "cd '$here/$1' && $2"; }
-# The user's program opens file descriptor 3, and goes on when root has done something elsewhere.
+# In FOLDER, the user runs OPENING on host a, which opens descriptor 3. Then root runs ROOT'S on
+# host b, and then the user's shell continues with REST. Its output is in $work/user.
 meanwhile() { # FOLDER OPENING REST ROOT'S
     rm -f "$work/ready" "$work/go"
     mkfifo -m 666 "$work/ready" "$work/go"
@@ -29,7 +30,7 @@ mkdir "$there/open" "$there/tmp"
 chmod 777 "$there/open"
 chmod 1777 "$there/tmp"
 
-# A name that both make.
+# Both create the same name. The user's open file must not give access to root's private one.
 meanwhile open 'exec 3<>new' 'echo mine >&3; sleep 2; cat new; cat <&3' 'umask 077; echo secret >new'
 is "root's new file" "$(cat "$there/open/new")" secret
 ! grep -q secret "$work/user" || wrong "the user reads root's new file: $(cat "$work/user")"
@@ -55,7 +56,8 @@ is "the replacement of a file with an ACL" "$(cat "$here/tmp/denied")" other
 is "the replaced file, for root" "$(cat <&7)" secret
 exec 7<&-
 
-# Root replaces a file while the user removes it.
+# Root replaces a file while the user removes it. In either order, root's file must remain, because
+# the folder is sticky.
 round=0
 while [ "$round" -lt "$rounds" ]; do
     round=$((round + 1))

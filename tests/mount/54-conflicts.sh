@@ -25,6 +25,7 @@ name_of() { conflicts list | cut -f 1 | grep -e "-$1\$"; }
 ends 0 conflicts
 is "a list without conflicts" "$(wc -c <"$work/out" | tr -d ' ')" 0
 is "the same as JSON" "$(conflicts --json)" '{"conflicts":[]}'
+# The status 2 means incorrect usage, and 3 that there is no such conflict.
 ends 2 conflicts --json drop none
 ends 3 conflicts drop none
 ends 2 conflicts drop
@@ -38,7 +39,7 @@ umount -l "$mnt"
 is "the mode of the folder" "$(stat -c %a "$data/conflicts")" 700
 is "the mode of a record" "$(stat -c %a "$data/conflicts/"*-kept)" 600
 
-# While the member is stopped.
+# The command also works while the member is stopped.
 ends 0 conflicts list
 is "conflicts after a kill" "$(wc -l <"$work/out" | tr -d ' ')" 4
 tab=$(printf '\t')
@@ -51,6 +52,7 @@ is "JSON" "$(conflicts list --json | jq -c '.conflicts[0, 4] | [.key, .size, .re
 ["/o\u001b[31m\tdd",11,"the file was changed meanwhile",false,true]'
 ends 0 conflicts drop damaged
 kept=$(name_of kept)
+# Without a running member, a conflict can only be restored to a local file.
 ends 1 conflicts restore "$kept"
 ends 0 conflicts restore "$kept" "$work/restored"
 is "a conflict that is restored as a file" "$(cat "$work/restored")" XX23456789
@@ -60,6 +62,7 @@ start_mount
 is "conflicts of an earlier run" "$(shown | wc -l | tr -d ' ')" 3
 is "the content of one" "$(cat "$mnt/.fs/conflicts/"*-gone)" XX23456789
 is "its name" "$(shown | grep -e '-gone$')" "$(name_of gone)"
+# The number is followed by a comma and more text.
 is "their number in .fs/status" "$(status_of conflicts)" 3,
 "$program" status --data "$data" | grep -q '^conflicts: 3, ' || wrong "their number in the status"
 grep -q '"concordfs conflicts"' "$mnt/.fs/status" || wrong "the command is not named"

@@ -25,6 +25,7 @@ done
 # The keys of the filesystem itself: metadata, folders, settings.
 mkdir -m 700 "$mnt/empty"
 ctl get '' --from-key --keys-only >"$work/keys"
+# There is one key for each of the 11 names above.
 is "the keys that a client is shown" "$(grep -c ^/ours/ "$work/keys")" 11
 ! grep -q concordfs "$work/keys" || wrong "a client is shown keys of the filesystem: $(grep concordfs "$work/keys")"
 ends 1 ctl get .concordfs/ --prefix

@@ -21,7 +21,7 @@ lease=$(ctl lease grant 600 | awk '{ print $2 }')
 ends 0 ctl put /leased 1 --lease "$lease"
 ends 0 ctl role add reader
 
-# One revision: each txn writes both keys.
+# Each txn writes both keys, so they are equal in a backup that shows a single revision.
 for i in $(seq 100); do printf '\nput /left %s\nput /right %s\n\n\n' "$i" "$i" | concordfs txn >/dev/null; done &
 writer=$!
 until [ -e "$mnt/left" ]; do sleep 0.01; done
@@ -41,7 +41,7 @@ grep -qa forgotten "$work/backup" || wrong "a backup lacks an old version"
 ends 1 concordfs snapshot save /dev/full
 says "No space left"
 
-# A client that reads nothing more.
+# A backup whose reader stalls must delay neither a save nor the stop of the member.
 mkfifo "$work/pipe"
 "$program" snapshot save --data "$data" "$work/pipe" 2>"$work/stuck" &
 stuck=$!
@@ -72,6 +72,7 @@ same "$work/tree" "$mnt/tree" "the restored tree"
 is "the keys of one txn" "$(cat "$mnt/right")" "$(cat "$mnt/left")"
 is "the restored history" "$(cat "$mnt/.snapshot/$old/tree/file")" old
 is "the restored roles" "$(ctl role list)" reader
+# A restore skips many revisions, so that no number of the old cluster gets another meaning.
 [ "$(revision)" -gt $((last + 1000000)) ] || wrong "revision $(revision) is not far above $last"
 ends 1 ctl get /left --rev "$last"
 says "compacted"

@@ -14,6 +14,8 @@ list() { # FOLDER
     find . -type f -print0 | LC_ALL=C sort -z | xargs -0 openssl sha256 -r | sed 's/ [*]/  /'
 }
 
+# Prints what more.txt has. The folder site exists from release 0.3 on, and the file staged from
+# 0.4.
 list_more() {
     cd "$mnt" || exit 1
     find . -type f -links +1 -printf '%P %n\n' | LC_ALL=C sort
@@ -40,6 +42,7 @@ print([entry["time"] for entry in map(json.loads, sys.stdin)
     silent "$release, $state: files at $time that differ" diff "$work/then" "$work/$release/then.txt"
     ends 0 "$program" log -n 1 "$mnt"
     case $release in
+    # These are the releases 0.1 and 0.2.
     7c238c9 | b54eea7) grep -q unknown "$work/out" || wrong "$release, $state: the log names an author" ;;
     *) ! grep -q unknown "$work/out" || wrong "$release, $state: the log names no author" ;;
     esac
@@ -83,7 +86,7 @@ print(*[host[field] for host in json.load(sys.stdin)["hosts"] if host["once"]
         for field in ("name", "group", "prefix", "mountpoint")])')" "pod1 pods /site/ /srv"
 }
 
-# The data folder belongs to /srv.
+# The data folder remembers /srv as its directory, so the files are mounted there.
 start_sync() {
     # shellcheck disable=SC2016
     ends 0 unshare --mount sh -ec 'mount --bind "$0" /srv; exec "$@"' "$synced" \
@@ -118,7 +121,8 @@ check_sync_client() {
     stop_mount
 }
 
-# Each archive has a file of a million bytes.
+# Each archive has a file of a million bytes. It must end up in a value file (.val), and no longer
+# be in a table of LevelDB (.ldb).
 has_migrated() {
     [ -n "$(find "$data" -name '*.val' -size +900k)" ] && [ -z "$(find "$data" -name '*.ldb' -size +500k)" ]
 }

@@ -22,13 +22,14 @@ silent "its history" cmp "$work/first" "$c/.snapshot/$first/folder/file"
 cp -a "$c/.snapshot/$(cat "$c/.fs/revision")" "$work/copy"
 is "the links in a copy of a snapshot" "$(stat -c %h "$work/copy/link")" 2
 
-# Clients get it by name, and its size otherwise. Up to 1.5 MiB they always get it.
+# A client gets a large value if it asks for that one key. In a range it gets only a note with the
+# size, unless the value has at most 1.5 MiB.
 at_c get /link --print-value-only | head -c -1 | cmp - "$work/second" || wrong "the value by its name"
 is "a range" "$(at_c get /moved/ --prefix --print-value-only)" "concordfs: large value of 12345678 bytes; get this key by its name"
 head -c 1500000 "$work/first" >"$a/medium"
 at_c get /medium --prefix --print-value-only | head -c -1 | cmp - "$a/medium" || wrong "a value of 1.5 MB in a range"
 
-# Two hosts change it in place: the later one's content is kept, whole.
+# Two hosts change it in place. Host a closes later, so its whole content becomes a conflict.
 exec 7<>"$a/link"
 (printf lost && patch "$b/link" won 0) >&7
 exec 7>&-
@@ -51,6 +52,7 @@ sleep 0.2       # a mount keeps the settings for 50 ms
 ends 1 dd if=/dev/zero of="$a/medium" bs=1M count=40
 grep -q 'error writing.*No space' "$work/err" || wrong "the write above the quota: $(cat "$work/err")"
 is "the file that was not replaced" "$(stat -c %s "$b/medium")" 1500000
+# 3800 blocks of 4 KiB are 15.6 MB: nearly all that the files leave of the quota of 30 MB.
 has_space() { [ "$(stat -f -c %a "$b")" -gt 3800 ]; }
 until_true "the pieces of the refused file go" has_space
 silent "a file that fits without history" cp "$work/first" "$b/again"
@@ -62,6 +64,7 @@ silent "the restored file" cmp "$a/link" "$mnt/moved/file"
 echo short >"$mnt/link"
 is "the restored link" "$(cat "$mnt/moved/file")" short
 
+# Shortening a large file must work even if the quota has no space for a copy of the rest.
 head -c 3000000 /dev/urandom >"$work/long"
 cp "$work/long" "$mnt/long"
 # statfs omits history, which takes quota until it is compacted, and a mount keeps its figures for 50 ms.

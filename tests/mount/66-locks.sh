@@ -30,6 +30,8 @@ done
 await "lockf has failed"
 is "the count under POSIX locks" "$(cat "$c/count")" $((turns * 6))
 
+# A shared lock on host a admits other shared locks, but no exclusive one, under any name of the
+# file.
 exec 7<"$a/lock"
 flock -s 7
 ln "$b/lock" "$b/link"
@@ -39,6 +41,7 @@ ends 1 flock -w 0.2 "$c/lock" true
 exec 7<&-
 ends 0 flock "$c/lock" true
 
+# Each host locks one byte, and then waits for the other's. The deadlock must be reported.
 locker cross "$a/count" 1 2 "$work" >"$work/crossed" &
 jobs=$!
 other=$(locker cross "$b/count" 2 1 "$work")
@@ -64,6 +67,8 @@ sqlite3 "$a/journal.db" 'create table t (x)'
 inserts journal.db
 is "the confirmed rows with a journal" "$(wc -l <"$work/told")" $((rows * 6))
 
+# Only one host at a time can use WAL mode. Inserts may therefore fail, but no confirmed one may be
+# lost.
 sqlite3 "$a/wal.db" 'pragma journal_mode=wal; create table t (x)' >/dev/null
 sqlite3 "$a/wal.db" 'select * from t' ".system sqlite3 $b/wal.db 'insert into t values (1)' || echo refused" >"$work/out" 2>&1
 grep -q refused "$work/out" || wrong "a second host has opened a database in WAL mode"

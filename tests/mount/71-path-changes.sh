@@ -23,6 +23,8 @@ subprocess.run(sys.argv[2:], check=True)
 os.close(mine)" "$mnt/file" "$program" put --data "$own" /file theirs >/dev/null 2>&1 || true
 }
 
+# The template is the data folder of another member. It gets a file named like a socket, which a
+# confused member would delete at its stop.
 mkdir "$work/own"
 head -c 20000000 /dev/urandom >"$work/large" # more than LevelDB buffers
 start_mount
@@ -40,6 +42,7 @@ for change in by_mount by_rename by_link; do
     fi
     "$program" mount --data "$data" "$mnt" <&- >&- 2>>"$log" # the folder must not get a descriptor that the daemon replaces
     daemon=$(cat "$data/lock") resolved=$(realpath "$data")
+    # After the change, the test still reaches the member's real folder as $own.
     mount --bind "$work/data/top" "$work/own"
     mount --make-private "$work/own"
     "$change"
@@ -54,6 +57,7 @@ for change in by_mount by_rename by_link; do
     ends 0 "$program" stop --data "$own"
     is "the other folder, $change" "$(fingerprint "$data")" "$before"
     [ ! -e "$own/sock" ] || wrong "the member's socket stays, $change"
+    # A route is the path /proc/self/fd/N by which the member reaches its folder.
     ! grep /proc/self "$own/log" || wrong "the log shows a route, $change"
 
     ends 0 "$program" mount --data "$own" "$mnt"

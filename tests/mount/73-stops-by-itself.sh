@@ -31,6 +31,7 @@ comes_up c
 
 # It is removed. A start that fails does not uncover the folder either.
 ends 0 "$program" member remove --data "$(data_of a)" c
+# The status 4 means that the member was removed from its cluster.
 ends_by_itself c 4
 grep -q "concordfs umount $(at c)" "$work/c/log" || wrong "the log does not say how to remove the mount"
 fails_with '"log" in its data folder' "$program" status "$(at c)"
@@ -56,7 +57,7 @@ kill "$(pid_of a)"
 wait "$(pid_of a)" || wrong "a requested stop ended with status $?"
 is_bare a
 
-# Its disk fails.
+# Its disk fails: from the 200th write on, each gives EIO.
 use_lossy_disk "$work/image"
 start_mount
 stop_mount

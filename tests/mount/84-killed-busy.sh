@@ -24,6 +24,8 @@ kill_daemon() {
     kill_with_keeper "$data"
     kill "$watcher"
 }
+# Kills the daemon while a request of its own notifier is open. stall.c withholds the answer once
+# $STALL.answers exists, and then creates $STALL.answer.
 kill_in_replay() { # KEY OPTION..
     key=$1
     shift

@@ -39,7 +39,7 @@ replace() { # NAME: kills and replaces the mount while files NAME-N are saved
     done <"$work/saved"
 }
 
-# Where mounts spread to other places, and where they do not.
+# With shared propagation, the new mount must also appear in $peer, a bind mount of the same folder.
 mkdir "$under" "$peer"
 mount --bind "$under" "$under"
 mkdir "$under/mnt"
@@ -70,7 +70,8 @@ wait "$daemon" || wrong "the daemon ended with $?"
 daemon=
 is "mounts after umount(8)" "$(mounts)" ""
 is "the folder below, by an older kernel" "$(ls "$mnt")" ""
-# The command and the daemon that ends both remove the dead mount. To come second is no error.
+# Both the umount command and the ending daemon remove the dead mount. Coming second is no error.
+# DETACHED_BEFORE makes the command come second (older.c).
 start_mount
 kill_mount
 start_mount

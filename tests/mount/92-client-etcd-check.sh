@@ -12,6 +12,7 @@ has_field() { field "$web" "$1" | grep -q "$2"; }
 checks_of() { [ "$(grep -cx "$1" "$work/checked")" -ge "$2" ]; }
 begin_check() { touch "$work/waits" && put conf "$1" && until_true "$1 is checked" checks_of "$1" 1; }
 
+# The check notes the content that it sees, waits while $work/waits exists, and rejects "bad".
 cat >"$work/check" <<END
 echo "\$(cat $web/conf)" >>$work/checked
 while [ -e $work/waits ]; do sleep 0.02; done
@@ -53,7 +54,8 @@ silent "the old state on a full disk" shows one
 rm "$work/disk/filler"
 until_true "the accepted state arrives" shows two
 
-# After a jump, the copy still equals etcd, and continues without the check.
+# The changes behind a rejected state arrive as one revision, a jump. Afterwards the copy must still
+# equal etcd, so that it can continue without the check.
 put conf bad
 until_true "another rejection" has_field check failed
 put new 1

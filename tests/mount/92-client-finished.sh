@@ -15,7 +15,9 @@ mount_client "$checked" --join "$invitation" --check true --on-change 'cat >>"$w
 mount_client "$strict" --join "$invitation" -o reads=strict
 applied
 
-# Local reads get the old file until its replacement is finished. set -C means O_EXCL.
+# The revisions between the removal of a file and the end of its replacement are a gap
+# (proto/gaps.h). In it, hosts keep showing the old file, unless their reads are strict. set -C
+# makes the shell use O_EXCL, so that the new file is saved before it is closed.
 set -C
 rm "$app/site" && exec 3>"$app/site"
 set +C
@@ -30,6 +32,7 @@ for host in "$plain" "$checked"; do same "$app" "$host"; done
 is "history in the gap" "$(stat -c %s "$plain/.snapshot/$between/site")" 1500000
 
 # A new file becomes readable, but only its close or a put causes close_write and --on-change.
+# This empties both files. Each count below is for two files on two mounts.
 : >"$work/plain.runs" 2>"$work/checked.runs"
 timeout "$WAIT_S" inotifywait -m -e create,close_write --format '%e %w%f' "$plain" "$checked" \
     >"$work/events" 2>"$work/watching" &
@@ -66,7 +69,7 @@ until_true "the status names it" grep -q '^unfinished: .*/gen/out' "$mnt/.fs/sta
 ends 0 sync "$mnt/gen/out"
 is "unfinished files after a sync" "$(grep -c '^unfinished: .*/gen/out' "$mnt/.fs/status")" 0
 
-# No name changes in client_folders.
+# The setting client_folders names folders in which a mount may change content, but no names.
 setting=.concordfs/config/client_folders
 mkdir -p "$mnt/top/my db/empty" "$mnt/top/my db2"
 echo 1 | tee "$mnt/top/my db/key" >"$mnt/outside"

@@ -16,7 +16,9 @@ static struct asking {
     int server;
     struct rpc_client *client;
     bool is_answered;
-    bool wants_one; /* of a stream, which does not end by itself: its first message is the answer */
+    /* Set it for a streaming call, which does not end by itself. Its first message is the answer.
+     */
+    bool wants_one;
     enum grpc_status status;
     struct buf text, message; /* of the last answer */
 } asking;
@@ -59,6 +61,7 @@ static void asking_close(void)
     buf_release(&asking.message);
 }
 
+/* Calls the method at path, and waits. The answer is then in asking.status, text and message. */
 static void asking_ask(const char *path, struct bytes request)
 {
     struct rpc_ask ask = {.message = asking_on_message, .ended = asking_on_ended};

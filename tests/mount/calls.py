@@ -25,13 +25,16 @@ LIMITS = {
     "tar x": (*OPERATIONS["tar x"], 40, 2),
 }
 CALLS_FACTOR = 1.1  # cached names and attributes expire in a slow run
-# For the start of the command. Other kernels send more requests, and have less in /proc.
+# Extra calls for each file. On the kernel on which the limits were counted, they cover the start of
+# the command. Other kernels send more requests, and have less in /proc.
 CALLS_SLACK = 0.5 if os.uname().release.startswith(KERNEL) else 20
 FLUSHES_SLACK = 0.2
 
 
 def count_calls(command: str, daemon: str) -> int:
     trace = os.environ["WORK"] + "/calls"
+    # -z leaves out failed calls, and -y names descriptors, by which wake-ups on an eventfd are
+    # found.
     with subprocess.Popen(["strace", "-fzy", "-s0", "-e", f"trace=!{UNCOUNTED}", "-o", trace,
                            "-p", daemon], stderr=subprocess.PIPE, text=True) as tracer:
         try:

@@ -25,6 +25,7 @@ def fill(fd: int, size: int) -> None:
 
 
 def fragment(fd: int, size: int) -> None:
+    """Fills a file, and then changes it in many places, so that its list of extents is long."""
     fill(fd, size)
     os.fsync(fd)
     for _ in range(size // (32 * KIB)):
@@ -32,6 +33,7 @@ def fragment(fd: int, size: int) -> None:
 
 
 def scatter(fd: int, size: int) -> None:
+    """Makes a sparse file in which a few bytes alternate with holes."""
     for offset in range(0, size, 256 * KIB):
         os.pwrite(fd, b"island", offset)
     os.ftruncate(fd, size)
@@ -105,6 +107,7 @@ def commit_rows(mount: str, journal: str, count: int) -> bool:
                             lambda _: database.execute("insert into t values (randomblob(100))"))
     is_sound = database.execute("pragma integrity_check").fetchall() == [("ok",)]
     database.close()
+    # A commit writes several pages, and its journal too.
     return is_sound and max(log, quota) <= 4 * APPEND_COST_MAX
 
 

@@ -111,7 +111,9 @@ def large_log(here: str, there: str) -> None:
         os.write(writer, record)
         os.fsync(writer)
         shell('stat "$1"', there)  # that host has applied the append
-        time.sleep(0.06)  # the age of its status; a reader that waits 1 s follows any change
+        # The mount keeps its status for 50 ms. The pause must stay far below 1 s, after which a
+        # reader follows any change.
+        time.sleep(0.06)
         assert os.read(reader, 100_000) == record
 
 
@@ -154,6 +156,7 @@ def orphan(path: str, remount: str) -> None:
     assert error_of(lambda: os.unlink(journal)) == errno.ESTALE
     assert error_of(lambda: os.open(journal, os.O_RDWR)) == errno.ESTALE
     assert error_of(lambda: os.open(path + "-wal", os.O_RDWR | os.O_CREAT)) == errno.ESTALE
+    # Once the process has closed its file of the dead mount, it may remove the journal.
     error_of(lambda: os.close(fd))
     os.unlink(journal)
 

@@ -9,7 +9,7 @@ import tempfile
 program, mount = sys.argv[1:]
 os.chdir(mount)
 MIB = 1 << 20
-wanted: dict[int, bytearray] = {}  # descriptor: content
+wanted: dict[int, bytearray] = {}  # by descriptor: the content that it must read
 
 
 def run(command: str, *words: str) -> None:
@@ -41,6 +41,7 @@ def create(name: str) -> int:
 
 
 def compact() -> None:
+    """Makes a new revision, and deletes all history before it, with the deleted files."""
     with open("other", "w") as file:
         file.write(str(random.random()))
     with open(".fs/revision") as file:
@@ -54,6 +55,8 @@ def compare(when: str) -> None:
         assert os.pread(file, len(content) + 1, 0) == content, (when, file)
 
 
+# One open file of each kind loses its name: new and saved, small and in chunks, for reading and for
+# writing, deleted and replaced, and mapped.
 never_saved, empty, uploaded = create("never-saved"), create("empty"), create("uploaded")
 write(never_saved, 0, 100)
 write(uploaded, 0, 4 * MIB)

@@ -26,11 +26,12 @@ class Loads:
 
     def __init__(self, mount: Path, source: Path, may_fail: bool) -> None:
         self.mount, self.source = mount, source
-        self.may_fail = may_fail  # changes do, with EIO or ETIMEDOUT
+        self.may_fail = may_fail  # changes may fail with EIO or ETIMEDOUT
         self.longest_pause: Any = PROCESSES.Value("d", 0)
         self.is_over = PROCESSES.Event()
         self.running: list[tuple[multiprocessing.process.BaseProcess, Any, Any]] = []
-        self.done: Any = None  # rounds of the load of this process
+        # Two shared counters for each load, which its process inherits from start().
+        self.done: Any = None  # the rounds that it has finished
         self.limit: Any = None  # it pauses after this many
 
     def start(self, load: Callable[..., None], *arguments: object) -> None:
@@ -41,6 +42,7 @@ class Loads:
         self.running.append((process, self.done, self.limit))
 
     def rounds(self, rest_s: float = 0.005) -> Iterator[int]:
+        """Yields the number of each round, from 1, until the test or its process has ended."""
         parent = os.getppid()
         while not self.is_over.is_set() and os.getppid() == parent:
             if self.done.value < self.limit.value:

@@ -1,6 +1,6 @@
 /* seen PORT DIR ROUNDS: puts /seen through etcd's API at 127.0.0.1:PORT, each time with another
  * size, and looks at DIR/seen as soon as the put is answered: size and content have to be those of
- * the put. In between the name comes and goes. The status is 1 if something old was seen. */
+ * the put. Every fifth round deletes the key instead. The status is 1 if something old was seen. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,7 +37,7 @@ static void delete_it(void)
     buf_release(&request);
 }
 
-/* Whether the file is as it was put; an empty value: gone. */
+/* Returns true if the file has value, or for an empty value, if it does not exist. */
 static bool is_seen(const char *path, struct bytes value)
 {
     char room[256];

@@ -14,6 +14,7 @@ certify() { # PATH COMMON-NAME OPTION..
         -keyout "$1.key" -out "$1.crt" "${@:3}" 2>/dev/null || wrong "no certificate for $2"
 }
 new_authority() { certify "$work/ca" authority; }
+# Gives each member a new key and certificate, as a new edition, and switches to it atomically.
 renew() { # NAME..
     local name folder
     edition=$((edition + 1))
@@ -77,7 +78,8 @@ replace_key() { # NAME OTHER OPTION..
     is "the announcement" "$(c member key --data "$(data "$2")" "$1" "$(key_of "$1")" 2>&1)" "new key of $1"
     wait "$pid" || wrong "$1 does not start"
 }
-# Runs $work/copy in the place of NAME for a while.
+# Starts the data folder $work/copy in place of NAME. The OTHER members must refuse it and keep
+# working. Then the original returns.
 copy_is_refused() { # NAME OTHER..
     local pid
     c stop --data "$(data "$1")" 2>/dev/null # unless it was killed

@@ -19,6 +19,7 @@ def render(output: str, columns: int) -> str:
     for token in re.findall(r"\x1b\[[0-9]*[mAK]|.", output, re.DOTALL):
         if token == "\r":
             column = 0
+        # ESC [A moves the cursor up, and ESC [K erases the rest of the line.
         elif token == "\x1b[A":
             row -= 1
         elif token == "\x1b[K":
@@ -59,6 +60,7 @@ def main() -> int:
             file.write(output)
     print(render(output.decode(), options.columns))
     status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+    # Like a shell, report a signal as 128 plus its number.
     return status if status >= 0 else 128 - status
 
 

@@ -2,6 +2,7 @@
 # At boot, members wait for their disk and services for the mount. A disk is a bind mount that waits for the test.
 members=/var/lib/concordfs-members
 
+# Each disk requires this unit, which starts only when the test creates /run/disk-is-ready.
 write /etc/systemd/system/spin-up.service <<END
 [Unit]
 DefaultDependencies=no
@@ -27,6 +28,7 @@ boots_late() {
     [[ $2 = *.mount ]] || is "failures of the shutdown" "$(grep -a FAILED "${work:?}/console")" ""
     boot
     until_true "the boot has reached the services" inside systemctl is-active basic.target
+    # Without the disk, neither the member nor the service may have started.
     for unit in "$2" app.service; do
         holds "the job of $unit" "$(inside systemctl list-jobs --no-legend "$unit" | xargs)" "$unit start waiting"
     done

@@ -18,6 +18,7 @@ write /etc/systemd/system/app@.service <<END
 ExecStart=sh /srv/%i/site.conf
 Restart=on-failure
 END
+# Use the guide's --on-change command for sshd, with the name of each service instead.
 reload=$(from_guide /etc/concordfs/ssh.conf | grep -o -- '--on-change "[^"]*"')
 for number in 1 2 3; do
     mkdir "${root:?}/srv/$number"
@@ -35,6 +36,7 @@ for _ in 1 2 3; do
     fails_with "--probe failed" publish /app "exec slep 1000" --wait --timeout 3m
     until_true "the undo heals the service" running_apps 3
 done
+# Each attempt must begin on the host that has failed before, so the other two never see the typo.
 is "services that have met the typo" "$(inside journalctl -b -o cat | grep -o '/srv/./site.conf.*slep' | sort -u | wc -l)" 1
 ends 0 publish /app "exec sleep 2000" --wait
 is "services with the correction" "$(inside pgrep -cfx 'sleep 2000')" 3

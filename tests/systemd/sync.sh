@@ -61,7 +61,8 @@ add_host second sshd_config sshd_config
 add_host unaffected extra extra
 until_true "all hosts report" has_applied ssh
 ends 0 member rollout set /ssh --steps 1,100% --bake 1s
-# A host that has failed is the first of the next rollout.
+# A host that has failed is the first of the next rollout. So the host "unaffected" is made to fail
+# now. It does not use sshd_config, and its success must not let the next bad change pass the step.
 echo 'Misspelt yes' >"$source/extra"
 fails_with "rejected by --check" publish_ssh --wait
 echo '# nothing' >"$source/extra"
