@@ -138,8 +138,9 @@ holds() {
     case $2 in *"$3"*) ;; *) wrong "$1: \"$2\" has no \"$3\"" ;; esac
 }
 
-# Runs COMMAND. The callers keep their state in their arguments, since POSIX has no local variables
-# and COMMAND may use this library too.
+# Runs COMMAND, without the argument before it. Callers thus need not shift that argument into a
+# variable, which COMMAND could overwrite: POSIX has no local variables, and COMMAND may use this
+# library too.
 lib_run() { # IGNORED COMMAND..
     shift
     [ $# -gt 0 ] || die "an assertion has no command"
@@ -185,7 +186,8 @@ lib_poll() { # DEADLINE COMMAND..
     until lib_run "$@" >/dev/null 2>&1; do
         lib_read_clock
         [ "$lib_now_s" -le "$1" ] || return 1
-        # Most conditions hold soon. Longer waits poll less often.
+        # The expression is the seconds waited so far. Most conditions hold soon, so longer waits
+        # poll less often.
         case $((lib_now_s + WAIT_S - $1)) in 0) sleep 0.05 ;; 1) sleep 0.1 ;; *) sleep 0.25 ;; esac
     done
 }

@@ -7,7 +7,8 @@ library=$(dirname "$0")/lib.sh
 unset CI KEEP WAIT_S
 cases=0 failed=0
 
-# SCRIPT exits with STATUS, and its whole output matches the shell PATTERN.
+# SCRIPT exits with STATUS, and its whole output matches the shell PATTERN, in which ? mostly stands
+# for a newline. $program is /bin/sh, so "refused" takes the arguments of a shell.
 expect() { # STATUS PATTERN SCRIPT
     cases=$((cases + 1))
     output=$(CONCORDFS=/bin/sh $shell -c '. "$1"; eval "$2"; finish' "$0" "$library" "$3" 2>&1)

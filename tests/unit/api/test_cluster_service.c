@@ -65,6 +65,7 @@ static void test_add_and_remove(void **state)
     Api__MemberAddResponse *added = client_next(call, &api__member_add_response__descriptor);
     uint64_t id = added->member->id;
     assert_int_equal(added->n_members, 2);
+    /* A new member is a learner, although the request did not ask for that. */
     assert_true(added->member->islearner);
     assert_string_equal(added->member->peerurls[0], "http://node4:7000");
     assert_string_equal(membership_find(node_membership(fixture->node), id)->name, "node4");
@@ -99,6 +100,7 @@ static void test_add_and_remove(void **state)
     assert_status(call, GRPC_NOT_FOUND, "etcdserver: member not found");
     client_free(call);
     Api__MemberListResponse *members = list(fixture, &api);
+    /* This member and the one at port 7001 remain. */
     assert_int_equal(members->n_members, 2);
     message_free(members);
 }
@@ -134,7 +136,7 @@ static void test_move_leader(void **state)
     client_free(call);
 }
 
-/* The client leaves while the leader is asked. */
+/* The client leaves while its request is at the leader. The ended call must get no response. */
 static void test_client_leaves(void **state)
 {
     struct fixture *fixture = *state;

@@ -1,8 +1,10 @@
 /* Requests that were sent to a lost leader are repeated at the next one, and wait for no timer. */
 #include "tests/unit/cluster/cluster_fixture.h"
 
-#define PROMPT_NS (20 * NS_PER_MS)    /* a few round trips and flushes */
-#define ELECTION_NS (100 * NS_PER_MS) /* after a reset; far below the timers of requests */
+#define PROMPT_NS (20 * NS_PER_MS) /* a few round trips and flushes */
+/* A crash resets the leader's connections, so the election follows at once. This limit is far below
+ * the timers of requests, which thus cannot be what repeats them. */
+#define ELECTION_NS (100 * NS_PER_MS)
 #define LEASE_ID 7
 
 static const struct kv_request linearizable_read = {.kind = KV_CURRENT};
@@ -80,6 +82,8 @@ static void a_repeated_read_sees_the_writes_of_the_new_leader(void **state)
     assert_true(store_revision(former->node->common.store) < written);
     assert_int_equal(raft_role(core_of(former)), RAFT_LEADER);
 
+    /* The isolated leader cannot confirm that it leads, so the read stays open: it still has an
+     * owner. */
     const struct kv_request *request = submit(former, linearizable_read);
     run_for(PROMPT_NS);
     assert_non_null(request->owner);

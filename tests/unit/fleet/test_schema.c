@@ -238,7 +238,8 @@ static void positions_match_the_schema(void **state)
     expect_bytes(hex);
 }
 
-/* Encodes a PUT with generated code. */
+/* Encodes a PUT with generated code. Equal bytes show that the schema describes what the
+ * handwritten encoder writes. All kinds of items have the same fields, so one kind is enough. */
 static void encode_put(const struct feed_item *item)
 {
     Feed__Message message = FEED__MESSAGE__INIT;
@@ -334,6 +335,8 @@ static void items_match_the_schema(void **state)
 
 /* ---- validation ---- */
 
+/* The start of a valid record: a name (field 1), a group (2) and a machine id (5). The prefix,
+ * which is field 4 with the tag 0x22, is required too; NO_PREFIX is an empty one. */
 #define HOST_START                                                                                 \
     "\x0a\x01"                                                                                     \
     "a"                                                                                            \
@@ -371,6 +374,8 @@ static void a_hello_of_another_version_is_not_decoded(void **state)
 {
     (void)state;
     struct host_request request;
+    /* Both hellos have a number in field 2, where version 1 expects a position. The first has the
+     * version 99. */
     assert_true(host_request_decode(BYTES_LITERAL("\x0a\x04\x08\x63\x10\x01"), &request));
     assert_true(request.has_hello);
     assert_int_equal(request.hello.version, 99);

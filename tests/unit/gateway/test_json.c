@@ -38,6 +38,7 @@ static void test_names_are_those_of_the_proto_or_in_camel_case(void **state)
                       "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}");
     assert_turns_into(&kv__range_request__descriptor, "{\"key\":\"YQ==\",\"rangeEnd\":\"Yg\"}",
                       "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}");
+    /* Unknown names and null values are ignored. */
     assert_turns_into(&kv__range_request__descriptor,
                       "{\"rangeend\":\"Yg\",\"other\":[{}],\"key\":null}", "{}");
     assert_turns_into(&api__member_update_request__descriptor,
@@ -50,6 +51,7 @@ static void test_numbers_come_as_numbers_or_text(void **state)
     (void)state;
     assert_turns_into(&kv__lease_revoke_request__descriptor, "{\"ID\":\"-9223372036854775808\"}",
                       "{\"ID\":\"-9223372036854775808\"}");
+    /* This is 2^53 + 1, which a double would round. */
     assert_turns_into(&kv__lease_revoke_request__descriptor, "{\"ID\":9007199254740993}",
                       "{\"ID\":\"9007199254740993\"}");
     assert_turns_into(&kv__lease_revoke_request__descriptor, "{\"ID\":1e3}", "{\"ID\":\"1000\"}");
@@ -71,6 +73,7 @@ static void test_enums_have_names_and_numbers(void **state)
     assert_turns_into(&kv__range_request__descriptor,
                       "{\"sort_order\":\"DESCEND\",\"sort_target\":3}",
                       "{\"sort_order\":\"DESCEND\",\"sort_target\":\"MOD\"}");
+    /* An unknown name is ignored, but an unknown number is kept. */
     assert_turns_into(&kv__range_request__descriptor, "{\"sort_order\":\"UPWARDS\"}", "{}");
     assert_turns_into(&kv__range_request__descriptor, "{\"sort_order\":7}", "{\"sort_order\":7}");
     assert_refused(&kv__range_request__descriptor, "{\"sort_order\":true}",
@@ -80,6 +83,7 @@ static void test_enums_have_names_and_numbers(void **state)
 static void test_bytes_are_base64(void **state)
 {
     (void)state;
+    /* The alphabet for URLs is accepted too, but the standard one is written. */
     assert_turns_into(&kv__put_request__descriptor, "{\"value\":\"-_-_\"}", "{\"value\":\"+/+/\"}");
     assert_refused(&kv__put_request__descriptor, "{\"value\":\"a\"}", "bytes field value");
     assert_refused(&kv__put_request__descriptor, "{\"value\":\"a b=\"}", "bytes field value");
@@ -116,9 +120,11 @@ static void test_what_is_no_json_or_too_much_is_refused(void **state)
     buf_release(&wide);
 }
 
+/* etcdctl prints the structures of Go, in which a oneof is a further level, and numbers have no
+ * quotes. */
 static void test_etcdctl_writes_go_s_choices(void **state)
 {
-    /* succeeded, and one range that found nothing */
+    /* succeeded, and one range with a count of 5 and no keys */
     static const char answer[] = "\x10\x01\x1a\x04\x0a\x02\x20\x05";
     struct buf text = {0};
     (void)state;
@@ -131,6 +137,7 @@ static void test_etcdctl_writes_go_s_choices(void **state)
     buf_release(&text);
 }
 
+/* The fields that concordfs adds to etcd's messages count as unknown. */
 static void test_own_fields_are_hidden(void **state)
 {
     (void)state;
@@ -138,6 +145,7 @@ static void test_own_fields_are_hidden(void **state)
     assert_turns_into(&kv__request_op__descriptor, "{\"request_rename\":{}}", "{}");
 }
 
+/* A role is text, and stays as it is. Keys are bytes, so their base64 gets its padding. */
 static void test_auth_has_text_and_binary_keys(void **state)
 {
     (void)state;

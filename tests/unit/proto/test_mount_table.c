@@ -33,6 +33,8 @@ static void test_fields(void **state)
     assert_int_equal(entries[1].parent_id, 1);
     assert_string_equal(entries[1].root, "/sub");
     assert_string_equal(entries[1].mountpoint, "/a");
+    /* concordfs is recognized by its type, or by its source under the type "fuse". Entry 1 is a
+     * bind mount of a subfolder, and so is not a root. */
     const char *prefixes[] = {"none", "/app/", "/", "/", "none", "none"};
     for (size_t i = 0; i < table.count; i++) {
         assert_string_equal(entries[i].prefix ? entries[i].prefix : "none", prefixes[i]);
@@ -42,6 +44,8 @@ static void test_fields(void **state)
     mount_table_release(&table);
 }
 
+/* The kernel writes special characters as a backslash and three octal digits. Other backslashes
+ * stay. */
 static void test_escapes(void **state)
 {
     (void)state;
@@ -88,6 +92,7 @@ static void test_malformed_lines(void **state)
     mount_table_release(&table);
 }
 
+/* Mount 5 lies on top of mount 3, and so also hides mount 4. */
 static void test_stacked_mounts(void **state)
 {
     (void)state;

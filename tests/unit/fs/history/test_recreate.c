@@ -19,6 +19,7 @@ static void create_folder(struct sim_mount *mount, uid_t uid)
     set_folder_owner(mount, uid);
 }
 
+/* Restores /d with the message by which a mount recognizes the rollback of a rollout. */
 static void roll_back(struct sim_mount *mount, kv_rev base)
 {
     const struct history_change change = {.action = HISTORY_RESTORE,

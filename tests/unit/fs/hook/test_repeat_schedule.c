@@ -7,7 +7,8 @@
 #define TICK_MS 1000
 #define HOUR_MS 3600000
 
-/* Fails each repeat that is due within an hour. Returns the time of the last run. */
+/* Fails each repeat that is due within an hour, and checks that the pauses are 1 to 30 s, as the
+ * manual promises. Returns the time of the last run, which is last_ms if there was no repeat. */
 static int64_t fail_repeats(struct repeat_schedule *schedule, int64_t last_ms)
 {
     for (int64_t now_ms = last_ms; now_ms < HOUR_MS; now_ms += TICK_MS) {
@@ -25,6 +26,8 @@ static void test_new_command_is_repeated_for_ten_minutes(void **state)
     struct repeat_schedule schedule;
     (void)state;
     repeat_schedule_begin(&schedule, START_MS);
+    /* Nothing is due before a run has failed. Afterwards, the last repeat is within one pause of
+     * the end of the ten minutes. */
     assert_false(repeat_schedule_is_due(&schedule, START_MS + 60000));
     repeat_schedule_record(&schedule, HOOK_FAILED, START_MS);
     assert_in_range(fail_repeats(&schedule, START_MS) - START_MS, 570000, 600000);
