@@ -47,6 +47,7 @@ def without_comments(text: str) -> str:
 
 
 def without_strings(text: str) -> str:
+    """Overwrites each literal with as many underscores, so that no bracket in it counts."""
     return HIDDEN.sub(lambda hit: "_" * len(hit[0]), text)
 
 
@@ -93,6 +94,7 @@ def bracketed(tokens: list[Token]) -> Iterator[list[Token]]:
 
 def dropped_terms(tokens: list[Token]) -> Iterator[tuple[int, int]]:
     """Gives the place of each term of && and ||, with the operator beside it."""
+    # Split at the operators that bind least first, and then search each part.
     for separators in ((",", "?", ":"), ("||",), ("&&",)):
         parts = split(tokens, separators)
         if len(parts) < 2:
@@ -111,6 +113,7 @@ def dropped_terms(tokens: list[Token]) -> Iterator[tuple[int, int]]:
 
 def negated(text: str, tokens: list[Token]) -> str:
     """Negates a condition; "" where the flip of its only == or != does the same."""
+    # The tokens that stand between two others outside of all brackets, such as the operators.
     outside = {part.text for part in tokens if len(split(tokens, (part.text,))) > 1}
     if not outside & {"&&", "||", "?"}:
         if outside & {"==", "!="}:
@@ -145,6 +148,7 @@ def before_question(shape: str, question: int) -> int:
         depth += (char in CLOSING) - (char in OPENING)
         if depth < 0 or depth == 0 and char in ",;?:":
             return place + 1
+        # An assignment ends the search, but the = of a comparison does not.
         if depth == 0 and char == "=" and shape[place - 1] not in "=!<>" and shape[place + 1] != "=":
             return place + 1
         if depth == 0 and re.match(r"\breturn\b", shape[place:place + 7]):
@@ -181,6 +185,7 @@ def functions(shape: str) -> list[tuple[int, int, str]]:
 
 def find(text: str) -> list[Condition]:
     """Finds the conditions of a file's text, in order of their beginning."""
+    # Both have the offsets of the text. Conditions are searched in shape, and copied from code.
     code = without_comments(text)
     shape = without_strings(code)
     for hit in ASSERTED.finditer(shape):
@@ -192,6 +197,7 @@ def find(text: str) -> list[Condition]:
         for hit in STATEMENT.finditer(shape, start, end):
             tokens = tokens_of(shape, *place_of(shape, hit))
             words = {token.text for token in tokens}
+            # Skip planted bugs, and constants as in while (true).
             if not tokens or "MUTANT" in words or words <= {"true", "1", "0", "__"}:
                 continue
             first, last = tokens[0].start, tokens[-1].end

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Plants the same mistakes in old, moved and new files of a small repository, and wants lint to report
-# the new ones alone. Skipped where lint's commands are missing: it would install them.
+# Plants the same mistakes in old, moved and new files of a small repository, and checks that lint
+# reports only the new ones. A file is new if it was added after the commit $since. The test is
+# skipped where lint's commands are missing, because lint would install them.
 set -eu
 for command in git clang clang-format clang-tidy shellcheck mypy pyflakes3; do
     command -v "$command" >/dev/null || { echo "no $command here"; exit 77; }
@@ -70,6 +71,7 @@ wants 1 'split.c:5'
 git rm -q split.c
 
 plant new
+# A new file counts before and after its commit. Both pyflakes and mypy report new.py.
 wants 1 'new.c:5 new:3 new.py:3 new.py:3'
 commit
 wants 1 'new.c:5 new:3 new.py:3 new.py:3'
@@ -109,6 +111,7 @@ wants 1 'old.c:1'
 says '^FAIL: clang$'
 build_says ''
 
+# Without the commit, as in a shallow clone, lint only says so. In CI that is a failure.
 since=0123456789012345678901234567890123456789
 wants 0 ''
 says '^new files are not checked: commit 0123'

@@ -49,6 +49,8 @@ wants() { # exit status, words of the answer, options of mutate
     fi
 }
 
+# The test notices the negated condition, but not >=, because it never tries the size 10. Later runs
+# reuse the results of the first, unless they have --retry.
 survivor='wal/size.c is_big: size > 10 => size >= 10'
 wants 1 '2 mutants: 1 noticed, 0 equivalent, 1 not noticed'
 wants 1 'wal/size.c:5: no test notices'
@@ -60,7 +62,8 @@ printf '%s\n    nothing has that size\n' "$survivor" >"$folder/src/contrib/mutat
 wants 0 '2 mutants: 1 noticed, 1 equivalent, 0 not noticed'
 rm "$folder/src/contrib/mutate.equivalent"
 
-# An edit elsewhere in the file changes no name; a test that came later notices.
+# An edit elsewhere in the file moves the mutant to another line, but keeps its stored result.
+# Only --retry runs it against the improved test.
 sed -i '1i /* Sizes. */' "$folder/src/wal/size.c"
 sed -i 's/is_big(3)/is_big(10)/' "$folder/src/tests/unit/wal/test_size.c"
 wants 1 'wal/size.c:6: no test notices'
