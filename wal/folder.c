@@ -165,6 +165,7 @@ static enum err_code write_zeros(struct disk *disk, struct disk_file *file, uint
                               err);
         uint64_t took_ns = zeroing.now_ns ? zeroing.now_ns() - began_ns : 0;
         is_slow |= took_ns >= FOLDER_SLOW_AFTER_NS && took_ns / (offset / FOLDER_SLICE_SIZE + 1) >= FOLDER_SLICE_SLOW_NS;
+        is_slow |= zeroing.hurry && atomic_load(zeroing.hurry);
     }
     free(zeros);
     return !code && is_needed && is_slow ? disk_sync(disk, file, err) : code;

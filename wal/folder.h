@@ -28,6 +28,7 @@
 struct zeroing {
     const atomic_bool *stop;        /* once true, it ends with CANCELED */
     uint64_t (*now_ns)(void);       /* without it, no disk is slow */
+    const atomic_bool *hurry;       /* once true, the disk counts as slow */
 };
 
 struct spare {

@@ -24,7 +24,7 @@ struct wal_prepare_job {
     bool zero_done;
     uint64_t used;                      /* the used spare one to overwrite with zeros; 0 for none */
     bool used_done;
-    atomic_bool stop;
+    atomic_bool stop, hurry;
     struct zeroing zeroing;
     enum err_code code;
     struct err err;
@@ -122,7 +122,7 @@ struct wal_prepare_job *wal_prepare_begin(struct wal *wal)
     job->disk = wal->disk;
     job->folder = wal->folder;
     job->segment_size = wal->segment_size;
-    job->zeroing = (struct zeroing){&job->stop, wal->now_ns};
+    job->zeroing = (struct zeroing){&job->stop, wal->now_ns, &job->hurry};
     plan_leaving(wal, job);
     plan_erasing(wal, job);
     wal->prepare = job;
@@ -159,6 +159,11 @@ void wal_prepare_run(struct wal_prepare_job *job)
 }
 
 void wal_prepare_stop(struct wal_prepare_job *job) { atomic_store(&job->stop, true); }
+
+void wal_prepare_hurry(struct wal_prepare_job *job)
+{
+    atomic_store(&job->hurry, true);
+}
 
 void prepare_job_free(struct wal *wal)
 {

@@ -169,6 +169,8 @@ void wal_prepare_run(struct wal_prepare_job *job);
 bool wal_prepare_is_due(const struct wal *wal);
 /* Makes a run in progress end soon; any thread. */
 void wal_prepare_stop(struct wal_prepare_job *job);
+/* Makes a job finish its segment with few flushes, as on a slow disk; any thread. */
+void wal_prepare_hurry(struct wal_prepare_job *job);
 /* Ends the job and frees it. NO_SPACE: there is no room for a spare segment, the log lives on what
  * it has; ask again later. IO: the log is dead. */
 MUST_USE enum err_code wal_prepare_end(struct wal *wal, struct wal_prepare_job *job,

@@ -7,6 +7,7 @@
 #include "proto/base/mutant.h"
 
 #define PREPARE_RETRY_NS (5 * NS_PER_S)     /* after a full disk */
+#define ZEROS_WAIT_NS (2 * NS_PER_S) /* of an entry; well below the default timeout of a save */
 #define FLUSH_RETRY_NS (100 * NS_PER_MS)
 
 static void fault(struct logwriter *writer, enum err_code code, const struct err *err)
@@ -116,7 +117,10 @@ static enum err_code append(struct logwriter *writer, struct raft_message *messa
         raft_message_free(writer->mem, message);
         return ERR_IO;
     }
+    bool has_waited = writer->awaits_prepare;
     writer->awaits_prepare = must_await_prepare(writer, message);
+    if (writer->awaits_prepare && !has_waited)
+        writer->hurry_ns = clock_monotonic_ns(writer->clock) + ZEROS_WAIT_NS;
     if (writer->awaits_prepare)
         return ERR_NO_SPACE;
     if (message->snapshot)
@@ -365,6 +369,16 @@ static void prepare_turn(struct logwriter *writer)
     worker_submit(writer->worker, WORKER_WORK, &writer->prepare_job);
 }
 
+/* The zeros of a segment take hundreds of flushes, and only make later flushes faster. */
+static void hurry_prepare(struct logwriter *writer)
+{
+    if (!writer->awaits_prepare || clock_monotonic_ns(writer->clock) < writer->hurry_ns)
+        return;
+    writer->hurry_ns = 0;
+    if (writer->prepare)
+        wal_prepare_hurry(writer->prepare);
+}
+
 bool logwriter_resume(struct logwriter *writer)
 {
     writer->must_flush |= wal_pending_bytes(writer->wal) > 0;
@@ -417,6 +431,8 @@ int64_t logwriter_next_wake_ns(const struct logwriter *writer)
     if (logwriter_is_stuck(writer))
         return waits_for_room(writer) ? writer->flush_again_ns : INT64_MAX;
     int64_t prepare_ns = writer->prepare_not_before_ns ? writer->prepare_not_before_ns : INT64_MAX;
+    if (writer->awaits_prepare && writer->hurry_ns && writer->hurry_ns < prepare_ns)
+        prepare_ns = writer->hurry_ns;
     return writer->commit_flush_ns && writer->commit_flush_ns < prepare_ns ? writer->commit_flush_ns : prepare_ns;
 }
 
@@ -446,6 +462,7 @@ bool logwriter_turn(struct logwriter *writer, size_t waiting)
     }
     if (!writer->must_flush || writer->token.held || writer->installing) {
         prepare_turn(writer);
+        hurry_prepare(writer);
         return settle_without_flush(writer);
     }
     if (writer->before_flush)

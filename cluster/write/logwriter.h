@@ -72,6 +72,7 @@ struct logwriter {
     size_t stalled_count, stalled_capacity;
     bool no_space;                          /* the last segment asked for was refused */
     bool awaits_prepare;                    /* the first stalled one does not lack space, but waits for the worker */
+    int64_t hurry_ns; /* then: when the worker is told to hurry; 0: that time has come */
     bool is_stopping;                       /* no more segments are prepared */
 
     struct worker_job job;

@@ -9,6 +9,10 @@ need_command filefrag fallocate
 fallocate -l 1M "$work/probe" && filefrag -v "$work/probe" 2>&1 | grep -q unwritten ||
     skip "extents cannot be looked at here"
 start_mount
+# A save that waits long for a spare segment would cut its zeros short.
+# shellcheck disable=SC2317
+has_spares() { [ "$(find "$data/wal" -name '*.zero' | wc -l)" -ge 2 ]; }
+until_true "the spare segments are ready" has_spares
 
 inodes() { ls -i "$data/wal" | awk '{ print $1 }' | sort -n; }
 

@@ -4,12 +4,14 @@
 #include "cluster/write/logwriter.h"
 #include "proto/base/mem.h"
 #include "tests/sim/door/sim_worker.h"
+#include "wal/folder.h"
 
 #define SELF 1
 #define LEADER 2
 
 struct fixture {
     struct sim_disk *disk;
+    struct wal_options options;
     struct wal *wal;
     struct raftlog raftlog;
     struct mem mem;
@@ -18,6 +20,14 @@ struct fixture {
     struct logwriter writer;
     size_t told;                /* answers that went to the leader */
 };
+
+static uint64_t clock_reads;
+
+/* The log reads this clock after each slice of zeros, so it counts them. */
+static uint64_t counting_now_ns(void)
+{
+    return ++clock_reads;
+}
 
 static void progressed(struct logwriter *writer) { (void)writer; }
 
@@ -29,16 +39,18 @@ static void send(struct logwriter *writer, const struct raft_message *message)
 
 static void open_log(struct fixture *fixture, struct wal_recovery *ret)
 {
-    struct wal_options options = fixture_options(sim_disk_door(fixture->disk));
     struct err err = {0};
-    assert_good(wal_open(&options, &fixture->wal, ret, &err), err);
+    assert_good(wal_open(&fixture->options, &fixture->wal, ret, &err), err);
 }
 
-static int setup(void **state)
+static int setup_with(void **state, uint64_t segment_size, uint64_t (*now_ns)(void))
 {
     struct fixture *fixture = mem_xzalloc(sizeof *fixture);
     struct wal_recovery recovery;
     fixture->disk = sim_disk_new(1);
+    fixture->options = fixture_options(sim_disk_door(fixture->disk));
+    fixture->options.segment_size = segment_size;
+    fixture->options.now_ns = now_ns;
     sim_worker_init(&fixture->worker);
     sim_clock_init(&fixture->clock);
     open_log(fixture, &recovery);
@@ -51,6 +63,18 @@ static int setup(void **state)
     wal_recovery_release(&recovery);
     *state = fixture;
     return 0;
+}
+
+static int setup(void **state)
+{
+    return setup_with(state, SEGMENT_SIZE_MIN, NULL);
+}
+
+#define SLICE_COUNT 20
+
+static int setup_counting(void **state)
+{
+    return setup_with(state, SLICE_COUNT * FOLDER_SLICE_SIZE, counting_now_ns);
 }
 
 static int teardown(void **state)
@@ -311,6 +335,27 @@ static void on_a_slow_disk_entries_wait_for_the_next_segment(void **state)
     expect_after_crash(fixture, (struct hard_state){4, LEADER, 0}, last);
 }
 
+static void entries_wait_briefly_for_zeros(void **state)
+{
+    struct fixture *fixture = *state;
+    raft_index last = 0;
+    assert_true(clock_reads > SLICE_COUNT); /* no entry has waited for the first segment */
+    queue_state(fixture, 4, LEADER, 0);
+    while (!fixture->writer.stalled_count)
+        queue_entry(fixture, ++last, 4);
+    int64_t hurry_ns = logwriter_next_wake_ns(&fixture->writer);
+    assert_true(hurry_ns <= clock_monotonic_ns(&fixture->clock.door) + 2 * NS_PER_S);
+    sim_clock_advance(&fixture->clock, 2 * NS_PER_S);
+    clock_reads = 0;
+    while (fixture->writer.stalled_count) {
+        logwriter_turn(&fixture->writer, 0);
+        sim_worker_run_all(&fixture->worker);
+    }
+    assert_true(clock_reads < SLICE_COUNT);
+    settle(fixture);
+    expect_after_crash(fixture, (struct hard_state){4, LEADER, 0}, last);
+}
+
 static void no_segment_is_prepared_after_the_stop(void **state)
 {
     struct fixture *fixture = *state;
@@ -328,6 +373,7 @@ int main(void)
         WRITER(a_term_is_not_let_go),
         WRITER(a_vote_is_not_let_go),
         WRITER(on_a_slow_disk_entries_wait_for_the_next_segment),
+        cmocka_unit_test_setup_teardown(entries_wait_briefly_for_zeros, setup_counting, teardown),
         WRITER(no_segment_is_prepared_after_the_stop),
         WRITER(an_append_of_many_segments_is_retried),
         WRITER(nothing_is_appended_after_a_failure),
