@@ -47,6 +47,7 @@ static void opendir_answer(struct fs_op *op)
     if (op->keep.dir.has_own_value) {
         dir->has_own = true;
         dir->own = op->task.file;
+        dir->own.meta.xattr_count = 0; /* they are in the arena of op */
     }
     estale_forget(fs->handles, op->request.pid);
     bool is_past = op->node->kind == NODE_PAST;
@@ -243,19 +244,20 @@ static bool emit_simple(struct filling *filling, const char *name, ino_t ino, mo
 
 /* Entries carry a node where that saves the kernel a LOOKUP: not where names are not believed, and not for a file
  * whose commit is on its way. */
-static void emit_node(struct filling *filling, enum node_step how, struct bytes raw,
-                      const struct fs_file *file, struct kernel_entry *entry)
+static void emit_node(struct filling *filling, struct bytes raw, const struct fs_file *file,
+                      struct kernel_entry *entry)
 {
     struct fs_op *op = filling->op;
     struct node *parent = filling->dir->node;
     entry->attr = file->attr;
     if (!filling->plus || !cache_believes_listing(op->task.fs, parent, filling->read))
         return;
-    struct node *old = node_find(&op->task.fs->nodes, parent, parent->kind, how, raw, parent->revision);
+    struct node *old =
+        node_find(&op->task.fs->nodes, parent, parent->kind, STEP_COMPONENT, raw, parent->revision);
     bool is_busy = old && (old->open->commits || old->pending || node_is_open(old));
     if (is_busy || (file->meta.links && parent->kind == NODE_LIVE))
         return;
-    struct node *node = op_entry_node(op, parent, how, raw, file);
+    struct node *node = op_entry_node(op, parent, STEP_COMPONENT, raw, file);
     node_expose(node);
     entry->entry_timeout_ns = cache_entry_timeout(op->task.fs, node, filling->read);
     if (entry->entry_timeout_ns) {
@@ -276,11 +278,11 @@ static void unlook_last(struct filling *filling, const struct kernel_entry *entr
         node_forget(&filling->op->task.fs->nodes, filling->nodes[--filling->node_count], 1);
 }
 
-static bool emit_file(struct filling *filling, const char *name, enum node_step how, struct bytes raw,
+static bool emit_file(struct filling *filling, const char *name, struct bytes raw,
                       const struct fs_file *file, off_t next)
 {
     struct kernel_entry entry = {0};
-    emit_node(filling, how, raw, file, &entry);
+    emit_node(filling, raw, file, &entry);
     if (emit(filling, name, &entry, next))
         return true;
     unlook_last(filling, &entry);
@@ -364,8 +366,8 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
         return true;
     node_number_pinned_folder(dir->node, &file.attr);
     size_t node_count = filling->node_count;
-    bool fits = emit_file(filling, (const char *)name, STEP_COMPONENT,
-                          bytes_skip(found->name, dir->beginning.size), &file, next);
+    bool fits = emit_file(filling, (const char *)name, bytes_skip(found->name, dir->beginning.size),
+                          &file, next);
     *shown = (struct dir_shown){
         file.attr.st_ino, file.attr.st_mode & S_IFMT,
         bytes_equal(bytes_of_text((const char *)name), found->name) ? in_first : 0,
@@ -384,8 +386,10 @@ static bool fill_first(struct filling *filling, off_t offset)
         return false;
     if (offset >= DIR_OFFSET_OWN || !filling->dir->has_own)
         return true;
-    return emit_file(filling, LAYOUT_OWN_VALUE, STEP_OWN_VALUE, BYTES_EMPTY, &filling->dir->own,
-                     DIR_OFFSET_OWN);
+    /* A node would need the extended attributes, so the kernel is left to look the name up. */
+    const struct stat *own = &filling->dir->own.attr;
+    return emit_simple(filling, LAYOUT_OWN_VALUE, own->st_ino, own->st_mode & S_IFMT,
+                       DIR_OFFSET_OWN);
 }
 
 /* The names that this mount is making, before those of the kv; false when the room is full. */

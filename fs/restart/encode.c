@@ -111,11 +111,8 @@ static void put_directory(struct buf *ret, const struct fs_dir *dir)
     buf_append_varint(ret, dir->start_count - 1);
     for (uint32_t i = 1; i < dir->start_count; i++)
         field_put_bytes(ret, buf_bytes(&dir->starts[i]));
-    if (!dir->has_own)
-        return;
-    struct fs_file own = dir->own;
-    own.meta.xattr_count = 0; /* their memory was valid only during the OPENDIR */
-    put_file(ret, &own);
+    if (dir->has_own)
+        put_file(ret, &dir->own);
 }
 
 static void put_estale(struct buf *ret, const struct handles *handles)

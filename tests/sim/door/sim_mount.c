@@ -156,7 +156,7 @@ void sim_mount_restart(struct sim_mount *mount, const char *data_path)
 {
     close_fs(mount);
     free(mount->data_path);
-    mount->data_path = mem_xstrdup(data_path);
+    mount->data_path = data_path ? mem_xstrdup(data_path) : NULL;
     open_fs(mount);
 }
 

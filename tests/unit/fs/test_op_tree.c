@@ -528,6 +528,46 @@ static void test_listing_with_names_coming_and_going(void **state)
     close_directory(mount, d, handle);
 }
 
+/* Makes a folder whose own value has the given extended attribute. */
+static void make_folder_with_value(struct sim_mount *mount, const char *key, const char *xattr)
+{
+    char child[16];
+    snprintf(child, sizeof(child), "%s/f", key);
+    kv_direct_other_put(&mount->direct, key, "own");
+    kv_direct_other_put(&mount->direct, child, "1");
+    uint64_t own = found(mount, found(mount, NODE_ROOT, key + 1), "%@");
+    assert_int_equal(set_xattr(mount, own, xattr, "1", 0), 0);
+}
+
+/* The second OPENDIR reuses the memory in which the first has read the extended attributes. */
+static void test_a_listed_value_keeps_its_xattrs(void **state)
+{
+    struct sim_mount *mount = *state;
+    mount->is_root = true;
+    kv_direct_set_level(&mount->direct, LEVEL_FILES);
+    make_folder_with_value(mount, "/d", "security.capability");
+    make_folder_with_value(mount, "/e", "user.just.as.long.x");
+    /* A member that is alone, and has seen no change, caches what a listing shows. */
+    mount->direct.status.alone = true;
+    sim_mount_restart(mount, NULL);
+    uint64_t d = found(mount, NODE_ROOT, "d"), e = found(mount, NODE_ROOT, "e"),
+             own = found(mount, d, "%@");
+    uint64_t handle = sim_opendir(mount, d, P1);
+    close_directory(mount, e, sim_opendir(mount, e, P1));
+    assert_int_equal(ask(mount, (struct kernel_request){.kind = KERNEL_READDIRPLUS,
+                                                        .node = d,
+                                                        .handle = handle,
+                                                        .has_handle = true,
+                                                        .size = 1000}),
+                     0);
+    assert_int_equal(ask(mount, (struct kernel_request){.kind = KERNEL_GETXATTR,
+                                                        .node = own,
+                                                        .name = NAME("security.capability"),
+                                                        .size = 100}),
+                     0);
+    close_directory(mount, d, handle);
+}
+
 static void test_what_a_listing_shows(void **state)
 {
     struct sim_mount *mount = *state;
@@ -801,15 +841,31 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(directories), TEST(directories_of_keys), TEST(unlink_of_what_stands_there_now),
-        TEST(links_and_nodes), TEST(replaced_link), TEST(names_that_cannot_be_made), TEST(a_key_that_is_a_directory),
-        TEST(rename_files), TEST(rename_directories), TEST(rename_keeps_the_parent),
-        TEST(modes_die_with_their_key), TEST(times), TEST(xattrs),
-        TEST(listing_with_names_coming_and_going), TEST(what_a_listing_shows),
+        TEST(directories),
+        TEST(directories_of_keys),
+        TEST(unlink_of_what_stands_there_now),
+        TEST(links_and_nodes),
+        TEST(replaced_link),
+        TEST(names_that_cannot_be_made),
+        TEST(a_key_that_is_a_directory),
+        TEST(rename_files),
+        TEST(rename_directories),
+        TEST(rename_keeps_the_parent),
+        TEST(modes_die_with_their_key),
+        TEST(times),
+        TEST(xattrs),
+        TEST(listing_with_names_coming_and_going),
+        TEST(what_a_listing_shows),
+        TEST(a_listed_value_keeps_its_xattrs),
         TEST(the_past),
-        TEST(names_of_the_past), TEST(control_files), TEST(control_files_keep_their_numbers),
-        TEST(errors_of_the_cluster), TEST(stale_nodes), TEST(timeouts),
-        TEST(a_missing_name_is_read_once), TEST(a_lookup_that_was_not_taken),
+        TEST(names_of_the_past),
+        TEST(control_files),
+        TEST(control_files_keep_their_numbers),
+        TEST(errors_of_the_cluster),
+        TEST(stale_nodes),
+        TEST(timeouts),
+        TEST(a_missing_name_is_read_once),
+        TEST(a_lookup_that_was_not_taken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
