@@ -46,7 +46,23 @@ check_ends 0 "1 passed, 0 failed" build --quick
 check_ends 1 "2 passed, 1 failed" build
 ends 2 contrib/check --quik
 
-say "but not with other flags"
+say "it says why a test is skipped"
+echo 'echo "skipped: no device"; exit 77' >unit
+check_ends 0 "0 passed, 0 failed, 1 skipped" build --quick
+holds "the reason" "$(cat "$work/out")" "unit: no device"
+: >unit
+
+if [ "$(id -u)" = 0 ]; then
+    say "the user continues what sudo has built, also after a change of the project"
+    chmod 755 .
+    chown 1234 .
+    ends 0 env SUDO_UID=1234 SUDO_GID=1234 contrib/check --quick
+    echo 'AC_SUBST([NEW])' >>configure.ac
+    ends 0 setpriv --reuid 1234 --regid 1234 --clear-groups env -u GENERATED contrib/check --quick
+    holds "the build folder" "$(cat "$work/out")" "is in $work/build/tests"
+fi
+
+say "other flags get another build folder"
 export CFLAGS=-g
 check_ends 0 "1 passed, 0 failed" build-check --quick
 unset CFLAGS

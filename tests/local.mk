@@ -113,7 +113,12 @@ SCRIPT_HELPERS = $(filter-out tests/unit/% tests/fuzz/% tests/sim/%,$(check_PROG
 programs_of = $(sort $(filter $(1),$(check_PROGRAMS)) \
 	$(if $(filter tests/sim/%,$(1)),$(filter tests/sim/%,$(check_PROGRAMS))) \
 	$(if $(filter-out tests/unit/% tests/fuzz/% tests/sim/%,$(1)),$(SCRIPT_HELPERS)))
-AM_MAKEFLAGS = $(if $(findstring command,$(origin TESTS)),check_LIBRARIES= check_PROGRAMS='$(call programs_of,$(TESTS))')
+must_exist = $(foreach test,$(filter-out $(check_PROGRAMS),$(1)), \
+	$(if $(wildcard $(srcdir)/$(test) $(test)),,$(error there is no test $(test); tests/*.mk list their names)))
+# With an empty TESTS, all programs are built and none is run.
+NAMED_TESTS = $(if $(findstring command,$(origin TESTS)),$(TESTS))
+AM_MAKEFLAGS = $(if $(NAMED_TESTS),$(strip $(call must_exist,$(TESTS))) \
+	check_LIBRARIES= dist_check_SCRIPTS= check_PROGRAMS='$(call programs_of,$(TESTS))')
 
 # contrib/check runs the tests in three queues, with the longest first, so that no long one is
 # left for the end. Busy tests keep a core at work. Many have load that lasts until their last step,
