@@ -1,8 +1,8 @@
 /* The client of kind "lock", and conflicts.
  *
- * All clients of a host have the same two files open from the beginning. One is locked by flock,
- * and the other by fcntl. Who has the lock reads the newest content, and adds a line behind it:
- * without the lock, or with an old content, lines would overwrite each other. */
+ * All clients of a host have the same two files open from the beginning. A client that has
+ * the lock of one reads the newest content, and adds a line at its end. Without the lock, or with
+ * an old content, lines would overwrite each other. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -24,7 +24,8 @@ static struct locked {
     uint64_t ino;
 } locked[LOCKED_FILES];
 
-/* Uses flock for files with an even inode number, and fcntl for the others. */
+/* Uses flock for files with an even inode number, and fcntl for the others. The two kinds do not
+ * exclude each other, so all clients must choose the same for a file, under any of its names. */
 static bool change_lock(int file, uint64_t ino, short type)
 {
     struct flock lock = {.l_type = type, .l_whence = SEEK_SET};

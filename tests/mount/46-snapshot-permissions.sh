@@ -171,7 +171,7 @@ check_former_names() {
 # Those with "public-" must be open again:
 #
 #   unwritten      it was not written while it was closed
-#   own            the same, and the user was its owner all the time
+#   own            it was written while it was closed, but the user was its owner all the time
 #   narrowed       mode 604 never excluded the user
 #   mktemp, new    replaced by a private file. The mode with which a file arrives at a name is no change
 #   dir/f          only its folder was closed, and the rule does not apply to folders
@@ -200,6 +200,7 @@ check_reopened() {
     echo secret-typed >>.swap.swp && rm .swap.swp
     mv aside moved
     sed -i 's/.*/clean/' sed swap key moved acl owner dir/f
+    echo clean | tee own narrowed >/dev/null
     (umask 077 && echo public-new >tmp) && mv tmp mktemp && chown 1 mktemp
     # Open all of them again.
     setfacl -b acl
