@@ -35,6 +35,7 @@ interface Member {
   hasJoined: boolean;
   isLowOnDisk: boolean;
   isMissing: boolean;
+  /** The last log index that it is known to have. */
   match: number | null;
   heardMs: number | null;
 }
@@ -69,6 +70,7 @@ interface Host {
   cause: "diverged" | "running" | null;
   reason: string;
   revision: number | null;
+  /** The revision that it should have. */
   wanted: number | null;
   lagSeconds: number | null;
   version: string;
@@ -99,6 +101,7 @@ interface Rollout {
 interface Hosts {
   hosts: Host[];
   rollouts: Rollout[];
+  /** Text on the members that did not respond, or empty. */
   silent: string;
 }
 
