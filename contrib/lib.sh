@@ -25,7 +25,7 @@ lint_packages="clang-format clang-tidy shellcheck mypy pyflakes3"
 script_lint_packages="node-typescript eslint"
 asan_packages="libclang-rt-dev|clang" # older releases of clang include it
 
-# Optimised as in a release, but without debug information, which takes a fifth of the time of a build.
+# Optimised as in a release, but without debug information, which takes a sixth of the time of a build.
 default_cflags="-O2 -pipe"
 
 say() { printf '%s\n' "== $*"; }

@@ -123,7 +123,7 @@ static void on_feed(void *context, struct bytes message)
     const char *address = member_link_address(own->link);
     if (!own->has_fed && address)
         say(own, LOG_LEVEL_NOTICE, "connected to ", address);
-    if (!own->has_fed && member_link_uses_copy(own->link))
+    if (!own->has_fed && member_link_uses_copy(own->link)) /* a restored cluster */
         say(own, LOG_LEVEL_WARNING, CLUSTER_CHOICE_WARNING, "");
     own->has_fed = true;
     own->busy_rounds = 0;

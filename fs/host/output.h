@@ -3,11 +3,14 @@
  *
  *                         mount                                   sync
  *   has a gate            with --check                            always
- *   holds shown           during --on-change, unless strict       while the engine follows it
+ *   holds shown           during --on-change                      while the engine follows it
  *   skips the gate        while a candidate closes; at a stop     without an engine; while leaving
- *   host_note_source and
- *   hook_set_rollout      after the gate                          before it
  *   reports a revision    when durable, and the kernel settled    when installed
+ *
+ * To hold the shown mirror is to keep it at its revision; a mount with reads=strict never does. A
+ * candidate is the second mount that --check reads (fs/program/candidate.h). A mount calls
+ * host_note_source and hook_set_rollout in after_gate. sync does so in before_gate, where its
+ * engine has its turn.
  *
  * Loop thread only.
  */
@@ -17,11 +20,15 @@
 #include "fs/hook/hook.h"
 
 struct output_turn {
-    enum { OUTPUT_SKIPS_GATE, OUTPUT_DEFERS_CHECK, OUTPUT_ALLOWS_CHECK } gate;
+    enum {
+        OUTPUT_SKIPS_GATE,   /* the gate gets no turn */
+        OUTPUT_DEFERS_CHECK, /* it gets one, but starts no check */
+        OUTPUT_ALLOWS_CHECK
+    } gate;
     int64_t due_ns; /* as the result of host_turn */
 };
 
-/* Which files the host has. The fields are those of host_report. */
+/* Which files the host has. proto/host_report.h explains the fields. */
 struct output_position {
     uint64_t cluster_id;
     kv_rev revision, through, returned_to, oldest_stored, output_changed;
@@ -45,8 +52,8 @@ struct host_output {
     const char *(*problem)(struct host_output *output);
     /* Adjusts position, which is the durable one of shown. May be NULL. */
     void (*locate)(struct host_output *output, struct output_position *position);
-    /* Returns true if the report of a new revision has to wait. The output then calls report_send,
-     * possibly within this call. May be NULL. */
+    /* Begins to make a new revision visible. Returns true if its report has to wait for that. The
+     * output then calls report_send, possibly within this call. May be NULL. */
     bool (*settle)(struct host_output *output);
 };
 

@@ -8,7 +8,7 @@ static const char *const families[][3] = {
     {"-shm", "-wal", ""},
     {"lock.mdb", "data.mdb"},
     {".mdb-lock", ".mdb"},
-    {"-lock", ""}, /* only if its content is that of LMDB */
+    {"-lock", ""}, /* only if its content is that of LMDB; shared_by_name expects this row last */
 };
 
 /* Returns the family of node, with what is before the end in ret_stem; NULL: it is no shared

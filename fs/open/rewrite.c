@@ -39,9 +39,13 @@ static bool is_made_with_truncation(const struct image *image)
 }
 
 /* Returns true if a relative may still join image, a rewrite or a new file that was made with
- * O_TRUNC. newest is the file's mod revision. Once another save has overtaken it, a rewrite can
- * only be joined if it has unsaved changes or its save was marked. While the file is locked, a bare
- * truncation is not enough for that. */
+ * O_TRUNC. newest is the file's mod revision. An image can be joined while its output goes on:
+ *
+ *   - A truncation that yields has ended without a write, or only precedes a lock, and a taken one
+ *     is over. A replaced one may still get its first write.
+ *   - A saved rewrite is over once another save has overtaken it, unless it was saved as
+ *     unfinished (mark.h).
+ *   - While the file is locked, a bare truncation counts only until the next save. */
 static bool may_be_joined(const struct image *image, kv_rev newest)
 {
     if (image_is_new(image))
@@ -137,6 +141,7 @@ void rewrite_begin(const struct fs_op *op, struct handle *handle)
     struct image *coherent = handle->node->open->coherent;
     CHECK(handle->writable);
     struct image *image = find_continued(op, handle);
+    /* A new file has no version to replace, so its second O_TRUNC makes no rewriter. */
     bool is_relative = image && image_is_new(image);
     if (coherent && coherence_is_writer(op))
         dismiss_holders(coherent, handle);
@@ -199,7 +204,7 @@ bool rewrite_continue_new(struct image *image)
         file->shared = NULL;
     enter_rewrite(image);
     handle_enter(creator, HANDLE_REWRITER);
-    if (image->early != EARLY_NONE)
+    if (image->early != EARLY_NONE) /* it was saved as unfinished */
         image->early = EARLY_REWRITE;
     move_strangers(image);
     return true;
@@ -252,7 +257,8 @@ void rewrite_on_page_read(struct handle *handle)
     image_enter(image, IMAGE_SHARED);
     struct image *shared = file->shared;
     /* If image has the newest version here, it becomes the shared one. Otherwise its handles move
-     * to that one, provided that the version is the same, or only this host has saved since. */
+     * to that one, provided that the version is the same, or only this host has saved since, which
+     * own_first and own_last tell. After another host's save, they keep their version. */
     if (!shared || shared->removed || shared->file.mod_revision < image->file.mod_revision) {
         file->shared = image;
         handle->awaits_content = file->own_last > image->file.mod_revision;

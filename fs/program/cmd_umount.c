@@ -63,8 +63,8 @@ static int umount_main(void *state, struct command_line *line)
     if (line->count != 1)
         return cmd_usage("umount", "exactly one DIR is needed, the mount point");
     struct err err = {0};
-    /* This fails only if the daemon does not respond. Then only -l unmounts, and nothing waits for
-     * the member. */
+    /* This fails if the daemon does not respond. Then only -l unmounts, and nothing waits for the
+     * member. */
     enum err_code code = bounded_check_mount(line->words[0], &err);
     char *data = code == ERR_OK ? data_of(line->words[0]) : NULL;
     if (code == ERR_OK)

@@ -43,6 +43,7 @@ static int finish_file(const struct staged *staged, int fd)
         error = attributes_copy_label(fd, old_fd);
         close(old_fd);
     }
+    /* Without an identity, the access is not known. */
     if (!error && step->access.identity && !step->access.is_folder)
         error = attributes_set_acl(fd, buf_bytes(&step->access.acl));
     if (!error)
@@ -124,7 +125,7 @@ static enum err_code stage_step(struct staged *staged, struct err *err)
     const struct install_step *step = staged->step;
     if (!install_step_is_change(step) || !step->entry || step->action == INSTALL_ADJUST)
         return ERR_OK;
-    if (step->action == INSTALL_OVERWRITE)
+    if (step->action == INSTALL_OVERWRITE) /* a mount point, which gets no staged copy */
         return with_content(staged, reserve_space, err);
     int error = target_hidden(&staged->installer->target, step->base, &staged->folder);
     if (error)

@@ -94,7 +94,7 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
     *ret = (struct kv_changed){0};
     if (!is_observed(stored, &ret->key))
         return ERR_OK;
-    bool is_value = ret->key.size == stored.size;
+    bool is_value = ret->key.size == stored.size; /* the key of a record has a prefix */
     ret->changes = is_value ? KV_CHANGED_VALUE : KV_CHANGED_META;
     if (bytes_starts_with(stored, BYTES_LITERAL(KV_DIR_PREFIX)))
         ret->changes |= KV_CHANGED_DIRECTORY;
@@ -108,7 +108,7 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
         ret->changes |= KV_CHANGED_NAME;
     if (!code && is_record && now)
         code = describe_file(stored, before, after, ret, err);
-    ret->top = ret->top ? ret->top : ret->key.size;
+    ret->top = ret->top ? ret->top : ret->key.size; /* the size of a prefix of key (proto/kv.h) */
     return code;
 }
 

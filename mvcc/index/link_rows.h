@@ -8,7 +8,12 @@
 
 #include "mvcc/index/index.h"
 
-enum link_row_kind { LINK_ROW_FILE = 'f', LINK_ROW_NAME = 'n', LINK_ROW_SHARED = 's' };
+/* mvcc/FORMAT has their layout. */
+enum link_row_kind {
+    LINK_ROW_FILE = 'f',  /* the file id of a key; the row's own file_id is 0 */
+    LINK_ROW_NAME = 'n',  /* the key is a name of the file */
+    LINK_ROW_SHARED = 's' /* the bytes that the file's names share; it has no key */
+};
 
 #define LINK_ROW_HEAD_SIZE 10 /* before the user's key */
 

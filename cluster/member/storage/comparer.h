@@ -7,8 +7,8 @@
  *
  * A member that finds its own store diverged fences itself: it marks the store as condemned
  * (home_judge), so that no later start opens it, and fails with DIVERGED. It also stops voting,
- * because a process known to be faulty cannot be trusted with anything else. Its log preserves its
- * promises until it returns.
+ * because a process known to be faulty cannot be trusted with anything else. Its log keeps its
+ * votes and acknowledged entries until it returns.
  */
 #ifndef CLUSTER_COMPARER_H
 #define CLUSTER_COMPARER_H
@@ -23,9 +23,9 @@ struct comparer {
     struct common *common;
     const struct transfer *transfer;
     struct divergence divergence; /* the applier adds positions */
-    raft_index wanted;            /* to be told when it is applied here; 0: none */
-    raft_index told;              /* by this member, as a leader */
-    int64_t tell_ns;              /* not before */
+    raft_index wanted;            /* the leader has asked for the position there; 0: none */
+    raft_index told;              /* the last index that this member has broadcast as leader */
+    int64_t tell_ns;              /* the earliest time of its next broadcast */
 };
 
 extern const struct part_ops comparer_part;

@@ -56,7 +56,7 @@ static void schedule(uv_loop_t *loop, int64_t delay_ms, void (*function)(void *)
     struct list *later = system->calls.next;
     while (later != &system->calls && call_of(later)->due_ms <= call->due_ms)
         later = later->next;
-    list_push_back(later, &call->link);
+    list_push_back(later, &call->link); /* inserts it before later */
 }
 
 void system_post(struct system *system, void (*function)(void *object), void *object)

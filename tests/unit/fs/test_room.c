@@ -35,6 +35,7 @@ static void test_no_room_is_told_before_close(void **state)
         bool is_saved = left % 2 == 0 && echo(&mount, "port");
         assert_value(&mount, "/new", is_made ? "9090\n" : NULL);
         assert_value(&mount, "/port", is_saved ? "9090\n" : "8080\n");
+        /* The last two rounds must succeed. */
         assert_true(is_made || is_saved || left + step < enough);
         assert_false(left < strlen("/port9090\n") && (is_made || is_saved));
         sim_mount_release(&mount);
@@ -78,6 +79,7 @@ static void test_a_full_disk_refuses_o_trunc_at_open(void **state)
     kv_direct_other_put(&mount->direct, "/port", "8080\n");
     kv_direct_other_put(&mount->direct, "/lock", "");
     mount->direct.status.refuses_space = true;
+    /* The kernel sends an open with O_TRUNC as these two requests. */
     assert_int_equal(sim_open_path(mount, "port", O_WRONLY, P1, &file), 0);
     assert_int_equal(sim_truncate(mount, file.node, NULL, 0, P1), -ENOSPC);
     assert_int_equal(sim_close(mount, &file), 0);
@@ -93,7 +95,7 @@ static void test_a_low_disk_takes_only_what_fits(void **state)
     struct sim_file file;
     kv_direct_other_put(&mount->direct, "/port", "8080\n");
     mount->direct.status.is_disk_low = true;
-    mount->direct.status.disk_free = 3000;
+    mount->direct.status.disk_free = 3000; /* a byte needs three on the disk (quota_room.c) */
     assert_int_equal(sim_open_path(mount, "port", O_RDWR, P1, &file), 0);
     assert_int_equal(sim_truncate(mount, file.node, &file, 1000, P1), -ENOSPC);
     assert_int_equal(sim_truncate(mount, file.node, &file, 900, P1), 0);
