@@ -229,6 +229,27 @@ static void add_item(struct job *job, struct node *node, unsigned actions)
     cache_forget_attr(job->pager->fs, node); /* voids older sizes that are on their way */
 }
 
+static struct job *job_new(struct pager *pager, size_t item_count)
+{
+    struct job *job = mem_xzalloc(sizeof(*job) + item_count * sizeof(job->items[0]));
+    job->job.done = on_job_done;
+    job->pager = pager;
+    list_init(&job->waiting);
+    fs_timer_init(&job->deadline, on_deadline);
+    return job;
+}
+
+static void submit(struct job *job, struct fs_op *op, op_step step)
+{
+    struct fs *fs = op->task.fs;
+    list_push_back(&fs->pager->queued, &job->link);
+    fs_timer_set(fs, &job->deadline, fs->options.timeo_ms);
+    op->step = step;
+    op_keep_data(op);
+    op_park(op, &job->waiting, cancel);
+    start_queued(fs->pager);
+}
+
 bool pager_run(struct fs_op *op, const struct open_file *file, pager_choice choose, op_step step)
 {
     struct fs *fs = op->task.fs;
@@ -239,11 +260,7 @@ bool pager_run(struct fs_op *op, const struct open_file *file, pager_choice choo
         count += choose(op, container_of(link, struct node, of_open)) != 0;
     if (count == 0)
         return false;
-    struct job *job = mem_xzalloc(sizeof(*job) + count * sizeof(job->items[0]));
-    job->job.done = on_job_done;
-    job->pager = fs->pager;
-    list_init(&job->waiting);
-    fs_timer_init(&job->deadline, on_deadline);
+    struct job *job = job_new(fs->pager, count);
     LIST_FOR_EACH(link, &file->nodes) {
         struct node *node = container_of(link, struct node, of_open);
         unsigned actions = choose(op, node);
@@ -251,12 +268,17 @@ bool pager_run(struct fs_op *op, const struct open_file *file, pager_choice choo
             add_item(job, node, actions);
     }
     CHECK(job->count == count);
-    list_push_back(&fs->pager->queued, &job->link);
-    fs_timer_set(fs, &job->deadline, fs->options.timeo_ms);
-    op->step = step;
-    op_keep_data(op);
-    op_park(op, &job->waiting, cancel);
-    start_queued(fs->pager);
+    submit(job, op, step);
+    return true;
+}
+
+bool pager_run_on_node(struct fs_op *op, unsigned actions, op_step step)
+{
+    if (!op->task.fs->pager)
+        return false;
+    struct job *job = job_new(op->task.fs->pager, 1);
+    add_item(job, op->node, actions);
+    submit(job, op, step);
     return true;
 }
 

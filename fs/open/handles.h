@@ -107,6 +107,7 @@ struct handles {
         int64_t ms;
     } vacated_names[VACATED_NAMES]; /* recently removed names, by hash (mark.h) */
     struct rand rand;               /* file ids */
+    bool was_paged;                 /* a file has had a page READ (readers.c) */
     bool is_clock_off;              /* far from the leader's, at the last save (save_times.h) */
 };
 

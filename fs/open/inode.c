@@ -415,7 +415,7 @@ void inode_on_page_read(struct fs_op *op, struct image *image, const struct rope
     }
     inode->source = image;
     inode->fills++;
-    node->open->was_paged = true;
+    node->open->was_paged = image->handles->was_paged = true;
     if (inode->paged_size < content->size)
         inode->paged_size = content->size;
     if (offset + op->request.size > content->size && inode->size > content->size)

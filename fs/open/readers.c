@@ -34,12 +34,12 @@ static bool opens_saved_version(const struct fs_op *op)
 }
 
 /* Returns true if the kernel may have discarded the last size, as it does when that races with
- * another request. Finding out needs the pager, so only files that have been read through pages pay
- * for it. */
+ * another request. Finding out needs the pager, so only mounts that have been read through pages
+ * pay for it. A file would remember that only while it is open. */
 static bool has_doubtful_size(const struct fs_op *op)
 {
     const struct node *node = op->node;
-    return op->task.fs->pager && node->open->was_paged && !node->inode.is_size_certain &&
+    return op->task.fs->pager && op->task.fs->handles->was_paged && !node->inode.is_size_certain &&
            fs_now_ms() - node->inode.resized_ms < DOUBT_MS;
 }
 
@@ -69,15 +69,12 @@ static bool has_other_content(const struct fs_op *op)
            (node->pinned_revision && node->pinned_revision != file->mod_revision);
 }
 
-static unsigned choose_size(const struct fs_op *op, const struct node *node)
-{
-    return node == op->node ? PAGER_SIZE : 0;
-}
-
+/* A reader at other content is sent back, so the size does not matter. But that works only once. */
 bool readers_confirm_size(struct fs_op *op, op_step step)
 {
-    return has_doubtful_size(op) && opens_saved_version(op) && !has_other_content(op) &&
-           pager_run(op, op->node->open, choose_size, step);
+    return has_doubtful_size(op) && opens_saved_version(op) &&
+           (!has_other_content(op) || estale_is_walking(op->task.fs->handles, op->request.pid)) &&
+           pager_run_on_node(op, PAGER_SIZE, step);
 }
 
 /* An open for execution never gets one: the program would find itself "(deleted)" in
@@ -208,11 +205,6 @@ static bool has_to_grow(const struct node *node, uint64_t *ret_size)
            *ret_size > node->inode.size;
 }
 
-static unsigned choose_drop(const struct fs_op *op, const struct node *node)
-{
-    return node == op->node ? PAGER_DROP : 0;
-}
-
 /* The job has made the kernel discard the response to op, so another one sets the size. */
 static void on_dropped(struct fs_op *op, enum err_code code)
 {
@@ -222,7 +214,7 @@ static void on_dropped(struct fs_op *op, enum err_code code)
     if (code == ERR_OK && !inode_is_outdated(node) && has_to_grow(node, &size)) {
         node->inode.size = size;
         node->inode.is_size_certain = false;
-        if (pager_run(op, node->open, choose_size, step))
+        if (pager_run_on_node(op, PAGER_SIZE, step))
             return;
     }
     step(op, code);
@@ -234,5 +226,5 @@ bool readers_refresh(struct fs_op *op, op_step step)
     if (!inode_is_outdated(op->node) || op->task.is_replay || !has_to_grow(op->node, &size))
         return false;
     op->keep.shown = step;
-    return pager_run(op, op->node->open, choose_drop, on_dropped);
+    return pager_run_on_node(op, PAGER_DROP, on_dropped);
 }

@@ -6,6 +6,8 @@
  * Rules
  *   - A reader does not open at a node that has another size or version, or an unsaved rewrite.
  *     It is sent back, and gets a node of its own.
+ *   - The kernel discards a size that races with a change. A reader's OPEN then has the pager set
+ * it again. Only mounts that have had a page READ do that, so the first one is not protected.
  *   - No response takes the size of an inode away from that of its readers.
  *   - A WRITE extends the inode whatever the response is. So a rewrite waits, for a limited time,
  *     before it passes the end of a reader that is busy. After that, the reader's short READ

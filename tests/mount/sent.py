@@ -145,8 +145,12 @@ def keep_reading(read: Callable[[int], bytes], end: float) -> None:
     while time.monotonic() < end or not count:
         count += 1
         try:
-            with (READ / "busy").open("rb") as file:
-                data = read(file.fileno())
+            # Python's open would call fstat, which gives the kernel another chance to get the size.
+            fd = os.open(READ / "busy", os.O_RDONLY)
+            try:
+                data = read(fd)
+            finally:
+                os.close(fd)
             if data not in VERSIONS:
                 faults[describe(data)] += 1
         except OSError as error:
@@ -157,6 +161,10 @@ def keep_reading(read: Callable[[int], bytes], end: float) -> None:
 
 def check_beside_writers(changes: list[Change], seconds: float) -> None:
     publish(rewrite, "busy", SHORT)
+    # A mount's first copy_file_range needs the inode's lock, which a writer holds while it waits
+    # for this reader. That makes it a slow reader, for which concordfs(7) promises nothing.
+    with (READ / "busy").open("rb") as file:
+        assert by_copy(file.fileno()) == SHORT
     end = time.monotonic() + seconds
     process = multiprocessing.get_context("fork").Process
     jobs = [process(target=keep_writing, args=(change, end)) for change in changes]
