@@ -9,7 +9,6 @@
 #   generate FOLDER  autoreconf, with its output in FOLDER; skipped if GENERATED is the source folder
 #   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER; CFLAGS or else $default_cflags
 #   compile WHAT TARGET  make in the current folder, with progress; ends the script if that fails
-#   give_back FOLDER  under sudo, in the invoking user's source folder: lets that user continue the build in FOLDER
 
 set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
@@ -199,12 +198,8 @@ generate() { # FOLDER
         cat "$1/autoreconf.out" >&2
         die "autoreconf failed"
     }
-}
-
-# The other generated files are replaced by a rename, so their owner does not matter.
-give_back() { # FOLDER
-    [ "$(stat -c %u "$top")" = "${SUDO_UID-}" ] || return 0
-    chown -fhR "$SUDO_UID:${SUDO_GID-}" "$top/autom4te.cache" "$1" || true
+    # Lets the invoking user go on without sudo. The other generated files are replaced, whoever owns them.
+    [ "$(stat -c %u "$top")" != "${SUDO_UID-}" ] || chown -fhR "$SUDO_UID:${SUDO_GID-}" "$top/autom4te.cache" || true
 }
 
 build() {

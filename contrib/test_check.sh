@@ -53,13 +53,14 @@ holds "the reason" "$(cat "$work/out")" "unit: no device"
 : >unit
 
 if [ "$(id -u)" = 0 ]; then
-    say "the user continues what sudo has built, also after a change of the project"
+    say "after sudo, the user builds in a folder of their own, also after a change of the project"
     chmod 755 .
     chown 1234 .
-    ends 0 env SUDO_UID=1234 SUDO_GID=1234 contrib/check --quick
+    ends 0 env -u GENERATED SUDO_UID=1234 SUDO_GID=1234 contrib/check --quick
     echo 'AC_SUBST([NEW])' >>configure.ac
     ends 0 setpriv --reuid 1234 --regid 1234 --clear-groups env -u GENERATED contrib/check --quick
-    holds "the build folder" "$(cat "$work/out")" "is in $work/build/tests"
+    holds "the build folder" "$(cat "$work/out")" "is in $work/build-check/tests"
+    rm -r build-check
 fi
 
 say "other flags get another build folder"

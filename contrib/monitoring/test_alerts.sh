@@ -3,7 +3,7 @@
 # without it. tests/mount/74-metrics.sh checks that a member exports the metrics of the rules.
 set -eu
 promtool=$(command -v "${PROMTOOL:-promtool}") || {
-    echo "promtool was not found: install it, or set PROMTOOL to its path"
+    echo "skipped: promtool was not found: install it, or set PROMTOOL to its path"
     exit 77
 }
 here=$(dirname "$0")
