@@ -50,6 +50,7 @@ libmvcc_a_SOURCES += \
 
 # mirror: the store of a client mount
 libmvcc_a_SOURCES += \
+	mvcc/mirror/arrivals.c mvcc/mirror/arrivals.h \
 	mvcc/mirror/copy.c mvcc/mirror/copy.h mvcc/mirror/differences.c mvcc/mirror/differences.h mvcc/mirror/fallback.c mvcc/mirror/fallback.h \
 	mvcc/mirror/slots.h mvcc/mirror/slots_leveldb.c
 EXTRA_DIST += mvcc/mirror/README.md

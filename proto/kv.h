@@ -264,6 +264,7 @@ struct kv_name {
     uint64_t name_count, directory_count;       /* names in it; those of them that are directories */
     kv_rev change_revision;                     /* its names changed last */
     kv_time change_time;
+    kv_time arrival_time;                       /* when the name last changed on this client mount; 0: show the times above */
     /* Of a life that has ended (kv_lookup.life): the key that has succeeded it, if any, and the last revision
      * at which the file had that key. 0: the successor is another file. See mvcc/history/successor.h. */
     struct bytes successor;

@@ -432,6 +432,15 @@ static void set_times(const struct meta *meta, bool times_count, kv_time changed
     attr->st_ctim = layout_timespec(any_change);
 }
 
+static void show_arrival(kv_time arrival, struct stat *attr)
+{
+    if (!arrival)
+        return;
+    attr->st_mtim = attr->st_atim = layout_timespec(arrival);
+    if (layout_time(attr->st_ctim) < arrival)
+        attr->st_ctim = attr->st_mtim;
+}
+
 static void file_of_value(const struct layout *layout, struct bytes directory,
                           const struct kv_name *name, struct arena *arena, struct fs_file *ret)
 {
@@ -456,6 +465,7 @@ static void file_of_value(const struct layout *layout, struct bytes directory,
     if (meta->write_time && ret->meta_mod_revision == name->mod_revision)
         ctime = meta->write_time;
     set_times(meta, times_count, name->mod_time, ctime, attr);
+    show_arrival(name->arrival_time, attr);
     attr->st_ino = file_id(layout, directory, name->name, name->create_revision, meta);
     if (name->hole_size)
         attr->st_blocks = layout_blocks(name->size - name->hole_size);
@@ -489,6 +499,7 @@ static void file_of_directory(const struct layout *layout, struct bytes director
     bool times_count = has_record && meta_times_count(meta, name->directory_mod_revision, changed);
     set_times(meta, times_count, changed_time,
               time_of_newer(changed, changed_time, ret->meta_mod_revision, name->directory_mod_time), attr);
+    show_arrival(name->arrival_time, attr);
     attr->st_ino = file_id(layout, directory, name->name, name->directory_create_revision, meta);
 }
 

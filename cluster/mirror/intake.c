@@ -377,6 +377,8 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     if (label->source.is_pinned)
         return err_set(err, ERR_INVALID,
                        "the source sent changes for a copy that was read from a pin");
+    if (item->kind == FEED_END)
+        copy_set_time(mirror->current, clock_wall_ns(mirror->options.clock));
     enum err_code code = check_space(mirror, item, err);
     if (!code)
         code = copy_apply(mirror->current, item, err);

@@ -61,7 +61,11 @@ static enum err_code create_seed(struct mirror *mirror, struct err *err)
     enum err_code code = slots->erase(slots, other_slot(mirror), err);
     if (!code)
         code = slots->open(slots, other_slot(mirror), true, &backend, err);
-    return code ? code : copy_create(&mirror->created, backend, &mirror->seed_label, err);
+    if (!code)
+        code = copy_create(&mirror->created, backend, &mirror->seed_label, err);
+    if (!code && mirror->options.arrivals != MIRROR_ARRIVALS_IGNORED)
+        copy_inherit_arrivals(mirror->created, mirror->current, mirror->seed_time);
+    return code;
 }
 
 static enum err_code build_return(struct mirror *mirror, struct err *err)
@@ -69,7 +73,7 @@ static enum err_code build_return(struct mirror *mirror, struct err *err)
     enum err_code code = create_seed(mirror, err);
     return code ? code
                 : fallback_restore(mirror->options.slots, mirror->current, mirror->created,
-                                   mirror->return_time, err);
+                                   mirror->seed_time, err);
 }
 
 static struct backend *current_backend(const struct mirror *mirror)
@@ -158,6 +162,7 @@ static void prepare_seed(struct mirror *mirror, const struct copy_label *label,
     buf_assign(&mirror->seed_prefix, label->source.prefix);
     mirror->seed_label = *label;
     mirror->seed_label.source.prefix = buf_bytes(&mirror->seed_prefix);
+    mirror->seed_time = clock_wall_ns(mirror->options.clock);
     mirror->seed_stream = mirror->intake.number;
     mirror->seed_continues_history = continues_history;
     mirror->other_slot_is_used = true;
@@ -174,7 +179,6 @@ void mirror_begin_return(struct mirror *mirror, const struct copy_label *label)
 {
     CHECK(!mirror->intake.feeder && label->source.returned_to);
     prepare_seed(mirror, label, true);
-    mirror->return_time = clock_wall_ns(mirror->options.clock);
     mirror_start_job(mirror, JOB_RETURN);
 }
 
@@ -189,6 +193,19 @@ static void note_durable(struct mirror *mirror)
     mirror->has_unsaved_change = mirror->has_unsaved_progress = mirror->has_unsaved_label = false;
     if (mirror->pack_due_ns == INT64_MAX)
         mirror->pack_due_ns = mirror_now(mirror) + PACK_DELAY_NS;
+}
+
+/* Call it before anybody reads a new current copy, and after note_durable. */
+static void open_arrivals(struct mirror *mirror)
+{
+    enum mirror_arrivals use = mirror->options.arrivals;
+    struct err err = {0};
+    bool has_written = false;
+    if (use != MIRROR_ARRIVALS_IGNORED &&
+        copy_open_arrivals(mirror->current, clock_wall_ns(mirror->options.clock),
+                           use == MIRROR_ARRIVALS_SHOWN, &has_written, &err) != ERR_OK)
+        mirror_break(mirror, &err);
+    mirror->has_unsaved_label = mirror->has_unsaved_progress = has_written;
 }
 
 static void log_new_copy(const struct mirror *mirror)
@@ -216,6 +233,7 @@ static void switch_to_seed(struct mirror *mirror)
     mirror->is_scrubbed = mirror->has_remains = false;
     mirror->confirmed = copy_label(mirror->current)->confirmed;
     note_durable(mirror);
+    open_arrivals(mirror);
     if (!mirror->seed_continues_history)
         trial_discard_fallback(mirror);
     serving_switch(mirror, old, mirror->seed_continues_history);
@@ -455,6 +473,7 @@ enum err_code mirror_open(struct mirror **ret, const struct mirror_options *opti
     if (mirror->current) {
         mirror->confirmed = copy_label(mirror->current)->confirmed;
         note_durable(mirror);
+        open_arrivals(mirror);
         serving_switch(mirror, NULL, false);
     }
     trial_open(mirror);

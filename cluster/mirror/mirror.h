@@ -45,6 +45,13 @@
 
 struct mirror;
 
+/* What a mirror does about the times at which files arrive (mvcc/mirror/arrivals.h). */
+enum mirror_arrivals {
+    MIRROR_ARRIVALS_IGNORED,
+    MIRROR_ARRIVALS_RECORDED, /* for a later start that shows them */
+    MIRROR_ARRIVALS_SHOWN,    /* in kv_name.arrival_time */
+};
+
 struct mirror_options {
     struct mirror_slots *slots; /* these three are borrowed */
     struct worker *worker;      /* lane WORKER_APPLY */
@@ -55,6 +62,7 @@ struct mirror_options {
     /* Revisions that lie in a gap (proto/gaps.h) wait in the stream. They are applied together with
      * the end of the gap, with no read between them. */
     bool avoids_gaps;
+    enum mirror_arrivals arrivals;
     bool is_behind_gate;         /* another mirror of this host fetches its copies (gate.h) */
     bool saves_at_once;          /* a checkpoint follows each change without a delay */
     int64_t timeo_ms;            /* of a request that has no timeout; 0: TIMEO_DEFAULT_MS */

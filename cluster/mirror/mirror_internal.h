@@ -98,7 +98,7 @@ struct mirror {
     struct copy *created;
     uint64_t seed_stream;
     bool seed_continues_history;
-    kv_time return_time; /* of the files that JOB_RETURN changes */
+    kv_time seed_time; /* when the seed began; that of the files that JOB_RETURN changes */
 
     kv_rev durable, durable_through;
     kv_time confirmed;

@@ -67,6 +67,8 @@ static enum err_code read_copy(struct copy *copy, struct kv_request *request)
         if (item->is_in_pieces && item->value.size && item->size <= REQUEST_SIZE_MAX)
             code = join_pieces(copy_store(copy), request, item);
     }
+    if (!code)
+        copy_add_arrivals(copy, request);
     return code;
 }
 

@@ -185,6 +185,7 @@ static struct mirror_options mirror_options_of(struct host *host, struct mirror_
     return (struct mirror_options){.slots = slots,
                                    .worker = host->options.worker,
                                    .clock = host->options.clock,
+                                   .arrivals = host->options.arrivals,
                                    .wake = host_wake,
                                    .say = host_say,
                                    .adopted = adopted,

@@ -42,11 +42,12 @@ struct host_options {
     const struct host_owner *owner;
     void *context;
     struct host_output *output;
-    struct mirror_slots *slots; /* of shown. These five are as in mirror_options */
+    struct mirror_slots *slots; /* of shown. These six are as in mirror_options */
     struct worker *worker;
     struct clock *clock;
     bool is_strict;
     int64_t timeo_ms;
+    enum mirror_arrivals arrivals;
     bool is_sync, is_once;
     bool has_render, has_check, has_on_change, has_probe;
 };

@@ -382,7 +382,21 @@ static enum err_code complete_options(struct client_core *self, struct err *err)
         remembered_recall(&self->folder, &self->daemon, options, names_source, err);
     if (!code)
         code = remembered_recall_view(&self->folder, &self->daemon, options, is_complete, err);
+    /* With --on-change, the mount reports that a service has loaded a change, and many services
+     * load only what has a later time. */
+    if (options->times == MOUNT_TIMES_UNSAID)
+        options->times =
+            options->on_change || options->endpoints ? MOUNT_TIMES_ARRIVAL : MOUNT_TIMES_CLUSTER;
     return code;
+}
+
+/* The files of a sync client get their times from the local disk, and the keys of etcd from its
+ * feeder. */
+static enum mirror_arrivals choose_arrivals(const struct mount_options *options)
+{
+    if (options->is_of_sync_client || options->endpoints)
+        return MIRROR_ARRIVALS_IGNORED;
+    return options->times == MOUNT_TIMES_ARRIVAL ? MIRROR_ARRIVALS_SHOWN : MIRROR_ARRIVALS_RECORDED;
 }
 
 static enum err_code open_host(struct client_core *self, struct err *err)
@@ -406,6 +420,7 @@ static enum err_code open_host(struct client_core *self, struct err *err)
                                             .clock = clock_system(),
                                             .is_strict = options->fs.reads == FS_READS_STRICT,
                                             .timeo_ms = options->fs.timeo_ms,
+                                            .arrivals = choose_arrivals(options),
                                             .is_sync = options->is_of_sync_client,
                                             .is_once = self->arguments->is_once,
                                             .has_render = options->render != NULL,

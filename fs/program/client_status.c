@@ -126,6 +126,9 @@ void client_status_write(const struct status_writer *to, const struct client_sta
     status_write_flag(to, "connected", state.is_connected, state.is_connected ? "yes" : "no");
     if (state.has_copy)
         write_copy(to, status->kv, &state);
+    if (!status->options->is_of_sync_client)
+        status_write_text(to, "times",
+                          status->options->times == MOUNT_TIMES_ARRIVAL ? "arrival" : "cluster");
     if (state.is_seeding)
         write_taken(to, "fetching", mem_xformat("%" PRIu64 " bytes so far", state.seed_bytes));
     if (state.fault || status->refusal)

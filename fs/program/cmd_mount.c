@@ -163,6 +163,14 @@ static int start_planned(struct mount_arguments *arguments, const struct plan *p
     options->as_given = &arguments->as_given;
     if (options->owner && !plan->is_client)
         return cmd_usage("mount", "-o owner= is for client mounts; on a member, use chown");
+    if (options->times == MOUNT_TIMES_ARRIVAL && !plan->is_client)
+        return cmd_usage("mount", "-o times=arrival is for client mounts; a member always shows the "
+                                  "times of the cluster");
+    if (options->times == MOUNT_TIMES_CLUSTER && options->endpoints)
+        return cmd_usage("mount", "-o times=cluster does not work with --endpoints, because etcd "
+                                  "stores no times; leave it out");
+    if (!plan->is_client)
+        options->times = MOUNT_TIMES_CLUSTER;
     arguments->handover->is_client = plan->is_client;
     if (options->restart == MOUNT_RESTART_UNSAID)
         options->restart =

@@ -106,6 +106,7 @@ static const struct option_row mount_rows[] = {
          "     uid=N gid=N             the owner of files that have none stored\n"
          "     fmask=022 dmask=022     the masks of files and folders without a stored mode\n"
          "     owner=USER:GROUP        the owner of all files of a client mount\n"
+         "     times=arrival|cluster   the times of a client mount; arrival with --on-change\n"
          "     max_file_size=SIZE      refuse larger files\n"
          "     allow_other             admit other users; root's default, unless noallow_other\n"
          "     inotify=on|off          report the changes of other hosts to watchers\n"

@@ -31,6 +31,7 @@ static const struct option options_table[] = {
     {"reads", CHOICE, AT(fs.reads), 0, "strict|local|lease"},
     {"locks", CHOICE, AT(fs.locks), 0, "cluster|local"},
     {"fence", CHOICE, AT(fs.fence), 0, "file|mount"},
+    {"times", CHOICE, AT(times), 0, "arrival|cluster"},
     {"restart", CHOICE, AT(restart), 0, "off|on"},
     {"restart_limit", NUMBER, AT(restart_limit), 1, NULL},
     {"uid", NUMBER, AT(fs.uid), 0, NULL},
@@ -133,6 +134,7 @@ void mount_options_init(struct mount_options *options, uid_t uid, gid_t gid, boo
         .inotify = true, .uid = uid, .gid = gid, .fmask = 022, .dmask = 022};
     options->allow_other = is_root;
     options->restart = MOUNT_RESTART_UNSAID;
+    options->times = MOUNT_TIMES_UNSAID;
     options->restart_limit = MOUNT_RESTART_LIMIT_DEFAULT;
 }
 

@@ -9,12 +9,14 @@
 #define MOUNT_OPTIONS_MAX 96
 
 enum mount_restart { MOUNT_RESTART_OFF, MOUNT_RESTART_ON, MOUNT_RESTART_UNSAID };
+enum mount_times { MOUNT_TIMES_ARRIVAL, MOUNT_TIMES_CLUSTER, MOUNT_TIMES_UNSAID };
 
 struct mount_options {
     struct fs_options fs;
     bool allow_other, allow_dev_suid, no_exec, is_sync, debug;
     struct selinux_labels labels;
     enum mount_restart restart;
+    enum mount_times times;
     uint32_t restart_limit;  /* crashes within a minute that end the mount */
     bool is_sloppy;          /* unknown options are passed over */
     const char *data_path;   /* data=; NULL: the default */

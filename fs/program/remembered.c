@@ -208,9 +208,9 @@ void remembered_store(const struct datadir *folder, const struct daemon *daemon,
 
 /* ---- the view ---- */
 
-static const char *const view_names[] = {"prefix",  "owner",     "uid",         "gid",
-                                         "fmask",   "dmask",     "allow_other", "noallow_other",
-                                         "context", "fscontext", "defcontext",  "rootcontext"};
+static const char *const view_names[] = {
+    "prefix",        "owner",   "uid",       "gid",        "fmask",       "dmask", "allow_other",
+    "noallow_other", "context", "fscontext", "defcontext", "rootcontext", "times"};
 
 /* Returns true if it has set the option. A label may have come from the mount point rather than
  * from the command line, so it always stays. */

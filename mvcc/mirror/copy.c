@@ -14,6 +14,7 @@
 
 #include "mvcc/index/folders.h"
 #include "mvcc/index/system.h"
+#include "mvcc/mirror/arrivals.h"
 #include "mvcc/store/pieces.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/hash.h"
@@ -41,6 +42,8 @@ enum label_field {
     FIELD_RESERVED,
     FIELD_ANSWERED,
     FIELD_UNDONE,
+    FIELD_HAS_ARRIVALS,
+    FIELD_FIRST_ARRIVAL,
 };
 
 struct copy {
@@ -55,6 +58,11 @@ struct copy {
     struct buf pending;      /* its items, encoded, with this store's ids of pieces */
     kv_rev reached;          /* not 0: it is a jump, whose next change has at least this revision */
     struct buf folders;      /* the items of a jump that follow all others */
+    struct arrivals arrivals;
+    bool had_arrivals;     /* the last writer before copy_open has recorded them */
+    bool records_arrivals; /* this one does */
+    struct copy *replaced; /* from copy_inherit_arrivals, until the seed is complete */
+    kv_time now;           /* from copy_set_time */
 };
 
 static enum err_code invalid(struct err *err, const char *what)
@@ -90,6 +98,10 @@ static void label_put(struct copy *copy, const struct copy_label *label)
     wire_put_some_u64(&row, FIELD_ANSWERED, (uint64_t)label->answered);
     undone_keys_encode(&label->undone, &undone);
     wire_put_bytes(&row, FIELD_UNDONE, buf_bytes(&undone));
+    if (copy->records_arrivals) {
+        wire_put_u64(&row, FIELD_HAS_ARRIVALS, true);
+        wire_put_some_u64(&row, FIELD_FIRST_ARRIVAL, (uint64_t)copy->arrivals.first);
+    }
     batch_put(copy->store->batch, BYTES_LITERAL(LABEL_ROW), buf_bytes(&row));
     buf_release(&undone);
     buf_release(&source);
@@ -120,6 +132,8 @@ static enum err_code label_load(struct copy *copy, struct err *err)
                                    .confirmed = (kv_time)wire_find_u64(row, FIELD_CONFIRMED)});
     copy->next_sub = (int64_t)wire_find_u64(row, FIELD_NEXT_SUB);
     copy->has_pieces_ahead = wire_find_u64(row, FIELD_AHEAD);
+    copy->had_arrivals = wire_find_u64(row, FIELD_HAS_ARRIVALS);
+    copy->arrivals.first = (kv_time)wire_find_u64(row, FIELD_FIRST_ARRIVAL);
     batch_clear(copy->store->batch);
     return ERR_OK;
 }
@@ -270,6 +284,87 @@ static enum err_code write_as_pieces(struct copy *copy, const struct feed_item *
     return code;
 }
 
+/* ---- arrivals ---- */
+
+/* Adds the arrivals of the pending items, which txn has written, to its batch. */
+static enum err_code note_arrivals(struct copy *copy, const struct txn *txn, struct err *err)
+{
+    struct view before = view_open(copy->store->backend);
+    struct arrivals_change change = {.arrivals = &copy->arrivals,
+                                     .batch = txn->batch,
+                                     .before = &before,
+                                     .after = &txn->view,
+                                     .now = copy->now};
+    struct cursor items = cursor_of(buf_bytes(&copy->pending));
+    struct feed_item item;
+    enum err_code code = ERR_OK;
+    while (!code && feed_item_next(&items, &item))
+        code = arrivals_note_key(&change, item.key, err);
+    arrivals_change_release(&change);
+    view_release(&before);
+    return code;
+}
+
+/* Adds the arrivals of a seed, whose items are all stored, to the open batch. */
+static enum err_code note_seed_arrivals(struct copy *copy, struct err *err)
+{
+    struct view before = view_open(copy->replaced->store->backend);
+    struct view after = view_open(copy->store->backend);
+    struct arrivals_change change = {.arrivals = &copy->arrivals,
+                                     .batch = copy->store->batch,
+                                     .before = &before,
+                                     .after = &after};
+    enum err_code code = arrivals_note_seed(&change, err);
+    arrivals_change_release(&change);
+    view_release(&after);
+    view_release(&before);
+    copy->replaced = NULL;
+    return code;
+}
+
+void copy_inherit_arrivals(struct copy *seed, struct copy *replaced, kv_time now)
+{
+    seed->records_arrivals = seed->had_arrivals = true;
+    seed->replaced = replaced;
+    seed->arrivals.first = replaced ? replaced->arrivals.first : now;
+}
+
+enum err_code copy_open_arrivals(struct copy *copy, kv_time now, bool is_shown,
+                                 bool *ret_has_written, struct err *err)
+{
+    struct batch *batch = copy->store->batch;
+    struct view view = view_open_passing(copy->store->backend);
+    copy->arrivals.is_shown = is_shown;
+    copy->records_arrivals = true;
+    store_begin(copy->store);
+    enum err_code code = copy->had_arrivals ? arrivals_load(&copy->arrivals, &view, batch, now, err)
+                                            : arrivals_discard(&view, batch, err);
+    view_release(&view);
+    *ret_has_written = batch_count(batch) > 0;
+    return code || *ret_has_written ? commit(copy, &copy->label, code, err)
+                                    : store_commit(copy->store, err);
+}
+
+void copy_set_time(struct copy *copy, kv_time now)
+{
+    copy->now = now;
+}
+
+void copy_add_arrivals(const struct copy *copy, struct kv_request *request)
+{
+    const struct kv_lookup *lookup = &request->lookup;
+    /* A lookup by file id returns the whole key, but such a file is found by its id anyway. */
+    if (request->kind == KV_LOOKUP && !lookup->revision && lookup->life == KV_LIFE_ANY)
+        request->name.arrival_time =
+            arrivals_find(&copy->arrivals, lookup->directory, &request->name);
+    if (request->kind != KV_LIST || request->list.revision)
+        return;
+    for (size_t i = 0; i < request->listing.count; i++) {
+        struct kv_name *name = &request->listing.names[i];
+        name->arrival_time = arrivals_find(&copy->arrivals, request->list.directory, name);
+    }
+}
+
 /* ---- writing the items of a revision ---- */
 
 static enum err_code read_head(struct txn *txn, struct bytes key, struct head *room,
@@ -390,6 +485,10 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
     }
     if (is_jump)
         txn_move(&txn, copy->point);
+    if (!code && label.is_complete && copy->records_arrivals)
+        code = note_arrivals(copy, &txn, err);
+    if (!code && is_last && copy->replaced)
+        code = note_seed_arrivals(copy, err);
     code = txn_finish(&txn, code, err);
     if (!code && is_jump && !copy->keeps_history && !MUTANT(MIRROR_SHOWS_JUMP))
         code = hide_jump(copy, err);
@@ -400,7 +499,16 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
     copy->has_pieces_ahead &= !is_last;
     if (is_last)
         copy_abandon(copy);
-    return commit(copy, &label, code, err);
+    code = commit(copy, &label, code, err);
+    arrivals_end_batch(&copy->arrivals, !code);
+    return code;
+}
+
+/* A seed is compared with the copy that it replaces when all its items are stored. */
+static enum err_code write_end(struct copy *copy, struct err *err)
+{
+    enum err_code code = copy->replaced ? write_pending(copy, false, err) : ERR_OK;
+    return code ? code : write_pending(copy, true, err);
 }
 
 /* ---- taking items ---- */
@@ -497,7 +605,7 @@ static enum err_code take(struct copy *copy, const struct feed_item *item, struc
         feed_item_encode(item, copy_is_in_jump(copy) ? &copy->folders : &copy->pending);
         return ERR_OK;
     case FEED_END:
-        return write_pending(copy, true, err);
+        return write_end(copy, err);
     case FEED_PUT:
         return take_put(copy, *item, err);
     case FEED_PIECE:
@@ -645,6 +753,7 @@ void copy_close(struct copy *copy)
         return;
     store_close(copy->store);
     buf_release(&copy->prefix);
+    arrivals_release(&copy->arrivals);
     copy_abandon(copy);
     free(copy);
 }

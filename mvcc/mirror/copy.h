@@ -50,6 +50,19 @@ void copy_keep_piece_ids(struct copy *copy);
 /* Declares that nobody is shown the copy. A jump then compacts nothing, so it can be passed on. */
 void copy_keep_history(struct copy *copy);
 
+/* Has a new copy record when its files arrive (arrivals.h). replaced is the copy whose place it
+ * will take, and is read until the END of the seed. If that is NULL, all files arrive now. */
+void copy_inherit_arrivals(struct copy *seed, struct copy *replaced, kv_time now);
+/* Has a complete copy record arrivals, from the moment now at which it is put to use. Whoever
+ * writes a copy without this call, as earlier releases do, makes it forget them. is_shown: they are
+ * needed for copy_add_arrivals. Errors: as of copy_apply. */
+enum err_code copy_open_arrivals(struct copy *copy, kv_time now, bool is_shown,
+                                 bool *ret_has_written, struct err *err) MUST_USE;
+/* Sets the time at which the next revision arrives. */
+void copy_set_time(struct copy *copy, kv_time now);
+/* Sets arrival_time in the names that request has read from the newest state. Writer only. */
+void copy_add_arrivals(const struct copy *copy, struct kv_request *request);
+
 /* Takes an item of the seed, or of a revision from BEGIN to END. After the END of a revision,
  * store_changes has its changes. Errors: INVALID (the item does not fit, and the revision is
  * abandoned); IO, NO_SPACE and CORRUPT, after which the copy can only be read. */
