@@ -512,12 +512,29 @@ static void make_folder_past(struct fs_file *file, uint64_t live_ino, kv_rev rev
     file->attr.st_nlink += (nlink_t)(revision & INT32_MAX / 2);
 }
 
-/* The keys of a pin have the pin's own revision and time, so the record tells those of the file. Backup programs then
- * find an unchanged file again in the next pin. */
+/* Hashes what cp -a and tar copy besides the content. */
+static uint64_t hash_attributes(const struct fs_file *file)
+{
+    const struct meta *meta = &file->meta;
+    const uint64_t words[] = {meta->has_mode,  meta->mode,
+                              meta->has_owner, meta->uid,
+                              meta->gid,       (uint64_t)layout_time(file->attr.st_mtim)};
+    uint64_t hash = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++)
+        hash = hash_u64(hash + words[i]);
+    for (size_t i = 0; i < meta->xattr_count; i++)
+        hash = hash_bytes(hash_bytes(hash, meta->xattrs[i].name), meta->xattrs[i].value);
+    return hash;
+}
+
+/* The keys of a pin have the pin's own revision and time, so the record tells those of the file.
+ * Backup programs then find an unchanged file again in the next pin. They take equal numbers for
+ * hard links, and copy the attributes only once, so other attributes give another number. */
 static void make_file_past(struct fs_file *file, kv_rev revision)
 {
     bool is_by_origin = file->meta.links || (kv_is_pin(revision) && file->meta.ctime);
-    file->attr.st_ino = layout_past_ino(file->attr.st_ino, is_by_origin ? file->origin : file->mod_revision);
+    file->attr.st_ino = layout_past_ino(file->attr.st_ino ^ hash_attributes(file),
+                                        is_by_origin ? file->origin : file->mod_revision);
 }
 
 bool layout_file(const struct layout *layout, struct bytes directory, const struct kv_name *name,

@@ -105,6 +105,22 @@ silent "the copy of the older pin" diff -r "$work/tree" "$work/both/other"
 silent "the copy of the newer pin" diff -r "$mnt/n" "$work/both/nightly"
 is "links of a copy of the live file" "$(stat -c %h "$work/both/n/small")" 2
 
+# One cp or tar of two pins must not link files whose attributes differ.
+attributes_of() { (cd "$1" && stat -c '%n %a %u %g %y' small sub/hard large && getfattr -d small sub/hard large); }
+for change in "chmod 640" "chown 7" "chgrp 8" "touch -d 2020-01-01" "setfattr -n user.note -v new"; do
+    rm -r "$work/both"
+    mkdir "$mnt/n/.snapshot/before" "$work/both" "$work/both/cp" "$work/both/tar"
+    $change "$mnt/n/small" "$mnt/n/large"
+    mkdir "$mnt/n/.snapshot/after"
+    (cd "$mnt/n/.snapshot" && cp -a before after "$work/both/cp" &&
+        tar --xattrs -c before after | tar --xattrs -C "$work/both/tar" -x) || wrong "$change: the copy has failed"
+    for copy in cp/before cp/after tar/before tar/after; do
+        is "$change: $copy" "$(attributes_of "$work/both/$copy")" "$(attributes_of "$mnt/n/.snapshot/${copy#*/}")"
+    done
+    is "$change: links within a pin" "$(stat -c %h "$work/both/cp/after/small")" 2
+    rmdir "$mnt/n/.snapshot/before" "$mnt/n/.snapshot/after"
+done
+
 concordfs put .concordfs/config/rename_keys 100 >/dev/null
 (cd "$mnt/d" && seq 110 | xargs touch)
 fails_with 'too large' mkdir "$pin"
