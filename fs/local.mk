@@ -55,6 +55,7 @@ libfs_a_SOURCES += \
 	fs/open/callers.c fs/open/callers.h fs/open/holders.c fs/open/holders.h fs/open/users.c fs/open/users.h \
 	fs/open/bypass.c fs/open/bypass.h \
 	fs/open/catch_up.h fs/open/rewrite.c fs/open/rewrite.h fs/open/shown.c fs/open/shown.h \
+	fs/open/revalidate.c fs/open/revalidate.h \
 	fs/open/save_merge.c fs/open/states.c fs/open/states.h fs/open/write_check.c fs/open/write_check.h \
 	fs/open/rescue.c fs/open/rescue.h fs/open/save_times.c fs/open/save_times.h \
 	fs/open/readers.c fs/open/readers.h \

@@ -76,7 +76,7 @@ MOUNT_TESTS = \
 	tests/mount/30-torn.sh \
 	tests/mount/31-inherited.sh \
 	tests/mount/32-threads.sh \
-	tests/mount/33-sqlite.sh \
+	tests/mount/33-sqlite.sh tests/mount/33-sqlite-connections.sh \
 	tests/mount/34-many-open.sh \
 	tests/mount/40-permissions.sh \
 	tests/mount/41-xattr.sh \
@@ -131,7 +131,7 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
-	tests/mount/namespaces.py
+	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py
 TESTS += $(MOUNT_TESTS)
 
 # The cost of 1,000 small changes in log and quota, for files of each size.

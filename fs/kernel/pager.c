@@ -272,12 +272,12 @@ bool pager_run(struct fs_op *op, const struct open_file *file, pager_choice choo
     return true;
 }
 
-bool pager_run_on_node(struct fs_op *op, unsigned actions, op_step step)
+bool pager_run_on_node(struct fs_op *op, struct node *node, unsigned actions, op_step step)
 {
     if (!op->task.fs->pager)
         return false;
     struct job *job = job_new(op->task.fs->pager, 1);
-    add_item(job, op->node, actions);
+    add_item(job, node, actions);
     submit(job, op, step);
     return true;
 }

@@ -40,8 +40,8 @@ typedef unsigned (*pager_choice)(const struct fs_op *op, const struct node *node
 /* Runs a job on the nodes of file. Returns false if choose selects nothing. Otherwise step runs
  * with OK, TIMEOUT, CANCELED, or IO if a page could not be written or the size not be set. */
 bool pager_run(struct fs_op *op, const struct open_file *file, pager_choice choose, op_step step);
-/* The same for the node of op alone, whose file need not be open. */
-bool pager_run_on_node(struct fs_op *op, unsigned actions, op_step step);
+/* The same for one node, whose file need not be open. */
+bool pager_run_on_node(struct fs_op *op, struct node *node, unsigned actions, op_step step);
 
 /* Returns true if no job runs. */
 bool pager_is_idle(const struct fs *fs);

@@ -181,6 +181,18 @@ static void move(struct fs_op *op, enum err_code code)
     finish(op);
 }
 
+void catch_up_to_found(struct fs_op *op, struct handle *handle)
+{
+    CHECK(!handle->writable && layout_extends(&op->task.file, &handle->image->file));
+    if (!is_movable(handle))
+        return;
+    struct image *newest = image_share(op->task.fs->handles, handle->node, &op->task.file,
+                                       task_looked_key(&op->task), op->task.kv.revision);
+    move_fellow_readers(handle, newest);
+    handle_show(handle, newest);
+    image_unref(newest);
+}
+
 /* ---- comparing contents: puts, and saves below LEVEL_GENERATIONS, store no generation ---- */
 
 /* Returns the content of image, unless it was dropped from memory. */

@@ -3,7 +3,8 @@
  * (coherence.h), it moves in three cases, and its size, times and content then move together:
  *
  *   - It asks for more, and the newest version extends its own. It asks by a READ at the end, or by
- *     a GETATTR of its process. The other readers of its version and node move with it.
+ *     a GETATTR of its process, at any node of the file (revalidate.h). The other readers of its
+ *     version and node move with it.
  *   - It follows the file, and reads from offset 0. It follows once it has read to the end and has
  *     kept asking for FOLLOWS_MS.
  *   - It has made the file and has read nothing yet, and only this host has saved the file since.
@@ -27,6 +28,9 @@
 bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step);
 /* is_certain: op is known to be for handle, and so counts as asking. */
 bool catch_up_for_attr(struct fs_op *op, struct handle *handle, bool is_certain, op_step step);
+
+/* Moves a reader to op->task.file, the newest version, which extends its own. */
+void catch_up_to_found(struct fs_op *op, struct handle *handle);
 
 /* Notes a READ of size bytes at offset, from content that ends at end. */
 void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, uint64_t end);

@@ -1,10 +1,11 @@
 /* The bytes of versions that handles are pinned to: one copy for all of them.
  *
- * A version is named by key and mod revision, and is read when someone reads the file. Beyond CONTENT_BYTES_MAX the
- * longest unused is dropped and read again on demand, unless a compaction has deleted it: then it is kept while the
- * file is open (rescue.h). A small one stays when
- * the file is closed, among the last UNUSED_CONTENTS_MAX: a program that looks into its configuration again
- * and again reads the store once for each version. Of a large file only the list of its pieces is kept. */
+ * A version is named by key and mod revision, and is read when someone reads the file. Beyond
+ * CONTENT_BYTES_MAX the longest unused is dropped and read again on demand, unless a compaction has
+ * deleted it: then it is kept while the file is open (rescue.h). A version stays when the file is
+ * closed, within UNUSED_CONTENT_BYTES_MAX: a program that looks into its configuration again and
+ * again reads the store once for each version. Of a large file only the list of its pieces is kept.
+ */
 #include <stdlib.h>
 
 #include "fs/open/handles.h"
@@ -13,17 +14,26 @@
 #include "proto/base/mem.h"
 
 #define DISCARD_EXTENTS 8       /* freed in one turn of the loop */
+#define UNUSED_OVERHEAD                                                                            \
+    512 /* bytes of a version's structures, so that small files are bounded too */
+
+/* The pieces of a list count too, because their cached bytes last as long as the list. */
+static uint64_t unused_cost(const struct content *content)
+{
+    return content->rope.size + content->key.size + UNUSED_OVERHEAD;
+}
 
 /* One of the unused is used again, or ends. */
 static void content_leave_unused(struct handles *handles, struct content *content)
 {
     list_remove(&content->unused);
-    handles->unused_content_count--;
+    handles->unused_content_bytes -= unused_cost(content);
 }
 
 struct content *content_get(struct handles *handles, struct bytes key, kv_rev mod_revision)
 {
-    uint64_t hash = hash_u64((uint64_t)mod_revision);
+    uint64_t hash =
+        hash_bytes((uint64_t)mod_revision, key); /* one revision can have thousands of files */
     HASH_TABLE_FOR_HASH(link, &handles->contents, hash) {
         struct content *content = container_of(link, struct content, by_version);
         if (!content->is_outdated && content->mod_revision == mod_revision && bytes_equal(content->key, key)) {
@@ -99,19 +109,26 @@ void content_unref(struct handles *handles, struct content *content)
 {
     if (!content || --content->references > 0)
         return;
-    if (!content->is_read || content->is_kept || content->is_outdated || content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
+    if (!content->is_read || content->is_kept || content->is_outdated ||
+        unused_cost(content) > UNUSED_CONTENT_BYTES_MAX) {
         content_free(handles, content);
         return;
     }
     list_push_back(&handles->unused_contents, &content->unused);
-    if (++handles->unused_content_count > UNUSED_CONTENTS_MAX)
+    handles->unused_content_bytes += unused_cost(content);
+    while (handles->unused_content_bytes > UNUSED_CONTENT_BYTES_MAX)
+        content_free_unused(handles);
+}
+
+void contents_free_unused(struct handles *handles)
+{
+    while (!list_is_empty(&handles->unused_contents))
         content_free_unused(handles);
 }
 
 void contents_release(struct handles *handles)
 {
-    while (!list_is_empty(&handles->unused_contents))
-        content_free_unused(handles);
+    contents_free_unused(handles);
     if (handles->discard_timer.fire)
         fs_timer_cancel(&handles->discard_timer);
     rope_release(&handles->discarded);
@@ -131,8 +148,7 @@ void contents_outdate(struct handles *handles)
     }
     LIST_FOR_EACH(link, &handles->images)
         container_of(link, struct image, all)->content->is_outdated = true;
-    while (!list_is_empty(&handles->unused_contents))
-        content_free_unused(handles);
+    contents_free_unused(handles);
     handles->rescued_revision = 0;
 }
 

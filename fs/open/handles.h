@@ -32,14 +32,13 @@
 /* The memory for the versions that readers have open. Beyond it, the one that was unused for
  * longest is dropped, and read again when it is needed. */
 #define CONTENT_BYTES_MAX (128LL * MIB)
-#define UNUSED_CONTENTS_MAX 128 /* small versions kept for the next OPEN */
-#define UNUSED_CONTENT_SIZE_MAX (64 * KIB)
+#define UNUSED_CONTENT_BYTES_MAX (16 * MIB) /* of closed versions, kept for the next OPEN */
 #define HANDLES_MAX 65536 /* then ENFILE */
 #define ESTALE_THREADS_MAX 1024
 #define INVISIBLE_WALKS 1024
 
-/* One version's bytes, shared by every image that stands on it; a small one stays for a while
- * without any. */
+/* One version's bytes, shared by every image that stands on it. It stays for a while without
+ * any. */
 struct content {
     struct hash_link by_version;
     struct list used;   /* longest unused first */
@@ -80,10 +79,9 @@ struct handles {
     struct ids ids;             /* of handles */
     struct hash_table own;      /* handles by node and process */
     uint64_t opened;            /* so far: the order of opening */
-    struct hash_table contents; /* by mod revision */
+    struct hash_table contents; /* by key and mod revision */
     struct list used_contents, unused_contents;
-    size_t unused_content_count;
-    uint64_t content_bytes;
+    uint64_t content_bytes, unused_content_bytes;
     struct rope discarded; /* pieces of kept versions that are being freed */
     struct fs_timer discard_timer;
     struct shares shares; /* of unsaved content */
@@ -131,6 +129,13 @@ enum handle_reading {
     READING_STUCK,     /* it reads at the old end still: GETATTR shows one byte */
 };
 
+/* Whether the process of a handle locks its file (revalidate.h). */
+enum handle_locking {
+    LOCKING_SEEN,     /* it has done so. Also assumed for a handle from release 0.7 or older */
+    LOCKING_EXPECTED, /* its last READ was that of a database which is being opened */
+    LOCKING_NONE,
+};
+
 /* The version that has replaced that of a follower. */
 struct rewritten {
     kv_rev revision;
@@ -166,6 +171,8 @@ struct handle {
     bool has_moved;        /* to a version of another host; fs/lock clears it */
     struct caller caller;  /* that opened it */
     pid_t opener;          /* its process; 0: invisible */
+    uint64_t alias;        /* the inode number that it shows (revalidate.h); 0: the real one */
+    enum handle_locking locking;
     struct users users;
     struct holders holders;
 
@@ -249,6 +256,7 @@ void estale_forget(struct handles *handles, pid_t thread);
 struct content *content_get(struct handles *handles, struct bytes key, kv_rev mod_revision);
 void content_unref(struct handles *handles, struct content *content);
 void contents_release(struct handles *handles); /* those without references; no other is there */
+void contents_free_unused(struct handles *handles);
 /* Outdates all versions. An open one stays readable only if all its bytes are in memory. */
 void contents_outdate(struct handles *handles);
 void content_fill(struct handles *handles, struct content *content, const struct rope *rope);

@@ -61,6 +61,7 @@ static void finish(struct rescue *rescue)
         rescue->handles->rescued_revision = rescue->revision;
     while (rescue->count)
         leave_content(rescue);
+    contents_free_unused(rescue->handles); /* a scrub must leave no closed version in memory */
     rescue->handles->rescue = NULL;
     share_unref(rescue->share);
     task_release(&rescue->task);

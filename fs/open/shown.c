@@ -4,6 +4,7 @@
 #include "fs/open/catch_up.h"
 #include "fs/open/coherence.h"
 #include "fs/open/inode.h"
+#include "fs/open/revalidate.h"
 #include "fs/open/rewrite.h"
 #include "fs/open/save_times.h"
 #include "proto/base/check.h"
@@ -349,6 +350,7 @@ bool shown_attr(struct fs_op *op, struct stat *ret)
     if (!choice.image)
         return false;
     image_attr(choice.image, ret);
+    revalidate_show_alias(op, choice.handle ? choice.handle->alias : 0, ret);
     bool is_writer = choice.handle ? choice.handle->writable
                                    : users_has_writer(choice.image, callers_process(op));
     if (!op->request.has_handle && is_writer)

@@ -7,9 +7,9 @@
  *      to be by name. Of several readers, only a follower is recognized by its descriptor;
  *   4. the image of a file that has no saved version yet.
  *
- * Otherwise the caller gets the newest version. Invisible callers are not one process. Their calls
- * by name reach only nodes of the newest version (fs/kernel/invisible.h), so they get the image
- * that owns the node (inode.h), or else the version that its readers have.
+ * Otherwise the caller gets the newest version (revalidate.h). Invisible callers are not one
+ * process. Their calls by name reach only nodes of the newest version (fs/kernel/invisible.h), so
+ * they get the image that owns the node (inode.h), or else the version that its readers have.
  *
  * If /proc hides the call, fs/tree/walks.h tells whether it is by name. A further reader of a
  * process then gets a node of its own. Only between a reader and a later rewrite is there a guess.

@@ -13,6 +13,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
 #include "fs/open/readers.h"
+#include "fs/open/revalidate.h"
 #include "fs/open/shown.h"
 #include "fs/special/control.h"
 #include "fs/special/past_access.h"
@@ -167,6 +168,16 @@ static bool walks_again(const struct fs_op *op)
     return !may_be_fstat && estale_may_answer(op->task.fs->handles, op->request.pid);
 }
 
+/* If the inode of a reader could not grow, only its pages are affected, and the next call tries
+ * again. */
+static void getattr_answer(struct fs_op *op, enum err_code code)
+{
+    struct node *node = op->node;
+    (void)code;
+    op->hides_size = node->pinned_revision && node->pinned_revision != op->task.file.mod_revision;
+    op_answer_attr(op, node, &op->task.file.attr);
+}
+
 static void getattr_on_stat(struct fs_op *op, enum err_code code)
 {
     struct node *node = op->node;
@@ -187,13 +198,15 @@ static void getattr_on_stat(struct fs_op *op, enum err_code code)
     } else if (code != ERR_OK) {
         op_answer_code(op, code, false);
     } else {
-        if (node_is_open(node))                 /* a rename gives the same content a new revision */
-            (void)handle_on_found(node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision);
+        /* A rename gives the same content a new revision. */
+        if (node_is_open(node) &&
+            handle_on_found(node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision))
+            revalidate_catch_up(op);
         image_overlay(op->task.fs, node, &op->task.file);
         cache_told(node, &op->task.file);
         shown_overlay(op, &op->task.file.attr);
-        op->hides_size = node->pinned_revision && node->pinned_revision != op->task.file.mod_revision;
-        op_answer_attr(op, node, &op->task.file.attr);
+        if (!revalidate_prepare(op, getattr_answer))
+            getattr_answer(op, ERR_OK);
     }
 }
 

@@ -14,6 +14,7 @@
 #include "fs/open/permits.h"
 #include "fs/open/readers.h"
 #include "fs/open/refusal.h"
+#include "fs/open/revalidate.h"
 #include "fs/open/rewrite.h"
 #include "fs/open/shown.h"
 #include "fs/open/write_check.h"
@@ -50,6 +51,7 @@ static void read_answer(struct fs_op *op, const struct rope *whole, uint64_t end
         handle->saw_unsaved = handle->image->clean_saves + 1;
     if (handle) {
         readers_on_read(op, handle);
+        revalidate_on_read(op, handle);
         catch_up_note_read(handle, offset, size, end < whole->size ? end : whole->size);
         ahead_on_read(&handle->ahead, op->task.fs, whole, offset, op->request.size);
     }

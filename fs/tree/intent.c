@@ -131,13 +131,18 @@ static enum call_kind classify(pid_t thread, const struct call *call)
     }
 }
 
+static bool is_running(const char *text)
+{
+    return strncmp(text, "running", 7) == 0;
+}
+
 struct intent_call intent_call_of(pid_t thread)
 {
     char text[TEXT_SIZE];
     if (proc_read(thread, "syscall", text, sizeof(text)) == PROC_UNKNOWN)
         return (struct intent_call){CALL_UNKNOWN, -1};
     struct call call = parse_call(text);
-    enum call_kind kind = strncmp(text, "running", 7) == 0 ? CALL_RUNNING : classify(thread, &call);
+    enum call_kind kind = is_running(text) ? CALL_RUNNING : classify(thread, &call);
     bool has_descriptor = kind == CALL_READ || kind == CALL_STAT_READER || kind == CALL_STAT_WRITER;
     return (struct intent_call){kind, has_descriptor ? (int)call.arguments[0] : -1};
 }
@@ -168,5 +173,9 @@ enum proc_answer intent_is_open(pid_t thread)
 
 enum proc_answer intent_is_rename(pid_t thread)
 {
-    return check_call(thread, intent_renames);
+    char text[TEXT_SIZE];
+    enum proc_answer answer = proc_read(thread, "syscall", text, sizeof(text));
+    if (answer != PROC_YES)
+        return answer;
+    return is_running(text) ? PROC_UNKNOWN : proc_answer_of(intent_renames(text));
 }

@@ -41,7 +41,7 @@ struct intent_call intent_call_of(pid_t thread);
 /* Checks whether thread is in an open(2). */
 enum proc_answer intent_is_open(pid_t thread);
 
-/* Checks whether thread is in a rename(2). */
+/* Checks whether thread is in a rename(2). UNKNOWN also if it has not begun to wait yet. */
 enum proc_answer intent_is_rename(pid_t thread);
 
 /* For tests: intent_is_change and intent_is_rename, by the text of /proc/TID/syscall. */

@@ -46,7 +46,7 @@ static void op_clear(struct fs_op *op)
     op->order = NULL;
     op->pages = NULL;
     op->call.kind = CALL_UNASKED;
-    op->hides_size = false;
+    op->hides_size = op->has_alias = false;
     op->cancel = NULL;
     op->raw = op->new_raw = BYTES_EMPTY;
     memset(&op->snapshot, 0, sizeof(op->snapshot));

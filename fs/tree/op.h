@@ -55,6 +55,7 @@ struct fs_op {
     struct intent_call call;            /* of the caller; fs/open/callers.h */
     struct walk walk;                   /* of the caller, before this request */
     bool hides_size;                    /* GETATTR: the size in the response is for this caller only (fs/open/inode.h) */
+    bool has_alias;                     /* GETATTR: so is the inode number (fs/open/revalidate.h) */
     struct {                            /* fs/special; not in keep, which a permission check uses */
         struct node *node;              /* that is being examined; referenced until the op ends */
         op_step step;                   /* snapshot.c */
@@ -70,6 +71,10 @@ struct fs_op {
         uint64_t saved;                 /* LINK: the handles up to this one have saved */
         struct node *linked;            /* LOOKUP, UNLINK, RENAME: of a file with hard links; referenced */
         op_step shown;                  /* shown.c */
+        struct {                        /* readers.c */
+            uint64_t node;              /* its id: nothing holds it between two jobs */
+            op_step step;
+        } growth;
         struct catch_up *catch_up;      /* catch_up.c */
         struct {                        /* op_attr.c: a change of attributes */
             int (*change)(struct fs_op *op);

@@ -28,6 +28,8 @@
 
 #define CONTENT_SIZE 256        /* a config file */
 #define HOT_FILES 64
+#define SITE_FILES 300
+#define SITE_FILE_SIZE 8000
 #define WRITERS 16
 #define FLOORS 2                /* the first workloads */
 #define FIRST_FILES 2000        /* for each unit of BENCH_SCALE */
@@ -236,6 +238,27 @@ static void do_cat_hot(struct place *place, long number)
     (void)number;
     path_of(path, place, "hot", 0);
     read_whole(path);
+}
+
+static void do_cat_site(struct place *place, long number)
+{
+    char path[PATH_SIZE];
+    path_of(path, place, "site", number % SITE_FILES);
+    read_whole(path);
+}
+
+static void prepare_site(struct place *place)
+{
+    static char page[SITE_FILE_SIZE];
+    char path[PATH_SIZE];
+    make_folder(place, "site");
+    for (long i = 0; i < SITE_FILES; i++) {
+        path_of(path, place, "site", i);
+        if (getrandom(page, sizeof(page), 0) != (ssize_t)sizeof(page))
+            bench_die("getrandom");
+        save_bytes(place, path, O_CREAT, false, page, sizeof(page));
+        read_whole(path);
+    }
 }
 
 static void do_stat_hot(struct place *place, long number)
@@ -569,6 +592,7 @@ static const struct workload workloads[] = {
     {"cat-cold", 10, 50, NULL, drop_caches, do_cat_cold, NULL, 0, false},
     {"cat-first", FIRST_FILES / 25, 25, prepare_first, NULL, do_cat_first, NULL, 0, true},
     {"cat-hot", 200, 50, prepare_hot, NULL, do_cat_hot, NULL, 0, false},
+    {"cat-300", 40, SITE_FILES, prepare_site, NULL, do_cat_site, NULL, 0, true},
     {"stat-hot", 20, 200, prepare_hot, NULL, do_stat_hot, NULL, 0, false},
     {"stat-missing", 200, 100, prepare_hot, NULL, do_stat_missing, NULL, 0, false},
     {"readdir-300", 20, 20, prepare_300, NULL, do_readdir_300, NULL, 0, false},

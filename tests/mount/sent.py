@@ -108,6 +108,21 @@ def check_grown(seeks: bool) -> None:
         print(name, size, describe(data))
 
 
+def check_paused() -> None:
+    """Rewrites a file beside a reader that has paused. The kernel sends that reader up to the size
+    that it has cached, and fills in zeros."""
+    name = f"{os.getpid()}-paused"
+    publish(rewrite, name, MEDIUM)
+    with (READ / name).open("rb") as file:
+        os.read(file.fileno(), 1)
+        with (WRITTEN / name).open("wb", buffering=0) as writer:
+            writer.write(LONG)
+            size = int(subprocess.check_output(["stat", "--cached=always", "-c", "%s", "-"], stdin=file))
+            data = by_sendfile(file.fileno())
+    if size != len(MEDIUM) or data != MEDIUM:
+        print(name, size, describe(data))
+
+
 def by_sendfile(fd: int) -> bytes:
     with open(os.memfd_create("copy"), "rb", buffering=0) as copy:
         while os.sendfile(copy.fileno(), fd, copy.tell(), 1 << 20):
@@ -161,10 +176,6 @@ def keep_reading(read: Callable[[int], bytes], end: float) -> None:
 
 def check_beside_writers(changes: list[Change], seconds: float) -> None:
     publish(rewrite, "busy", SHORT)
-    # A mount's first copy_file_range needs the inode's lock, which a writer holds while it waits
-    # for this reader. That makes it a slow reader, for which concordfs(7) promises nothing.
-    with (READ / "busy").open("rb") as file:
-        assert by_copy(file.fileno()) == SHORT
     end = time.monotonic() + seconds
     process = multiprocessing.get_context("fork").Process
     jobs = [process(target=keep_writing, args=(change, end)) for change in changes]
@@ -184,6 +195,7 @@ def main(seconds: float) -> None:
         check_sent(change, data, stays_open)
     for seeks in (False, True):
         check_grown(seeks)
+    check_paused()
     check_beside_writers(changes[:3], seconds)
 
 

@@ -42,7 +42,7 @@ static inline void assert_value(struct sim_mount *mount, const char *key, const 
 
 static inline void assert_reads(struct sim_mount *mount, const struct sim_file *file, const char *expected)
 {
-    assert_int_equal(sim_read(mount, file, 0, 100000), 0);
+    assert_int_equal(sim_read(mount, file, 0, FILE_SIZE_WHOLE), 0);
     assert_bytes_equal(buf_bytes(&mount->data), bytes_of_text(expected));
 }
 

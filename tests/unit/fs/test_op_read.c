@@ -111,32 +111,46 @@ static void test_small_versions_are_kept(void **state)
     assert_int_equal(read_once(mount, "f", "six"), 3);
 }
 
-/* Not more than a few, those used last; nothing large. */
-static void test_few_small_versions_are_kept(void **state)
+/* Those that were used last stay, however many fit into the budget. */
+static void test_kept_versions_have_a_budget(void **state)
 {
     struct sim_mount *mount = in_company(*state);
+    enum { SMALL = 300, LARGE = UNUSED_CONTENT_BYTES_MAX / FILE_SIZE_WHOLE };
     char key[32];
     struct buf large = {0};
-    for (int i = 0; i <= UNUSED_CONTENTS_MAX; i++) {
-        snprintf(key, sizeof(key), "/%d", i);
-        kv_direct_other_put(&mount->direct, key, key);
-    }
-    for (int i = 0; i <= UNUSED_CONTENTS_MAX; i++) {
-        snprintf(key, sizeof(key), "/%d", i);
-        assert_int_equal(read_once(mount, key + 1, key), 3);
-        assert_int_equal(read_once(mount, "0", "/0"), 2);
-    }
-    assert_int_equal(read_once(mount, "1", "/1"), 3);           /* went first */
-    assert_int_equal(read_once(mount, "3", "/3"), 2);
-    assert_int_equal(mount->fs->handles->unused_content_count, UNUSED_CONTENTS_MAX);
+    for (int round = 0; round < 2; round++)
+        for (int i = 0; i < SMALL; i++) {
+            snprintf(key, sizeof(key), "/%d", i);
+            if (round == 0)
+                kv_direct_other_put(&mount->direct, key, key);
+            assert_int_equal(read_once(mount, key + 1, key), 3 - round);
+        }
 
-    for (size_t i = 0; i <= UNUSED_CONTENT_SIZE_MAX; i++)
+    for (size_t i = 0; i < FILE_SIZE_WHOLE; i++)
         buf_append_u8(&large, 'x');
     buf_append_u8(&large, 0);
-    kv_direct_other_put(&mount->direct, "/large", (const char *)large.data);
-    assert_int_equal(read_once(mount, "large", (const char *)large.data), 3);
-    assert_int_equal(read_once(mount, "large", (const char *)large.data), 3);
+    for (int i = 0; i < LARGE; i++) {
+        snprintf(key, sizeof(key), "/large-%d", i);
+        kv_direct_other_put(&mount->direct, key, (const char *)large.data);
+        assert_int_equal(read_once(mount, key + 1, (const char *)large.data), 3);
+        assert_int_equal(read_once(mount, key + 1, (const char *)large.data), 2);
+        assert_int_equal(read_once(mount, "0", "/0"), 2);
+        assert_true(mount->fs->handles->content_bytes <= UNUSED_CONTENT_BYTES_MAX);
+    }
+    assert_int_equal(read_once(mount, "1", "/1"), 3); /* went first */
     buf_release(&large);
+}
+
+/* A scrub is a compaction, and must not leave a secret in memory. */
+static void test_a_compaction_drops_kept_versions(void **state)
+{
+    struct sim_mount *mount = in_company(*state);
+    kv_direct_other_put(&mount->direct, "/f", "secret");
+    read_once(mount, "f", "secret");
+    assert_int_equal(mount->fs->handles->content_bytes, 6);
+    kv_rev deleted = kv_direct_other_delete(&mount->direct, "/f");
+    assert_true(mount->fs->observer.may_compact(&mount->fs->observer, deleted));
+    assert_int_equal(mount->fs->handles->content_bytes, 0);
 }
 
 static void test_fstat_agrees_with_read(void **state)
@@ -568,7 +582,8 @@ int main(void)
         WITH_MOUNT(test_compaction_before_the_first_read),
         WITH_MOUNT(test_readers_share),
         WITH_MOUNT(test_small_versions_are_kept),
-        WITH_MOUNT(test_few_small_versions_are_kept),
+        WITH_MOUNT(test_kept_versions_have_a_budget),
+        WITH_MOUNT(test_a_compaction_drops_kept_versions),
         WITH_MOUNT(test_fstat_agrees_with_read),
         WITH_MOUNT(test_estale_once),
         WITH_MOUNT(test_replaced_twice_on_the_way),

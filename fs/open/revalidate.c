@@ -1,0 +1,117 @@
+#include "fs/open/revalidate.h"
+
+#include "fs/open/catch_up.h"
+#include "fs/open/coherence.h"
+#include "fs/open/readers.h"
+#include "proto/base/hash.h"
+
+/* SQLite reads exactly this much when it opens a database, and takes no lock before its first
+ * statement. */
+#define SQLITE_HEADER_SIZE 100
+
+enum relation {
+    RELATION_CURRENT,  /* the image is the newest version, or continues it */
+    RELATION_EXTENDED, /* the newest version begins with it */
+    RELATION_REPLACED,
+};
+
+/* The store has the result of a running save before its image does. */
+static enum relation relation_of(const struct image *image, const struct fs_file *newest)
+{
+    if (image->content && image->content->is_outdated)
+        return RELATION_REPLACED;
+    if (image->file.mod_revision >= newest->mod_revision || image_is_dirty(image) ||
+        save_is_running(&image->save))
+        return RELATION_CURRENT;
+    return layout_extends(newest, &image->file) ? RELATION_EXTENDED : RELATION_REPLACED;
+}
+
+static bool may_lock(const struct handle *handle)
+{
+    return handle->writable || handle->is_joined || handle->locking != LOCKING_NONE;
+}
+
+/* What a process has open of a file. */
+struct kept {
+    struct handle *reader; /* the last one that it has opened of those that are not replaced */
+    bool has_replaced;
+};
+
+/* Finds nothing for a caller to which the rules do not apply. */
+static struct kept find_kept(const struct fs_op *op)
+{
+    struct kept kept = {0};
+    if (op->request.pid <= 0 || op->task.is_replay || op->node->kind != NODE_LIVE)
+        return kept;
+    LIST_FOR_EACH(link, &op->node->open->nodes) {
+        const struct node *node = container_of(link, struct node, of_open);
+        for (struct handle *own = NULL;
+             (own = handle_next_own(node, op->request.pid, own)) != NULL;) {
+            if (may_lock(own))
+                return (struct kept){0};
+            if (relation_of(own->image, &op->task.file) == RELATION_REPLACED)
+                kept.has_replaced = true;
+            else if (!kept.reader || own->number > kept.reader->number)
+                kept.reader = own;
+        }
+    }
+    return kept;
+}
+
+static uint64_t alias_of(struct kept kept, const struct fs_file *newest)
+{
+    if (kept.reader)
+        return kept.reader->alias;
+    /* The top bit marks the numbers in snapshots. */
+    uint64_t seed = newest->attr.st_ino ^ hash_u64((uint64_t)newest->generation);
+    return kept.has_replaced ? hash_u64(seed) >> 1 : 0;
+}
+
+uint64_t revalidate_alias(const struct fs_op *op)
+{
+    return alias_of(find_kept(op), &op->task.file);
+}
+
+void revalidate_catch_up(struct fs_op *op)
+{
+    struct handle *reader = find_kept(op).reader;
+    if (reader && relation_of(reader->image, &op->task.file) == RELATION_EXTENDED)
+        catch_up_to_found(op, reader);
+}
+
+bool revalidate_prepare(struct fs_op *op, op_step step)
+{
+    struct kept kept = find_kept(op);
+    revalidate_show_alias(op, alias_of(kept, &op->task.file), &op->task.file.attr);
+    if (!kept.reader)
+        return false;
+    return kept.reader->image == op->node->open->coherent
+               ? coherence_update(op, step)
+               : readers_grow(op, kept.reader->node, step);
+}
+
+/* Only SEEK_END names a handle. It shows no number, and needs the kernel to store the size. */
+void revalidate_show_alias(struct fs_op *op, uint64_t alias, struct stat *attr)
+{
+    op->has_alias = alias && !op->request.has_handle;
+    if (op->has_alias)
+        attr->st_ino = alias;
+}
+
+bool revalidate_has_alias(const struct node *node)
+{
+    LIST_FOR_EACH(link, &node->handles)
+        if (container_of(link, struct handle, of_node)->alias)
+            return true;
+    return false;
+}
+
+void revalidate_on_read(const struct fs_op *op, struct handle *handle)
+{
+    bool is_header = op->request.offset == 0 && op->request.size == SQLITE_HEADER_SIZE;
+    enum handle_locking locking = is_header ? LOCKING_EXPECTED : LOCKING_NONE;
+    if (handle->locking == LOCKING_SEEN || handle->locking == locking)
+        return;
+    handle->locking = locking;
+    record_touch(&handle->record);
+}

@@ -1,0 +1,41 @@
+/* Serves programs that keep a file open, and revalidate the descriptor with a stat(2) by name, as
+ * nginx does with open_file_cache. If the inode number is the same, they use the new size with the
+ * old descriptor. That shows the old version here, so they would get it cut to the new size.
+ *
+ * What such a process gets by name depends on the change:
+ *
+ *   - If the newest version extends its own, its reader moves along (catch_up.h), and the inode of
+ *     that reader grows before the call returns (readers.h).
+ *   - Otherwise the newest version has another inode number for that process, an alias, as if a
+ *     rename had replaced the file. A reader that it then opens keeps the alias.
+ *
+ * Neither applies to an invisible caller, or to a process that may write or lock the file. SQLite
+ * shares the locks of its connections by inode number: with two numbers in a process, one
+ * connection would release the locks of the other.
+ *
+ * Invariants
+ *   - Only a handle that cannot write has an alias.
+ *   - The kernel never stores an alias (inode.h), since /proc must show the real number.
+ *
+ * Loop thread only.
+ */
+#ifndef FS_OPEN_REVALIDATE_H
+#define FS_OPEN_REVALIDATE_H
+
+#include "fs/open/handles.h"
+
+/* For a GETATTR that has looked up op->task.file, the newest version. The first moves the caller's
+ * reader along an extension. The second precedes the response: it puts the caller's alias into
+ * op->task.file, and lets the reader's inode grow. It returns true if step follows. */
+void revalidate_catch_up(struct fs_op *op);
+bool revalidate_prepare(struct fs_op *op, op_step step);
+/* Returns the alias that op->task.file has for the caller of the OPEN op; 0: none. */
+uint64_t revalidate_alias(const struct fs_op *op);
+/* Puts alias, unless it is 0, into attr, the response to the GETATTR op. */
+void revalidate_show_alias(struct fs_op *op, uint64_t alias, struct stat *attr);
+/* Returns true if a handle at node has an alias. */
+bool revalidate_has_alias(const struct node *node);
+/* Notes the READ op through handle. */
+void revalidate_on_read(const struct fs_op *op, struct handle *handle);
+
+#endif

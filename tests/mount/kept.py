@@ -1,0 +1,120 @@
+"""usage: kept.py WRITTEN READ
+
+Changes files in the folder WRITTEN, while this process keeps them open in READ, which shows the
+same folder. Prints each result that a cache of descriptors, or a follower, must not get.
+"""
+
+import itertools
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Callable
+
+WRITTEN, READ = map(Path, sys.argv[1:3])
+PATIENCE_S = 60
+Reader = Callable[[int, int], bytes]
+
+# Shell commands that bring standard input into the file $0.
+REWRITE = 'cat >"$0"'
+APPEND = 'tail -c "+$(($(stat -c %s "$0") + 1))" >>"$0"'
+REPLACE = 'cat >"$0.new" && mv "$0.new" "$0"'
+STEPS = [(REWRITE, b"a" * 14000), (REWRITE, b"b" * 900), (APPEND, b"b" * 900 + b"c" * 9000),
+         (APPEND, b"b" * 900 + b"c" * 9000 + b"d"), (REWRITE, b"e" * 9901), (REWRITE, b""),
+         (REWRITE, b"f" * 300), (REPLACE, b"g" * 200), (REWRITE, b"h" * 70000)]
+
+
+def change(command: str, name: str, data: bytes) -> None:
+    """Changes a file, and waits until READ shows that. Other processes do both."""
+    subprocess.run(["sh", "-c", command, WRITTEN / name], input=data, check=True)
+    end = time.monotonic() + PATIENCE_S
+    while subprocess.run(["cmp", "-s", "-", READ / name], input=data, check=False).returncode:
+        assert time.monotonic() < end
+        time.sleep(0.005)
+
+
+def by_pread(fd: int, size: int) -> bytes:
+    return os.pread(fd, size, 0)
+
+
+def by_sendfile(fd: int, size: int) -> bytes:
+    with open(os.memfd_create("copy"), "rb", buffering=0) as copy:
+        while copy.tell() < size and os.sendfile(copy.fileno(), fd, copy.tell(), size - copy.tell()):
+            pass
+        return os.pread(copy.fileno(), size, 0)
+
+
+def number_for_others(path: Path) -> int:
+    return int(subprocess.check_output(["stat", "-c", "%i", path]))
+
+
+def check_cache(read: Reader, reads_each_version: bool) -> None:
+    """Revalidates as nginx does. It reads nothing for a request that it answers with 304."""
+    name = f"{os.getpid()}-{read.__name__}-{reads_each_version}"
+    path = READ / name
+    change(REWRITE, name, b"first")
+    fd = os.open(path, os.O_RDONLY)
+    number = os.fstat(fd).st_ino
+    for step, (command, data) in enumerate(STEPS):
+        real = number_for_others(path)
+        change(command, name, data)
+        found = os.stat(path)
+        if found.st_ino != number:
+            old, fd = fd, os.open(path, os.O_RDONLY)
+            found = os.fstat(fd)
+            if found.st_ino == number:
+                print(name, step, "has the old number again, so nginx would leak a descriptor")
+            if command == APPEND:
+                print(name, step, "has another number after an append")
+            os.close(old)
+            number = found.st_ino
+        if os.stat(path).st_ino != number:
+            print(name, step, "has another number by name than by descriptor")
+        if command != REPLACE and number_for_others(path) != real:
+            print(name, step, "has another number for other processes")
+        if reads_each_version or step % 2:
+            got = read(fd, found.st_size)
+            if got != data:
+                print(name, step, f"has {len(got)} bytes of {set(got)} for size {found.st_size}")
+    os.close(fd)
+
+
+def check_header_request() -> None:
+    """A request for the first 100 bytes looks like SQLite only until the next read."""
+    name = f"{os.getpid()}-header"
+    change(REWRITE, name, b"a" * 1000)
+    with (READ / name).open("rb", buffering=0) as file:
+        number = os.fstat(file.fileno()).st_ino
+        file.read(100)
+        file.read(2)
+        change(REWRITE, name, b"b" * 500)
+        if os.stat(READ / name).st_ino == number:
+            print(name, "has the old number")
+
+
+def check_follower() -> None:
+    """tail -F prints a file again if its number changes."""
+    name = f"{os.getpid()}-log"
+    lines = [f"{number}\n".encode() for number in range(6)]
+    change(REWRITE, name, lines[0])
+    with subprocess.Popen(["timeout", str(PATIENCE_S), "tail", "-F", "-s", "0.01", "---disable-inotify",
+                           "--max-unchanged-stats=1", READ / name], stdout=subprocess.PIPE) as tail:
+        assert tail.stdout
+        got = [tail.stdout.readline()]
+        for count in range(2, len(lines) + 1):
+            change(APPEND, name, b"".join(lines[:count]))
+            got.append(tail.stdout.readline())
+        tail.terminate()
+    if got != lines:
+        print(name, got)
+
+
+def main() -> None:
+    for read, reads_each_version in itertools.product((by_pread, by_sendfile), (True, False)):
+        check_cache(read, reads_each_version)
+    check_header_request()
+    check_follower()
+
+
+main()
