@@ -5,10 +5,10 @@ EXTRA_DIST += tests/etcd/README.md tests/etcd/lib.sh tests/etcd/compare tests/et
 	tests/etcd/differ/main.go tests/etcd/differ/gateway.go tests/etcd/differ/draw.go tests/etcd/differ/same.go tests/etcd/differ/server.go \
 	tests/etcd/differ/shift.go tests/etcd/differ/stream.go tests/etcd/differ/watch.go tests/etcd/survive/main.go tests/etcd/survive/tasks.go \
 	tests/etcd/many-watchers tests/etcd/watchers/main.go tests/etcd/flooded \
-	tests/etcd/floods/main.go tests/etcd/differ/keys_only.go
+	tests/etcd/floods/main.go tests/etcd/differ/keys_only.go tests/etcd/outage tests/etcd/follow/main.go
 
 REQUESTS = 200000
-.PHONY: etcd-compare etcd-differ etcd-kills etcd-python etcd-watchers etcd-floods
+.PHONY: etcd-compare etcd-differ etcd-kills etcd-python etcd-watchers etcd-floods etcd-outage
 etcd-compare: all
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/compare || test $$? = 77
 
@@ -31,3 +31,7 @@ etcd-watchers: all
 
 etcd-floods: all
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/flooded || test $$? = 77
+
+CUTS = 35 240 720
+etcd-outage: concordfs
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/outage $(CUTS) || test $$? = 77

@@ -26,3 +26,8 @@ void watch_quota_release(struct watch_charge *charge)
     api->quota_bytes -= charge->size;
     *charge = (struct watch_charge){0};
 }
+
+bool watch_quota_is_tight(const struct api *api)
+{
+    return api->quota_watches > WATCH_QUOTA_WATCHES / 2 || api->quota_bytes > WATCH_QUOTA_BYTES / 2;
+}

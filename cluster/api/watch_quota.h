@@ -20,5 +20,8 @@ struct watch_charge {
 bool watch_quota_charge(struct rpc_call *call, size_t size, struct watch_charge *ret);
 /* Call at the latest when the call ends, since the api may end with it. Twice is fine. */
 void watch_quota_release(struct watch_charge *charge);
+/* Returns true if more than half is in use. The watches of a client that has vanished might then
+ * leave no room for those of its successor. */
+bool watch_quota_is_tight(const struct api *api);
 
 #endif

@@ -12,7 +12,7 @@
  *   - Bytes arrive in the order in which they were written, each once, or the stream ends.
  *   - A stream whose bytes the other side has not acknowledged for NET_SILENCE_MAX_MS ends with an
  *     error, also when nothing tells that the other side is gone (TCP_USER_TIMEOUT; keep-alive
- *     where nothing is written).
+ *     where nothing is written). net_uv_options can change that time.
  *   - Small writes are not held back (TCP_NODELAY): whoever writes has gathered what belongs
  *     together.
  *

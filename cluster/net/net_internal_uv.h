@@ -28,6 +28,7 @@ struct net_uv {
     size_t stream_count;
     struct list replaceable;            /* streams, oldest first: net_uv_options.replace_after_ms */
     size_t replaceable_count;
+    uint64_t absent_scan_ms;            /* the earliest time of the next: net_uv_end_absent */
     struct list answers;                /* the latest of each name; not counted */
     bool is_closing;
     void (*closed)(void *context);

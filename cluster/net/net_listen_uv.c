@@ -110,6 +110,7 @@ static bool accept_one(struct place *place)
     const char *bound = exceeded_bound(place);
     if (bound && !net_stream_evict(listener->net)) {
         say_full(listener, bound);
+        net_uv_end_absent(&listener->net->net);
         listener_pause(listener);
         return false;
     }

@@ -7,7 +7,7 @@
  * RESOLVING, CONNECTING: what is written waits in `queued`. Each address gets a socket of its own;
  * the next is tried when that of the one before is closed. If net_close came meanwhile
  * (`close_asked`) and something is queued, it goes on, and from CONNECTING to LINGERING.
- * OPEN: libuv holds what is unsent.
+ * OPEN: libuv holds what is unsent, except during an outage: see must_hold.
  * BROKEN: a write failed. What had arrived is still read; the socket's end follows it at once.
  * LINGERING: net_close was called. Ends when both directions have, or when time is over.
  * ENDING: handles are being closed. The last one's callback is closed, and the stream is freed.
@@ -25,6 +25,11 @@
 #include "cluster/net/net_internal_uv.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+
+#define OUTAGE_PROBE_S 2                /* between probes, once one is unanswered */
+#define HOLD_MIN_MS 10                  /* between checks for the answer; it doubles */
+#define HOLD_MAX_MS 1000
+#define ABSENT_SCAN_MS 1000             /* between scans, which cost a system call per stream */
 
 enum stream_state {
     STREAM_RESOLVING,
@@ -45,7 +50,7 @@ struct net_stream {
     struct err why;                     /* it ends, or will */
 
     uv_tcp_t tcp;
-    uv_timer_t timer;                   /* of resolving, an attempt to connect, BROKEN, lingering */
+    uv_timer_t timer;                   /* of resolving, an attempt to connect, holding, BROKEN, lingering */
     unsigned handle_count;              /* not yet closed */
     bool has_tcp;
     uv_connect_t connect;
@@ -58,6 +63,8 @@ struct net_stream {
     size_t place_count, place_next;
     struct list queued;                 /* outs */
     size_t queued_bytes;
+    uint64_t written_ms;                /* the last write that was not held */
+    int hold_ms;
 
     bool close_asked;
     bool has_ended, is_shut; /* LINGERING: their direction, ours */
@@ -225,13 +232,74 @@ static void why_not_connected(struct net_stream *stream, const char *text)
     err_set(&stream->why, ERR_IO, "cannot connect to \"%s\"%s: %s", stream->address, at, text);
 }
 
+/* ---- outages ---- */
+
+/* Returns after how many seconds of silence the kernel sends a probe. */
+static int probe_after_s(const struct net_uv *net)
+{
+    return net->options.silence_ms / 3000 > 0 ? net->options.silence_ms / 3000 : 1;
+}
+
+/* Returns zeros for a local socket. */
+static struct tcp_info tcp_info_of(const struct net_stream *stream)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    uv_os_fd_t fd;
+    if (uv_fileno((const uv_handle_t *)&stream->tcp, &fd) == 0)
+        (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size);
+    return info;
+}
+
+/* Returns the time since the peer's last packet. */
+static int64_t silent_ms(const struct tcp_info *info)
+{
+    return info->tcpi_last_ack_recv < info->tcpi_last_data_recv ? info->tcpi_last_ack_recv : info->tcpi_last_data_recv;
+}
+
+/* Returns true if a write must wait for the answer to a probe. The kernel would retransmit the bytes with pauses of up
+ * to two minutes, and stop probing. If it cannot send them at all (no route, a local firewall), it would end the
+ * connection despite TCP_USER_TIMEOUT, because it counts the unanswered probes towards net.ipv4.tcp_retries2. */
+static bool must_hold(const struct net_stream *stream)
+{
+    const struct net_uv *net = stream->net;
+    int probe_after_ms = probe_after_s(net) * 1000;
+    if (!net->options.outage_ms || uv_now(net->loop) - stream->written_ms < (uint64_t)probe_after_ms)
+        return false;
+    /* The count of probes alone misleads: it wraps at 256, and received data does not always reset it. */
+    struct tcp_info info = tcp_info_of(stream);
+    return silent_ms(&info) >= (info.tcpi_probes ? probe_after_ms : net->options.silence_ms);
+}
+
+/* A peer that does not read is rarely probed, so its last answer may be old, and one probe may be on its way. */
+static bool is_absent(const struct net_stream *stream)
+{
+    struct tcp_info info = tcp_info_of(stream);
+    return info.tcpi_probes + info.tcpi_retransmits > 1 && silent_ms(&info) >= stream->net->options.silence_ms;
+}
+
+void net_uv_end_absent(struct net *net)
+{
+    struct net_uv *own = net_uv_of(net);
+    if (!own->options.outage_ms || uv_now(own->loop) < own->absent_scan_ms)
+        return;
+    own->absent_scan_ms = uv_now(own->loop) + ABSENT_SCAN_MS;
+    LIST_FOR_EACH(link, &own->streams) {
+        struct net_stream *stream = container_of(link, struct net_stream, link);
+        if (stream->state != STREAM_OPEN || !is_absent(stream))
+            continue;
+        why_broken(stream, UV_ETIMEDOUT);
+        stream_end(stream);
+    }
+}
+
 /* ---- writing ---- */
 
 static void tell_drained(struct net_stream *stream)
 {
     const struct net_events *events = stream->handler.events;
     if (stream->state != STREAM_OPEN || !stream->owes_drained ||
-        uv_stream_get_write_queue_size(uv_of(stream)))
+        net_stream_unsent(&stream->net->net, stream))
         return;
     stream->owes_drained = false;
     if (events->drained)
@@ -278,6 +346,25 @@ static void out_send(struct out *out, size_t sent)
     CHECK(uv_write(&out->request, uv_of(out->stream), &rest, 1, on_written) == 0);
 }
 
+static void send_queued(struct net_stream *stream)
+{
+    for (struct list *link; (link = list_pop_front(&stream->queued));)
+        out_send(container_of(link, struct out, link), 0);
+    stream->queued_bytes = 0;
+}
+
+/* Returns true if writes are held now, and has on_timer check again. */
+static bool try_hold(struct net_stream *stream, int hold_ms)
+{
+    if (!must_hold(stream)) {
+        stream->written_ms = uv_now(stream->net->loop);
+        return false;
+    }
+    stream->hold_ms = hold_ms < HOLD_MAX_MS ? hold_ms : HOLD_MAX_MS;
+    timer_start(stream, stream->hold_ms);
+    return true;
+}
+
 static enum err_code write_now(struct net_stream *stream, struct buf *from)
 {
     uv_buf_t all = uv_buf_init((char *)from->data, 0);
@@ -301,7 +388,7 @@ size_t net_stream_unsent(const struct net *net, const struct net_stream *stream)
     CHECK(stream->net == net_uv_of(net));
     if (is_young(stream))
         return stream->queued_bytes;
-    return stream->has_tcp ? uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp) : 0;
+    return stream->has_tcp ? stream->queued_bytes + uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp) : 0;
 }
 
 enum err_code net_stream_write(struct net *net, struct net_stream *stream, struct buf *from)
@@ -315,7 +402,7 @@ enum err_code net_stream_write(struct net *net, struct net_stream *stream, struc
         buf_release(from);
         return ERR_OK;
     }
-    if (!is_young(stream))
+    if (!is_young(stream) && !stream->queued_bytes && !try_hold(stream, HOLD_MIN_MS))
         return write_now(stream, from);
     stream->queued_bytes += from->size;
     list_push_back(&stream->queued, &out_new(stream, from)->link);
@@ -390,6 +477,7 @@ static void on_shut(uv_shutdown_t *request, int status)
 /* The direction ends behind what libuv still has to send. */
 static void linger(struct net_stream *stream)
 {
+    send_queued(stream);
     stream_move(stream, STREAM_LINGERING);
     if (uv_shutdown(&stream->shutdown, uv_of(stream), on_shut) != 0)
         stream_end_asked(stream);
@@ -447,21 +535,20 @@ static bool is_local(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &size) == 0 && domain == AF_UNIX;
 }
 
-/* Bytes that nobody acknowledges end the stream after silence_ms; where there are none, probes are
- * sent each third of it, and count as bytes. */
+/* Bytes that nobody acknowledges end the stream after silence_ms, or outage_ms; where there are none,
+ * probes are sent, and count as bytes. */
 static int socket_prepare(const struct net_uv *net, int fd)
 {
-    int silence_ms = net->options.silence_ms;
-    int probe_s = silence_ms / 3000 > 0 ? silence_ms / 3000 : 1;
+    int outage_ms = net->options.outage_ms, probe_s = probe_after_s(net);
     if (is_local(fd))
         return 0;
     int error = set(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     if (!error)
-        error = set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, silence_ms);
+        error = set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, outage_ms ? outage_ms : net->options.silence_ms);
     if (!error)
         error = set(fd, IPPROTO_TCP, TCP_KEEPIDLE, probe_s);
     if (!error)
-        error = set(fd, IPPROTO_TCP, TCP_KEEPINTVL, probe_s);
+        error = set(fd, IPPROTO_TCP, TCP_KEEPINTVL, outage_ms ? OUTAGE_PROBE_S : probe_s);
     if (!error && net->options.kernel_unsent_max)
         (void)set(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, net->options.kernel_unsent_max);
     return error ? error : set(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -555,9 +642,7 @@ static void stream_connected(struct net_stream *stream)
 {
     stream->place_next = stream->place_count;
     read_start(stream);
-    for (struct list *link; (link = list_pop_front(&stream->queued));)
-        out_send(container_of(link, struct out, link), 0);
-    stream->queued_bytes = 0;
+    send_queued(stream);
     if (stream->close_asked) {
         linger(stream);
         return;
@@ -702,6 +787,9 @@ static void on_timer(uv_timer_t *timer)
     } else if (stream->state == STREAM_CONNECTING) {
         snprintf(text, sizeof(text), "nothing received for %d ms", turn_ms(stream));
         attempt_failed(stream, text);
+    } else if (stream->state == STREAM_OPEN) {
+        if (!try_hold(stream, 2 * stream->hold_ms))
+            send_queued(stream);
     } else {
         CHECK(stream->state == STREAM_BROKEN);
         stream_end(stream);

@@ -34,6 +34,9 @@ struct uv_loop_s;
 
 struct net_uv_options {
     int silence_ms;             /* 0: NET_SILENCE_MAX_MS. Keep-alive counts in whole seconds */
+    /* If set, a stream ends only after this much silence, and after silence_ms its peer merely counts as absent
+     * (net_uv_end_absent). For peers that would never learn of an end that happens while they are cut off. */
+    int outage_ms;
     int linger_ms;              /* 0: NET_LINGER_MAX_MS */
     /* Gets lines for the log. If it is set, listening on an address that the host does not have yet, or on a name that does
      * not resolve, succeeds, and is tried again every second. */
@@ -62,6 +65,9 @@ void net_uv_close(struct net *net, void (*closed)(void *context), void *context)
 /* Offers a connected stream that came another way than through a listener (TCP, or a local socket) to acceptor. Takes
  * fd. address: who it is, for people. first: what was read of it before, which its owner gets before this returns. */
 void net_uv_give(struct net *net, int fd, const char *address, struct bytes first, const struct net_acceptor *acceptor);
+/* Ends the streams whose peers are absent (outage_ms). The kernel still tries to tell them. A listener does this at its
+ * bounds; call it when something else runs short. It does nothing within a second of its last run. */
+void net_uv_end_absent(struct net *net);
 /* Where a listener listens; what port 0 became. */
 uint16_t net_uv_port(const struct net_listener *listener);
 /* Returns the name or number of a listener that has none of this host's present addresses, or NULL. Borrowed. */

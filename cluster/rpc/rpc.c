@@ -262,7 +262,7 @@ static int64_t silence_due(const struct rpc *rpc)
         return http1_due_ms(rpc);
     if (!rpc->has_greeted)
         return rpc->opened_ms + RPC_HELLO_MAX_MS;
-    return rpc->pinged_ms ? rpc->pinged_ms + RPC_PONG_MAX_MS : rpc->heard_ms + RPC_PING_AFTER_MS;
+    return rpc->pinged_ms ? rpc->pinged_ms + RPC_OUTAGE_MAX_MS : rpc->heard_ms + RPC_PING_AFTER_MS;
 }
 
 int64_t rpc_tick(struct rpc *rpc, int64_t now_ms)

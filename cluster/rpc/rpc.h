@@ -45,6 +45,10 @@
  * (rpc_enter). */
 #define RPC_LARGE_MAX 8
 #define RPC_UNSENT_LOW (64 * KIB) /* drained runs when no more than this waits in a call */
+/* How long a client may be unreachable. With default settings, an etcd client that only watches
+ * sends nothing, so it would never learn that its connection has ended. This covers an outage of 15
+ * minutes, and the kernel's pause of up to two minutes between retransmissions. */
+#define RPC_OUTAGE_MAX_MS (20 * 60 * 1000)
 #define RPC_UNAUTHENTICATED_MESSAGE_MAX (4 * KIB)
 #define RPC_UNAUTHENTICATED_MEMORY_MAX (16 * KIB)
 

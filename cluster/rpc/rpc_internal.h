@@ -20,9 +20,8 @@
 #define RPC_LET_IN_MAX (16 * MIB)
 #define RPC_ANSWERS_MAX (64 * MIB) /* unsent of one connection; then it is refused unary calls */
 #define RPC_HELLO_MAX_MS 30000     /* until a client has said what it is */
-/* When a silent client is pinged, and how long its reply may take: etcd's defaults. */
+/* When a silent client is pinged: etcd's default. Its reply may take RPC_OUTAGE_MAX_MS. */
 #define RPC_PING_AFTER_MS (2 * 3600 * 1000)
-#define RPC_PONG_MAX_MS 20000
 /* A client is disconnected above this count of idle frames, which carry no request: settings,
  * pings, resets. It exceeds RPC_CALLS_MAX, so that a client can reset all its calls. */
 #define RPC_IDLE_FRAMES_MAX 5000

@@ -16,7 +16,8 @@
 #include "cluster/start/start.h"
 #include "proto/base/bytes.h"
 
-/* A connection ends if sent bytes stay unacknowledged for this long, as in etcd. */
+/* A peer that acknowledges nothing for this long is absent. Hosts and monitors are disconnected
+ * then, because they notice an outage themselves. For etcd's clients, see RPC_OUTAGE_MAX_MS. */
 #define CLIENTS_SILENCE_MAX_MS 20000
 /* How long open calls may continue at a stop. It is short, because a watch never ends by itself. */
 #define CLIENTS_GRACE_MS 500

@@ -10,6 +10,7 @@
 
 #include "cluster/api/guard.h"
 #include "cluster/api/range_cache.h"
+#include "cluster/api/watch_quota.h"
 #include "cluster/api/gateway/gateway.h"
 #include "cluster/platform/net_address.h"
 #include "cluster/member/node.h"
@@ -37,6 +38,8 @@ static void on_second(uv_timer_t *timer)
 {
     struct clients *clients = container_of(timer, struct clients, seconds);
     api_tick(&clients->api, port_now_ms());
+    if (watch_quota_is_tight(&clients->api))
+        net_uv_end_absent(clients->main.net);
     ports_end_log_period(&clients->ports);
     if (clients->encrypted)
         port_want_flush(&clients->main);
@@ -153,9 +156,12 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
                        .say = options->say,
                        .announce = options->announce,
                        .context = options->context};
-    port_init(&clients->main, &clients->ports, RPC_CONNECTIONS_MAX, CLIENTS_DESCRIPTORS_RESERVED,
-              0);
-    port_init(&clients->metrics, &clients->ports, CLIENTS_MONITORS_MAX, 0, 0);
+    port_init(&clients->main, &clients->ports,
+              (struct port_limits){.streams_max = RPC_CONNECTIONS_MAX,
+                                   .descriptors_reserved = CLIENTS_DESCRIPTORS_RESERVED,
+                                   .outage_ms = RPC_OUTAGE_MAX_MS});
+    port_init(&clients->metrics, &clients->ports,
+              (struct port_limits){.streams_max = CLIENTS_MONITORS_MAX});
     clients->gateway = gateway_new(
         &(struct gateway_options){.want_flush = port_want_flush, .context = &clients->main});
     CHECK(uv_timer_init(options->loop, &clients->seconds) == 0);

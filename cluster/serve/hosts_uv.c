@@ -68,8 +68,10 @@ enum err_code hosts_open(struct hosts **ret, struct ports *ports, const struct s
     hosts->node = node;
     reports_expect_hosts(reports);
     hosts->has_open_port = start_has_open_clients(start);
-    port_init(&hosts->port, ports, RPC_CONNECTIONS_MAX + RPC_UNAUTHENTICATED_MAX,
-              CLIENTS_DESCRIPTORS_RESERVED, REPLACE_AFTER_MS);
+    port_init(&hosts->port, ports,
+              (struct port_limits){.streams_max = RPC_CONNECTIONS_MAX + RPC_UNAUTHENTICATED_MAX,
+                                   .descriptors_reserved = CLIENTS_DESCRIPTORS_RESERVED,
+                                   .replace_after_ms = REPLACE_AFTER_MS});
     CHECK(uv_timer_init(ports->loop, &hosts->timer) == 0);
     hosts->service =
         host_service_new(&(struct host_service_options){.kv = node_kv(node),

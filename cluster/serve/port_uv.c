@@ -62,17 +62,17 @@ static void announce(void *context, const char *line)
     ports->announce(ports->context, line);
 }
 
-void port_init(struct port *port, struct ports *ports, size_t streams_max,
-               size_t descriptors_reserved, int replace_after_ms)
+void port_init(struct port *port, struct ports *ports, struct port_limits limits)
 {
     struct net_uv_options options = {.silence_ms = CLIENTS_SILENCE_MAX_MS,
                                      .context = port,
                                      .say_waiting = ports->waits_for_addresses ? port_warn : NULL,
                                      .say_loopback = announce,
                                      .say_full = port_warn,
-                                     .streams_max = streams_max,
-                                     .descriptors_reserved = descriptors_reserved,
-                                     .replace_after_ms = replace_after_ms,
+                                     .streams_max = limits.streams_max,
+                                     .descriptors_reserved = limits.descriptors_reserved,
+                                     .replace_after_ms = limits.replace_after_ms,
+                                     .outage_ms = limits.outage_ms,
                                      .kernel_unsent_max = KERNEL_UNSENT_MAX};
     *port = (struct port){.ports = ports, .net = net_uv_new(ports->loop, &options)};
     CHECK(uv_timer_init(ports->loop, &port->timer) == 0);

@@ -38,9 +38,13 @@ struct port {
 /* Logs how many warnings were suppressed, if their period is over. Call it every second. */
 void ports_end_log_period(struct ports *ports);
 
-/* The last three are those of struct net_uv_options. */
-void port_init(struct port *port, struct ports *ports, size_t streams_max,
-               size_t descriptors_reserved, int replace_after_ms);
+/* As in struct net_uv_options. */
+struct port_limits {
+    size_t streams_max, descriptors_reserved;
+    int replace_after_ms, outage_ms;
+};
+
+void port_init(struct port *port, struct ports *ports, struct port_limits limits);
 /* The caller sets net, address, host and certificate of options. Errors as net_listen. */
 enum err_code port_open(struct port *port, struct rpc_server_options *options,
                         struct err *err) MUST_USE;

@@ -264,6 +264,8 @@ static void test_silence(void **state)
     client.is_deaf = true;
     client.now_ms = rpc_tick(client.rpc, client.now_ms);
     int64_t due_ms = rpc_tick(client.rpc, client.now_ms);
+    /* The ping may fall into an outage of the network. */
+    assert_int_equal(rpc_tick(client.rpc, client.now_ms + 15 * 60 * 1000), due_ms);
     assert_false(rpc_is_over(client.rpc));
     assert_int_equal(rpc_tick(client.rpc, due_ms), INT64_MAX);
     struct buf rest = {0};
