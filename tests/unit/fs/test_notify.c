@@ -143,6 +143,8 @@ static void test_a_rename_finds_two_nodes(void **state)
     uint64_t node = node_at(mount, NODE_ROOT, "a");
     rename_elsewhere(mount, "/a", "/b", false);
     mount->is_renaming = true;
+    uint64_t none;
+    assert_int_equal(sim_lookup(mount, NODE_ROOT, "b", &none), -ESTALE); /* once: the kernel may ignore it */
     assert_true(node_at(mount, NODE_ROOT, "b") != node);
     assert_int_equal(sim_rename(mount, "a", "b"), -ENOENT);
     assert_int_equal(sim_rename(mount, "b", "c"), 0);
