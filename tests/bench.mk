@@ -86,6 +86,11 @@ EXTRA_DIST += tests/bench/bench_rollout.sh
 bench-rollout: concordfs
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_rollout.sh
 
+EXTRA_DIST += tests/bench/bench_client.sh
+.PHONY: bench-client
+bench-client: concordfs
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_client.sh
+
 EXTRA_DIST += tests/bench/bench_backup.sh
 .PHONY: bench-backup
 bench-backup: concordfs tests/script/many

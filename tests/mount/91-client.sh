@@ -157,7 +157,7 @@ until_true "a private key" is_private
 
 # A failed command and a revocation need an operator. The files stay.
 touch "$work/broken"
-mount_client "$work/gone" --join "$invitation" --name gone --on-change "test ! -e $work/broken"
+mount_client "$work/gone" --join "$invitation" --name gone -o times=cluster --on-change "test ! -e $work/broken"
 is_unhealthy() { ! "$program" health "$work/gone" >"$work/health" && grep -q "$1" "$work/health"; }
 until_true "a failed command" is_unhealthy "alarm: the --on-change command failed with status 1"
 rm "$work/broken"

@@ -10,8 +10,8 @@ export work
 start_source
 applied() { ends 0 concordfs wait --timeout "${WAIT_S}s"; }
 echo old >"$app/site"
-mount_client "$plain" --join "$invitation" --on-change 'cat >>"$work/plain.runs"'
-mount_client "$checked" --join "$invitation" --check true --on-change 'cat >>"$work/checked.runs"'
+mount_client "$plain" --join "$invitation" -o times=cluster --on-change 'cat >>"$work/plain.runs"'
+mount_client "$checked" --join "$invitation" -o times=cluster --check true --on-change 'cat >>"$work/checked.runs"'
 mount_client "$strict" --join "$invitation" -o reads=strict
 applied
 

@@ -20,7 +20,7 @@ mkdir "$app/local" "$app/folder"
 echo 1 | tee "$app/edited" "$app/moved" >"$app/folder/removed"
 head -c 3000000 /dev/urandom >"$app/large"
 mount_client "$plain" --join "$invitation"
-mount_client "$checked" --join "$invitation" --on-change 'echo >>"$work/runs"' \
+mount_client "$checked" --join "$invitation" -o times=cluster --on-change 'echo >>"$work/runs"' \
     --check '! grep -s rejected "$work/checked/key" || exit 1
         stat -c %y "$work/checked/edited" >>"$work/checks" 2>&1; test ! -e "$work/broken"'
 applied
