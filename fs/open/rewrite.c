@@ -64,12 +64,15 @@ static bool may_be_joined(const struct image *image, kv_rev newest)
 static struct image *find_unwritten(const struct handle *handle)
 {
     pid_t thread = handle->caller.thread;
-    for (struct handle *own = NULL;
-         thread > 0 && (own = handle_next_own(handle->node, thread, own)) != NULL;)
-        if (handle_is_output(own) && own->caller.thread == thread && own->users.count &&
-            image_is_bare(own->image) && !own->image->staging.is_frozen &&
-            may_be_joined(own->image, handle->found_revision))
-            return own->image;
+    LIST_FOR_EACH(link, &handle->node->open->nodes) {
+        const struct node *node = container_of(link, struct node, of_open);
+        for (struct handle *own = NULL;
+             thread > 0 && (own = handle_next_own(node, thread, own)) != NULL;)
+            if (handle_is_output(own) && own->caller.thread == thread && own->users.count &&
+                image_is_bare(own->image) && !own->image->staging.is_frozen &&
+                may_be_joined(own->image, handle->found_revision))
+                return own->image;
+    }
     return NULL;
 }
 

@@ -268,6 +268,18 @@ struct node *node_twin(struct nodes *nodes, struct node *node)
     return twin;
 }
 
+void node_promote(struct nodes *nodes, struct node *node)
+{
+    if (node->removed || node->current)
+        return;
+    struct node *old = node_find(nodes, node->parent, node->kind, node->step, node_name(node), node->revision);
+    if (old)
+        node_retire(nodes, old);
+    node->current = true;
+    record_touch(&node->record);
+    node_identify(nodes, node);
+}
+
 struct node *node_ref(struct node *node)
 {
     node->references++;

@@ -193,6 +193,8 @@ struct node *node_restore(struct nodes *nodes, uint64_t id, struct node *parent,
                           kv_rev revision);
 /* Another node at the place of node, which stays the current one. Referenced for the caller. */
 struct node *node_twin(struct nodes *nodes, struct node *node);
+/* Makes node the current one of its place, unless it is removed. */
+void node_promote(struct nodes *nodes, struct node *node);
 struct node *node_ref(struct node *node);
 void node_unref(struct nodes *nodes, struct node *node);        /* NULL is fine */
 /* The kernel has been told of it once more; has forgotten count of those. */

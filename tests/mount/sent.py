@@ -123,6 +123,30 @@ def check_paused() -> None:
         print(name, size, describe(data))
 
 
+def check_calls_by_name() -> None:
+    """A rewrite beside a reader has another node, which the writer's calls by name must reach."""
+    name = f"{os.getpid()}-by-name"
+    publish(rewrite, name, MEDIUM)
+    path = WRITTEN / name
+    with path.open("rb"), path.open("wb", buffering=0) as writer:
+        writer.write(SHORT)
+        os.utime(path, (1000, 1000))
+    if path.stat().st_mtime != 1000:
+        print(name, "has lost its time")
+
+
+def check_scratch() -> None:
+    """Opens an empty file for reading and then for writing, and removes it."""
+    path = WRITTEN / f"{os.getpid()}-scratch"
+    path.touch()
+    with path.open("rb") as reader, path.open("wb", buffering=0) as writer:
+        path.unlink()
+        writer.write(MEDIUM)
+        data = by_sendfile(reader.fileno())
+    if data != MEDIUM:
+        print(path.name, describe(data))
+
+
 def by_sendfile(fd: int) -> bytes:
     with open(os.memfd_create("copy"), "rb", buffering=0) as copy:
         while os.sendfile(copy.fileno(), fd, copy.tell(), 1 << 20):
@@ -196,6 +220,8 @@ def main(seconds: float) -> None:
     for seeks in (False, True):
         check_grown(seeks)
     check_paused()
+    check_calls_by_name()
+    check_scratch()
     check_beside_writers(changes[:3], seconds)
 
 
