@@ -17,8 +17,8 @@
  *     RPC_MESSAGE_SIZE_MAX.
  *   - Memory is bounded by the calls per connection (RPC_CALLS_MAX), by the bytes that a call may
  *     have received but not consumed (its window), and by rpc_unsent, which senders must respect.
- *   - A client that requests much data and reads none is served at most RPC_LARGE_MAX large
- *     responses.
+ *   - A client that requests much data and reads none is served at most RPC_LARGE_FIRST_MAX large
+ *     responses, and one that stops reading at most RPC_LARGE_MAX.
  *   - A client that floods the connection (settings, pings, resets, continuations, empty frames)
  *     is disconnected.
  *   - All requests and unsent responses are charged to the connection's budget (budget.h).
@@ -44,6 +44,9 @@
 /* Calls with large responses that one connection may have in progress. Each has a "place"
  * (rpc_enter). */
 #define RPC_LARGE_MAX 8
+/* The same until the client has taken one such response. Their sizes are unknown when they get a
+ * place, so back-pressure comes too late for the first ones. */
+#define RPC_LARGE_FIRST_MAX 4
 #define RPC_UNSENT_LOW (64 * KIB) /* drained runs when no more than this waits in a call */
 /* How long a client may be unreachable. With default settings, an etcd client that only watches
  * sends nothing, so it would never learn that its connection has ended. This covers an outage of 15

@@ -130,7 +130,8 @@ static void drop_all(struct rpc_call *call)
 
 static bool has_free_place(struct rpc *rpc)
 {
-    return rpc->large_count < RPC_LARGE_MAX && budget_admit(&rpc->share, rpc->large_count > 0);
+    size_t places = rpc->has_taken_large ? RPC_LARGE_MAX : RPC_LARGE_FIRST_MAX;
+    return rpc->large_count < places && budget_admit(&rpc->share, rpc->large_count > 0);
 }
 
 bool rpc_enter(struct rpc_call *call)
@@ -162,6 +163,7 @@ void rpc_call_end(struct rpc_call *call)
     if (call->has_begun && host->ended)
         host->ended(host->context, call->method, call->is_finished ? call->status : GRPC_CANCELLED,
                     call->begun);
+    rpc->has_taken_large |= call->has_place && call->is_finished && !call->unsent;
     call->is_finished = true; /* ended may still call rpc_send */
     list_remove(&call->entry);
     if (call->has_begun || call->kind == RPC_CALL_HTTP)

@@ -145,6 +145,7 @@ struct rpc {
     struct list waiting, drained;
     struct list entering; /* calls that wait for a place (rpc_enter) */
     size_t large_count;
+    bool has_taken_large; /* see RPC_LARGE_FIRST_MAX */
     int64_t idle_frames, idle_frames_ms;
     struct buf *to; /* of the rpc_take that runs, and where it is to stop */
     size_t to_size;

@@ -265,7 +265,7 @@ static void test_silence(void **state)
     client.now_ms = rpc_tick(client.rpc, client.now_ms);
     int64_t due_ms = rpc_tick(client.rpc, client.now_ms);
     /* The ping may fall into an outage of the network. */
-    assert_int_equal(rpc_tick(client.rpc, client.now_ms + 15 * 60 * 1000), due_ms);
+    assert_int_equal(rpc_tick(client.rpc, client.now_ms + (int64_t)15 * 60 * 1000), due_ms);
     assert_false(rpc_is_over(client.rpc));
     assert_int_equal(rpc_tick(client.rpc, due_ms), INT64_MAX);
     struct buf rest = {0};
@@ -303,21 +303,36 @@ static void test_large_answers_take_turns(void **state)
     }
     pump(&client);
     assert_int_equal(seen.messages, ARRAY_COUNT(ids));
-    assert_int_equal(seen.served, RPC_LARGE_MAX);
+    assert_int_equal(seen.served, RPC_LARGE_FIRST_MAX);
     /* Canceling a waiting call frees no place. Canceling one that is served admits the next. */
     assert_int_equal(nghttp2_submit_rst_stream(client.session, NGHTTP2_FLAG_NONE,
                                                ids[RPC_LARGE_MAX], NGHTTP2_CANCEL),
                      0);
     pump(&client);
-    assert_int_equal(seen.served, RPC_LARGE_MAX);
+    assert_int_equal(seen.served, RPC_LARGE_FIRST_MAX);
     assert_int_equal(
         nghttp2_submit_rst_stream(client.session, NGHTTP2_FLAG_NONE, ids[0], NGHTTP2_CANCEL), 0);
     pump(&client);
-    assert_int_equal(seen.served, RPC_LARGE_MAX + 1);
+    assert_int_equal(seen.served, RPC_LARGE_FIRST_MAX + 1);
     client.is_deaf = false;
     pump(&client);
     assert_int_equal(seen.served, ARRAY_COUNT(ids) - 1);
     assert_string_equal(answer_of(&client, ids[ARRAY_COUNT(ids) - 1])->grpc_status, "0");
+    client_close(&client);
+}
+
+static void test_reader_gets_all_places(void **state)
+{
+    (void)state;
+    struct client client;
+    client_open(&client, NULL);
+    assert_string_equal(client_call(&client, "/t/Large", BYTES_LITERAL("?"))->grpc_status, "0");
+    client.is_deaf = true;
+    for (size_t i = 0; i < (size_t)3 * RPC_LARGE_MAX; i++)
+        client_send(&client, client_begin(&client, "/t/Large", NULL, NULL), BYTES_LITERAL("?"),
+                    true);
+    pump(&client);
+    assert_int_equal(seen.served, 1 + RPC_LARGE_MAX);
     client_close(&client);
 }
 
@@ -332,7 +347,7 @@ static void test_waiting_ends_with_the_connection(void **state)
                     true);
     pump(&client);
     client_close(&client);
-    assert_int_equal(seen.served, RPC_LARGE_MAX);
+    assert_int_equal(seen.served, RPC_LARGE_FIRST_MAX);
 }
 
 /* ---- floods ---- */
@@ -477,6 +492,7 @@ int main(void)
         cmocka_unit_test(test_floods),
         cmocka_unit_test(test_too_many_calls),
         cmocka_unit_test(test_large_answers_take_turns),
+        cmocka_unit_test(test_reader_gets_all_places),
         cmocka_unit_test(test_waiting_ends_with_the_connection),
         cmocka_unit_test(test_resets),
         cmocka_unit_test(test_pings_between_answers),
