@@ -54,6 +54,7 @@ policy_file=/usr/sbin/policy-rc.d
 find_new_services() {
     services=
     case "$missing " in *" nginx "*) is_installed nginx-common || services=nginx ;; esac
+    case "$missing " in *" bind9 "*) services="$services named" ;; esac
     case "$missing " in *" haproxy "*) services="$services haproxy" ;; esac
 }
 forbid_services() {

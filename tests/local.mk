@@ -77,6 +77,7 @@ include tests/fuzz.mk
 include tests/etcd.mk
 include tests/differ.mk
 include tests/writers.mk
+include tests/consumers.mk
 include tests/soak.mk
 include tests/manual.mk
 include tests/systemd.mk

@@ -1,0 +1,1 @@
+"""Tests whether a change reaches the programs that use it. See README.md."""

@@ -1,0 +1,135 @@
+"""Compares what the consumers of a host serve with what they serve on the local disk.
+
+Where a consumer notices a change on the local disk, it must notice it on every host. It must never serve
+anything but a whole version. EXCEPTIONS has the only cases in which it may.
+"""
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+
+from .content import Files
+from .hosts import Served
+from .signs import Sign
+
+
+@dataclass(frozen=True)
+class Excuse:
+    reason: str
+    hosts: tuple[str, ...]
+    changes: tuple[str, ...] | None  # None: all
+    signs: tuple[Sign, ...]
+    allows_mixture: bool = False
+    is_certain: bool = True  # it occurs in every run, so the test fails once it is obsolete
+
+
+CLUSTER_TIMES = ("writer", "member", "plain-client")
+TIMES = (Sign.LOADED, Sign.BUILT)
+ROLLOUTS = ("rollout waits", "rollout fails", "rollout is corrected", "rollout restarts")
+
+# concordfs(7) lists the same cases under "Changes that a program can miss".
+EXCEPTIONS = (
+    Excuse("old times after restore", CLUSTER_TIMES, ("restore",), TIMES),
+    Excuse("old times after --preserve", CLUSTER_TIMES, ("preserve",), TIMES),
+    Excuse("equal times after --preserve", CLUSTER_TIMES, ("preserve equal",), (*TIMES, Sign.STAMP)),
+    Excuse("old times after a rollout", ("plain-client",), ROLLOUTS, TIMES),
+    Excuse("old files beside new ones", ("sync",), None, (Sign.ORDER,), is_certain=False),
+    Excuse("callers that /proc hides", ("hidden-client",), None, (Sign.DESCRIPTOR,), allows_mixture=True),
+)
+
+
+@dataclass(frozen=True)
+class Step:
+    """A change that has been made on the local disk."""
+
+    change: str
+    files: Files
+    reference: Served
+    ways: dict[str, str] = field(default_factory=dict)  # the command that has edited each file
+
+
+@dataclass(frozen=True)
+class Difference:
+    host: str
+    change: str
+    sign: Sign
+    is_mixture: bool
+    text: str
+
+    def excuse(self) -> Excuse | None:
+        for excuse in EXCEPTIONS:
+            if (
+                self.host in excuse.hosts
+                and (excuse.changes is None or self.change in excuse.changes)
+                and self.sign in excuse.signs
+                and (excuse.allows_mixture or not self.is_mixture)
+            ):
+                return excuse
+        return None
+
+
+def describe(content: bytes) -> str:
+    return content.decode() if content.startswith(b"error") else f"{len(content)} bytes, no whole version"
+
+
+class Judge:
+    def __init__(self) -> None:
+        self.versions: dict[str, list[bytes]] = {}
+        self.noticed: Counter[Sign] = Counter()  # on the local disk, and thus demanded
+        self.excused: Counter[Excuse] = Counter()
+        self.failures = 0
+
+    def add_versions(self, files: Files) -> None:
+        for name, content in files.items():
+            self.versions.setdefault(name, []).append(content)
+
+    def compare(self, host: str, step: Step, served: Served) -> Iterator[Difference]:
+        for kind, contents in served.items():
+            for name, content in contents.items():
+                wanted = kind.view(step.files[name])
+                if content == wanted:
+                    continue
+                is_whole = any(content == kind.view(old) for old in reversed(self.versions[name]))
+                if is_whole and step.reference[kind][name] != wanted:
+                    continue
+                way = f" after `{step.ways[name]}`" if step.ways else ""
+                got = "an old version" if is_whole else describe(content)
+                text = f"{kind.__name__}: {name} ({len(step.files[name])} bytes){way}: {got}"
+                yield Difference(host, step.change, kind.sign, not is_whole, text)
+
+    def compare_reads(
+        self, host: str, change: str, states: Sequence[Files], reads: Sequence[tuple[str, bytes]]
+    ) -> Iterator[Difference]:
+        """Demands that the reads fit the states in their order. A state may be skipped."""
+        for name, content in reads:
+            rest = next((states[i:] for i, files in enumerate(states) if files[name] == content), None)
+            if rest is None:
+                is_whole = content in self.versions[name]
+                got = "an old version, after a newer one of some file" if is_whole else describe(content)
+                yield Difference(host, change, Sign.ORDER, not is_whole, f"Scanner: {name}: {got}")
+            states = rest or states
+
+    def count(self, step: Step) -> None:
+        for kind, contents in step.reference.items():
+            self.noticed[kind.sign] += sum(x == kind.view(step.files[name]) for name, x in contents.items())
+
+    def fail(self, text: str) -> None:
+        self.failures += 1
+        print(f"wrong: {text}")
+
+    def record(self, differences: Collection[Difference]) -> None:
+        for difference in dict.fromkeys(differences):
+            if excuse := difference.excuse():
+                self.excused[excuse] += 1
+            else:
+                self.fail(f"{difference.change}: {difference.host}: {difference.text}")
+
+    def finish(self, is_complete: bool) -> None:
+        for sign, count in self.noticed.items():
+            print(f"{count:6} demanded: {sign.value}")
+            if not count:
+                self.fail(f"the local disk never shows {sign.value}, so nothing was compared")
+        for excuse in EXCEPTIONS:
+            print(f"{self.excused[excuse]:6} excused: {excuse.reason}")
+            if is_complete and excuse.is_certain and not self.excused[excuse]:
+                self.fail(f"no more {excuse.reason}: delete that exception here and in concordfs(7)")
+        print(f"{sum(self.noticed.values())} cases, {self.failures} differences")
