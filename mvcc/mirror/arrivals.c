@@ -10,7 +10,8 @@
 
 #define ROW_PREFIX "m_arrival"
 #define ROW_KEY_SIZE (sizeof ROW_PREFIX - 1 + sizeof(uint64_t))
-#define STEP_MIN_NS 1000 /* many programs keep only microseconds */
+#define ID_LINKED UINT64_C(0x8000000000000000) /* the row is of a file with hard links */
+#define STEP_MIN_NS 1000                       /* many programs keep only microseconds */
 
 /* A row. */
 struct arrival {
@@ -55,8 +56,8 @@ static uint64_t linked_file_of(const struct kv_name *name)
 /* Returns the id of the row of a name. */
 static uint64_t id_of(struct name_parts parts, uint64_t linked_file)
 {
-    return linked_file ? hash_u64(linked_file)
-                       : hash_bytes(hash_bytes(0, parts.directory), parts.name);
+    return linked_file ? hash_u64(linked_file) | ID_LINKED
+                       : hash_bytes(hash_bytes(0, parts.directory), parts.name) & ~ID_LINKED;
 }
 
 static struct bytes row_key(uint8_t room[ROW_KEY_SIZE], uint64_t id)
@@ -130,6 +131,7 @@ static void set_time(struct arrivals *arrivals, uint64_t id, kv_time time)
         return;
     struct known_time *known = mem_xzalloc(sizeof *known);
     known->time = time;
+    arrivals->has_linked_rows |= (id & ID_LINKED) != 0;
     hash_table_insert(&arrivals->times, &known->by_id, id);
 }
 
@@ -151,7 +153,8 @@ kv_time arrivals_find(const struct arrivals *arrivals, struct bytes directory,
 {
     if (!arrivals->is_shown)
         return 0;
-    uint64_t id = id_of((struct name_parts){directory, name->name}, linked_file_of(name));
+    uint64_t linked_file = arrivals->has_linked_rows ? linked_file_of(name) : 0;
+    uint64_t id = id_of((struct name_parts){directory, name->name}, linked_file);
     struct hash_link *link = hash_table_find(&arrivals->times, id);
     return link ? container_of(link, struct known_time, by_id)->time : arrivals->first;
 }

@@ -30,6 +30,7 @@ struct arrivals {
     bool is_shown; /* arrivals_find is used. Set before arrivals_load */
     /* private */
     struct hash_table times; /* all rows, if is_shown, so that a lookup needs no further read */
+    bool has_linked_rows;    /* otherwise a lookup need not decode its record either */
     struct buf updates;      /* of times, which wait for their batch */
 };
 

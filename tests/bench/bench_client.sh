@@ -2,11 +2,11 @@
 # usage: bench_client.sh      (make bench-client)
 #
 # Measures stat on a client mount, with both values of -o times=. Each of the FILES files (5000) has
-# changed after the first copy. Each of the ROUNDS (15) mounts again, so that the kernel has nothing
+# changed after the first copy. Each of the RUNS (15) mounts again, so that the kernel has nothing
 # cached, and the results are medians. BASELINE=PROGRAM adds another build. Needs root.
 # shellcheck disable=SC2317 source=tests/script/lib.sh
 . "$SRCDIR/tests/script/lib.sh"
-files=${FILES:-5000} rounds=${ROUNDS:-15}
+files=${FILES:-5000} rounds=${RUNS:-15}
 sides=(${BASELINE:+baseline} cluster arrival)
 declare -A programs=([baseline]=${BASELINE-} [cluster]=$program [arrival]=$program)
 declare -A options=([baseline]=defaults [cluster]=times=cluster [arrival]=times=arrival)
@@ -24,7 +24,10 @@ mount_side() {
     "${programs[$1]}" mount --join "$work/invitation" --name "$1" --data "$(data "$1")" \
         -o "${options[$1]}" "$work/hosts/$1" 2>>"$work/log" || die "cannot mount $1"
 }
-remount_side() { "${programs[$1]}" umount "$work/hosts/$1" && mount_side "$1"; }
+remount_side() {
+    until_true "$1 is unmounted" "${programs[$1]}" umount "$work/hosts/$1" || exit 1
+    mount_side "$1"
+}
 stat_all() { xargs stat -c %Y <"$work/names"; }
 list_all() { find . -printf '%T@\n'; }
 daemon_ns() { cat "/proc/$(pid_of "$1")"/task/*/schedstat | awk '{ sum += $1 } END { printf "%.0f", sum }'; }

@@ -60,7 +60,7 @@ is "the later names for --check" "$(cat "$work/candidate")" ./zone
 is "the time of a new descriptor" "$(stat -c '%y %z' - <"$hooked/zone")" "$(stat -c '%y %z' "$hooked/zone")"
 [ "$(stat -c %.9Z "$hooked/zone" | tr -d .)" -ge "$(time_of "$hooked/zone")" ] || wrong "ctime is before mtime"
 is "the time in a snapshot" "$(time_of "$hooked/.snapshot/$(revision)/zone")" "$(time_of "$app/zone")"
-arrives "./zone" '"$program" restore "$good" zone'
+arrives "./zone" "\"\$program\" restore $good zone"
 exec 3<"$hooked/zone"
 loaded=$(time_of "$hooked/zone")
 arrives ". ./zone" 'mv spare zone'

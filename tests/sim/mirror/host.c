@@ -6,6 +6,7 @@
 
 #include "cluster/mirror/mirror_internal.h"
 #include "mvcc/store/scrub.h"
+#include "proto/base/hash.h"
 #include "proto/level.h"
 #include "proto/pieces.h"
 #include "tests/sim/mirror/checked.h"
@@ -218,6 +219,48 @@ uint64_t host_digest(struct host *host, enum digest_detail detail)
     return tree_digest(mirror_kv(host->mirror), run_reads, prefixes[host->prefix], detail);
 }
 
+struct seen_arrival {
+    uint64_t key, content; /* hashes */
+    kv_time time;
+};
+
+static kv_time arrival_of(struct copy *copy, struct bytes key)
+{
+    struct kv_request request = {.kind = KV_LOOKUP, .lookup = kv_lookup_of(key)};
+    CHECK(store_read(copy_store(copy), &request, 0) == ERR_OK);
+    copy_add_arrivals(copy, &request);
+    kv_time time = request.name.arrival_time;
+    kv_request_release(&request);
+    return time;
+}
+
+static void check_arrivals(struct host *host)
+{
+    struct copy *copy = host->mirror->current;
+    struct buf seen = {0};
+    struct kv_request request = {
+        .kind = KV_RANGE,
+        .range = {.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("\0"), .want_lists = true}};
+    CHECK(store_read(copy_store(copy), &request, 0) == ERR_OK);
+    const struct seen_arrival *before = (const struct seen_arrival *)host->arrivals.data;
+    for (size_t i = 0; i < request.result.range.count; i++) {
+        const struct kv_item *item = &request.result.range.items[i];
+        /* One content can have different lists of pieces. */
+        struct seen_arrival now = {hash_bytes(0, item->key),
+                                   item->size > VALUE_INLINE_MAX ? item->size
+                                                                 : hash_bytes(0, item->value),
+                                   arrival_of(copy, item->key)};
+        for (size_t j = 0; j < host->arrivals.size / sizeof now; j++)
+            require(before[j].key != now.key || now.time > before[j].time ||
+                        (now.time == before[j].time && now.content == before[j].content),
+                    host, "a file has an earlier time, or other content with the same time");
+        buf_append(&seen, bytes_of(&now, sizeof now));
+    }
+    kv_request_release(&request);
+    buf_release(&host->arrivals);
+    host->arrivals = seen;
+}
+
 /* Compares the mirror with the source's digest of its revision. The source knows only its present
  * history. Once it has gone back, a copy is compared only while it is connected (is_of_stream),
  * because it may still be of the old history. A seed from a pin has other revisions, so only its
@@ -235,6 +278,7 @@ static void check_content(struct host *host, const struct mirror_state *state, b
     if (is_of_stream || source->history == 0)
         require(digest == (is_pinned ? entry->contents : entry->digests)[host->prefix], host,
                 "it differs from its source");
+    check_arrivals(host);
     host->was_pinned = is_pinned;
     host->digest = digest;
     host->was_told = false;
@@ -327,6 +371,7 @@ void host_open_mirror(struct host *host)
                                      .worker = &host->worker,
                                      .clock = host->clock,
                                      .is_strict = true,
+                                     .arrivals = MIRROR_ARRIVALS_SHOWN,
                                      .wake = ignore_wake};
     CHECK(mirror_open(&host->mirror, &options, NULL) == ERR_OK);
 }
@@ -369,6 +414,7 @@ void host_crash(struct host *host)
         checked_crash(host->checked);
     mirror_close(host->mirror);
     host->mirror = NULL;
+    buf_release(&host->arrivals);
     host->job = NULL;
     for (size_t slot = 0; slot < MIRROR_SLOT_COUNT; slot++) {
         struct backend_memory *disk = host->disks[slot];

@@ -42,6 +42,7 @@ struct host {
     bool was_told, was_pinned;
     struct mirror_state seen;  /* after the last step */
     uint64_t digest;           /* of the files, at the last check of the content */
+    struct buf arrivals;       /* of each file, at the last check of the content since the start */
     kv_rev reported;           /* it was durable, so a restart must not go back before it */
     kv_time reported_adoption; /* only an adoption after this time excuses that */
     uint64_t seeds;            /* how often it has begun to fetch a whole copy */
