@@ -104,8 +104,10 @@ static void step_changed(struct fs *fs, const struct notify_place *place, size_t
         replay(fs, place, changed, changed->changes);   /* who watches the directory need not have looked
                                                            at what is in it */
     }
-    if (is_last && node && node->told.is_linked)
-        forget_name(fs, node);          /* a client's put makes this name a file of its own */
+    /* The name may lead to another node now. A client's put makes a hard link a file of its own, and a node with
+     * readers keeps showing their version. */
+    if (is_last && node && (node->told.is_linked || (node->pinned_revision && changed->changes & KV_CHANGED_VALUE)))
+        forget_name(fs, node);
     if (is_last && node) {
         if (changed->changes & KV_CHANGED_VALUE && S_ISDIR(node->told.attr.st_mode))
             place->node->valued_ms = fs_now_ms();

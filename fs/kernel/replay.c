@@ -86,6 +86,15 @@ static bool has_watcher(const struct replay *replay, uint64_t ino)
     return ino != 0 && watchers_find(replay->watchers, ino, &place) != NULL;
 }
 
+static bool is_node_watched(const struct replay *replay, const struct replay_change *change)
+{
+    const struct watcher *watcher;
+    for (size_t place = 0; (watcher = watchers_find(replay->watchers, change->ino, &place)) != NULL;)
+        if (watcher->handle_size && watcher_node(watcher) == change->node)
+            return true;
+    return false;
+}
+
 bool replay_has_unknown_watchers(const struct replay *replay)
 {
     return replay->fs->has_invisible_callers || watchers_are_partial(replay->watchers);
@@ -93,7 +102,8 @@ bool replay_has_unknown_watchers(const struct replay *replay)
 
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change)
 {
-    if (change->origin == REPLAY_EARLIER_NODE && has_watcher(replay, change->ino))
+    /* A known watch on the file says nothing about a newer one at another node. */
+    if (change->origin == REPLAY_EARLIER_NODE && change->ino == replay->visited_ino && is_node_watched(replay, change))
         return false;                       /* for_other_nodes has reached it */
     if (replay_has_unknown_watchers(replay))
         return true;
@@ -114,6 +124,7 @@ void replay_give_watchers(struct replay *replay, struct watchers *watchers)
 {
     watchers_free(replay->watchers);
     replay->watchers = watchers;
+    replay->visited_ino = 0;
 }
 
 int64_t replay_look_due_ms(const struct replay *replay)
@@ -315,6 +326,7 @@ static void for_other_nodes(struct replay *replay, int root, uint64_t ino, int e
     size_t place = 0;
     if (except < 0 || name_to_handle_at(except, "", &now.head, &mount_id, AT_EMPTY_PATH) != 0)
         now.head.handle_bytes = 0;
+    replay->visited_ino = ino ? ino : replay->visited_ino;
     while (ino && (watcher = watchers_find(replay->watchers, ino, &place)) != NULL) {
         bool again = before && watcher->handle_size == before->handle_size &&
                      memcmp(watcher->handle, before->handle, before->handle_size) == 0;
@@ -472,7 +484,7 @@ static int replay_here(struct replay *replay, int root, const struct beneath *at
     if (node < 0 && error != ENOENT)    /* which may mean that it was renamed since */
         return error;
     for_other_nodes(replay, root, change->ino, node, change, touch_node);
-    if (change->node && change->node != replay->reached && !has_watcher(replay, change->ino))
+    if (change->node && change->node != replay->reached && !is_node_watched(replay, change))
         touch_and_close(open_alias(replay, root, change->node), change);
     end_open(node);
     return error;

@@ -50,7 +50,7 @@ enum replay_origin {
     REPLAY_REMOTE,
     REPLAY_LOCAL_SAVE,                          /* MODIFY, at path and at node */
     REPLAY_OTHER_NODE,                          /* a local change, only at node */
-    REPLAY_EARLIER_NODE,                        /* a remote change, only at node, if no watch on the file is known */
+    REPLAY_EARLIER_NODE,                        /* a remote change, only at node, unless it has got there already */
 };
 
 struct replay_change {

@@ -270,8 +270,12 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
         on_newer(op, handle);
         return;
     }
-    if (handle && op->task.file.mod_revision == handle->image->file.mod_revision)
+    if (handle && op->task.file.mod_revision == handle->image->file.mod_revision) {
+        /* Another host may have changed its times or permissions. */
+        if (op->task.file.meta_mod_revision > handle->image->file.meta_mod_revision)
+            image_set_file(handle->image, &op->task.file);
         handle->image->checked_revision = op->task.kv.revision;
+    }
     finish(op);
 }
 
@@ -288,8 +292,11 @@ static void look_after_saves(struct fs_op *op, enum err_code code)
 static bool catch_up(struct fs_op *op, struct handle *handle, bool restarts, op_step step)
 {
     struct image *image = handle->image;
-    bool may_be_behind = is_movable(handle) && !image_is_just_made(image) &&
-                         fs_status(op->task.fs)->revision > image->checked_revision;
+    struct fs *fs = op->task.fs;
+    /* The status is cached, but also has the saves of this host. */
+    bool has_news = fs->changed_revision > image->checked_revision ||
+                    fs_status(fs)->revision > image->checked_revision;
+    bool may_be_behind = is_movable(handle) && !image_is_just_made(image) && has_news;
     bool wants_content = may_be_filled(handle) && !staging_has_content(&image->staging);
     if (!may_be_behind && !wants_content)
         return false;

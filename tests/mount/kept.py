@@ -93,6 +93,19 @@ def check_header_request() -> None:
             print(name, "has the old number")
 
 
+def check_attributes() -> None:
+    """A service that has its file open sees touch and chmod."""
+    name = f"{os.getpid()}-touched"
+    change(REWRITE, name, b"same")
+    with (READ / name).open("rb") as file:
+        file.read()
+        subprocess.run(["sh", "-c", 'touch -d @1000 "$0" && chmod 640 "$0"', WRITTEN / name], check=True)
+        change(REWRITE, f"{name}-later", b"arrived")
+        for found in (os.stat(READ / name), os.fstat(file.fileno())):
+            if (found.st_mtime, found.st_mode & 0o777) != (1000, 0o640):
+                print(name, found)
+
+
 def check_follower() -> None:
     """tail -F prints a file again if its number changes."""
     name = f"{os.getpid()}-log"
@@ -114,6 +127,7 @@ def main() -> None:
     for read, reads_each_version in itertools.product((by_pread, by_sendfile), (True, False)):
         check_cache(read, reads_each_version)
     check_header_request()
+    check_attributes()
     check_follower()
 
 
