@@ -37,6 +37,7 @@ void replay_free(struct replay *replay)
         return;
     pthread_mutex_destroy(&replay->mutex);
     watchers_free(replay->watchers);
+    buf_release(&replay->visited);
     free(replay->mountpoint);
     free(replay);
 }
@@ -86,11 +87,15 @@ static bool has_watcher(const struct replay *replay, uint64_t ino)
     return ino != 0 && watchers_find(replay->watchers, ino, &place) != NULL;
 }
 
-static bool is_node_watched(const struct replay *replay, const struct replay_change *change)
+static void note_visited(struct replay *replay, uint64_t node)
 {
-    const struct watcher *watcher;
-    for (size_t place = 0; (watcher = watchers_find(replay->watchers, change->ino, &place)) != NULL;)
-        if (watcher->handle_size && watcher_node(watcher) == change->node)
+    buf_append_le64(&replay->visited, node);
+}
+
+static bool was_visited(const struct replay *replay, uint64_t node)
+{
+    for (size_t at = 0; at < replay->visited.size; at += sizeof node)
+        if (get_le64(replay->visited.data + at) == node)
             return true;
     return false;
 }
@@ -103,8 +108,8 @@ bool replay_has_unknown_watchers(const struct replay *replay)
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change)
 {
     /* A known watch on the file says nothing about a newer one at another node. */
-    if (change->origin == REPLAY_EARLIER_NODE && change->ino == replay->visited_ino && is_node_watched(replay, change))
-        return false;                       /* for_other_nodes has reached it */
+    if (change->origin == REPLAY_EARLIER_NODE && was_visited(replay, change->node))
+        return false;
     if (replay_has_unknown_watchers(replay))
         return true;
     if (change->moves_folder)
@@ -124,7 +129,6 @@ void replay_give_watchers(struct replay *replay, struct watchers *watchers)
 {
     watchers_free(replay->watchers);
     replay->watchers = watchers;
-    replay->visited_ino = 0;
 }
 
 int64_t replay_look_due_ms(const struct replay *replay)
@@ -326,13 +330,13 @@ static void for_other_nodes(struct replay *replay, int root, uint64_t ino, int e
     size_t place = 0;
     if (except < 0 || name_to_handle_at(except, "", &now.head, &mount_id, AT_EMPTY_PATH) != 0)
         now.head.handle_bytes = 0;
-    replay->visited_ino = ino ? ino : replay->visited_ino;
     while (ino && (watcher = watchers_find(replay->watchers, ino, &place)) != NULL) {
         bool again = before && watcher->handle_size == before->handle_size &&
                      memcmp(watcher->handle, before->handle, before->handle_size) == 0;
         if (watcher->handle_size == 0 || again || same_handle(watcher, &now.head))
             continue;
         run(replay, root, watcher, change);
+        note_visited(replay, watcher_node(watcher));
         before = watcher;
     }
 }
@@ -483,8 +487,9 @@ static int replay_here(struct replay *replay, int root, const struct beneath *at
         error = replay_touch(node, &attr, change->changes);
     if (node < 0 && error != ENOENT)    /* which may mean that it was renamed since */
         return error;
+    note_visited(replay, replay->reached);
     for_other_nodes(replay, root, change->ino, node, change, touch_node);
-    if (change->node && change->node != replay->reached && !is_node_watched(replay, change))
+    if (change->node && !was_visited(replay, change->node))
         touch_and_close(open_alias(replay, root, change->node), change);
     end_open(node);
     return error;
@@ -523,6 +528,7 @@ static bool open_directory(struct replay *replay, int root, const struct replay_
 static void replay_remote(struct replay *replay, int root, const struct replay_change *change)
 {
     struct beneath at = BENEATH_NONE;
+    buf_clear(&replay->visited);
     expect(replay, REPLAY_WALK, change);
     if (open_directory(replay, root, change, &at)) {
         int error;

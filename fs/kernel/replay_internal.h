@@ -40,8 +40,8 @@ struct replay {
     struct aside from_aside, to_aside;
     /* only for the notifier's thread */
     struct watchers *watchers;
-    uint64_t visited_ino; /* the last file whose watched nodes were all visited; 0: none */
-    dev_t device;         /* the mount's; 0: unknown, so nobody watches */
+    struct buf visited; /* the nodes that the last remote change has reached, 8 bytes each */
+    dev_t device;       /* the mount's; 0: unknown, so nobody watches */
 };
 
 static inline bool changes_name(const struct replay_change *change)
