@@ -41,6 +41,7 @@ libproto_a_SOURCES = \
 	proto/author.c proto/author.h \
 	proto/client_folders.c proto/client_folders.h \
 	proto/gaps.c proto/gaps.h \
+	proto/path_pattern.c proto/path_pattern.h proto/sync_rules.c proto/sync_rules.h \
 	proto/undone_keys.c proto/undone_keys.h \
 	proto/job.c proto/job.h \
 	proto/entry_put.c proto/entry_put.h \

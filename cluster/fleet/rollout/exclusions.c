@@ -1,24 +1,16 @@
 #include "cluster/fleet/rollout/exclusions.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 
 #include "proto/layout.h"
+#include "proto/path_pattern.h"
 
-static bool pattern_matches(const char *pattern, const char *path, bool is_directory)
+static bool pattern_matches(const char *text, const char *path, bool is_directory)
 {
-    size_t size = strlen(pattern);
-    bool needs_directory = size && pattern[size - 1] == '/';
-    if (needs_directory && !is_directory)
-        return false;
-    char *glob = bytes_to_text(bytes_of(pattern, size - needs_directory));
-    const char *slash = strrchr(path, '/');
-    /* A leading "./" or "/" only ties the pattern to the top, and is skipped. A pattern without any
-     * '/' is matched against the last name of path, and all others against the whole path. */
-    size_t skipped = strncmp(glob, "./", 2) == 0 ? 2 : glob[0] == '/';
-    bool matches =
-        fnmatch(glob + skipped, slash && !strchr(glob, '/') ? slash + 1 : path, FNM_PATHNAME) == 0;
-    free(glob);
+    struct path_pattern pattern;
+    path_pattern_init(&pattern, text);
+    bool matches = path_pattern_matches(&pattern, path, is_directory);
+    path_pattern_release(&pattern);
     return matches;
 }
 
