@@ -115,6 +115,7 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
 	fs/program/client_core.c fs/program/client_core.h \
 	fs/program/receiver.c fs/program/receiver.h \
+	fs/program/dry_run.c fs/program/dry_run.h fs/program/forecast_text.c fs/program/forecast_text.h \
 	fs/program/sync_client.c fs/program/sync_client.h \
 	fs/program/sync_target.c fs/program/sync_target.h \
 	fs/program/cmd_sync.c fs/program/covered.c fs/program/covered.h \

@@ -62,6 +62,8 @@ TESTS += tests/script/sync-engine
 # the command
 dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts tests/script/sync-warnings
 TESTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts tests/script/sync-warnings
+dist_check_SCRIPTS += tests/script/sync-dry-run
+TESTS += tests/script/sync-dry-run
 dist_check_SCRIPTS += tests/script/first-messages
 TESTS += tests/script/first-messages
 

@@ -75,6 +75,16 @@ static enum err_code load(struct member_feeder *own, struct err *err)
                         own->context.data_path);
 }
 
+bool member_feeder_is_enrolled(const char *data_path)
+{
+    struct member_feeder own = {.context.data_path = data_path};
+    bool is_enrolled = disk_posix_new(data_path, &own.disk, NULL) == ERR_OK &&
+                       load(&own, &(struct err){0}) == ERR_OK && own.identity.group[0];
+    disk_posix_free(own.disk);
+    buf_release(&own.stored);
+    return is_enrolled;
+}
+
 static enum err_code prepare(struct member_feeder *own, const struct member_feeder_options *options,
                              struct err *err)
 {

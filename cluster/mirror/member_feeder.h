@@ -29,5 +29,8 @@ struct member_feeder_options {
 enum err_code member_feeder_open(struct feeder **ret, const struct feeder_context *context,
                                  const struct member_feeder_options *options,
                                  struct err *err) MUST_USE;
+/* Returns true if a member has accepted the host of a data folder, and it has not withdrawn. Needs
+ * no lock. */
+bool member_feeder_is_enrolled(const char *data_path);
 
 #endif

@@ -200,6 +200,25 @@ enum err_code client_folder_open(struct datadir *dir, const char *path, enum cli
     return code;
 }
 
+enum err_code client_folder_check(const char *path, enum client_source source, const char *synced,
+                                  struct err *err)
+{
+    if (!datadir_is_of_client(path))
+        return check_empty(path, "sync client", err);
+    struct disk *disk = NULL;
+    struct buf text = {0};
+    char *mark = format_mark(source, synced);
+    enum err_code code = disk_posix_new(path, &disk, err);
+    if (!code)
+        code = textfile_read(disk, DATADIR_CLIENT_MARK, &text, err);
+    if (!code && !bytes_equal(buf_bytes(&text), bytes_of_text(mark)))
+        code = refuse_mark(path, buf_bytes(&text), source, synced, err);
+    free(mark);
+    buf_release(&text);
+    disk_posix_free(disk);
+    return code;
+}
+
 /* ---- adoption ---- */
 
 /* The client never opens the file, so root may create it for another user. */

@@ -34,6 +34,10 @@ char *client_folder_beside(const char *member_default, const char *mountpoint);
  * (it has other files, or another kind of client or source); OUTDATED. */
 enum err_code client_folder_open(struct datadir *dir, const char *path, enum client_source source,
                                  const char *synced, struct err *err) MUST_USE;
+/* Fails as client_folder_open would for a sync client because of what is in the folder. It creates,
+ * locks and changes nothing. */
+enum err_code client_folder_check(const char *path, enum client_source source, const char *synced,
+                                  struct err *err) MUST_USE;
 /* Returns the directory of the sync client that has this folder, or NULL. The caller frees it. */
 char *client_folder_synced(const char *path);
 bool client_folder_is_of_sync(const char *path);

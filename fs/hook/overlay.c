@@ -11,6 +11,7 @@
 
 #include "fs/hook/launch.h"
 #include "fs/kernel/remount.h"
+#include "proto/base/bytes.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
@@ -247,9 +248,23 @@ static bool merge_parts(struct part *parts, size_t count)
     return uncover_exempt(layer, &parts[0]) && chdir("/") == 0;
 }
 
+char *overlay_find_covered(const char *directory, const char **ret_missing)
+{
+    const char *slash = strrchr(directory, '/');
+    char *folder = realpath(directory, NULL);
+    if (folder || errno != ENOENT || !slash)
+        return folder;
+    char *parent = bytes_to_text(bytes_of(directory, (size_t)(slash + 1 - directory)));
+    folder = realpath(parent, NULL);
+    free(parent);
+    *ret_missing = slash + 1;
+    return folder;
+}
+
 static bool show_layer(const struct mount_table *table, const char *directory)
 {
-    char *folder = realpath(directory, NULL);
+    const char *missing;
+    char *folder = overlay_find_covered(directory, &missing);
     if (!folder)
         return false;
     struct part *parts = mem_xalloc((table->count + 1) * sizeof *parts);

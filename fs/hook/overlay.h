@@ -23,6 +23,11 @@ enum overlay_kind {
 /* Returns KIND. */
 const char *overlay_kind_name(enum overlay_kind kind);
 
+/* Returns the folder that an OVERLAY_LAYER for the absolute directory covers, without links, or
+ * NULL with errno. The caller frees it. If directory is missing, that is its parent, and
+ * *ret_missing becomes its name. */
+char *overlay_find_covered(const char *directory, const char **ret_missing);
+
 /* Enters a private mount namespace, in which the detached mount covers the mount point and its bind
  * mounts. Mounts below the mount point stay visible if their folders still exist. Then executes
  * command. Returns an exit status only after a failure, which it prints. */

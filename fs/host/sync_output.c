@@ -112,9 +112,14 @@ static void on_engine_changed(void *host)
     report_invalidate(host);
 }
 
-static void on_decided(void *host, const struct hook_status *result)
+static void on_decided(void *context, const struct hook_status *result)
 {
-    gate_decide(((struct host *)host)->gate, result);
+    const struct host *host = context;
+    struct sync_output *self = self_of(host->options.output);
+    if (self->owner->takes_verdict && self->owner->takes_verdict(self->context, result))
+        sync_output_stop(self, NULL);
+    else
+        gate_decide(host->gate, result);
 }
 
 /* Opens it once a mirror has a copy, which tells the prefix. */

@@ -16,6 +16,9 @@ struct sync_owner {
      * stops the client. */
     enum err_code (*configure)(void *context, struct bytes prefix, struct engine_options *ret,
                                struct err *err);
+    /* Returns true if the client has to stop instead of passing verdict to the gate. May be NULL.
+     */
+    bool (*takes_verdict)(void *context, const struct hook_status *verdict);
     /* The copy is about to be used. Returns true if this is the first start. */
     bool (*commit)(void *context);
     /* The files are installed, unless there is a problem. With --once, the stop follows. */

@@ -6,6 +6,7 @@
 #include "cluster/serve/join_source.h"
 #include "fs/program/client_core.h"
 #include "fs/program/cmd_mount.h"
+#include "fs/program/dry_run.h"
 #include "fs/program/shown_owner.h"
 #include "fs/program/standby.h"
 #include "fs/program/sync_client.h"
@@ -16,7 +17,7 @@ static enum err_code read_invitation(const struct mount_arguments *arguments, co
                                      struct buf *ret, struct err *err)
 {
     const char *join = arguments->start.join;
-    bool is_first = !datadir_is_of_client(data_path);
+    bool is_first = arguments->is_dry_run || !datadir_is_of_client(data_path);
     if (!join && is_first && !arguments->options.endpoints)
         return err_set(err, ERR_INVALID,
                        "\"%s\" has no data of a sync client: give an invitation from \"concordfs "
@@ -55,15 +56,19 @@ static int start(struct mount_arguments *arguments, const struct command_line *l
         code = algorithm_require_basics(&err);
     if (!code)
         code = sync_target_init(&target, line, options->data_path, &err);
+    if (!code && arguments->is_dry_run)
+        code = dry_run_check(arguments, &target, &err);
     if (!code)
         code = read_invitation(arguments, target.data_path, &invitation, &err);
     /* Set if --once finds that a client in another container has done the work (standby.h). */
     bool is_done = false;
-    if (!code && arguments->foreground)
+    if (!code && arguments->foreground && !arguments->is_dry_run)
         code = standby_wait(arguments, &target, &is_done, &err);
     int status = code ? supervisor_status(code, cmd_fail("sync", code, &err)) : CMD_OK;
-    if (!code && !is_done)
-        status = sync_client_start(arguments, &target, buf_bytes(&invitation));
+    if (!code && arguments->is_dry_run)
+        status = dry_run_start(arguments, &target, buf_bytes(&invitation));
+    else if (!code && !is_done)
+        status = sync_client_start(arguments, &target, buf_bytes(&invitation), NULL);
     buf_release(&invitation);
     sync_target_release(&target);
     return status;
@@ -72,6 +77,7 @@ static int start(struct mount_arguments *arguments, const struct command_line *l
 int cmd_sync_run(void *state, struct command_line *line)
 {
     struct mount_arguments *arguments = state;
+    arguments->is_once |= arguments->is_dry_run;
     arguments->foreground |= init_process_fork("sync") || arguments->is_once;
     int status = start(arguments, line);
     mount_options_release(&arguments->options);

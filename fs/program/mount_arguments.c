@@ -133,15 +133,19 @@ static const char sync_help[] =
     "It returns when the files are installed; \"concordfs stop DIR\" ends it.\n\n" OPTIONS_HELP "\n"
     "  concordfs sync --join ssh.inv --check 'sshd -t' --on-change 'systemctl reload ssh' \\\n"
     "      /etc/ssh sshd_config\n"
+    "  concordfs sync --join web.inv --dry-run /etc/nginx\n"
     "  concordfs sync --join pods.inv --data /state --once /dags\n"
     "  concordfs sync --endpoints 10.0.0.1:2379 -o prefix=/app/ /etc/app\n\n"
     "Exit status: 0 installed; 1 failed, or with --once not the newest files; 2 usage.\n"
+    "With --dry-run, 0 means that a first sync would succeed.\n"
     "Manual page: concordfs-sync(8).\n";
 
 static const struct option_row sync_rows[] = {
     {.group = foreground_rows},
     {"once", 0, NULL, "install the newest files, run the commands, and exit",
      OPTION_FLAG(struct mount_arguments, is_once)},
+    {"dry-run", 0, NULL, "show what a first sync would change, with diffs, and change nothing",
+     OPTION_FLAG(struct mount_arguments, is_dry_run), .since = 8},
     {"delete", 0, NULL, "remove local files that are not published, and keep copies",
      OPTION_FLAG(struct mount_arguments, deletes_strays), .since = 6},
     {NULL, 'o', "OPTION,...",

@@ -14,8 +14,8 @@ struct mount_arguments {
     struct mount_options as_given; /* for options.as_given; it owns nothing */
     bool foreground;
     bool is_helper;
-    bool is_once, deletes_strays; /* of sync */
-    struct handover *handover;    /* of a mount; set by the caller */
+    bool is_once, deletes_strays, is_dry_run; /* of sync */
+    struct handover *handover;                /* of a mount; set by the caller */
 };
 
 /* Returns the name of a given option that only a member has, or NULL. */

@@ -19,6 +19,7 @@
 struct sync_client {
     struct client_core core;
     struct sync_target *target;
+    struct sync_preview *preview; /* NULL unless this is a dry run */
     struct sync_output sync;
     int64_t leaving_since_ms;
 };
@@ -43,7 +44,8 @@ static void request_stop(void *context)
                       (self->sync.stage < SYNC_READY && !self->core.daemon.foreground);
     if (self->sync.stage >= SYNC_REFRESHING)
         return;
-    err_set(&err, ERR_CANCELED, "stopped before the files were applied");
+    err_set(&err, ERR_CANCELED, "stopped before %s",
+            self->preview ? "the end of the dry run" : "the files were applied");
     self->leaving_since_ms = fs_now_ms();
     sync_output_leave(&self->sync, is_awaited ? &err : NULL);
 }
@@ -61,7 +63,10 @@ static void on_signal(void *context, int number)
 
 static void stop(void *context)
 {
-    client_core_stop(&((struct sync_client *)context)->core, true);
+    struct sync_client *self = context;
+    if (self->preview)
+        self->preview->is_stopping = true;
+    client_core_stop(&self->core, true);
 }
 
 static bool is_idle(void *context)
@@ -116,10 +121,19 @@ static enum err_code configure(void *context, struct bytes prefix, struct engine
                                    .probe = options->probe,
                                    .check_uses_candidate = options->check_uses_candidate,
                                    .deletes_strays = core->arguments->deletes_strays,
+                                   .forecast = self->preview ? &self->preview->visitor : NULL,
                                    .timeout_ms = options->on_change_timeout_ms,
                                    .grace_ms = options->probe_grace_ms,
                                    .loop = event_loop_uv(core->events)};
     return ERR_OK;
+}
+
+static bool takes_verdict(void *context, const struct hook_status *verdict)
+{
+    struct sync_preview *preview = ((struct sync_client *)context)->preview;
+    if (preview)
+        preview->verdict = *verdict;
+    return preview != NULL;
 }
 
 static bool commit(void *context)
@@ -176,7 +190,8 @@ static void serve(struct sync_client *self)
 {
     struct client_core *core = &self->core;
     event_loop_on_stop_signal(core->events, on_signal, self);
-    running_syncs_enter(core->daemon.data);
+    if (!self->preview)
+        running_syncs_enter(core->daemon.data);
     client_core_start(core);
     if (!core->host.gate)
         fail(self, &core->host.refusal);
@@ -204,10 +219,13 @@ static int run(void *context)
 }
 
 int sync_client_start(struct mount_arguments *arguments, struct sync_target *target,
-                      struct bytes invitation)
+                      struct bytes invitation, struct sync_preview *preview)
 {
-    static const struct sync_owner sync_owner = {
-        .configure = configure, .commit = commit, .ready = on_ready, .stop = stop};
+    static const struct sync_owner sync_owner = {.configure = configure,
+                                                 .takes_verdict = takes_verdict,
+                                                 .commit = commit,
+                                                 .ready = on_ready,
+                                                 .stop = stop};
     static const struct client_owner owner = {.is_idle = is_idle,
                                               .fail = fail,
                                               .socket = {.refusal = CLIENT_FOLDER_SYNC_REFUSAL,
@@ -222,6 +240,7 @@ int sync_client_start(struct mount_arguments *arguments, struct sync_target *tar
                                         .directory = target->directory,
                                         .invitation = invitation},
                                .target = target,
+                               .preview = preview,
                                .sync = {.host = &self.core.host,
                                         .owner = &sync_owner,
                                         .context = &self,

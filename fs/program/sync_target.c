@@ -284,6 +284,22 @@ enum err_code sync_target_prepare(struct sync_target *target, const struct datad
     return code;
 }
 
+enum err_code sync_target_redirect(struct sync_target *target, const char *data_path,
+                                   struct err *err)
+{
+    bool recalls = !target->has_given_paths && datadir_is_of_client(target->data_path);
+    if (recalls && !peek_paths(target, target->data_path))
+        return err_set(err, ERR_INVALID, "cannot read the PATHs that \"%s\" remembers: give them",
+                       target->data_path);
+    enum err_code code = recalls ? check_roots(target, err) : ERR_OK;
+    if (recalls && target->scope.count)
+        announce_paths(target, &(struct daemon){.foreground = true, .ready_fd = -1});
+    target->has_given_paths = true;
+    free(target->data_path);
+    target->data_path = mem_xstrdup(data_path);
+    return code;
+}
+
 void sync_target_release(struct sync_target *target)
 {
     free(target->directory);

@@ -20,6 +20,10 @@ enum err_code sync_target_init(struct sync_target *target, const struct command_
  */
 enum err_code sync_target_prepare(struct sync_target *target, const struct datadir *folder,
                                   const struct daemon *daemon, struct err *err) MUST_USE;
+/* Replaces the data folder by data_path, after reading the PATHs that it remembers. Errors: as
+ * above. */
+enum err_code sync_target_redirect(struct sync_target *target, const char *data_path,
+                                   struct err *err) MUST_USE;
 /* Appends the PATHs as they are typed, with separator between them. */
 void sync_target_format_paths(const struct sync_target *target, const char *separator,
                               struct buf *ret);

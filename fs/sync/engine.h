@@ -43,6 +43,8 @@ struct engine_options {
     const struct scope *scope;
     const char *render, *check, *on_change, *probe; /* each may be NULL */
     bool check_uses_candidate, deletes_strays;
+    /* If set, each check tells it what would change. No state may then be passed on to shown. */
+    const struct forecast_visitor *forecast;
     bool is_once;                 /* the daemon ends when it has heard from the source */
     int64_t timeout_ms, grace_ms; /* as in hook_options */
     struct uv_loop_s *loop;
@@ -53,6 +55,9 @@ struct engine_options {
     void (*say)(void *context, enum log_level level, const char *line);
     void *context;
 };
+
+/* Returns true if an engine has begun an installation with that data folder. Needs no lock. */
+bool engine_has_installed(const char *data_path);
 
 /* It cannot fail: what goes wrong is a rejection or a problem. */
 struct engine *engine_open(const struct engine_options *options);

@@ -90,7 +90,7 @@ static void end_judging(struct engine *engine)
     struct err why;
     if (engine->is_leaving)
         return;
-    if (engine->task.code && !engine->task.is_repeat) {
+    if (engine->task.code && !engine->task.is_repeat && !engine->options.forecast) {
         describe_failure(engine, &why);
         say(engine, LOG_LEVEL_WARNING, why.text);
     }

@@ -55,6 +55,12 @@ bool privileges_allow_owner(struct privileges privileges, struct file_owner owne
            (file_owner_matches(owner, geteuid(), owner.gid) && is_in_group(owner.gid));
 }
 
+gid_t attributes_default_group(int folder)
+{
+    struct stat about;
+    return fstat(folder, &about) == 0 && (about.st_mode & S_ISGID) ? about.st_gid : getegid();
+}
+
 void file_access_release(struct file_access *access)
 {
     buf_release(&access->acl);

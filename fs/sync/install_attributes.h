@@ -55,6 +55,8 @@ struct privileges privileges_get(void);
 /* Returns true if this process can give a file of its own to owner. */
 bool privileges_allow_owner(struct privileges privileges, struct file_owner owner);
 bool file_owner_matches(struct file_owner owner, uid_t uid, gid_t gid);
+/* Returns the group that a new file in folder gets. */
+gid_t attributes_default_group(int folder);
 
 /* These return 0 or an errno. What the filesystem does not support is left out. */
 

@@ -62,7 +62,7 @@ bool target_is_empty(const struct target *target)
 static int create_root(struct target *target, const struct trusted_path *path, bool has_existed)
 {
     const char *name = target_path_name(path->resolved);
-    bool is_created = mkdirat(path->fd, name, 0755) == 0;
+    bool is_created = mkdirat(path->fd, name, TARGET_ROOT_MODE) == 0;
     if (!is_created && errno != EEXIST)
         return errno;
     int fd = target->root = openat(path->fd, name, O_RDONLY | FOLDER_FLAGS);
@@ -77,9 +77,25 @@ static int create_root(struct target *target, const struct trusted_path *path, b
      * files. */
     int error = path->is_exposed && has_existed ? attributes_set_acl(fd, BYTES_EMPTY) : 0;
     if (!error)
-        error = fchmod(fd, 0755) != 0 ? errno : flusher_add_folder(NULL, fd, ".");
+        error = fchmod(fd, TARGET_ROOT_MODE) != 0 ? errno : flusher_add_folder(NULL, fd, ".");
     /* Without a flusher, a folder is flushed at once. That of the parent makes the name durable. */
     return error ? error : flusher_add_folder(NULL, fd, "..");
+}
+
+static int create_stand_in(struct target *target, const struct trusted_path *path,
+                           const char *scratch)
+{
+    if (faccessat(path->fd, ".", W_OK | X_OK, AT_EACCESS) != 0 &&
+        (errno == EROFS || errno == EACCES))
+        return errno;
+    char *name = mem_xformat("%s/stand-in", scratch);
+    if (mkdir(name, S_IRWXU) == 0 || errno == EEXIST)
+        target->root = open(name, O_RDONLY | FOLDER_FLAGS);
+    int error = target->root < 0 || fchmod(target->root, TARGET_ROOT_MODE) != 0 ? errno : 0;
+    free(name);
+    target->is_missing = true;
+    target->owner = (struct file_owner){geteuid(), attributes_default_group(path->fd)};
+    return error;
 }
 
 /* Device numbers change with a reboot, and inode numbers are reused at once. */
@@ -99,15 +115,17 @@ static int identify(int fd, uint64_t *ret_id)
     return 0;
 }
 
-enum err_code target_open(struct target *target, const char *directory, uint64_t token,
-                          bool has_existed, struct err *err)
+/* scratch is NULL unless this is a dry run. */
+static enum err_code open_root(struct target *target, const char *directory, bool has_existed,
+                               const char *scratch, struct err *err)
 {
     struct trusted_path path;
     *target = (struct target){.directory = directory, .root = -1, .folder.fd = -1, .hidden.fd = -1};
-    snprintf(target->hidden_name, sizeof target->hidden_name, FILE_RESERVED_PREFIX "-%016" PRIx64,
-             token);
     enum err_code code = trusted_path_open(directory, &path, err);
-    int error = !code && path.is_missing ? create_root(target, &path, has_existed) : 0;
+    int error = 0;
+    if (!code && path.is_missing)
+        error = scratch ? create_stand_in(target, &path, scratch)
+                        : create_root(target, &path, has_existed);
     if (!code && !path.is_missing) {
         target->root = path.fd;
         path.fd = -1;
@@ -118,6 +136,21 @@ enum err_code target_open(struct target *target, const char *directory, uint64_t
         error = identify(target->root, &target->id);
     return error ? err_set_errno(err, error, "cannot open or create the folder \"%s\"", directory)
                  : code;
+}
+
+enum err_code target_open(struct target *target, const char *directory, uint64_t token,
+                          bool has_existed, struct err *err)
+{
+    enum err_code code = open_root(target, directory, has_existed, NULL, err);
+    snprintf(target->hidden_name, sizeof target->hidden_name, FILE_RESERVED_PREFIX "-%016" PRIx64,
+             token);
+    return code;
+}
+
+enum err_code target_open_dry(struct target *target, const char *directory, const char *scratch,
+                              struct err *err)
+{
+    return open_root(target, directory, false, scratch, err);
 }
 
 struct known_folder {

@@ -13,6 +13,8 @@
 #include "fs/sync/install_attributes.h"
 #include "proto/base/hash_table.h"
 
+#define TARGET_ROOT_MODE 0755 /* of a directory that had to be created */
+
 /* The numbers are stored. */
 enum target_kind {
     TARGET_ABSENT,
@@ -54,6 +56,8 @@ struct target {
     /* A stranger, which is any user but root and that of this process, could replace the directory
      * or a folder above it (trusted_path.h). */
     bool is_exposed;
+    bool is_missing;                 /* root is only a stand-in (target_open_dry) */
+    struct file_owner owner;         /* that the missing directory would get */
     struct hash_table known_folders; /* the identity that the folder at a path must keep */
     /* The name of the private subfolders in which new files are staged. */
     char hidden_name[sizeof FILE_RESERVED_PREFIX + 17];
@@ -69,6 +73,10 @@ struct target {
  * stranger. Call target_close also after an error. */
 enum err_code target_open(struct target *target, const char *directory, uint64_t token,
                           bool has_existed, struct err *err) MUST_USE;
+/* Opens directory without creating it. If it is missing but could be created, an empty folder in
+ * scratch stands in for it. Nothing may be staged then. */
+enum err_code target_open_dry(struct target *target, const char *directory, const char *scratch,
+                              struct err *err) MUST_USE;
 bool target_is_empty(const struct target *target);
 void target_close(struct target *target);
 

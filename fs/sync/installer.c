@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/sync/forecast.h"
 #include "fs/sync/install_commit.h"
 #include "fs/sync/install_copies.h"
 #include "fs/hook/file_io.h"
@@ -152,8 +153,11 @@ static enum err_code open_target(struct installer *installer, size_t *ret_edited
 {
     const struct sync_manifest *manifest = &installer->manifest;
     struct target *target = &installer->target;
-    enum err_code code = target_open(target, installer->options.directory, manifest->token,
-                                     manifest->directory_id != 0, err);
+    const struct installer_options *options = &installer->options;
+    enum err_code code = options->is_dry
+                             ? target_open_dry(target, options->directory, options->data_path, err)
+                             : target_open(target, options->directory, manifest->token,
+                                           manifest->directory_id != 0, err);
     if (!code)
         code = accept_directory(installer, err);
     bool is_current = !installer->needs_recovery && target->id == manifest->directory_id;
@@ -250,6 +254,19 @@ enum err_code installer_preview(struct installer *installer, struct file_set *fi
     return code;
 }
 
+enum err_code installer_forecast(struct installer *installer, struct file_set *files,
+                                 bool is_prefix_private, const struct forecast_visitor *visitor,
+                                 struct err *err)
+{
+    struct install_plan plan;
+    CHECK(installer->options.is_dry);
+    enum err_code code = begin_plan(installer, files, NULL, &plan, err);
+    if (plan.steps)
+        forecast_plan(installer, &plan, is_prefix_private, visitor);
+    end_plan(installer, &plan);
+    return code;
+}
+
 /* ---- installing ---- */
 
 static enum err_code change_files(struct installer *installer, const struct install_plan *plan,
@@ -302,6 +319,7 @@ enum err_code installer_install(struct installer *installer, struct file_set *fi
 {
     struct install_plan plan;
     int lock = -1;
+    CHECK(!installer->options.is_dry);
     if (installer->installed && !file_set_equal(installer->installed, files))
         strays_forget(installer);
     enum err_code code = begin_plan(installer, files, &lock, &plan, err);

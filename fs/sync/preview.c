@@ -7,6 +7,8 @@
  *
  * The layer is a tmpfs, since the data folder's filesystem may not hold overlayfs's whiteouts. A
  * merged folder shows the attributes of its top layer, so each parent gets those of the real one.
+ *
+ * A dry run does not create a missing directory. The layer then covers its parent, and has it.
  */
 #include "fs/sync/install_target.h"
 #include "fs/sync/preview.h"
@@ -37,7 +39,8 @@
 
 struct layer {
     int root;
-    char *directory; /* without links */
+    char *directory;     /* without links */
+    const char *missing; /* if set, directory is the parent of the real one, which has this name */
     struct objects *objects;
     struct file_set *files;
     struct mount_table mounts;
@@ -139,6 +142,32 @@ static enum err_code add_change(void *context, const struct installer_change *ch
     if (!code && !set_attributes(layer, change, change->entry->kind))
         code = fail(layer, change->path, err);
     return code;
+}
+
+static enum err_code add_change_below(void *context, const struct installer_change *change,
+                                      struct err *err)
+{
+    const struct layer *layer = context;
+    struct installer_change moved = *change;
+    struct file_entry entry = *change->entry;
+    char *path = mem_xformat("%s/%s", layer->missing, change->path);
+    moved.path = entry.path = path;
+    moved.entry = &entry;
+    enum err_code code = add_change(context, &moved, err);
+    free(path);
+    return code;
+}
+
+static enum err_code add_changes(struct layer *layer, struct installer *installer, struct err *err)
+{
+    struct file_set *files = layer->files;
+    if (!layer->missing)
+        return installer_preview(installer, files, add_change, layer, err);
+    layer->files = NULL; /* nothing else in the parent is managed */
+    if (mkdirat(layer->root, layer->missing, S_IRWXU) != 0 ||
+        fchmodat(layer->root, layer->missing, TARGET_ROOT_MODE, 0) != 0)
+        return fail(layer, layer->missing, err);
+    return installer_preview(installer, files, add_change_below, layer, err);
 }
 
 /* ---- mount points ---- */
@@ -260,7 +289,7 @@ static enum err_code fill(struct layer *layer, int tmpfs, struct installer *inst
         return fail(layer, "", err);
     enum err_code code =
         mount_table_read(&layer->mounts) && copy_attributes(layer, ".", FILE_FOLDER)
-            ? installer_preview(installer, layer->files, add_change, layer, err)
+            ? add_changes(layer, installer, err)
             : fail(layer, "", err);
     for (size_t i = 0; !code && i < layer->mounts.count; i++)
         code = add_if_managed(layer, &layer->mounts.entries[i], err);
@@ -282,8 +311,8 @@ enum err_code preview_build(struct installer *installer, const char *directory,
                        "cannot mount a tmpfs for --check: have the command read "
                        "$CONCORDFS_CANDIDATE, and add --check-uses-candidate");
     enum err_code code = installer_vet(installer, files, err); /* it creates the directory */
-    struct layer layer = {
-        .directory = realpath(directory, NULL), .objects = objects, .files = files};
+    struct layer layer = {.objects = objects, .files = files};
+    layer.directory = overlay_find_covered(directory, &layer.missing);
     if (!code)
         code = layer.directory
                    ? fill(&layer, tmpfs, installer, err)

@@ -99,6 +99,11 @@ static enum err_code append_output(int fd, struct buf *ret, struct err *err)
     return code;
 }
 
+bool hunks_is_binary(struct bytes content)
+{
+    return content.size && memchr(content.data, 0, content.size);
+}
+
 enum err_code hunks_append(struct bytes before, struct bytes after, struct buf *ret,
                            struct err *err)
 {

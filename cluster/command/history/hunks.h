@@ -5,6 +5,8 @@
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
+/* Returns true if content is not a text, and so gets no diff. */
+bool hunks_is_binary(struct bytes content);
 /* Appends the hunks, without the two lines of names; nothing if the texts are equal. Fails with IO
  * if diff cannot be run. */
 enum err_code hunks_append(struct bytes before, struct bytes after, struct buf *ret,

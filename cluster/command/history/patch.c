@@ -222,11 +222,6 @@ static bool is_large(const struct side *side)
     return side->state && side->state->size > PATCH_FILE_SIZE_MAX;
 }
 
-static bool is_binary(const struct side *side)
-{
-    return side->content.size && memchr(side->content.data, 0, side->content.size);
-}
-
 static enum err_code read_side(struct patch_writer *writer, struct side *side, kv_rev revision,
                                struct buf *memory, struct err *err)
 {
@@ -285,7 +280,7 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
         code = read_side(writer, after, change->after_revision, &writer->after, err);
     if (bytes_equal(before->content, after->content))
         return code;
-    if (is_binary(before) || is_binary(after))
+    if (hunks_is_binary(before->content) || hunks_is_binary(after->content))
         *ret_reason = "binary file";
     else if (writer->hides_content)
         *ret_reason = "private file";

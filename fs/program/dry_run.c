@@ -1,0 +1,212 @@
+#include "fs/program/dry_run.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cluster/command/history/patch.h"
+#include "cluster/command/terminal.h"
+#include "cluster/mirror/member_feeder.h"
+#include "cluster/platform/client_folder.h"
+#include "cluster/platform/founding.h"
+#include "cluster/platform/path.h"
+#include "fs/hook/file_io.h"
+#include "fs/program/forecast_text.h"
+#include "fs/program/sync_client.h"
+#include "fs/sync/engine.h"
+#include "fs/sync/work_folder.h"
+#include "proto/base/mem.h"
+
+struct dry_run {
+    char *folder;  /* the temporary data folder */
+    FILE *listing; /* has no name, so it outlasts that folder */
+    int error;     /* of writing it */
+    size_t changes, refusals;
+    struct sync_preview preview;
+};
+
+/* ---- the real data folder ---- */
+
+enum err_code dry_run_check(const struct mount_arguments *arguments,
+                            const struct sync_target *target, struct err *err)
+{
+    const char *path = target->data_path;
+    enum err_code code = datadir_is_of_client(path) ? ERR_OK : founding_check_disk(path, err);
+    if (!code)
+        code = client_folder_check(
+            path, arguments->options.endpoints ? CLIENT_OF_ETCD : CLIENT_OF_CLUSTER,
+            target->directory, err);
+    if (code ||
+        !(member_feeder_is_enrolled(path) || engine_has_installed(path) || datadir_is_locked(path)))
+        return code;
+    return err_set(
+        err, ERR_EXISTS,
+        "--dry-run previews only a first sync, and this host is already enrolled with "
+        "the data folder \"%s\": to preview a change, use \"concordfs publish --dry-run\"",
+        path);
+}
+
+/* ---- the temporary one ---- */
+
+static enum err_code create_folder(struct dry_run *self, const struct sync_target *target,
+                                   struct err *err)
+{
+    const char *named = getenv("TMPDIR"), *parent = named && named[0] ? named : "/tmp";
+    /* With the root as DIR, there is no other place. */
+    if ((target->directory[1] && path_is_within(parent, target->directory)) ||
+        path_is_within(parent, target->data_path))
+        return err_set(err, ERR_INVALID,
+                       "a dry run must not write in \"%s\": set TMPDIR to a folder outside DIR and "
+                       "the data folder",
+                       parent);
+    char *absolute = path_absolute(parent);
+    char *folder = mem_xformat("%s/concordfs-dry-run-XXXXXX", absolute);
+    free(absolute);
+    int fd = -1;
+    if (mkdtemp(folder)) {
+        self->folder = mem_xstrdup(folder);
+        char *name = mem_xformat("%s/listing", folder);
+        fd = open(name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+        if (fd >= 0 && unlink(name) == 0)
+            self->listing = fdopen(fd, "r");
+        free(name);
+    }
+    int error = errno;
+    free(folder);
+    if (self->listing)
+        return ERR_OK;
+    if (fd >= 0)
+        close(fd);
+    return err_set_errno(err, error, "cannot create a temporary folder in \"%s\" (TMPDIR)", parent);
+}
+
+static void remove_folder(struct dry_run *self)
+{
+    struct err err;
+    if (self->folder && work_folder_remove(self->folder, &err) != ERR_OK)
+        terminal_print_line(stderr, "concordfs sync: warning: %s", err.text);
+    free(self->folder);
+}
+
+/* ---- the listing ---- */
+
+static void add_change(struct dry_run *self, const struct forecast_change *change)
+{
+    struct buf text = {0};
+    forecast_text_append(change, &text);
+    if (!self->error)
+        self->error = file_io_write_all(fileno(self->listing), buf_bytes(&text));
+    buf_release(&text);
+    ++*(change->refusal ? &self->refusals : &self->changes);
+}
+
+static bool visit(void *context, const struct forecast_change *change)
+{
+    struct dry_run *self = context;
+    add_change(self, change);
+    return !self->error && !self->preview.is_stopping;
+}
+
+/* A rejection that no path explains concerns the whole directory. */
+static void add_rejection(struct dry_run *self, const struct hook_status *verdict)
+{
+    struct buf text = {0};
+    if (verdict->outcome != HOOK_FAILED || self->refusals)
+        return;
+    if (verdict->command == HOOK_VET)
+        buf_append_format(&text, "%s", verdict->message);
+    else
+        hook_failure_format(verdict, &text);
+    buf_append_u8(&text, '\0');
+    add_change(self, &(struct forecast_change){.path = ".", .refusal = (const char *)text.data});
+    buf_release(&text);
+}
+
+/* Returns 0 or an errno. */
+static int print_listing(FILE *listing)
+{
+    char *line = NULL;
+    size_t capacity = 0;
+    if (fseek(listing, 0, SEEK_SET) != 0)
+        return errno;
+    for (ssize_t size; !ferror(stdout) && (size = getline(&line, &capacity, listing)) > 0;)
+        terminal_write(stdout, bytes_of(line, (size_t)size), TERMINAL_TEXT);
+    int error = fflush(stdout) != 0 || ferror(stdout) || ferror(listing) ? errno : 0;
+    free(line);
+    return error;
+}
+
+static int conclude(struct dry_run *self, const struct hook_status *verdict)
+{
+    struct err err;
+    add_rejection(self, verdict);
+    if (self->error)
+        err_set_errno(&err, self->error, "cannot store the result in TMPDIR");
+    else if ((self->error = print_listing(self->listing)) != 0)
+        err_set_errno(&err, self->error, "cannot print the result");
+    if (self->error)
+        return cmd_fail("sync", ERR_IO, &err);
+    if (self->refusals)
+        fprintf(stderr,
+                "concordfs sync: dry run: a first sync would reject revision %" PRId64
+                ", and change nothing\n",
+                verdict->first);
+    else
+        fprintf(stderr,
+                "concordfs sync: dry run: a first sync of revision %" PRId64
+                " would change %zu path%s\n",
+                verdict->first, self->changes, self->changes == 1 ? "" : "s");
+    return self->refusals ? CMD_FAILED : CMD_OK;
+}
+
+/* ---- the run ---- */
+
+/* The client's loop reads these signals, also those that came before it. */
+static void hold_signals(sigset_t *ret_before)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &set, ret_before);
+}
+
+/* Nothing is left to clean up, so a signal or a closed pipe may end the command. */
+static void release_signals(const sigset_t *before)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGPIPE, SIGHUP};
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
+        signal(numbers[i], SIG_DFL);
+    pthread_sigmask(SIG_SETMASK, before, NULL);
+}
+
+int dry_run_start(struct mount_arguments *arguments, struct sync_target *target,
+                  struct bytes invitation)
+{
+    struct dry_run self = {.preview.visitor = {.visit = visit,
+                                               .context = &self,
+                                               .content_size_max = PATCH_FILE_SIZE_MAX}};
+    struct err err;
+    sigset_t before;
+    arguments->options.on_change = arguments->options.probe = NULL;
+    daemon_fill_standard_streams();
+    hold_signals(&before);
+    enum err_code code = create_folder(&self, target, &err);
+    if (!code)
+        code = sync_target_redirect(target, self.folder, &err);
+    int status = code ? cmd_fail("sync", code, &err)
+                      : sync_client_start(arguments, target, invitation, &self.preview);
+    /* The feeder has logged why it could not withdraw. */
+    bool stays_enrolled = !code && member_feeder_is_enrolled(self.folder);
+    remove_folder(&self);
+    release_signals(&before);
+    if (status == CMD_OK)
+        status = conclude(&self, &self.preview.verdict);
+    if (self.listing)
+        fclose(self.listing);
+    return stays_enrolled ? CMD_FAILED : status;
+}
