@@ -51,7 +51,7 @@ struct hook_options {
 
 /* Call it when the mount serves. It cannot fail: a state that cannot be read or written is logged,
  * and causes at most an additional run. A run that has failed before the start is repeated once,
- * and that of a new command as repeat_schedule.h decides. */
+ * and that of the first command of a data folder as repeat_schedule.h decides. */
 struct hook *hook_open(const struct hook_options *options);
 
 enum hook_news {
