@@ -52,6 +52,7 @@ struct member_link {
     bool has_greeted, is_closing;
     void (*withdrawn)(void *context, const struct err *why); /* NULL: it does not withdraw */
     unsigned withdrawal_attempts;
+    bool awaits_welcome; /* before it withdraws */
     uint64_t retried;
     char group[FLEET_NAME_SIZE];
 
@@ -200,6 +201,17 @@ static void take_feed(struct member_link *link, struct bytes feed)
     link->events->feed(link->context, feed);
 }
 
+/* The next connection, which goes to the same member, withdraws. */
+static void begin_withdrawal(struct member_link *link)
+{
+    const char *address = grpc_link_address(link->grpc);
+    for (size_t i = 0; grpc_link_is_connected(link->grpc) && i < link->directory.address_count; i++)
+        if (strcmp(link->directory.addresses[i], address) == 0)
+            link->next_address = i;
+    link->awaits_welcome = false;
+    grpc_link_restart(link->grpc);
+}
+
 /* Each event may end the connection. */
 static void on_message(void *context, struct bytes message)
 {
@@ -211,7 +223,9 @@ static void on_message(void *context, struct bytes message)
     }
     /* A member of release 0.3 takes a withdrawal for an ordinary hello, and welcomes the host. */
     if (link->withdrawn) {
-        if (response.group[0])
+        if (response.group[0] && link->awaits_welcome)
+            begin_withdrawal(link);
+        else if (response.group[0])
             grpc_link_fail(
                 link->grpc,
                 &(struct err){ERR_OUTDATED, "the member has an older version of concordfs"}, NULL);
@@ -231,7 +245,7 @@ static void on_message(void *context, struct bytes message)
 static void on_stream_ended(void *context, enum grpc_status status, struct bytes text)
 {
     struct member_link *link = context;
-    if (link->withdrawn && status == GRPC_OK) {
+    if (link->withdrawn && !link->awaits_welcome && status == GRPC_OK) {
         link->withdrawn(link->context, NULL);
         return;
     }
@@ -295,7 +309,7 @@ static void on_connected(void *context, const struct member_key *key)
         grpc_link_fail(link->grpc, is_retired ? &retired_key : &wrong_key, NULL);
         return;
     }
-    link->is_send_scheduled = link->is_suspended = link->is_quiet = false;
+    link->is_send_scheduled = link->is_suspended = link->is_quiet = link->awaits_welcome = false;
     link->retried = 0;
     link->attempt = CLUSTER_REACHED;
     *next_request(link) = (struct host_request){
@@ -412,16 +426,15 @@ void member_link_close(struct member_link *link, void (*closed)(void *context), 
 void member_link_withdraw(struct member_link *link,
                           void (*done)(void *context, const struct err *why))
 {
-    const char *address = member_link_address(link);
-    for (size_t i = 0; address && i < link->directory.address_count; i++)
-        if (strcmp(link->directory.addresses[i], address) == 0)
-            link->next_address = i;
     link->withdrawn = done;
     link->hello.withdraws = true;
     link->reason.code = ERR_OK;
     link->has_report = false;
     memset(link->hello.secret, 0, sizeof link->hello.secret);
-    grpc_link_restart(link->grpc);
+    /* A withdrawal that overtakes the enrolment would find no record to delete. */
+    link->awaits_welcome = grpc_link_state(link->grpc) == GRPC_LINK_CONNECTED;
+    if (!link->awaits_welcome)
+        begin_withdrawal(link);
 }
 
 bool member_link_has_greeted(const struct member_link *link)
