@@ -3,9 +3,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -18,6 +20,9 @@
 #define DEFAULT_ACL_NAME "system.posix_acl_default"
 #define LABEL_NAME "security.selinux"
 #define VALUE_SIZE_MAX ((size_t)65536)
+#define IDENTITY_INODE_BITS                                                                        \
+    0xffffffff00000000U /* on overlayfs, only the inode number sets them                           \
+                         */
 
 struct privileges privileges_get(void)
 {
@@ -111,6 +116,12 @@ static int set_attribute(int fd, const char *name, struct bytes value)
     return error;
 }
 
+static bool is_on_overlay(int fd)
+{
+    struct statfs filesystem;
+    return fstatfs(fd, &filesystem) == 0 && filesystem.f_type == OVERLAYFS_SUPER_MAGIC;
+}
+
 /* Hashes the inode number with something that differs when that number is reused. The first choice
  * is the file handle, which contains the generation of the inode. If a container forbids that call,
  * the time of birth is used, although two files can be born in one tick of the clock. Without
@@ -122,6 +133,7 @@ static uint64_t identity_of(int fd, const struct stat *about)
     struct statx birth;
     int mount_id;
     uint64_t hash = hash_u64(about->st_ino);
+    uint64_t of_inode = hash & IDENTITY_INODE_BITS;
     handle->handle_bytes = MAX_HANDLE_SZ;
     if (name_to_handle_at(fd, "", handle, &mount_id, AT_EMPTY_PATH) == 0)
         hash = hash_bytes(hash, bytes_of(handle->f_handle, handle->handle_bytes));
@@ -130,6 +142,8 @@ static uint64_t identity_of(int fd, const struct stat *about)
             hash_u64(hash_u64(hash + (uint64_t)birth.stx_btime.tv_sec) + birth.stx_btime.tv_nsec);
     else
         return (hash & ~(uint64_t)IDENTITY_IS_UNIQUE) | IDENTITY_NEW;
+    if (is_on_overlay(fd))
+        hash = of_inode | (hash & ~IDENTITY_INODE_BITS);
     return hash | IDENTITY_IS_UNIQUE | IDENTITY_NEW;
 }
 
@@ -155,12 +169,18 @@ bool attributes_may_inherit_acl(int folder)
     return !has_none;
 }
 
+/* At the first write in a folder of a lower layer, overlayfs makes a copy with a new time of birth.
+ * The two are then merged, which shows as a link count of 1. Such a folder has the inode number of
+ * the lower one, which is never reused, so that is proof enough. */
 int attributes_verify(int fd, uint64_t identity)
 {
     struct stat about;
     if (fstat(fd, &about) != 0)
         return errno;
-    return identity_of(fd, &about) == identity ? 0 : ESTALE;
+    uint64_t difference = identity_of(fd, &about) ^ identity;
+    if (difference && S_ISDIR(about.st_mode) && about.st_nlink == 1 && is_on_overlay(fd))
+        difference &= IDENTITY_INODE_BITS;
+    return difference ? ESTALE : 0;
 }
 
 int attributes_set_acl(int fd, struct bytes acl)

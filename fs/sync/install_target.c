@@ -115,6 +115,11 @@ static int identify(int fd, uint64_t *ret_id)
     return 0;
 }
 
+void target_renew_id(struct target *target)
+{
+    (void)identify(target->root, &target->id);
+}
+
 /* scratch is NULL unless this is a dry run. */
 static enum err_code open_root(struct target *target, const char *directory, bool has_existed,
                                const char *scratch, struct err *err)

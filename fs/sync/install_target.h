@@ -77,6 +77,8 @@ enum err_code target_open(struct target *target, const char *directory, uint64_t
  * scratch stands in for it. Nothing may be staged then. */
 enum err_code target_open_dry(struct target *target, const char *directory, const char *scratch,
                               struct err *err) MUST_USE;
+/* Renews id after a write, at which overlayfs may have copied the directory from a lower layer. */
+void target_renew_id(struct target *target);
 bool target_is_empty(const struct target *target);
 void target_close(struct target *target);
 

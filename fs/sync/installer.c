@@ -278,6 +278,10 @@ static enum err_code change_files(struct installer *installer, const struct inst
         code = install_stage(installer, plan, err);
     if (!code)
         code = install_commit(installer, plan, err);
+    target_renew_id(&installer->target);
+    installer->manifest.has_unsaved_header |=
+        installer->manifest.directory_id != installer->target.id;
+    installer->manifest.directory_id = installer->target.id;
     enum err_code settled = install_settle(installer, records, code ? NULL : err);
     free(records);
     return code ? code : settled;

@@ -7,6 +7,8 @@
 #include <ftw.h>
 #include <grp.h>
 #include <inttypes.h>
+#include <sched.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 
@@ -16,6 +18,8 @@
 
 #define USER 7
 #define AS_USER(commands) "setpriv --reuid 7 --regid 7 --clear-groups sh -ec '" commands "'"
+/* Whatever is created afterwards has a later time of birth. */
+#define AWAIT_TICK "touch early; until [ late -nt early ]; do touch late; done"
 
 static void assert_installs(const char *tree)
 {
@@ -72,6 +76,50 @@ static void a_user_may_renew_an_own_directory_but_not_move_in_another(void **sta
     assert_string_equal(tree_of("home/dir"), "key=x");
     shell(AS_USER("mv home/dir home/closed; mkdir home/dir"));
     assert_installs("key=2");
+}
+
+/* Makes "top/merged" the root of a container, whose image has the folder "etc/conf.d". A
+ * tmpfs is the second choice, because it does not reuse inode numbers. */
+static void begin_in_container(void)
+{
+    begin("mkdir top", "top/merged/etc");
+    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
+        system("umask 022; layer() (cd top && mkdir -p image/etc/conf.d upper work merged && "
+               "mount -t overlay -o lowerdir=image,upperdir=upper,workdir=work overlay merged); "
+               "layer || { mount -t tmpfs -o mode=755 tmpfs top && layer; }") != 0)
+        skip();
+    shell(AWAIT_TICK);
+}
+
+static void end_in_container(void)
+{
+    shell("umount top/merged && { ! mountpoint -q top || umount top; }");
+}
+
+static void a_folder_of_an_image_stays_the_same_when_it_is_written(void **state)
+{
+    (void)state;
+    begin_in_container();
+    assert_int_equal(install("conf.d/ conf.d/site=1 main=1"), ERR_OK);
+    /* In another directory, this would count as a local file instead. */
+    shell("printf x >top/merged/etc/main");
+    assert_installs("conf.d/ conf.d/site=2 main=1");
+    assert_int_equal(installer_status_get(fixture.installer).local_edits, 1);
+    assert_string_equal(tree_of("top/merged/etc"), "conf.d/ conf.d/site=2 main=1");
+    end_in_container();
+}
+
+static void a_folder_that_is_replaced_in_a_container_is_noticed(void **state)
+{
+    (void)state;
+    begin_in_container();
+    shell("mkdir top/merged/etc/local && " AWAIT_TICK);
+    fixture.race = "rmdir top/merged/etc/local && mkdir top/merged/etc/local";
+    assert_err(install("local/ local/site=1"), CONFLICT);
+    fixture.race = "rmdir top/merged/etc/conf.d && mkdir top/merged/etc/conf.d";
+    assert_err(install("conf.d/ conf.d/site=1"), CONFLICT);
+    assert_string_equal(tree_of("top/merged/etc"), "conf.d/ local/");
+    end_in_container();
 }
 
 static void a_substitute_gets_what_root_gave_the_installed_file(void **state)
@@ -378,6 +426,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_links_that_no_stranger_controls_are_followed),
         TEST(a_user_may_renew_an_own_directory_but_not_move_in_another),
+        TEST(a_folder_of_an_image_stays_the_same_when_it_is_written),
+        TEST(a_folder_that_is_replaced_in_a_container_is_noticed),
         TEST(a_substitute_gets_what_root_gave_the_installed_file),
         TEST(a_copy_by_root_does_not_bring_back_a_former_owner),
         TEST(setfacl_opens_a_private_file_until_the_acl_goes),
