@@ -1,7 +1,7 @@
 # Tests of publish.
 PUBLISH_TESTS = tests/script/publish tests/script/publish-wait tests/script/publish-nginx \
 	tests/script/publish-access tests/script/publish-modes tests/script/publish-guard \
-	tests/script/publish-departed tests/script/guide-distribute
+	tests/script/publish-departed tests/script/publish-rules tests/script/guide-distribute
 dist_check_SCRIPTS += $(PUBLISH_TESTS)
 TESTS += $(PUBLISH_TESTS)
 EXTRA_DIST += tests/script/nginx.sh
@@ -9,6 +9,10 @@ EXTRA_DIST += tests/script/nginx.sh
 UNIT += tests/unit/history/test_publish
 tests_unit_history_test_publish_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_publish_LDADD = $(TREE_TEST_LIBS)
+
+UNIT += tests/unit/fleet/test_publish_rules
+tests_unit_fleet_test_publish_rules_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_publish_rules_LDADD = $(CLUSTER_LDADD)
 
 UNIT += tests/unit/fleet/test_guard
 tests_unit_fleet_test_guard_CFLAGS = $(UNIT_CFLAGS)

@@ -90,6 +90,7 @@ static void commit(struct enrolment *enrolment,
     memcpy(host->name, enrolment->hello.name, sizeof host->name);
     memcpy(host->mountpoint, enrolment->hello.mountpoint, sizeof host->mountpoint);
     memcpy(host->address, enrolment->address, sizeof host->address);
+    host->role = enrolment->hello.role;
     host->seen = enrolment->now;
     host->is_one_shot = enrolment->is_one_shot;
     host->stop = FLEET_STOP_NONE;
@@ -128,17 +129,22 @@ static void on_renewed(struct kv_request *request, enum err_code code)
 }
 
 /* Admits a known host, and writes its record only if that is needed: once a day, at most once a
- * minute after a change, and at once if the record would keep waits from expecting the host. */
+ * minute after a change, and at once if the record would keep waits from expecting the host, or
+ * lacks its role. */
 static void admit_known(struct enrolment *enrolment)
 {
     const struct fleet_host *host = &enrolment->host;
     bool has_new_name = strcmp(host->name, enrolment->hello.name) != 0;
     bool is_renamed = has_new_name || strcmp(host->mountpoint, enrolment->hello.mountpoint) != 0 ||
                       strcmp(host->address, enrolment->address) != 0;
-    bool has_changed = is_renamed || host->is_one_shot != enrolment->is_one_shot;
+    const struct fleet_role *role = &enrolment->hello.role;
+    bool has_new_role =
+        host->role.kind != role->kind || strcmp(host->role.source, role->source) != 0;
+    bool has_changed = is_renamed || has_new_role || host->is_one_shot != enrolment->is_one_shot;
     bool is_due = enrolment->now - host->seen > (has_changed ? RENAME_INTERVAL_NS : FLEET_DAY_NS);
     bool is_expected_again = host->stop || (host->is_one_shot && !enrolment->is_one_shot);
-    if ((!has_new_name || enrolment->may_rename) && (is_due || is_expected_again))
+    bool is_upgraded = !host->role.kind && role->kind;
+    if ((!has_new_name || enrolment->may_rename) && (is_due || is_expected_again || is_upgraded))
         commit(enrolment, on_renewed);
     else
         enrolment->done(enrolment, ERR_OK);

@@ -25,6 +25,8 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     message.sends_keepalives = hello->sends_keepalives;
     message.accepts_quiet = hello->accepts_quiet;
     message.rank_max = hello->rank_max;
+    message.kind = hello->role.kind;
+    message.source = flat_text(hello->role.source);
     flat_encode(&message.base, ret);
     buf_release(&position);
 }
@@ -46,6 +48,7 @@ static bool hello_decode(struct bytes from, struct host_hello *ret)
            flat_copy_array(message.secret, ret->secret, sizeof ret->secret) &&
            flat_copy_array(message.machine, ret->machine, sizeof ret->machine) &&
            flat_copy_text(message.mountpoint, ret->mountpoint, sizeof ret->mountpoint) &&
+           fleet_role_decode(message.kind, message_bytes(message.source), &ret->role) &&
            fleet_name_copy(message_bytes(message.name), ret->name);
 }
 

@@ -281,6 +281,13 @@ static bool decode_own_host(const struct publish_guard *guard, const struct kv_i
     return fleet_host_decode(item, ret) && publisher_overlaps(guard->publisher, ret->prefix);
 }
 
+bool publish_guard_has_hidden(const struct fleet_host *shown)
+{
+    char id[MEMBER_KEY_TEXT_SIZE];
+    member_key_format(&shown->id, id);
+    return strlen(shown->name) == ID_DIGITS && strncmp(shown->name, id, ID_DIGITS) == 0;
+}
+
 static struct bytes reduce_host(const struct publish_guard *guard, const struct fleet_host *host)
 {
     /* With the group, these are all fields by which roster_view_host decides whom to await. */
@@ -298,6 +305,9 @@ static struct bytes reduce_host(const struct publish_guard *guard, const struct 
     else
         (void)snprintf(shown.name, sizeof shown.name, "%.*s", ID_DIGITS, id);
     memcpy(shown.group, host->group, sizeof shown.group);
+    /* A sync client of an unrelated folder is as harmless as a mount, and that folder is secret. */
+    bool is_related = publisher_overlaps(guard->publisher, fleet_host_source(host));
+    shown.role = is_related ? host->role : (struct fleet_role){.kind = FLEET_KIND_MOUNT};
     fleet_host_encode(&shown, &value);
     return keep(guard, &value);
 }

@@ -68,4 +68,7 @@ void publish_guard_list_hosts(const struct publish_guard *guard, struct buf *ret
 void publish_guard_filter_reports(const struct publish_guard *guard, struct bytes hosts,
                                   struct bytes page, struct buf *ret);
 
+/* For the publisher: returns true if a record that it has read has an id in place of the name. */
+bool publish_guard_has_hidden(const struct fleet_host *shown);
+
 #endif

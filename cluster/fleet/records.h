@@ -45,6 +45,7 @@
 
 #define FLEET_NAME_SIZE 65 /* of hosts and groups, with the NUL */
 #define FLEET_MOUNTPOINT_SIZE 256
+#define FLEET_SOURCE_SIZE 256
 #define FLEET_ADDRESS_SIZE 64
 #define FLEET_MACHINE_SIZE 16
 #define FLEET_DAY_NS (INT64_C(86400) * 1000 * 1000 * 1000)
@@ -62,6 +63,21 @@ enum fleet_stop {
     FLEET_STOP_GOODBYE, /* cleanly, and no wait expects it */
 };
 
+/* What a host says that it is. These numbers are sent and stored. */
+enum fleet_kind {
+    FLEET_KIND_UNKNOWN, /* the host, or the member that wrote its record, is of 0.7 or older */
+    FLEET_KIND_MOUNT,
+    FLEET_KIND_SYNC,
+};
+
+struct fleet_role {
+    enum fleet_kind kind;
+    char source[FLEET_SOURCE_SIZE]; /* -o prefix= of a sync client, or ""; untrusted */
+};
+
+/* Reads the fields of a message. A kind that a later release adds is unknown. */
+bool fleet_role_decode(uint64_t kind, struct bytes source, struct fleet_role *ret) MUST_USE;
+
 struct fleet_host {
     struct member_key id;       /* the fingerprint of its key; the only unique field */
     char name[FLEET_NAME_SIZE]; /* chosen by the host */
@@ -77,7 +93,11 @@ struct fleet_host {
     bool is_ephemeral;    /* level 6: as its invitation */
     bool is_one_shot;     /* level 6: as in the report with which it last connected */
     enum fleet_stop stop; /* how its last run has ended; stored by departures.h */
+    struct fleet_role role;
 };
+
+/* Returns the folder that a sync client installs, as far as its record tells. */
+struct bytes fleet_host_source(const struct fleet_host *host);
 
 /* prefix is that of enrolled, expired, refused or revoked hosts. The result borrows from space. */
 struct bytes fleet_host_key(const char *prefix, const struct member_key *id,

@@ -51,6 +51,18 @@ bool fleet_host_id(struct bytes key, struct member_key *ret)
     return parse_id(BYTES_LITERAL(FLEET_HOST_PREFIX), key, ret);
 }
 
+bool fleet_role_decode(uint64_t kind, struct bytes source, struct fleet_role *ret)
+{
+    ret->kind = kind <= FLEET_KIND_SYNC ? (enum fleet_kind)kind : FLEET_KIND_UNKNOWN;
+    return flat_copy_text(message_field(source), ret->source, sizeof ret->source);
+}
+
+struct bytes fleet_host_source(const struct fleet_host *host)
+{
+    struct bytes source = bytes_of_text(host->role.source);
+    return bytes_starts_with(source, host->prefix) ? source : host->prefix;
+}
+
 void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
 {
     Fleet__Host message = FLEET__HOST__INIT;
@@ -67,6 +79,8 @@ void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
     message.is_ephemeral = host->is_ephemeral;
     message.is_one_shot = host->is_one_shot;
     message.stop = host->stop;
+    message.kind = host->role.kind;
+    message.source = flat_text(host->role.source);
     flat_encode(&message.base, ret);
 }
 
@@ -94,6 +108,7 @@ bool fleet_host_decode_below(const char *prefix, const struct kv_item *item, str
            flat_copy_text(message.mountpoint, ret->mountpoint, sizeof ret->mountpoint) &&
            flat_copy_text(message.address, ret->address, sizeof ret->address) &&
            flat_copy_array(message.machine, ret->machine, sizeof ret->machine) &&
+           fleet_role_decode(message.kind, message_bytes(message.source), &ret->role) &&
            parse_id(bytes_of_text(prefix), item->key, &ret->id);
 }
 

@@ -299,7 +299,16 @@ static void close_feeder(struct feeder *feeder, void (*closed)(void *context), v
         member_link_close(own->link, on_link_closed, own);
 }
 
-static void open_link(struct member_feeder *own, const char *mountpoint)
+/* A source that is too long for the record leaves the role unknown, as with an older member. */
+static struct fleet_role role_of(const struct member_feeder_options *options)
+{
+    struct fleet_role role = {.kind = options->is_sync ? FLEET_KIND_SYNC : FLEET_KIND_MOUNT};
+    const char *source = options->is_sync && options->source ? options->source : "";
+    size_t size = (size_t)snprintf(role.source, sizeof role.source, "%s", source);
+    return size < sizeof role.source ? role : (struct fleet_role){0};
+}
+
+static void open_link(struct member_feeder *own, const struct member_feeder_options *given)
 {
     static const struct member_link_events events = {.begin = on_begin,
                                                      .feed = on_feed,
@@ -316,7 +325,8 @@ static void open_link(struct member_feeder *own, const char *mountpoint)
         .has_new_invitation = identity->has_new_invitation,
         .key = identity->key,
         .name = own->name,
-        .mountpoint = mountpoint,
+        .mountpoint = given->mountpoint,
+        .role = role_of(given),
         .events = &events,
         .context = own};
     memcpy(options.machine, identity->machine, sizeof options.machine);
@@ -346,7 +356,7 @@ enum err_code member_feeder_open(struct feeder **ret, const struct feeder_contex
         feeder_free(own);
         return code;
     }
-    open_link(own, options->mountpoint);
+    open_link(own, options);
     *ret = &own->feeder;
     return ERR_OK;
 }

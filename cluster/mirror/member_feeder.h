@@ -19,6 +19,8 @@ struct member_feeder_options {
     struct bytes invitation;
     const char *name;       /* NULL: the one that was given before, or the host name */
     const char *mountpoint; /* for "host list" */
+    bool is_sync;
+    const char *source; /* -o prefix=, or NULL */
 };
 
 /* Begins to connect, and does not wait for the network. context is copied. Errors:

@@ -41,8 +41,9 @@ struct member_link_options {
     /* Until a member has accepted the host, the invitation's addresses come before the learned
      * ones, and the keys of both are accepted. */
     bool has_new_invitation;
-    struct key_secret key;                   /* the host's private key, from key_draw */
-    uint8_t machine[FLEET_MACHINE_SIZE];     /* a hash of the machine id (host_machine_get) */
+    struct key_secret key;               /* the host's private key, from key_draw */
+    uint8_t machine[FLEET_MACHINE_SIZE]; /* a hash of the machine id (host_machine_get) */
+    struct fleet_role role;
     const char *name, *mountpoint;           /* name: fleet_name_is_valid */
     const struct member_link_events *events; /* static; all else is copied */
     void *context;

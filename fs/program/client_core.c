@@ -319,7 +319,10 @@ static enum err_code open_feeder(struct client_core *self, struct bytes invitati
                                            .context = self};
     const struct member_feeder_options member = {.invitation = invitation,
                                                  .name = self->arguments->start.name,
-                                                 .mountpoint = self->directory};
+                                                 .mountpoint = self->directory,
+                                                 .is_sync = options->is_of_sync_client,
+                                                 .source = options->has_prefix ? options->fs.prefix
+                                                                               : NULL};
     const struct etcd_feeder_options etcd = {.endpoints = options->endpoints,
                                              .prefix = options->fs.prefix,
                                              .authority = self->authority,

@@ -20,6 +20,7 @@
 #include "cluster/command/history/patch.h"
 #include "cluster/command/fleet/advice_reader.h"
 #include "cluster/command/fleet/publish_limits.h"
+#include "cluster/command/fleet/publish_rules.h"
 #include "cluster/command/fleet/publish_upload.h"
 #include "cluster/command/fleet/publish_wait.h"
 #include "cluster/command/fleet/publish_warnings.h"
@@ -49,7 +50,7 @@ static const char help[] =
 
 struct publish_command {
     struct invocation invocation;
-    bool is_dry_run, is_forced, waits;
+    bool is_dry_run, is_forced, forces_rules, waits;
     const char *check, *message;
     struct exclusions exclusions;
     struct publish_wait wait;
@@ -98,6 +99,8 @@ static const struct option_row options[] = {
     {"force", 0, NULL,
      "publish even if SOURCE has no files, a file is locked, or the quota has no space to undo",
      OPTION_FLAG(struct publish_command, is_forced)},
+    {"force-rules", 0, NULL, "add or change .concordfs-sync even if a host would not follow it",
+     OPTION_FLAG(struct publish_command, forces_rules), .since = 8},
     {"wait", 0, NULL, "wait until the hosts have applied the change, as \"concordfs wait\"",
      OPTION_FLAG(struct publish_command, waits)},
     {"rollback", 0, NULL, "wait, and restore the previous state if a host's command fails",
@@ -210,6 +213,8 @@ static enum err_code open_source(struct publish_command *command, struct err *er
     if (!code && command->source.file_count == 0 && !command->is_forced)
         code = err_set(err, ERR_INVALID, "\"%s\" has no files; --force deletes all files in \"%s\"",
                        root, command->invocation.words[1]);
+    if (!code)
+        code = publish_rules_validate(&command->source, err);
     return code || !command->check ? code : run_check(command, err);
 }
 
@@ -272,6 +277,8 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    if (!code && !command->forces_rules)
+        code = publish_rules_check_hosts(&command->invocation, plan, err);
     /* If the folder's last rollout was inconclusive (it failed, but on no healthy host, and was not
      * undone), this adds the rewrite of one file to an empty plan, to begin a new rollout. The
      * tests of changes.count below then treat the plan like any other with changes. */

@@ -21,6 +21,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_plan.c cluster/command/fleet/publish_plan.h \
 	cluster/command/fleet/publish_policy.c cluster/command/fleet/publish_policy.h \
 	cluster/command/fleet/publish_rollback.c cluster/command/fleet/publish_rollback.h \
+	cluster/command/fleet/publish_rules.c cluster/command/fleet/publish_rules.h \
 	cluster/command/fleet/publish_successors.c cluster/command/fleet/publish_successors.h \
 	cluster/command/fleet/publish_upload.c cluster/command/fleet/publish_upload.h \
 	cluster/command/fleet/publish_wait.c cluster/command/fleet/publish_wait.h \

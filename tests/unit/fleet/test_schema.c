@@ -152,13 +152,19 @@ static void the_call_keeps_its_bytes(void **state)
 {
     (void)state;
     struct host_hello hello = {FEED_VERSION, full_position, {1, 2}, {3, 4}, "web1", "/etc/x",
-                               true,         false,         false,  false,  0};
+                               true,         false,         false,  false,  0,      {0}};
     check_request((struct host_request){0}, "");
     check_request((struct host_request){.has_report = true}, "1200");
     check_request(
         (struct host_request){.has_hello = true, .hello = {.version = FEED_VERSION, .name = "a"}},
         "0a2b080112001a1000000000000000000000000000000000221000000000000000000000"
         "0000000000002a0161");
+    check_request(
+        (struct host_request){
+            .has_hello = true,
+            .hello = {.version = FEED_VERSION, .name = "a", .role = {FLEET_KIND_SYNC, "/"}}},
+        "0a30080112001a1000000000000000000000000000000000221000000000000000000000"
+        "0000000000002a016160026a012f");
     check_request((struct host_request){true, true, hello, full_report, 500, true},
                   "0a540801121c080710ac0218feffffffffffffffff01208080a8b1e39fe7cb1728011a10"
                   "010200000000000000000000000000002210030400000000000000000000000000002a04"

@@ -1,0 +1,82 @@
+/* Which hosts keep a publish from sending rules. tests/script/publish-rules runs the command, but
+ * has no older programs. */
+#include <stdio.h>
+
+#include "cluster/command/fleet/publish_rules.h"
+#include "tests/test.h"
+
+static const struct host_report mount_04 = {.version = "0.4.0", .revision = 5},
+                                mount_07 = {.version = "0.7.0", .revision = 5, .takes_tests = true},
+                                hello_07 = {.version = "0.7.0", .takes_tests = true},
+                                through_member_04 = {.version = "0.7.0", .revision = 5};
+
+static const struct host_report *sync_of(const char *version)
+{
+    static struct host_report report = {.revision = 5, .output_changed = 5, .takes_tests = true};
+    (void)snprintf(report.version, sizeof report.version, "%s", version);
+    return &report;
+}
+
+/* report is NULL if no running member has seen the host. The rules are in /app/. */
+static enum rules_obstacle judge(const char *prefix, struct fleet_host record,
+                                 const struct host_report *report)
+{
+    struct report_entry entry = {.report = report ? *report : (struct host_report){0}};
+    record.prefix = bytes_of_text(prefix);
+    struct survey_host host = {
+        .record = record,
+        .presence = {.entry = report ? &entry : NULL, .is_one_shot = record.is_one_shot}};
+    return publish_rules_obstacle(&host, BYTES_LITERAL("/app/"));
+}
+
+static void test_a_stored_role_needs_no_report(void **state)
+{
+    const struct fleet_host sync = {.role.kind = FLEET_KIND_SYNC};
+    const struct fleet_host mount = {.role.kind = FLEET_KIND_MOUNT};
+    const struct fleet_host narrowed = {.role = {FLEET_KIND_SYNC, "/app/"}};
+    (void)state;
+    assert_int_equal(judge("/app/", sync, NULL), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("", sync, NULL), RULES_OBSTACLE_ABOVE);
+    assert_int_equal(judge("/app/a/", sync, NULL), RULES_OBSTACLE_BELOW);
+    assert_int_equal(judge("/apple/", sync, NULL), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/", narrowed, NULL), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/", mount, NULL), RULES_OBSTACLE_NONE);
+    /* A downgrade that the record has missed. */
+    assert_int_equal(judge("/", narrowed, sync_of("0.7.0")), RULES_OBSTACLE_OLDER);
+}
+
+static void test_without_a_role_the_report_decides(void **state)
+{
+    const struct fleet_host plain = {0};
+    (void)state;
+    assert_int_equal(judge("/app/", plain, sync_of("0.5.0")), RULES_OBSTACLE_OLDER);
+    assert_int_equal(judge("/app/", plain, sync_of("")), RULES_OBSTACLE_OLDER);
+    assert_int_equal(judge("/app/", plain, sync_of("0.8.0")), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/app/", plain, sync_of("0.10.0")), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/", plain, sync_of("0.8.0")), RULES_OBSTACLE_ABOVE);
+    assert_int_equal(judge("/db/", plain, sync_of("0.7.0")), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/app/", plain, &mount_04), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/", plain, &mount_07), RULES_OBSTACLE_NONE);
+}
+
+static void test_unknown_is_not_absent(void **state)
+{
+    const struct fleet_host plain = {0}, once = {.is_one_shot = true};
+    (void)state;
+    assert_int_equal(judge("/app/", plain, NULL), RULES_OBSTACLE_UNKNOWN);
+    assert_int_equal(judge("/app/", once, NULL), RULES_OBSTACLE_UNKNOWN);
+    assert_int_equal(judge("/app/", plain, &hello_07), RULES_OBSTACLE_UNKNOWN);
+    assert_int_equal(judge("/app/", plain, &through_member_04), RULES_OBSTACLE_UNKNOWN);
+    assert_int_equal(judge("/app/", once, &hello_07), RULES_OBSTACLE_OLDER);
+    assert_int_equal(judge("/db/", plain, NULL), RULES_OBSTACLE_NONE);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_stored_role_needs_no_report),
+        cmocka_unit_test(test_without_a_role_the_report_decides),
+        cmocka_unit_test(test_unknown_is_not_absent),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
