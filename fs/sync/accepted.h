@@ -21,7 +21,7 @@ enum tree_role {
 struct tree_origin {
     struct file_digest source;
     uint64_t setup; /* a hash of the options that shape the tree; 0: there is no tree */
-    uint64_t host;  /* a hash of what a renderer is told about the host; 0 matches any */
+    uint64_t host;  /* a hash of what a renderer and the rules get from the host; 0 matches any */
 };
 
 struct accepted_tree {

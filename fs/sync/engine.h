@@ -1,6 +1,6 @@
 /* The state machine of "concordfs sync". It works on both sides of a gate, with or without --check:
  *
- *     received ─▶ export ─▶ [--render] ─▶ scope ─▶ vet ─▶ [--check] ─▶ verdict
+ *     received ─▶ export ─▶ [--render] ─▶ scope ─▶ [rules] ─▶ vet ─▶ [--check] ─▶ verdict
  *     shown    ─▶ export ─▶ its accepted tree ─▶ installer ─▶ hook
  *
  * Invariants

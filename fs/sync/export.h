@@ -2,6 +2,7 @@
  *
  * Invariants
  *   - Names and modes are those of a mount (proto/layout.h), within 0777. Hard links are copies.
+ *   - The file of the rules is in the set, whatever the scope.
  *   - Swap files of editors are left out. An unfinished file (proto/meta.h) is left out too, or
  *     the previous file of its path stays.
  *   - An update reads only the keys that have changed. The first one reads all, and so does one

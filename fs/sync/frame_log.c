@@ -37,12 +37,15 @@ enum err_code frame_log_decode(struct frame_log *log, struct bytes file, frame_l
 {
     struct cursor frames = cursor_of(file);
     size_t intact_size = 0;
+    uint8_t format_max = log->optional_format ? log->optional_format : log->format;
     log->size = log->first_size = 0;
     for (struct bytes payload; state_frame_next(&frames, &payload);) {
-        if (payload.data[0] > log->format)
+        if (payload.data[0] > format_max)
             return err_set_path(err, ERR_OUTDATED,
                                 "'%s/%s' was written by a newer version of concordfs", log->folder,
                                 log->name);
+        if (payload.data[0] > log->format)
+            log->format = payload.data[0];
         if (!payload.data[0] || !visit(context, bytes_skip(payload, 1)))
             return damaged(log, intact_size, err);
         intact_size = file.size - frames.rest.size;
@@ -52,7 +55,7 @@ enum err_code frame_log_decode(struct frame_log *log, struct bytes file, frame_l
     /* A crash can tear only the last append: the first frame is written atomically, and no append
      * begins before the previous one is durable. So a bad first frame is damage, and so is a bad
      * frame that an intact one follows. */
-    if (!intact_size || contains_frame(bytes_skip(file, intact_size), log->format))
+    if (!intact_size || contains_frame(bytes_skip(file, intact_size), format_max))
         return damaged(log, intact_size, err);
     log->size = intact_size;
     log->has_torn_tail = intact_size < file.size;

@@ -14,10 +14,11 @@
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
-/* Set the first three fields, and zero the others. It holds no resources. */
+/* Set the first four fields, and zero the others. It holds no resources. */
 struct frame_log {
     const char *folder, *name; /* borrowed; the folder exists */
     uint8_t format;            /* of new payloads, from 1; visit must accept lower ones too */
+    uint8_t optional_format;   /* a higher one, or 0. Once a frame has it, format has it too */
     uint64_t size;             /* of the intact frames; 0: the next write must replace the file */
     uint64_t first_size;       /* of the first frame */
     bool has_torn_tail;        /* bytes may follow size; the next append cuts them off */

@@ -62,14 +62,13 @@ static bool admits_strangers(const struct install_step *folder)
 }
 
 /* Returns true if the parent is planted, or if it is shared and what was found belongs to a
- * stranger who is neither the owner of the parent nor that of -o owner=. */
-static bool looks_planted(const struct installer *installer, const struct install_step *step,
-                          const struct install_step *parent)
+ * stranger who is neither the owner of the parent nor that of -o owner= or a rule. */
+static bool looks_planted(const struct install_step *step, const struct install_step *parent)
 {
     uid_t uid = step->found.uid;
     bool is_guest = folder_is_shared(parent->found.version.mode) && uid != parent->found.uid;
     return parent->access.is_planted ||
-           (is_guest && uid != installer->owner.uid && user_is_stranger(uid));
+           (is_guest && uid != step->owner.uid && user_is_stranger(uid));
 }
 
 /* Returns true if folder still has all its installed files, and some of them are private. */
@@ -102,7 +101,7 @@ static void choose_unrecorded(struct installer *installer, struct install_step *
         step->found.uid == record->local_owner.uid || !user_is_stranger(step->found.uid);
     step->is_substitute = admits_strangers(parent) && !has_content && !has_known_owner;
     step->access.is_planted =
-        !has_secret && looks_planted(installer, step, parent) &&
+        !has_secret && looks_planted(step, parent) &&
         !(installed->kind == TARGET_FOLDER && has_all_secrets(installer, record));
 }
 
@@ -124,13 +123,13 @@ static void choose_for_found(struct installer *installer, struct install_step *s
     if (step->found.is_mount_point || (is_folder && !admits_strangers(parent))) {
         step->access.is_planted = parent->access.is_planted;
     } else if (!record || !is_known) {
-        step->access.is_planted = looks_planted(installer, step, parent);
+        step->access.is_planted = looks_planted(step, parent);
     } else if (!record->access.identity) {
         choose_unrecorded(installer, step, parent, record);
     } else {
         step->is_substitute =
             admits_strangers(parent) && is_substitute(record, &step->found.version, &step->access);
-        step->access.is_planted = step->is_substitute ? looks_planted(installer, step, parent)
+        step->access.is_planted = step->is_substitute ? looks_planted(step, parent)
                                                       : stays_planted(record, &step->access);
     }
 }

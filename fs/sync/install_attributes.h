@@ -24,6 +24,13 @@ static inline bool file_owner_equal(struct file_owner left, struct file_owner ri
     return left.uid == right.uid && left.gid == right.gid;
 }
 
+/* Returns owner, with the parts that it lacks from fallback. */
+static inline struct file_owner file_owner_or(struct file_owner owner, struct file_owner fallback)
+{
+    return (struct file_owner){owner.uid == UID_DEFAULT ? fallback.uid : owner.uid,
+                               owner.gid == GID_DEFAULT ? fallback.gid : owner.gid};
+}
+
 /* An identity is a hash that tells a file from another one at the same path; 0 means unknown. Its
  * two lowest bits are flags. */
 #define IDENTITY_NEW 1U       /* set in each; alone, it stands for a file that is yet to be made */

@@ -17,6 +17,7 @@ struct installer {
     bool needs_recovery; /* records may be unsettled, or were not inspected */
     struct installer_undos undos;
     struct buf unreviewed;        /* the paths that await installer_review */
+    struct buf kept_seeds;        /* for installer_take_kept_seeds */
     struct scope spared;          /* by installer_spare */
     struct hash_table met_strays; /* since the last change of the set (install_strays.h) */
     /* The size of the copies of stray files: now, and at the last warning (install_copies.h). */

@@ -79,6 +79,7 @@ void installer_close(struct installer *installer)
     sync_manifest_release(&installer->manifest);
     file_set_unref(installer->installed);
     buf_release(&installer->unreviewed);
+    buf_release(&installer->kept_seeds);
     scope_release(&installer->spared);
     strays_forget(installer);
     free(installer);
@@ -365,6 +366,12 @@ void installer_clear_pending(struct installer *installer)
         sync_manifest_set_pending(manifest, container_of(link, struct manifest_record, in_pending),
                                   false);
     try_save(installer);
+}
+
+void installer_take_kept_seeds(struct installer *installer, struct buf *ret)
+{
+    buf_append(ret, buf_bytes(&installer->kept_seeds));
+    buf_release(&installer->kept_seeds);
 }
 
 void installer_review(struct installer *installer)

@@ -204,7 +204,7 @@ static enum err_code add_if_managed(const struct layer *layer, const struct moun
 {
     const char *path = inner_path(layer, mount);
     const struct file_entry *entry = path ? file_set_find(layer->files, path) : NULL;
-    if (!entry || type_in_layer(layer, path))
+    if (!entry || entry->words.fate == FATE_SEED || type_in_layer(layer, path))
         return ERR_OK;
     errno = add_parents(layer, path);
     if (errno)

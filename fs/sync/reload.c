@@ -22,9 +22,22 @@ static void enter_files(struct reload *self, struct ledger *ledger)
     self->entered = file_set_ref(self->files);
 }
 
+/* A seed that enters or leaves the set is no change of its file. */
+static void enter_kept_seeds(struct reload *self, struct ledger *ledger)
+{
+    for (size_t offset = 0; offset < self->kept_seeds.size;) {
+        const char *path = (const char *)self->kept_seeds.data + offset;
+        uint64_t fingerprint = file_set_find(self->files, path) ? EXISTS : 0;
+        ledger_translate(ledger, bytes_of_text(path), EXISTS - fingerprint, fingerprint);
+        offset += strlen(path) + 1;
+    }
+    buf_release(&self->kept_seeds);
+}
+
 static void record(void *context, struct ledger *ledger)
 {
     struct reload *self = context;
+    enter_kept_seeds(self, ledger);
     enter_files(self, ledger);
     for (size_t offset = 0; offset < self->paths.size;) {
         struct bytes path = bytes_of_text((const char *)self->paths.data + offset);
@@ -85,6 +98,7 @@ void reload_release(struct reload *self)
     file_set_unref(self->files);
     file_set_unref(self->entered);
     buf_release(&self->paths);
+    buf_release(&self->kept_seeds);
 }
 
 void reload_pause(struct reload *self)
@@ -93,6 +107,13 @@ void reload_pause(struct reload *self)
     hook_set_files(self->hook, 0, HOOK_FILES_SAME);
     if (self->stage == PENDING_ENTERED) /* the installer is about to add others */
         self->stage = PENDING_NEW;
+}
+
+void reload_take_kept_seeds(struct reload *self, struct buf *paths)
+{
+    if (self->hook)
+        buf_append(&self->kept_seeds, buf_bytes(paths));
+    buf_release(paths);
 }
 
 void reload_set_files(struct reload *self, struct file_set *files, struct buf *pending)

@@ -19,7 +19,7 @@ struct reload {
     /* private */
     const struct engine_options *options;
     struct file_set *files, *entered; /* installed; in the ledger */
-    struct buf paths;
+    struct buf paths, kept_seeds;
     struct engine_position position;
     kv_rev files_revision;
     enum hook_news news;
@@ -31,6 +31,8 @@ void reload_release(struct reload *self);
 
 /* An installation begins. No command does until reload_set_position. */
 void reload_pause(struct reload *self);
+/* Takes the content of paths, which is from installer_take_kept_seeds. reload_set_files follows. */
+void reload_take_kept_seeds(struct reload *self, struct buf *paths);
 /* It has succeeded. Takes the content of pending, which is from installer_list_pending. */
 void reload_set_files(struct reload *self, struct file_set *files, struct buf *pending);
 /* The files are complete, and are those of position. */

@@ -4,6 +4,9 @@
  *
  * base is the set that the edits apply to, as an index into the empty set, the slots of the
  * previous frame, and the earlier slots of this one.
+ *
+ * Format 2 has added the words of entries, and the file of the rules. It is written only from the
+ * first such entry on, so that a release without rules reads the file until then.
  */
 #include "fs/sync/stored_sets.h"
 
@@ -12,6 +15,7 @@
 #include "proto/base/check.h"
 
 #define FORMAT 1
+#define FORMAT_WITH_RULES 2
 
 enum tag { TAG_END, TAG_PUT, TAG_REMOVE };
 
@@ -93,8 +97,10 @@ static bool visit_frame(void *context, struct bytes payload)
 
 enum err_code stored_sets_open(struct stored_sets *sets, const char *folder, struct err *err)
 {
-    *sets =
-        (struct stored_sets){.log = {.folder = folder, .name = STORED_SETS_NAME, .format = FORMAT}};
+    *sets = (struct stored_sets){.log = {.folder = folder,
+                                         .name = STORED_SETS_NAME,
+                                         .format = FORMAT,
+                                         .optional_format = FORMAT_WITH_RULES}};
     enum err_code code = frame_log_read(&sets->log, visit_frame, sets, err);
     if (code)
         stored_sets_release(sets);
@@ -125,7 +131,8 @@ static uint8_t closest_base(const struct bases *bases, const struct file_set *fi
     return closest;
 }
 
-static void encode_slot(const struct stored_set *slot, const struct bases *bases, struct buf *ret)
+static void encode_slot(struct frame_log *log, const struct stored_set *slot,
+                        const struct bases *bases, struct buf *ret)
 {
     uint8_t base = closest_base(bases, slot->files);
     struct file_set_diff diff = {.from = bases->sets[base], .to = slot->files};
@@ -133,6 +140,8 @@ static void encode_slot(const struct stored_set *slot, const struct bases *bases
     buf_append(ret, slot->record);
     buf_append_u8(ret, base);
     while (file_set_diff_next(&diff)) {
+        if (diff.after && (file_entry_has_words(diff.after) || file_entry_is_rules(diff.after)))
+            log->format = FORMAT_WITH_RULES;
         buf_append_u8(ret, diff.after ? TAG_PUT : TAG_REMOVE);
         file_entry_encode(diff.after ? diff.after : diff.before, ret);
     }
@@ -145,7 +154,7 @@ static enum err_code write_frame(struct frame_log *log, const struct stored_set 
     struct bases bases = bases_of(previous);
     struct buf payload = {0};
     for (size_t i = 0; i < STORED_SETS_MAX; i++) {
-        encode_slot(&slots[i], &bases, &payload);
+        encode_slot(log, &slots[i], &bases, &payload);
         bases.sets[bases.count++] = slots[i].files;
     }
     enum err_code code = previous ? frame_log_append(log, buf_bytes(&payload), err)

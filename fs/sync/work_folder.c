@@ -150,7 +150,8 @@ enum err_code work_folder_validate_links(const struct file_set *source, struct o
 bool work_folder_is_private(const struct file_set *source)
 {
     for (size_t i = 0; i < file_set_count(source); i++)
-        if (file_entry_is_private(file_set_at(source, i)))
+        if (file_entry_is_private(file_set_at(source, i)) &&
+            !file_entry_is_rules(file_set_at(source, i)))
             return true;
     return false;
 }

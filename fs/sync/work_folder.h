@@ -26,7 +26,8 @@ int work_folder_remove_at(int parent, const char *name) MUST_USE;
  * file of the host. */
 enum err_code work_folder_validate_links(const struct file_set *source, struct objects *objects,
                                          struct err *err) MUST_USE;
-/* Returns true if some user may not read all of source. Its renderer needs launch.is_private. */
+/* Returns true if some user may not read all of source, apart from its rules. Its renderer needs
+ * launch.is_private. */
 bool work_folder_is_private(const struct file_set *source);
 /* Creates entry below the folder root, whose parent exists, for this user alone. */
 enum err_code work_folder_add(int root, const struct file_entry *entry, struct objects *objects,

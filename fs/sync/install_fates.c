@@ -1,0 +1,65 @@
+#include "fs/sync/install_fates.h"
+
+#include "fs/sync/install_loans.h"
+#include "fs/sync/install_strays.h"
+
+static enum file_fate find_fate(const struct installer *installer, const struct install_step *step,
+                                const struct manifest_record *record)
+{
+    const struct sync_rules *rules = installer->options.rules;
+    if (step->entry)
+        return step->entry->words.fate;
+    if (!record || record->ownership < OWNERSHIP_CLAIMED ||
+        record->installed.kind == TARGET_FOLDER || strays_cover(installer, step->path))
+        return FATE_PLAIN;
+    enum file_fate fate = rules ? sync_rules_match(rules, step->path, false).fate : FATE_PLAIN;
+    return fate ? fate : record->fate;
+}
+
+static bool is_unchanged(struct installer *installer, const struct manifest_record *record)
+{
+    return file_version_has_content(&record->installed) &&
+           target_has_content(&installer->target, record->path, &record->installed);
+}
+
+bool fates_plan(struct installer *installer, struct install_step *step,
+                const struct manifest_record *record)
+{
+    step->fate = find_fate(installer, step, record);
+    if (!file_version_has_content(&step->found.version))
+        return false;
+    if (step->fate == FATE_SEED)
+        return step->entry ||
+               !(loans_is_taken_back(installer, record) && is_unchanged(installer, record));
+    step->was_seed = step->entry && record && record->fate == FATE_SEED &&
+                     !installer->undos.is_return && !is_unchanged(installer, record);
+    return false;
+}
+
+bool fates_allow_takeover(const struct installer *installer, const struct install_step *step,
+                          const struct manifest_record *record)
+{
+    return step->fate == FATE_OVERRIDE || (installer->undos.is_return && record && record->fate);
+}
+
+/* A seed that the installer has not written is claimed, so that an inspection misses it. */
+bool fates_record_kept(struct installer *installer, const struct install_step *step)
+{
+    struct sync_manifest *manifest = &installer->manifest;
+    struct manifest_record *record = sync_manifest_find(manifest, step->path);
+    if (record)
+        record->needs_repair = false;
+    if (record && step->entry && manifest_record_is_seed(record))
+        return false;
+    record = sync_manifest_edit(manifest, step->path);
+    if (!step->entry || !file_version_has_content(&record->installed))
+        sync_manifest_set(manifest, record, step->entry ? OWNERSHIP_CLAIMED : OWNERSHIP_NONE,
+                          FILE_VERSION_ABSENT);
+    record->fate = FATE_SEED;
+    sync_manifest_set_former_mode(manifest, record, 0);
+    installer_append_path(&installer->kept_seeds, step->path);
+    if (!step->entry)
+        installer_log(installer, LOG_LEVEL_NOTICE, step->path,
+                      "is no longer published, and stays because it is a seed");
+    return true;
+}
