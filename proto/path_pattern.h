@@ -10,8 +10,8 @@
 #include <stddef.h>
 
 struct path_pattern {
-    char *glob;          /* without a leading "./" or "/", and without a final '/' */
-    size_t literal_size; /* of its beginning without special characters */
+    char *glob;    /* without a leading "./" or "/", and without a final '/' */
+    char *literal; /* a part of glob that each match contains */
     bool is_anchored, needs_folder;
 };
 

@@ -32,6 +32,20 @@ tests_unit_fs_sync_test_installer_access_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIB
 tests_unit_fs_sync_test_installer_access_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=openat,--wrap=renameat2,--wrap=linkat
 
+UNIT += tests/unit/fs/sync/test_installer_rules
+tests_unit_fs_sync_test_installer_rules_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_sync_test_installer_rules_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
+tests_unit_fs_sync_test_installer_rules_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=getpwnam
+
+FUZZ += tests/fuzz/fuzz_sync_rules
+tests_fuzz_fuzz_sync_rules_SOURCES = tests/fuzz/fuzz_sync_rules.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_sync_rules_LDADD = libproto.a libbase.a
+tests_fuzz_fuzz_sync_rules_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+dist_check_SCRIPTS += tests/script/sync-rules
+TESTS += tests/script/sync-rules
+
 FUZZ += tests/fuzz/fuzz_sync_manifest
 tests_fuzz_fuzz_sync_manifest_SOURCES = tests/fuzz/fuzz_sync_manifest.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_sync_manifest_LDADD = $(INSTALLER_LDADD)

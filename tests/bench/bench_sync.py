@@ -6,7 +6,7 @@ client until it is ready. COPIES and CHANGES set the numbers of rounds, and IDLE
 before memory is measured. A rendered change counts the client's CPU time, without the renderer's.
 
 BASELINE=PROGRAM adds the clients of another build; the goal for a rendered change is for release
-0.5. WORKLOADS selects "files" or "render".
+0.5. WORKLOADS selects "files", "render" or "rules".
 """
 
 import base64
@@ -14,6 +14,7 @@ import ctypes
 import http.client
 import json
 import os
+import pwd
 import select
 import subprocess
 import sys
@@ -22,7 +23,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from statistics import mean, median
 
-SMALL, LARGE, RENDERED = 1000, 10000, 2000
+SMALL, LARGE, RENDERED, RULES = 1000, 10000, 2000, 1000
 FILES_PER_FOLDER = 100
 FILE_SIZE = 256
 IN_MOVED_TO = 0x80
@@ -69,10 +70,10 @@ def put(key: str, value: bytes) -> None:
 class Tree:
     """A published folder, with its newest client and its newest copy by rsync."""
 
-    def __init__(self, count: int, side: int) -> None:
+    def __init__(self, count: int, side: int, label: str = "", rules: str = "") -> None:
         self.count = count
         self.client = programs[side]
-        self.name = f"{count}-{side}"
+        self.name = f"{count}-{side}{label}"
         self.prefix = f"/{self.name}/"
         self.source = work / f"source-{self.name}"
         self.generation = 0  # counts the clients; each gets new folders
@@ -80,6 +81,8 @@ class Tree:
             file = self.source / path_of(number)
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_bytes(new_content())
+        if rules:
+            (self.source / ".concordfs-sync").write_text(rules)
         run(program, "publish", "--data", member, self.source, self.prefix)
 
     def place(self, role: str) -> Path:
@@ -102,7 +105,7 @@ class Tree:
         return took
 
     def verify(self) -> None:
-        run("diff", "-r", self.source, self.place("synced"))
+        run("diff", "-r", "-x", ".concordfs-sync", self.source, self.place("synced"))
 
     def rsync(self, *options: str) -> float:
         return timed("rsync", "-a", *options, f"{self.source}/", self.place("rsynced"))
@@ -233,5 +236,35 @@ def measure_render() -> None:
         compare("its CPU time / baseline", cpu[0], theirs, 0.1)
 
 
-for workload in os.getenv("WORKLOADS", "files render").split():
-    {"files": measure_files, "render": measure_render}[workload]()
+def make_rules() -> str:
+    """Names, paths and wildcards in equal parts. Every file gets an owner, and none that changes is
+    a seed."""
+    owner = f"owner={pwd.getpwuid(os.geteuid()).pw_name}"
+    forms = ("file-{0}1.conf seed", "folder-{1}/file-{0}*.conf override", "*-{0}2.conf " + owner,
+             "*/*-{0}[3-5].* override")
+    lines = [forms[i % len(forms)].format(i, i // 10) for i in range(RULES - 1)]
+    return "\n".join([f"* {owner}", *lines])
+
+
+def measure_rules() -> None:
+    trees = [Tree(LARGE, 0, "-rules", make_rules()), Tree(LARGE, 0, "-plain")]
+    ruled, plain = (tree.start_client() for tree in trees)
+    print(f"the first copy with {RULES} rules / without: {ruled:.1f} / {plain:.1f} s")
+    times: list[list[float]] = [[], []]
+    for number in range(CHANGES):
+        for side in number % 2, 1 - number % 2:
+            times[side].append(trees[side].change(number * FILES_PER_FOLDER))
+    for tree in trees:
+        tree.verify()
+    compare(f"a change with {RULES} rules / without", times[0], times[1], 2)
+    restarted = []
+    for tree in trees:
+        run(program, "stop", "--data", tree.place("data"))
+        run(program, "sync", "--data", tree.place("data"), tree.place("synced"))
+        time.sleep(PAUSE_S)
+        restarted.append(1000 * tree.change(0))
+    print(f"    the first one after a restart: {restarted[0]:.1f} / {restarted[1]:.1f} ms")
+
+
+for workload in os.getenv("WORKLOADS", "files render rules").split():
+    {"files": measure_files, "render": measure_render, "rules": measure_rules}[workload]()

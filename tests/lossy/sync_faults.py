@@ -20,6 +20,7 @@ class Node(NamedTuple):
     kind: int
     mode: int
     content: str = ""
+    uid: int = os.geteuid()
 
 
 Tree = dict[str, Node]
@@ -44,11 +45,31 @@ NEW = {"conf": file("two"), "mode": file("same", 0o755), "link": link("mode"), "
        "d": Node(stat.S_IFDIR, 0o750), "d/f": file("same")}
 MANY = NEW | {f"d/{i}": file("many") for i in range(36)}  # more than FLUSHER_SINGLES_MAX
 
-# Each begins where the one before it has ended: the name, local writes, the published tree.
-SCENARIOS: list[tuple[str, Tree, Tree]] = [
-    ("first sync", {"conf": file("original")}, OLD),
-    ("change and repair", {"edited": file("edit")}, NEW),
-    ("many files", {}, MANY),
+SERVICE, PACKAGE = (8, 5) if os.geteuid() == 0 else (os.geteuid(), os.geteuid())
+RULES = f"/conf override\nown* override owner={SERVICE}\n*seed seed\nd/ owner={SERVICE}\n"
+OWN = {"own": file("package", 0o640)._replace(uid=PACKAGE), "own-link": link("local"),
+       "old-seed": file("service")}
+RULED = NEW | {"own": file("ours", 0o600), "own-link": file("ours"), "old-seed": file("seed"),
+               "new-seed": file("seed")}
+
+
+class Change(NamedTuple):
+    name: str
+    local: Tree  # is written on the host first
+    published: Tree
+    rules: str = ""
+    exceptions: Tree = {}  # where the host must end with something other than the published tree
+
+
+# Each begins where the one before it has ended.
+SCENARIOS = [
+    Change("first sync", {"conf": file("original")}, OLD),
+    Change("change and repair", {"edited": file("edit")}, NEW),
+    Change("rules come", OWN, RULED, RULES, {"old-seed": OWN["old-seed"]} | {
+        name: RULED[name]._replace(uid=SERVICE) for name in ("own", "own-link", "d", "d/f")}),
+    Change("rules go", {}, {name: node for name, node in NEW.items() if name != "conf"}, "",
+           OWN | {"new-seed": file("seed"), "conf": file("original")}),
+    Change("many files", {}, MANY, "conf override", OWN | {"new-seed": file("seed")}),
 ]
 # Each fault has a variable of liblossy (follow.h), in which {} is the number of the call, and the
 # options of lossy-restore if the power fails too. --keep N keeps N of 256 unflushed pages.
@@ -67,12 +88,13 @@ def write_tree(root: Path, tree: Tree) -> None:
         path = root / name
         if node.kind == stat.S_IFLNK:
             path.symlink_to(node.content)
-            continue
-        if node.kind == stat.S_IFDIR:
+        elif node.kind == stat.S_IFDIR:
             path.mkdir(exist_ok=True)
         else:
             path.write_bytes(node.content.encode("latin-1"))
-        path.chmod(node.mode)
+        if node.kind != stat.S_IFLNK:
+            path.chmod(node.mode)
+        os.lchown(path, node.uid, -1)
 
 
 def read_tree(root: str | Path, prefix: str = "") -> Tree:
@@ -86,6 +108,8 @@ def read_tree(root: str | Path, prefix: str = "") -> Tree:
         elif stat.S_ISDIR(mode):
             tree[name] = Node(stat.S_IFDIR, stat.S_IMODE(mode))
             tree |= read_tree(entry.path, name + "/")
+        if name in tree:
+            tree[name] = tree[name]._replace(uid=entry.stat(follow_symlinks=False).st_uid)
     return tree
 
 
@@ -110,7 +134,8 @@ class Host:
         self.tools, self.home = Path(build, "tests/lossy"), Path(work, subject)
         self.disk, self.source, self.reloads = (self.home / name for name in ("disk", "source", "reloads"))
         self.directory, self.data = self.disk / "dir", self.disk / "data"
-        self.name, self.situation, self.output = "", "", ""
+        self.name, self.situation, self.output, self.rules = "", "", "", ""
+        self.has_owners = True  # the image of a power loss has none
         self.names = (f"web{i}" for i in itertools.count())
         replace_tree(self.directory, FOREIGN)
         replace_tree(self.data, {})
@@ -119,9 +144,12 @@ class Host:
         if not fact:
             sys.exit(f"wrong: {self.subject}, {self.situation}: {problem}\n{self.output}")
 
-    def publish(self, tree: Tree) -> None:
+    def publish(self, tree: Tree, rules: str) -> None:
+        self.rules = rules
         replace_tree(self.source, tree)
         if self.subject == "program":
+            if rules:
+                (self.source / ".concordfs-sync").write_text(rules)
             subprocess.run([self.program, "publish", "--preserve", "--force", "--data", self.work / "a",
                             self.source, "/app/"],
                            check=True, stdout=subprocess.DEVNULL)
@@ -130,18 +158,26 @@ class Host:
         subprocess.run([self.tools / "lossy-restore", *arguments, self.disk, self.home / "image"],
                        check=True, stdout=subprocess.DEVNULL)
 
+    def crash(self, *options: str) -> None:
+        self.restore("crash", *options)
+        self.has_owners = False
+
+    def comparable(self, tree: Tree) -> Tree:
+        return tree if self.has_owners else {name: node._replace(uid=0) for name, node in tree.items()}
+
     def reset(self, files: Tree, data: Tree) -> None:
         replace_tree(self.directory, files)
         replace_tree(self.data, data)
         self.reloads.write_text("")
         self.restore("init")
+        self.has_owners = True
         self.name = self.name if data else next(self.names)
         self.output = ""
 
     def command(self) -> list[str | Path]:
         if self.subject == "installer":
             return [self.tools / "install-subject", self.source, self.home / "objects",
-                    self.directory, self.data / "sync", self.reloads]
+                    self.directory, self.data / "sync", self.reloads, self.rules]
         return [self.program, "sync", "--once", "--join", self.work / "web.inv", "--name", self.name,
                 "--data", self.data, "--on-change", f"cat >>{self.reloads}", self.directory]
 
@@ -162,17 +198,18 @@ class Host:
 
 
 class Scenario:
-    def __init__(self, host: Host, local: Tree, published: Tree) -> None:
-        host.publish(published)
-        self.host, self.local = host, local
-        self.before, self.data = read_tree(host.directory) | local, read_tree(host.data)
-        self.after = FOREIGN | published
+    def __init__(self, host: Host, change: Change) -> None:
+        host.publish(change.published, change.rules)
+        self.host, self.local = host, change.local
+        self.before, self.data = read_tree(host.directory) | change.local, read_tree(host.data)
+        self.after = FOREIGN | change.published | change.exceptions
 
     def check_safe(self) -> Tree:
         """Checks what must hold at any moment, and returns the files."""
-        found = read_tree(self.host.directory)
-        for name in found | self.before:
-            allowed = [self.before.get(name), self.after.get(name)]
+        found, before, after = (self.host.comparable(tree) for tree in
+                                (read_tree(self.host.directory), self.before, self.after))
+        for name in found | before:
+            allowed = [before.get(name), after.get(name)]
             # A name that is a folder in only one of the two states may be absent in between.
             if sum(node is not None and node.kind == stat.S_IFDIR for node in allowed) == 1:
                 allowed.append(None)
@@ -184,7 +221,7 @@ class Scenario:
         return found
 
     def check_converged(self) -> None:
-        differing = differences(self.check_safe(), self.after)
+        differing = differences(self.check_safe(), self.host.comparable(self.after))
         self.host.require(not differing, f"it has not converged: {differing}")
         reloaded = self.host.reloads.read_text().split()
         for name in differences(self.before, self.after):
@@ -197,15 +234,22 @@ class Scenario:
         host.reset(self.before, self.data)
         status = host.sync(variable.format(step))
         if loss:
-            host.restore("crash", "--seed", str(random.getrandbits(32)), *loss)
+            host.crash("--seed", str(random.getrandbits(32)), *loss)
         if status == 0:
             self.check_converged()
         else:
             self.check_safe()
         host.require(host.sync() == 0, "the next start fails")
-        host.restore("crash", "--keep", "0")
+        self.check_converged()
+        host.crash("--keep", "0")
         self.check_converged()
         return status != 0
+
+    def finish(self) -> None:
+        """Leaves the host with its owners, for the next scenario."""
+        self.host.reset(self.before, self.data)
+        self.host.require(self.host.sync() == 0, "it fails without a fault")
+        self.check_converged()
 
 
 def main() -> None:
@@ -215,8 +259,8 @@ def main() -> None:
     is_full = bool(os.environ.get("FULL"))
     # The short form tries one random step out of each stride.
     stride = 1 if is_full else {"installer": 40, "program": 150}[host.subject]
-    for name, local, published in SCENARIOS if host.subject == "installer" else SCENARIOS[:2]:
-        scenario, runs = Scenario(host, local, published), 0
+    for change in SCENARIOS if host.subject == "installer" else SCENARIOS[:-1]:
+        name, scenario, runs = change.name, Scenario(host, change), 0
         # The first kill that comes too late shows that all steps are covered.
         for first in itertools.count(1, stride):
             is_covered = False
@@ -227,6 +271,7 @@ def main() -> None:
                 runs += 1
             if is_covered:
                 break
+        scenario.finish()
         host.require(first + stride > 30, "too few calls were followed")
         print(f"{host.subject}, {name}: {runs} runs, up to step {first + stride - 1}", flush=True)
 

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "fs/sync/installer.h"
+#include "fs/sync/tree_rules.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "tests/test.h"
@@ -26,6 +27,8 @@ static struct fixture {
     struct scope scope;
     struct installer_options options; /* a test changes them, and then calls restart */
     struct installer *installer;
+    const char *rules_text; /* a test sets it: the rules of the next installs, or NULL */
+    struct tree_rules rules;
     struct err err;  /* result: the error of a failed install */
     struct buf text; /* holds the results of tree_of and take_pending */
     /* flushes counts those since the last install began. A test sets failing_flush to the number
@@ -87,6 +90,7 @@ static inline int set_up(void **state)
     fixture.options = (struct installer_options){.directory = fixture.directory,
                                                  .data_path = "data",
                                                  .scope = &fixture.scope,
+                                                 .rules = &fixture.rules.rules,
                                                  .objects = objects_open("objects")};
     restart();
     return 0;
@@ -98,6 +102,7 @@ static inline int tear_down(void **state)
     CHECK(seteuid(getuid()) == 0 && chdir("/") == 0);
     installer_close(fixture.installer);
     objects_close(fixture.options.objects);
+    tree_rules_release(&fixture.rules);
     scope_release(&fixture.scope);
     buf_release(&fixture.text);
     test_folder_remove(fixture.home);
@@ -123,12 +128,21 @@ static inline void parse_word(char *word, struct file_edits *edits)
 static inline enum err_code install(const char *tree)
 {
     struct file_edits edits = {0};
-    struct file_set *files = NULL;
+    struct file_set *source = NULL, *files = NULL;
+    struct file_entry rules = {.path = SYNC_RULES_NAME, .kind = FILE_REGULAR};
     char *words = mem_xstrdup(tree), *rest;
     for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
         parse_word(word, &edits);
     free(words);
-    assert_ok(file_set_edit(NULL, &edits, &files, NULL));
+    if (fixture.rules_text) {
+        assert_ok(
+            objects_add(fixture.options.objects, bytes_of_text(fixture.rules_text), &rules, NULL));
+        file_edits_put(&edits, &rules);
+    }
+    assert_ok(file_set_edit(NULL, &edits, &source, NULL));
+    assert_ok(tree_rules_load(&fixture.rules, source, fixture.options.objects, NULL));
+    assert_ok(tree_rules_apply(&fixture.rules, source, false, &files, NULL));
+    file_set_unref(source);
     fixture.flushes = 0;
     enum err_code code = installer_install(fixture.installer, files, &fixture.err);
     fixture.failing_flush = 0;

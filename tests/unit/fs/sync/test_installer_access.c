@@ -242,6 +242,47 @@ static void a_planted_file_keeps_its_owner_only_while_it_is_public(void **state)
     assert_err(install("d/:700 d/key=2"), CONFLICT);
 }
 
+static void a_rule_gives_nothing_to_the_owner_of_a_planted_file(void **state)
+{
+    (void)state;
+    begin("chmod 777 dir", "dir");
+    assert_installs("");
+    shell(AS_USER("printf x >dir/key; setfacl -m u:7:r dir/key; ln -s ../outside dir/link"));
+    fixture.rules_text = "* override\nkey owner=8";
+    assert_installs("key=1 link=1:600");
+    assert_owner("dir/link", 0, 0);
+    shell("test ! -e outside");
+    assert_installs("key=2:640");
+    assert_owner("dir/key", 8, 0);
+    shell("! getfacl -n dir/key | grep user:7");
+    fixture.rules_text = NULL;
+    assert_installs("key=2:640");
+    assert_owner("dir/key", 0, 0);
+}
+
+static void a_rule_changes_no_file_that_a_user_has_linked(void **state)
+{
+    (void)state;
+    begin("chmod 777 dir; printf 1 >outside; ln outside dir/hard; ln -s ../outside dir/soft",
+          "dir");
+    fixture.rules_text = "* override owner=7:7";
+    assert_installs("hard=1 soft>../outside");
+    assert_owner("dir/hard", USER, USER);
+    assert_owner("dir/soft", USER, USER);
+    assert_owner("outside", 0, 0);
+}
+
+static void the_user_of_a_rule_is_no_intruder_in_a_shared_folder(void **state)
+{
+    (void)state;
+    begin("chmod 777 dir; install -d -o 8 -m 700 dir/ours; install -d -o 7 -m 700 dir/theirs",
+          "dir");
+    fixture.rules_text = "* owner=8";
+    assert_installs("ours/:700 ours/key=1");
+    assert_err(install("ours/:700 ours/key=1 theirs/:700 theirs/key=1"), CONFLICT);
+    assert_owner("dir/theirs", USER, 0);
+}
+
 static void a_service_keeps_its_files_in_its_own_folder(void **state)
 {
     (void)state;
@@ -436,6 +477,9 @@ int main(void)
         TEST(a_substitute_by_the_hook_stays_but_passes_nothing_on),
         TEST(a_substitute_for_a_private_folder_stays_untrusted),
         TEST(a_planted_file_keeps_its_owner_only_while_it_is_public),
+        TEST(a_rule_gives_nothing_to_the_owner_of_a_planted_file),
+        TEST(a_rule_changes_no_file_that_a_user_has_linked),
+        TEST(the_user_of_a_rule_is_no_intruder_in_a_shared_folder),
         TEST(a_service_keeps_its_files_in_its_own_folder),
         TEST(an_upgrade_keeps_a_chown_and_no_substitute),
         TEST(a_user_who_replaces_paths_gets_no_secret_and_changes_nothing_outside),
