@@ -178,7 +178,7 @@ static void hold_signals(sigset_t *ret_before)
 /* Nothing is left to clean up, so a signal or a closed pipe may end the command. */
 static void release_signals(const sigset_t *before)
 {
-    static const int numbers[] = {SIGINT, SIGTERM, SIGPIPE, SIGHUP};
+    static const int numbers[] = {SIGINT, SIGTERM, SIGPIPE};
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
         signal(numbers[i], SIG_DFL);
     pthread_sigmask(SIG_SETMASK, before, NULL);
