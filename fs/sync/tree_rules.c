@@ -109,6 +109,13 @@ static enum err_code add_words(struct tree_rules *self, struct file_entry *entry
                    lacks_user ? rule->user.name : rule->group.name, entry->path);
 }
 
+enum err_code tree_rules_vet(struct tree_rules *self, const struct file_entry *entry,
+                             struct err *err)
+{
+    struct file_entry copy = *entry;
+    return file_entry_has_words(entry) ? add_words(self, &copy, err) : ERR_OK;
+}
+
 struct file_set *tree_rules_strip(struct file_set *files)
 {
     struct file_edits edits = {0};
@@ -132,7 +139,8 @@ static enum err_code derive(struct tree_rules *self, struct file_set *input, str
             continue;
         }
         struct file_entry entry = *diff.after;
-        code = add_words(self, &entry, err);
+        if (add_words(self, &entry, err) != ERR_OK && !self->defers_unknown)
+            code = ERR_INVALID;
         if (self->input || file_entry_has_words(&entry))
             file_edits_put(&edits, &entry);
     }

@@ -15,6 +15,7 @@
 /* Zeroed memory has no rules. */
 struct tree_rules {
     struct sync_rules rules; /* read-only */
+    bool defers_unknown;     /* tree_rules_apply leaves unknown names to tree_rules_vet */
 
     /* private */
     bool ignores_owners;
@@ -33,6 +34,9 @@ void tree_rules_release(struct tree_rules *self);
  * host lacks a user or group that an entry needs. */
 enum err_code tree_rules_apply(struct tree_rules *self, struct file_set *files, bool ignores_owners,
                                struct file_set **ret, struct err *err) MUST_USE;
+/* Fails for an entry of that result as tree_rules_apply would have without defers_unknown. */
+enum err_code tree_rules_vet(struct tree_rules *self, const struct file_entry *entry,
+                             struct err *err) MUST_USE;
 /* Returns a reference to files without the rules' own file. */
 struct file_set *tree_rules_strip(struct file_set *files);
 
