@@ -10,6 +10,7 @@
 #define BLANKS " \t"
 #define QUOTES "\"'"
 #define OWNER_WORD "owner="
+#define NOT_UTF8 "this is not UTF-8; save the file in that encoding"
 #define LISTED_LINES_MAX 10
 
 static void release_rule(struct sync_rule *rule)
@@ -41,7 +42,7 @@ static const char *check_characters(const char *text)
     for (struct bytes rest = bytes_of_text(text); rest.size;) {
         size_t size = rest.data[0] < 0x80 ? 1 : bytes_utf8_size(rest);
         if (!size)
-            return "this is not UTF-8; save the file in that encoding";
+            return NOT_UTF8;
         if (rest.data[0] < ' ' || rest.data[0] == 0x7f ||
             (rest.data[0] == 0xc2 && rest.data[1] < 0xa0))
             return "there is a control character; delete it";
@@ -186,6 +187,8 @@ static enum err_code parse_rule(struct sync_rule *rule, char *text, struct err *
 static enum err_code parse_line(struct bytes line, unsigned number, struct buf *items,
                                 struct err *err)
 {
+    if (text_is_binary(line))
+        return err_set(err, ERR_INVALID, NOT_UTF8);
     char *copy = bytes_to_text(text_skip_bom(line)), *text = copy + strspn(copy, BLANKS);
     enum err_code code = ERR_OK;
     if (text[0] && text[0] != '#') {
@@ -220,10 +223,6 @@ enum err_code sync_rules_parse(struct bytes text, struct sync_rules *ret, struct
 {
     if (sync_rules_check_size(text.size, err))
         return ERR_INVALID;
-    if (text_is_binary(text))
-        return err_set(err, ERR_INVALID,
-                       SYNC_RULES_NAME
-                       ", line 1: this is not UTF-8; save the file in that encoding");
     struct buf items = {0}, message = {0};
     unsigned mistakes = 0;
     for (unsigned number = 1; text.size; number++) {

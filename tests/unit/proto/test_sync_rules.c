@@ -95,6 +95,7 @@ static void test_mistakes_name_their_line(void **state)
     }
     assert_refused(BYTES_LITERAL("a\nb seed\nc\nd"), "; also wrong: line 3, line 4");
     assert_refused(BYTES_LITERAL("a\na\na\na\na\na\na\na\na\na\na\na"), "line 10 and 2 more");
+    assert_refused(BYTES_LITERAL("a seed\nb\0 seed"), "line 2: this is not UTF-8");
     assert_refused(BYTES_LITERAL("a\0 \0s\0e\0e\0d\0"), "UTF-8");
 }
 

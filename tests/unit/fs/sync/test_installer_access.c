@@ -272,6 +272,25 @@ static void a_rule_changes_no_file_that_a_user_has_linked(void **state)
     assert_owner("outside", 0, 0);
 }
 
+static void swap_in_secret(void *context, enum log_level level, const char *line)
+{
+    (void)context, (void)level;
+    if (strstr(line, "dir/a\""))
+        shell(AS_USER("mv dir/secret dir/b"));
+}
+
+/* The user would get the copy back, with the owner of the file that was examined. */
+static void a_file_that_is_swapped_in_is_not_kept_as_an_original(void **state)
+{
+    (void)state;
+    fixture.options.say = swap_in_secret;
+    begin("chmod 777 dir; cd dir; touch a b; chown 7 b; echo secret >secret; chmod 600 b secret",
+          "dir");
+    fixture.rules_text = "* override";
+    assert_err(install("a=1 b=1"), CONFLICT);
+    shell("grep -q secret dir/b && ! grep -r secret data/originals");
+}
+
 static void the_user_of_a_rule_is_no_intruder_in_a_shared_folder(void **state)
 {
     (void)state;
@@ -479,6 +498,7 @@ int main(void)
         TEST(a_planted_file_keeps_its_owner_only_while_it_is_public),
         TEST(a_rule_gives_nothing_to_the_owner_of_a_planted_file),
         TEST(a_rule_changes_no_file_that_a_user_has_linked),
+        TEST(a_file_that_is_swapped_in_is_not_kept_as_an_original),
         TEST(the_user_of_a_rule_is_no_intruder_in_a_shared_folder),
         TEST(a_service_keeps_its_files_in_its_own_folder),
         TEST(an_upgrade_keeps_a_chown_and_no_substitute),
