@@ -91,9 +91,11 @@ static void begin_in_container(void)
     shell(AWAIT_TICK);
 }
 
-static void end_in_container(void)
+static int leave_container(void **state)
 {
-    shell("umount top/merged && { ! mountpoint -q top || umount top; }");
+    (void)umount2("top/merged", MNT_DETACH);
+    (void)umount2("top", MNT_DETACH);
+    return tear_down(state);
 }
 
 static void a_folder_of_an_image_stays_the_same_when_it_is_written(void **state)
@@ -106,20 +108,27 @@ static void a_folder_of_an_image_stays_the_same_when_it_is_written(void **state)
     assert_installs("conf.d/ conf.d/site=2 main=1");
     assert_int_equal(installer_status_get(fixture.installer).local_edits, 1);
     assert_string_equal(tree_of("top/merged/etc"), "conf.d/ conf.d/site=2 main=1");
-    end_in_container();
 }
 
 static void a_folder_that_is_replaced_in_a_container_is_noticed(void **state)
 {
     (void)state;
     begin_in_container();
-    shell("mkdir top/merged/etc/local && " AWAIT_TICK);
-    fixture.race = "rmdir top/merged/etc/local && mkdir top/merged/etc/local";
-    assert_err(install("local/ local/site=1"), CONFLICT);
     fixture.race = "rmdir top/merged/etc/conf.d && mkdir top/merged/etc/conf.d";
     assert_err(install("conf.d/ conf.d/site=1"), CONFLICT);
-    assert_string_equal(tree_of("top/merged/etc"), "conf.d/ local/");
-    end_in_container();
+    assert_string_equal(tree_of("top/merged/etc"), "conf.d/");
+    /* On ext4, a folder of the upper layer passes its inode number on. */
+    for (int round = 0; round < 5; round++) {
+        struct file_access old = {0};
+        int fd = open("top/merged/etc/conf.d", O_PATH | O_CLOEXEC);
+        assert_int_equal(attributes_read(fd, &old), 0);
+        close(fd);
+        shell(AWAIT_TICK "; rmdir top/merged/etc/conf.d && mkdir top/merged/etc/conf.d");
+        fd = open("top/merged/etc/conf.d", O_PATH | O_CLOEXEC);
+        assert_int_equal(attributes_verify(fd, old.identity), ESTALE);
+        close(fd);
+        file_access_release(&old);
+    }
 }
 
 static void a_substitute_gets_what_root_gave_the_installed_file(void **state)
@@ -486,8 +495,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_links_that_no_stranger_controls_are_followed),
         TEST(a_user_may_renew_an_own_directory_but_not_move_in_another),
-        TEST(a_folder_of_an_image_stays_the_same_when_it_is_written),
-        TEST(a_folder_that_is_replaced_in_a_container_is_noticed),
+        cmocka_unit_test_setup_teardown(a_folder_of_an_image_stays_the_same_when_it_is_written,
+                                        set_up, leave_container),
+        cmocka_unit_test_setup_teardown(a_folder_that_is_replaced_in_a_container_is_noticed, set_up,
+                                        leave_container),
         TEST(a_substitute_gets_what_root_gave_the_installed_file),
         TEST(a_copy_by_root_does_not_bring_back_a_former_owner),
         TEST(setfacl_opens_a_private_file_until_the_acl_goes),
