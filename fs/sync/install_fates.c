@@ -12,6 +12,8 @@ static enum file_fate find_fate(const struct installer *installer, const struct 
     if (!record || record->ownership < OWNERSHIP_CLAIMED ||
         record->installed.kind == TARGET_FOLDER || strays_cover(installer, step->path))
         return FATE_PLAIN;
+    if (record->fate == FATE_OVERRIDE && loans_is_taken_back(installer, record))
+        return FATE_OVERRIDE;
     enum file_fate fate = rules ? sync_rules_match(rules, step->path, false).fate : FATE_PLAIN;
     return fate ? fate : record->fate;
 }
@@ -22,17 +24,38 @@ static bool is_unchanged(struct installer *installer, const struct manifest_reco
            target_has_content(&installer->target, record->path, &record->installed);
 }
 
+/* A seed that is written once more is recorded with its old word, so that a crash repeats that. */
+static bool plan_seed(struct installer *installer, struct install_step *step,
+                      const struct manifest_record *record)
+{
+    bool was_managed =
+        record && record->fate != FATE_SEED && file_version_has_content(&record->installed);
+    if (!was_managed || !installer->undos.is_return)
+        return true;
+    bool has_original = record->fate == FATE_OVERRIDE && record->loan && record->lent_content;
+    if (!has_original && !is_unchanged(installer, record))
+        return true;
+    step->fate = has_original ? FATE_OVERRIDE : FATE_PLAIN;
+    step->becomes_seed = true;
+    return false;
+}
+
 bool fates_plan(struct installer *installer, struct install_step *step,
                 const struct manifest_record *record)
 {
     step->fate = find_fate(installer, step, record);
     if (!file_version_has_content(&step->found.version))
         return false;
+    if (step->fate == FATE_SEED && step->entry)
+        return plan_seed(installer, step, record);
     if (step->fate == FATE_SEED)
-        return step->entry ||
-               !(loans_is_taken_back(installer, record) && is_unchanged(installer, record));
-    step->was_seed = step->entry && record && record->fate == FATE_SEED &&
-                     !installer->undos.is_return && !is_unchanged(installer, record);
+        return !(loans_is_taken_back(installer, record) && is_unchanged(installer, record));
+    if (!step->entry || !record || record->fate != FATE_SEED)
+        return false;
+    if (step->fate == FATE_OVERRIDE) /* a return keeps the loan of the earlier override */
+        step->was_seed = !(installer->undos.is_return && record->loan && record->lent_content);
+    else
+        step->was_seed = !installer->undos.is_return && !is_unchanged(installer, record);
     return false;
 }
 
@@ -43,7 +66,7 @@ bool fates_allow_takeover(const struct installer *installer, const struct instal
 }
 
 /* A seed that the installer has not written is claimed, so that an inspection misses it. */
-bool fates_record_kept(struct installer *installer, const struct install_step *step)
+bool fates_record_seed(struct installer *installer, const struct install_step *step)
 {
     struct sync_manifest *manifest = &installer->manifest;
     struct manifest_record *record = sync_manifest_find(manifest, step->path);
@@ -52,7 +75,7 @@ bool fates_record_kept(struct installer *installer, const struct install_step *s
     if (record && step->entry && manifest_record_is_seed(record))
         return false;
     record = sync_manifest_edit(manifest, step->path);
-    if (!step->entry || !file_version_has_content(&record->installed))
+    if (!step->entry || step->original || !file_version_has_content(&record->installed))
         sync_manifest_set(manifest, record, step->entry ? OWNERSHIP_CLAIMED : OWNERSHIP_NONE,
                           FILE_VERSION_ABSENT);
     record->fate = FATE_SEED;

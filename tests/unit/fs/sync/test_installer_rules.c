@@ -268,6 +268,48 @@ static void a_changed_seed_needs_a_word_or_a_return(void **state)
     shell("grep -q again data/edits/*");
 }
 
+static void a_return_to_a_seed_takes_back_what_has_replaced_it(void **state)
+{
+    (void)state;
+    need_root();
+    const char *seeds = "changed=2 equal=2 unchanged=2";
+    commit("* seed", "changed=1 equal=1 unchanged=1");
+    commit("* seed", seeds);
+    shell("cd dir; printf service >changed; chown 5:6 changed; chmod 660 changed");
+    commit("* override owner=8", "changed=bad equal=1 unchanged=bad");
+    return_to("* seed", seeds);
+    assert_dir("changed=service:660 equal=1 unchanged=1");
+    assert_owners("changed equal unchanged", "5:6 0:0 0:0");
+    assert_err(try_commit(NULL, "changed=2"), CONFLICT);
+
+    commit("* seed", "new=1");
+    commit("* owner=8", "new=bad");
+    return_to("* seed", "new=1");
+    shell("grep -q 1 dir/new");
+    assert_owners("new", "0:0");
+    commit("* override", "new=2");
+    commit("* seed", "new=3");
+    shell("grep -q 2 dir/new");
+}
+
+static void an_override_gives_a_released_seed_back(void **state)
+{
+    (void)state;
+    shell("printf ancient >dir/f");
+    commit(NULL, "f=1");
+    commit("f seed", "");
+    commit("f override", "f=2");
+    commit(NULL, "");
+    assert_dir("f=1");
+    trial("f override", "f=bad");
+    shell("printf edit >dir/f");
+    return_to("f seed", "");
+    assert_dir("f=1");
+    commit("f override", "f=3");
+    return_to("f seed", ""); /* this is a release, and no undo */
+    assert_dir("f=3");
+}
+
 static void a_released_file_stays_and_blocks_no_return(void **state)
 {
     (void)state;
@@ -378,6 +420,8 @@ int main(void)
         TEST(a_seed_is_only_written_where_it_is_missing),
         TEST(only_an_unchanged_seed_is_taken_back),
         TEST(a_changed_seed_needs_a_word_or_a_return),
+        TEST(a_return_to_a_seed_takes_back_what_has_replaced_it),
+        TEST(an_override_gives_a_released_seed_back),
         TEST(a_released_file_stays_and_blocks_no_return),
         TEST(with_delete_only_published_seeds_stay),
         TEST(a_failed_installation_loses_no_owner_and_no_original),
