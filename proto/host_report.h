@@ -17,7 +17,7 @@
 #ifndef PROTO_HOST_REPORT_H
 #define PROTO_HOST_REPORT_H
 
-#include "proto/kv.h"
+#include "proto/host_warning.h"
 
 #define HOST_REPORT_TEXT_SIZE 256
 #define HOST_REPORT_VERSION_SIZE 32
@@ -85,6 +85,8 @@ struct host_report {
      * the output, and is updated no later than revision. */
     kv_rev output_changed;
     bool is_one_shot; /* "sync --once", from its first report on: no rollout admits it */
+    /* Of the files of revision. Releases up to 0.7 send none, and their members drop them. */
+    struct host_warnings warnings;
 };
 
 /* Returns the newest result: the rejection if there is one, otherwise hook. */

@@ -85,6 +85,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.returned_to = (uint64_t)report->returned_to;
     message.output_changed = (uint64_t)report->output_changed;
     message.is_one_shot = report->is_one_shot;
+    message.warnings = message_field(host_warnings_bytes(&report->warnings));
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
 }
@@ -103,6 +104,7 @@ void host_report_encode(const struct host_report *report, struct buf *ret)
         outer.revision = report->rejection.first;
         outer.through = report->rejection.last;
         outer.hook = report->rejection;
+        outer.warnings.size = 0;
         if (!hook_command_rejects(outer.hook.command))
             outer.hook.command = HOOK_CHECK;
     }
@@ -167,6 +169,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                    ret->hook.message, sizeof ret->hook.message);
     copy_truncated(bytes_of_field(message.version), ret->version, sizeof ret->version);
     copy_truncated(bytes_of_field(message.problem), ret->problem, sizeof ret->problem);
+    host_warnings_assign(&ret->warnings, bytes_of_field(message.warnings));
     *ret_shown = bytes_of_field(message.shown);
     return true;
 }

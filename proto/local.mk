@@ -49,6 +49,7 @@ libproto_a_SOURCES = \
 	proto/feed.c proto/feed.h proto/flat_pb.c proto/flat_pb.h proto/fleet_range.h \
 	proto/hook_output.c proto/hook_output.h \
 	proto/host_report.h proto/host_report_pb.c \
+	proto/host_warning.c proto/host_warning.h \
 	proto/history.c proto/history.h proto/history_pb.c \
 	proto/history_edit.c proto/history_edit.h proto/revision_set.c proto/revision_set.h \
 	proto/json_text.h proto/json_text_jansson.c \

@@ -61,6 +61,8 @@ static inline bool status_is_of_client(struct bytes text)
 #define STATUS_UP_TO_DATE "up to date"
 #define STATUS_SYNC_EXPOSED "exposure warning"
 #define STATUS_SYNC_COPIES "space warning"
+#define STATUS_SYNC_OUTSIDE "paths warning"
+#define STATUS_JOIN_IGNORED "join warning" /* of a client mount too */
 static inline bool status_is_of_sync_client(struct bytes text)
 {
     return status_is_of_client(text) && status_find(text, STATUS_SYNCED).size;

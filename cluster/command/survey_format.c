@@ -25,6 +25,12 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
     return lag;
 }
 
+struct cursor survey_warnings_of(const struct survey_host *host)
+{
+    const struct report_entry *entry = host->presence.entry;
+    return cursor_of(entry ? host_warnings_bytes(&entry->report.warnings) : BYTES_EMPTY);
+}
+
 /* ---- text ---- */
 
 /* Shortens the result of readable_duration to its number and the first letter of its unit. */

@@ -29,4 +29,7 @@ void survey_format_reason(const struct survey_host *host, struct buf *ret);
 /* Appends a line for each member whose hosts are not known. */
 void survey_format_silent_members(const struct survey *survey, struct buf *ret);
 
+/* Returns the present warnings of host, for host_warnings_next. */
+struct cursor survey_warnings_of(const struct survey_host *host);
+
 #endif

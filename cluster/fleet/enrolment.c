@@ -294,14 +294,16 @@ static void read_predecessors(struct enrolment *enrolment)
            (struct kv_request){.kind = KV_RANGE, .range = hosts, .done = on_predecessors_read});
 }
 
-/* Returns NULL if the invitation can be used. */
+static const char unknown[] =
+    "the invitation is unknown or was revoked: create a new one with \"concordfs host invite\"";
+
+/* Returns NULL if the invitation can be used. Fills ret unless it is unknown. */
 static const char *find_refusal(const struct enrolment *enrolment, const struct kv_item *item,
                                 struct fleet_invitation *ret)
 {
     if (!item || !fleet_invitation_decode(item, ret) ||
         memcmp(ret->hash, enrolment->hash, sizeof ret->hash) != 0)
-        return "the invitation is unknown or was revoked: create a new one with \"concordfs host "
-               "invite\"";
+        return unknown;
     if (ret->expires <= enrolment->now)
         return "the invitation has expired: create a new one with \"concordfs host invite\"";
     if (ret->used - refunds_of(&enrolment->request) >= ret->uses && !enrolment->is_successor)
@@ -320,7 +322,7 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
     bool has_copy = enrolment->hello.position.cluster_id != 0;
     /* A new invitation for another prefix is ignored. The host would reject the files of that
      * prefix, and could not get its old record back if its first invitation is used up. */
-    enrolment->ignores_invitation = !refusal && enrolment->is_known && has_copy &&
+    enrolment->ignores_invitation = refusal != unknown && enrolment->is_known && has_copy &&
                                     !bytes_equal(invitation.prefix, enrolment->host.prefix);
     if (!refusal && !enrolment->ignores_invitation)
         enrol(enrolment, item, &invitation);

@@ -496,6 +496,7 @@ static bool reduce_report(void *context, struct bytes id, struct bytes prefix,
     hide(report->hook.message, sizeof report->hook.message);
     hide(report->rejection.message, sizeof report->rejection.message);
     hide(report->problem, sizeof report->problem);
+    host_warnings_hide(&report->warnings);
     return true;
 }
 

@@ -31,9 +31,17 @@ struct feeder_identity {
     char group[FEEDER_NAME_SIZE]; /* "" on a plain etcd */
 };
 
+enum feeder_invitation {
+    FEEDER_INVITATION_SETTLED,
+    FEEDER_INVITATION_NEW,     /* no member has seen it yet */
+    FEEDER_INVITATION_IGNORED, /* it is for another prefix than the copy */
+};
+
 struct feeder {
     /* Needs no network. The group is the invitation's until a member has accepted the host. */
     void (*identify)(struct feeder *feeder, struct feeder_identity *ret);
+    /* Returns what has become of the invitation of this start. May be NULL. */
+    enum feeder_invitation (*invitation)(struct feeder *feeder);
     /* Passes the host's state to the cluster: when it differs from the last one, and after each
      * reconnect. report is copied. May be NULL. */
     void (*report)(struct feeder *feeder, const struct host_report *report);

@@ -1,5 +1,6 @@
 #include "cluster/mirror/member_feeder.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -8,10 +9,13 @@
 #include "cluster/mirror/host_identity.h"
 #include "cluster/mirror/member_link.h"
 #include "cluster/net/tls_context.h"
+#include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
 /* An election, or many hosts that boot at once, must not fail a first mount. */
 #define BUSY_ROUNDS_MAX 2
+
+#define IGNORED_FILE "ignored-invitation"
 
 struct member_feeder {
     struct feeder feeder;
@@ -22,6 +26,8 @@ struct member_feeder {
     struct host_invitation earlier; /* the one that was stored before this start */
     struct buf stored;              /* the text of the file */
     char name[FLEET_NAME_SIZE];
+    uint64_t given;     /* a hash of the secret that is presented to the members */
+    struct buf ignored; /* the text of IGNORED_FILE, if it is about this start */
     struct member_link *link;
     unsigned busy_rounds;
     bool has_fed; /* on this stream */
@@ -85,6 +91,60 @@ bool member_feeder_is_enrolled(const char *data_path)
     return is_enrolled;
 }
 
+/* ---- an ignored invitation ---- */
+
+/* It covers the prefix of the copy, so the warning ends if that is replaced. */
+static void format_ignored(const struct member_feeder *own, struct buf *ret)
+{
+    struct mirror_state copy;
+    mirror_state_get(own->context.mirror, &copy);
+    buf_append_format(ret, "%016" PRIx64 " %016" PRIx64 "\n", hash_bytes(0, copy.source.prefix),
+                      own->given);
+}
+
+static bool is_ignored(const struct member_feeder *own)
+{
+    struct buf text = {0};
+    if (!own->ignored.size)
+        return false;
+    format_ignored(own, &text);
+    bool is_equal = bytes_equal(buf_bytes(&text), buf_bytes(&own->ignored));
+    buf_release(&text);
+    return is_equal;
+}
+
+static void store_ignored(struct member_feeder *own)
+{
+    struct err err;
+    buf_clear(&own->ignored);
+    format_ignored(own, &own->ignored);
+    if (textfile_write(own->disk, IGNORED_FILE, buf_bytes(&own->ignored), &err) != ERR_OK)
+        say(own, LOG_LEVEL_WARNING, "cannot store the enrolment: ", err.text);
+}
+
+static void load_ignored(struct member_feeder *own, const struct member_feeder_options *options)
+{
+    const struct host_invitation *invitation = &own->identity.invitation;
+    struct err err;
+    own->given = hash_bytes(0, bytes_of(invitation->secret, sizeof invitation->secret));
+    if (textfile_read(own->disk, IGNORED_FILE, &own->ignored, &err) != ERR_OK) {
+        buf_clear(&own->ignored);
+        return;
+    }
+    if (options->is_successor && !options->invitation.size) {
+        char *text = bytes_to_text(buf_bytes(&own->ignored));
+        own->given = strtoull(text + strcspn(text, " "), NULL, 16);
+        free(text);
+    }
+    if (is_ignored(own))
+        return;
+    buf_clear(&own->ignored);
+    if (textfile_remove(own->disk, IGNORED_FILE, &err) != ERR_OK)
+        say(own, LOG_LEVEL_WARNING, "", err.text);
+}
+
+/* ---- the start ---- */
+
 static enum err_code prepare(struct member_feeder *own, const struct member_feeder_options *options,
                              struct err *err)
 {
@@ -112,6 +172,7 @@ static enum err_code prepare(struct member_feeder *own, const struct member_feed
         (void)snprintf(identity->name, sizeof identity->name, "%s", options->name);
     host_machine_get(machine);
     host_identity_claim(identity, machine);
+    load_ignored(own, options);
     if (loaded != ERR_OK)
         return store(own, err);
     store_or_warn(own);
@@ -156,20 +217,17 @@ static void on_lost(void *context, const struct err *why, bool is_last)
 static void on_welcomed(void *context, const char *group, const struct fleet_directory *directory)
 {
     struct member_feeder *own = context;
+    /* After a long absence, the host enrols again with its stored invitation. */
+    if (is_ignored(own) && own->earlier.group[0])
+        own->identity.invitation = own->earlier;
     host_identity_learn(&own->identity, group, directory);
     store_or_warn(own);
 }
 
-/* The member has ignored the new invitation, which is for another prefix. The earlier one is kept
- * instead, because after a long absence the host enrols again with its stored invitation. */
 static void on_ignored(void *context)
 {
-    struct member_feeder *own = context;
-    if (own->earlier.group[0])
-        own->identity.invitation = own->earlier;
-    say(own, LOG_LEVEL_WARNING, "--join is ignored: ",
-        "the invitation is for another prefix than this host's copy; to change the prefix, start "
-        "the client with a new data folder");
+    if (!is_ignored(context))
+        store_ignored(context);
 }
 
 static void on_retry(void *context)
@@ -231,6 +289,14 @@ static void identify(struct feeder *feeder, struct feeder_identity *ret)
     memcpy(ret->group, group_of(&own->identity), sizeof ret->group);
 }
 
+static enum feeder_invitation get_invitation(struct feeder *feeder)
+{
+    const struct member_feeder *own = own_of(feeder);
+    if (is_ignored(own))
+        return FEEDER_INVITATION_IGNORED;
+    return own->identity.has_new_invitation ? FEEDER_INVITATION_NEW : FEEDER_INVITATION_SETTLED;
+}
+
 static void describe(struct feeder *feeder, struct buf *ret)
 {
     const struct member_feeder *own = own_of(feeder);
@@ -260,6 +326,7 @@ static void feeder_free(struct member_feeder *own)
 {
     disk_posix_free(own->disk);
     buf_release(&own->stored);
+    buf_release(&own->ignored);
     free(own);
 }
 
@@ -341,6 +408,7 @@ enum err_code member_feeder_open(struct feeder **ret, const struct feeder_contex
 {
     struct member_feeder *own = mem_xzalloc(sizeof *own);
     own->feeder = (struct feeder){.identify = identify,
+                                  .invitation = get_invitation,
                                   .report = report,
                                   .describe = describe,
                                   .reconnect = reconnect,

@@ -2,6 +2,9 @@
  * (member_link.h), and keeps the host's key, its invitation and the members' addresses in
  * DATA/enrolment.
  *
+ * DATA/ignored-invitation identifies an invitation that a member has found to be for another prefix.
+ * The members forget it when it expires, but the host goes on warning of it.
+ *
  * A folder that was copied to a machine with another id gets a new key, and enrols again.
  *
  * Loop thread only.
@@ -21,6 +24,7 @@ struct member_feeder_options {
     const char *mountpoint; /* for "host list" */
     bool is_sync;
     const char *source; /* -o prefix=, or NULL */
+    bool is_successor; /* it continues the last start, whose invitation may be unreadable by now */
 };
 
 /* Begins to connect, and does not wait for the network. context is copied. Errors:

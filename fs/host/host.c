@@ -76,6 +76,23 @@ bool host_awaits_trial_result(const struct host *host)
            !MUTANT(MOUNT_STARTS_ON_TRIAL);
 }
 
+static enum feeder_invitation invitation_of(const struct host *host)
+{
+    struct feeder *feeder = host->feeder;
+    return feeder && feeder->invitation ? feeder->invitation(feeder) : FEEDER_INVITATION_SETTLED;
+}
+
+bool host_awaits_welcome(const struct host *host)
+{
+    return invitation_of(host) == FEEDER_INVITATION_NEW && !host->outage.code &&
+           clock_monotonic_ns(host->options.clock) < trial_patience_end_ns(host);
+}
+
+bool host_ignores_invitation(const struct host *host)
+{
+    return invitation_of(host) == FEEDER_INVITATION_IGNORED;
+}
+
 void host_note_source(struct host *host)
 {
     const struct gate_state state = host_gate_state(host);
@@ -167,7 +184,7 @@ int64_t host_turn(struct host *host)
         if (turn.gate != OUTPUT_SKIPS_GATE)
             due_ns = earlier(due_ns, turn_gate(host, turn.gate == OUTPUT_ALLOWS_CHECK));
     }
-    if (host_awaits_trial_result(host))
+    if (host_awaits_trial_result(host) || host_awaits_welcome(host))
         due_ns = earlier(due_ns, trial_patience_end_ns(host));
     if (!output->after_gate(output))
         return due_ns;

@@ -101,6 +101,11 @@ void host_close(struct host *host);
  * unconfirmed, and their rollout may have failed meanwhile. That ends when the source has confirmed
  * or replaced them, or after HOST_TRIAL_PATIENCE_MS, since a host must boot without a network. */
 bool host_awaits_trial_result(const struct host *host);
+/* Returns true while a start should not be reported as complete, because no member has said yet
+ * whether it accepts a new invitation. That also ends with an outage, or after the same time. */
+bool host_awaits_welcome(const struct host *host);
+/* Returns true if the invitation of this start is for another prefix than the copy. */
+bool host_ignores_invitation(const struct host *host);
 /* Call it in each turn before a stop. The owner may then stop the output. */
 void host_note_source(struct host *host);
 /* These call the owner. context is the host. */

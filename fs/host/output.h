@@ -34,6 +34,7 @@ struct output_position {
     kv_rev revision, through, returned_to, oldest_stored, output_changed;
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
+    struct host_warnings warnings;
 };
 
 /* Embedded in its implementation. */

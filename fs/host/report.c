@@ -59,8 +59,20 @@ void report_goodbye(struct host *host)
 
 /* ---- building ---- */
 
-static struct output_position locate(struct host_output *output, const struct gate_state *gate)
+/* That warning comes first, so that it has room. */
+static void add_invitation_warning(struct host_warnings *warnings)
 {
+    struct host_warnings all = {0};
+    struct host_warning warning = {.kind = HOST_WARNING_INVITATION, .last = HOST_WARNING_STANDING};
+    struct cursor others = cursor_of(host_warnings_bytes(warnings));
+    while (host_warnings_add(&all, &warning) && host_warnings_next(&others, &warning))
+        continue;
+    *warnings = all;
+}
+
+static struct output_position locate(const struct host *host, const struct gate_state *gate)
+{
+    struct host_output *output = host->options.output;
     const struct mirror_state *shown = &gate->mirror;
     struct output_position position = {.cluster_id = shown->source.cluster_id,
                                        .revision = shown->durable,
@@ -71,6 +83,8 @@ static struct output_position locate(struct host_output *output, const struct ga
                                        .rejected_cluster_id = gate->rejected_cluster_id};
     if (output->locate)
         output->locate(output, &position);
+    if (host_ignores_invitation(host))
+        add_invitation_warning(&position.warnings);
     return position;
 }
 
@@ -97,7 +111,9 @@ static bool has_new_status(const struct report_state *self, const struct gate_st
         last->through != position->through || last->oldest_stored != position->oldest_stored;
     bool has_new_failure = !is_same_rejection(&last->rejection, &position->rejection) ||
                            strncmp(last->problem, problem_of(gate), sizeof last->problem - 1) != 0;
-    return self->is_stale || has_test_news || has_moved || has_new_failure;
+    bool has_new_warnings = !bytes_equal(host_warnings_bytes(&last->warnings),
+                                         host_warnings_bytes(&position->warnings));
+    return self->is_stale || has_test_news || has_moved || has_new_failure || has_new_warnings;
 }
 
 static void build(struct host *host, const struct gate_state *gate,
@@ -114,6 +130,7 @@ static void build(struct host *host, const struct gate_state *gate,
                                    .has_probe = host->options.has_probe,
                                    .is_one_shot = host->options.is_once,
                                    .tested = report->tested,
+                                   .warnings = position->warnings,
                                    .rejection = position->rejection,
                                    .rejected_cluster_id = position->rejected_cluster_id};
     snprintf(report->problem, sizeof report->problem, "%.*s", HOST_REPORT_TEXT_SIZE - 1,
@@ -140,7 +157,7 @@ void report_update(struct host *host)
     if (self->is_settling)
         return;
     const struct gate_state gate = host_gate_state(host);
-    const struct output_position position = locate(output, &gate);
+    const struct output_position position = locate(host, &gate);
     bool is_new_revision =
         self->built.revision != position.revision || self->built.cluster_id != position.cluster_id;
     if (!is_new_revision && !has_new_status(self, &gate, &position))

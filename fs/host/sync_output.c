@@ -259,7 +259,8 @@ static bool after_gate(struct host_output *output)
     const struct sync_output *self = self_of(output);
     const struct engine_state state = sync_output_state(self);
     bool is_following = self->stage > SYNC_FETCHING && self->stage <= SYNC_READY;
-    return is_following && (state.installed.revision || state.problem);
+    return is_following && (state.installed.revision || state.problem) &&
+           !state.are_warnings_in_doubt;
 }
 
 static void after_report(struct host_output *output)
@@ -274,7 +275,7 @@ static void after_report(struct host_output *output)
         sync_output_stop(self, &failure);
     } else if (self->stage == SYNC_INSTALLING_FIRST && state.problem) {
         sync_output_stop(self, state.problem);
-    } else if (self->stage < SYNC_READY) {
+    } else if (self->stage < SYNC_READY && !host_awaits_welcome(self->host)) {
         self->stage = SYNC_READY;
         self->owner->ready(self->context, state.problem);
     }
@@ -304,6 +305,7 @@ static void locate(struct host_output *output, struct output_position *position)
     position->returned_to = state.installed.returned_to;
     position->oldest_stored = state.oldest_stored;
     position->output_changed = state.output_changed;
+    position->warnings = state.warnings;
     /* Files that were taken back because of a full disk are reported as rejected, so that their
      * rollout fails. A rejection by the gate takes precedence. */
     if (!state.overflowed || position->rejection.outcome == HOOK_FAILED)

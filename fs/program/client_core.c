@@ -59,6 +59,7 @@ void client_core_write_status(const struct client_core *self, bool shows_output,
                                          .feeder = host->feeder,
                                          .hook = self->output->hook(self->output),
                                          .refusal = host->refusal.code ? host->refusal.text : NULL,
+                                         .ignores_invitation = host_ignores_invitation(host),
                                          .shows_output = shows_output};
     client_status_write(to, &status);
 }
@@ -245,11 +246,25 @@ static void end_adoption(struct client_core *self)
         say(self, LOG_LEVEL_WARNING, err.text);
 }
 
+static void warn_of_invitation(struct client_core *self, struct bytes prefix)
+{
+    char *text = client_status_invitation_warning(prefix), *line = mem_xformat("warning: %s", text);
+    self->has_warned_of_invitation = true;
+    if (self->daemon.ready_fd >= 0)
+        daemon_announce(&self->daemon, line);
+    else
+        say(self, LOG_LEVEL_WARNING, line);
+    free(line);
+    free(text);
+}
+
 static void observe(void *context, const struct gate_state *gate)
 {
     struct client_core *self = context;
     if (self->is_adopting && gate->mirror.is_connected)
         end_adoption(self);
+    if (!self->has_warned_of_invitation && host_ignores_invitation(&self->host))
+        warn_of_invitation(self, gate->mirror.source.prefix);
     await_first_copy(self, gate);
 }
 
@@ -322,7 +337,8 @@ static enum err_code open_feeder(struct client_core *self, struct bytes invitati
                                                  .mountpoint = self->directory,
                                                  .is_sync = options->is_of_sync_client,
                                                  .source = options->has_prefix ? options->fs.prefix
-                                                                               : NULL};
+                                                                               : NULL,
+                                                 .is_successor = self->daemon.is_successor};
     const struct etcd_feeder_options etcd = {.endpoints = options->endpoints,
                                              .prefix = options->fs.prefix,
                                              .authority = self->authority,

@@ -59,6 +59,7 @@ struct client_core {
     struct receiver receiver; /* open if the host needs a gate */
     struct socket *socket;    /* NULL: it could not be opened, or is closed */
     bool is_adopting;         /* as client_folder_wants_adoption */
+    bool has_warned_of_invitation;
     struct event_alarm fetch_alarm, trim_alarm;
     uint64_t fetched_bytes;
     int64_t fetched_ms;

@@ -132,7 +132,7 @@ static void on_adopted(void *context)
 static bool delays_mounting(struct client_mount *self)
 {
     return !self->mount.fs && !mount_is_successor(&self->mount) &&
-           host_awaits_trial_result(&self->core.host);
+           (host_awaits_trial_result(&self->core.host) || host_awaits_welcome(&self->core.host));
 }
 
 /* Returns true if a check may begin. The first check precedes the mount, and so does that of a

@@ -115,6 +115,14 @@ static void write_commands(const struct status_writer *to, const struct client_s
         write_command(to, HOOK_PROBE, &hook);
 }
 
+char *client_status_invitation_warning(struct bytes prefix)
+{
+    return mem_xformat("--join is ignored: the invitation is for another prefix, and this host "
+                       "still follows \"%.*s\"; to change the prefix, start the client with a new "
+                       "data folder",
+                       (int)prefix.size, prefix.size ? (const char *)prefix.data : "");
+}
+
 void client_status_write(const struct status_writer *to, const struct client_status *status)
 {
     const struct mirror_state state = status->state->mirror;
@@ -135,6 +143,8 @@ void client_status_write(const struct status_writer *to, const struct client_sta
         status_write_text(to, "alarm", state.fault ? state.fault->text : status->refusal);
     if (status->problem)
         status_write_text(to, "alarm", status->problem);
+    if (status->ignores_invitation)
+        write_taken(to, STATUS_JOIN_IGNORED, client_status_invitation_warning(state.source.prefix));
     write_commands(to, status);
     if (state.problem)
         status_write_text(to, "last error", state.problem);
@@ -163,6 +173,19 @@ static bool is_up_to_date(const struct gate_state *gate, const struct engine_sta
     return gate->mirror.is_connected && is_accepted && is_installed;
 }
 
+/* Writes the newest warning of files outside the PATHs. */
+static void write_outside(const struct status_writer *to, const struct host_warnings *warnings)
+{
+    struct cursor list = cursor_of(host_warnings_bytes(warnings));
+    struct buf text = {0};
+    for (struct host_warning warning; !text.size && host_warnings_next(&list, &warning);)
+        if (warning.kind == HOST_WARNING_OUTSIDE)
+            host_warning_format(&warning, &text);
+    if (text.size)
+        write_taken(to, STATUS_SYNC_OUTSIDE, bytes_to_text(buf_bytes(&text)));
+    buf_release(&text);
+}
+
 void client_status_write_sync(const struct status_writer *to, const struct sync_target *target,
                               const struct gate_state *gate, const struct engine_state *state)
 {
@@ -185,6 +208,7 @@ void client_status_write_sync(const struct status_writer *to, const struct sync_
         write_taken(to, "warning", warning);
     if (state->exposure[0])
         status_write_text(to, STATUS_SYNC_EXPOSED, state->exposure);
+    write_outside(to, &state->warnings);
     if (state->files.large_copies[0])
         status_write_text(to, STATUS_SYNC_COPIES, state->files.large_copies);
 }

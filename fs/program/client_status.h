@@ -23,10 +23,14 @@ struct client_status {
     struct feeder *feeder; /* these may be NULL */
     struct hook *hook;
     const char *refusal; /* why the source does not accept this host */
+    bool ignores_invitation;
     bool shows_output;   /* of a failed command, which may quote any file */
 };
 
 void client_status_write(const struct status_writer *to, const struct client_status *status);
+/* Returns the warning of a host that ignores its invitation, and follows prefix. The caller frees
+ * it. */
+char *client_status_invitation_warning(struct bytes prefix);
 /* Returns a warning if files are unreadable, or if a PATH or the whole prefix matches no file, as
  * after a typing mistake. Otherwise returns NULL. The caller frees it. */
 char *client_status_sync_warning(const struct engine_state *state);

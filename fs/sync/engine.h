@@ -28,6 +28,7 @@
 #include "fs/hook/hook.h"
 #include "fs/sync/exposure.h"
 #include "fs/sync/installer.h"
+#include "proto/host_warning.h"
 
 #define ENGINE_INSPECT_MS 60000
 #define ENGINE_PATIENCE_MS 5000
@@ -117,6 +118,8 @@ struct engine_state {
     kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
     char exposure[EXPOSURE_TEXT_SIZE]; /* exposure.warning */
+    struct host_warnings warnings;     /* of the installed files */
+    bool are_warnings_in_doubt;        /* --on-change has ended, and may have removed their cause */
 };
 void engine_state_get(const struct engine *engine, struct engine_state *ret);
 

@@ -105,6 +105,19 @@ static void set_position(struct engine *engine, const struct engine_position *po
     reload_set_position(&engine->reload, position);
 }
 
+/* The warnings change together with the position, so one report has both. */
+static void update_warnings(struct engine *engine)
+{
+    struct engine_disk *disk = &engine->disk;
+    struct buf unreadable = {0};
+    installer_list_unreadable(disk->installer, &unreadable);
+    warnings_set(&disk->warnings, HOST_WARNING_UNREADABLE, &unreadable);
+    warnings_set(&disk->warnings, HOST_WARNING_EXPOSED, &disk->exposure.paths);
+    warnings_conclude(&disk->warnings);
+    engine->state.warnings = disk->warnings.list;
+    buf_release(&unreadable);
+}
+
 static void end_following(struct engine *engine)
 {
     struct err why;
@@ -121,6 +134,8 @@ static void end_following(struct engine *engine)
                                            ? engine->task.position.revision
                                            : engine->disk.accepted.output_changed;
         set_position(engine, &engine->task.position);
+        warnings_advance(&engine->disk.warnings, engine->task.position.revision);
+        update_warnings(engine);
         return;
     }
     engine->is_current &= engine->disk.is_complete && !engine->disk.edited;
@@ -136,6 +151,8 @@ static void end_following(struct engine *engine)
 
 static void end_tidying(struct engine *engine)
 {
+    if (engine->job.step == engine_disk_review && engine->is_current)
+        update_warnings(engine);
     if (!engine->task.code)
         return;
     say(engine, LOG_LEVEL_WARNING, engine->task.result.message);
@@ -388,6 +405,7 @@ void engine_state_get(const struct engine *engine, struct engine_state *ret)
     if (engine->input.oldest_stored < ret->oldest_stored)
         ret->oldest_stored = engine->input.oldest_stored;
     ret->overflowed = ret->is_withheld ? engine->trial.overflowed : 0;
+    ret->are_warnings_in_doubt = ret->warnings.size && engine_is_review_due(engine);
     ret->problem = engine->problem.code ? &engine->problem : NULL;
     ret->is_settled = engine->task.kind == IDLE && !has_goal_changed(engine) &&
                       !engine->is_postponed &&

@@ -25,7 +25,7 @@ struct exporter;
 struct export_options {
     struct kv *kv;
     struct layout layout;      /* prefix, file_mode, directory_mode and owner.opens_guarded count */
-    const struct scope *scope; /* only this and its parents are read; NULL: everything */
+    const struct scope *scope; /* the set has only this and its parents; NULL: everything */
     struct objects *objects;
     /* The last result before a restart, whose files stand in for unfinished ones. The export takes
      * a reference. */
@@ -38,6 +38,9 @@ struct export_options {
     /* A read of all keys leaves out the unfinished file at path, which may have had a finished
      * version. May be NULL. */
     void (*left_out)(void *context, const char *path);
+    /* Reports whether there is a file at path, which is outside the scope. It is reported as absent
+     * before it is looked up. With NULL for path, all are. May be NULL. */
+    void (*outside)(void *context, const char *path, bool exists);
     void *context;
 };
 

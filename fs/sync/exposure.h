@@ -18,7 +18,7 @@
 /* Zeroed memory knows of no file. */
 struct exposure {
     char warning[EXPOSURE_TEXT_SIZE]; /* about all such files; empty if there is none */
-    struct buf paths;                 /* private */
+    struct buf paths;                 /* of those files, each with a NUL */
 };
 
 struct exposure_input {

@@ -89,6 +89,23 @@ void modes_note_change(struct installer *installer, const struct install_step *s
     free(text);
 }
 
+static bool is_unreadable(const struct manifest_record *record)
+{
+    return record->ownership == OWNERSHIP_OWNED &&
+           loses_readers(record->former_mode, record->installed.mode);
+}
+
+void installer_list_unreadable(const struct installer *installer, struct buf *ret)
+{
+    if (!installer->manifest.may_have_former_modes)
+        return;
+    HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
+        const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
+        if (is_unreadable(record))
+            installer_append_path(ret, record->path);
+    }
+}
+
 void modes_describe_unreadable(const struct installer *installer, char *ret, size_t size)
 {
     const struct manifest_record *first = NULL;
@@ -98,8 +115,7 @@ void modes_describe_unreadable(const struct installer *installer, char *ret, siz
         return;
     HASH_TABLE_FOR_EACH(link, &installer->manifest.records) {
         const struct manifest_record *record = container_of(link, struct manifest_record, by_path);
-        if (record->ownership == OWNERSHIP_OWNED &&
-            loses_readers(record->former_mode, record->installed.mode) && count++ == 0)
+        if (is_unreadable(record) && count++ == 0)
             first = record;
     }
     if (!first)

@@ -43,6 +43,22 @@ static void add_report(json_t *json, const struct host_report *report)
              "running", hook->is_running);
 }
 
+static json_t *warnings_of(const struct survey_host *host)
+{
+    struct cursor list = survey_warnings_of(host);
+    json_t *warnings = json_array();
+    for (struct host_warning warning; host_warnings_next(&list, &warning);) {
+        struct buf text = {0};
+        bool has_revision = warning.first <= warning.last && warning.last != HOST_WARNING_STANDING;
+        host_warning_format(&warning, &text);
+        pack_element(warnings, pack("{ss so? so}", "code", host_warning_word(warning.kind),
+                                    "revision", pack_number_if(has_revision, warning.last),
+                                    "message", pack_escaped(buf_bytes(&text))));
+        buf_release(&text);
+    }
+    return warnings;
+}
+
 static json_t *host_of(const struct survey *survey, const struct survey_host *host)
 {
     const struct presence *presence = &host->presence;
@@ -70,6 +86,7 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
     const char *problem = host->is_locked_out ? LOCKOUT_PROBLEM : presence_problem(presence);
     pack_add(json, "{so so}", "problem", escaped_or_null(problem), "later_revision",
              number_or_null(host->later_revision));
+    pack_add(json, "{so}", "warnings", warnings_of(host));
     if (host->is_locked_out)
         pack_add(json, "{sb}", "locked_out", true);
     return json;

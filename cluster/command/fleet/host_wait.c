@@ -156,6 +156,31 @@ static struct survey *await_hosts(struct host_wait *wait, const struct survey_op
     return survey;
 }
 
+/* ---- warnings ---- */
+
+/* A publish that has changed nothing waits for an earlier change, whose warnings are old. */
+static void note_warnings(struct host_wait *wait, const struct survey_host *host, kv_rev revision)
+{
+    bool is_old = wait->options.target == HOST_WAIT_STATE && wait->options.folder;
+    wait_warnings_note(&wait->result.warnings, host, is_old ? 0 : revision);
+}
+
+static void note_staged_warnings(struct host_wait *wait, const struct staged_change *change)
+{
+    for (size_t i = 0; i < wait->survey->host_count; i++)
+        if (rollout_overlaps(change->view.folder, wait->survey->hosts[i].prefix->key))
+            note_warnings(wait, &wait->survey->hosts[i], change->revision);
+}
+
+void host_wait_print_warnings(const struct host_wait *wait)
+{
+    struct buf lines = {0};
+    if (!wait->options.omits_warnings)
+        wait_warnings_format(&wait->result.warnings, wait->command, &lines);
+    terminal_write(stderr, buf_bytes(&lines), TERMINAL_TEXT);
+    buf_release(&lines);
+}
+
 /* ---- rollouts ---- */
 
 /* Returns true if a client mount reports a failure on change. That result stays in its report while
@@ -188,6 +213,13 @@ static void keep_failures(struct host_wait *wait, const struct staged_change *ch
         buf_append(&wait->result.failed, bytes_of(&copy, sizeof copy));
         host->is_ignored = true;
     }
+}
+
+static void keep_reports(struct host_wait *wait, const struct staged_change *change)
+{
+    note_staged_warnings(wait, change);
+    if (wait->is_json)
+        keep_failures(wait, change);
 }
 
 /* Moves text to kept, and returns true if that has changed. */
@@ -248,8 +280,8 @@ static enum err_code poll_rollout(struct host_wait *wait, void *subject, struct 
         verdict_judge_staged(change);
     }
     /* The outcome does not depend on the reports. */
-    if (wait->is_json && survey_poll(wait->survey, &(struct err){0}) == ERR_OK)
-        keep_failures(wait, change);
+    if (survey_poll(wait->survey, &(struct err){0}) == ERR_OK)
+        keep_reports(wait, change);
     ret->state = change->state == STAGED_PENDING ? ROUND_WAITING : ROUND_DECIDED;
     if (ret->state == ROUND_WAITING)
         note_progress(wait, change, ret);
@@ -261,9 +293,10 @@ void host_wait_for_rollout(struct host_wait *wait, struct staged_change *change)
     wait_timer_start(&wait->timer, deadline_now_ms());
     if (change->state == STAGED_PENDING)
         await(wait, poll_rollout, change);
-    else if (wait->is_json && change->result.failed &&
-             survey_complete(wait->survey, &(struct err){0}) == ERR_OK)
-        keep_failures(wait, change);
+    /* The reports on which the leader has decided may not have reached this member yet. */
+    wait->survey->change.begun_ms = deadline_now_ms();
+    if (!wait->code && survey_complete(wait->survey, &(struct err){0}) == ERR_OK)
+        keep_reports(wait, change);
 }
 
 /* A rollout takes all changes that wait, so hosts may never have had the state of a publish.
@@ -397,12 +430,17 @@ void host_wait_finish(struct host_wait *wait)
         result->revision = result->hosts->options.revision;
         result->superseded_by = result->hosts->verdict.superseded_by;
     }
+    for (size_t i = 0; result->hosts && i < result->hosts->host_count; i++) {
+        const struct survey_host *host = &result->hosts->hosts[i];
+        note_warnings(wait, host, host->prefix->judged.wanted.revision);
+    }
 }
 
 void host_wait_release(struct host_wait *wait)
 {
     for (size_t i = 0; wait->result.advice && i < wait->result.staged_count; i++)
         rollout_advice_release(&wait->result.advice[i]);
+    wait_warnings_release(&wait->result.warnings);
     survey_free(wait->result.hosts);
     survey_free(wait->result.rollback);
     survey_free(wait->survey);

@@ -12,6 +12,7 @@
 #define CLUSTER_COMMAND_FLEET_HOST_WAIT_H
 
 #include "cluster/command/fleet/advice_reader.h"
+#include "cluster/command/fleet/wait_warnings.h"
 #include "cluster/fleet/rollout/wait_timer.h"
 
 #define HOST_WAIT_TIMEOUT_MS WAIT_TIMER_MS /* the default, also without a policy */
@@ -36,6 +37,7 @@ struct host_wait_options {
     int timeout_ms;             /* 0: HOST_WAIT_TIMEOUT_MS; negative: no limit */
     bool ignores_absent;        /* --ignore-absent */
     bool is_unstaged;           /* the caller knows that no policy has staged the change */
+    bool omits_warnings;                /* an earlier wait of the command has printed them */
     bool is_interruptible;      /* the caller has called signals_catch (signals.h) */
 };
 
@@ -51,6 +53,7 @@ struct wait_result {
     /* Sorted, and with their verdicts. NULL: not awaited, or there was an error. */
     struct survey *hosts;    /* those that no rollout has confirmed */
     struct survey *rollback; /* those of a rollout's undo */
+    struct wait_warnings warnings;
 };
 
 struct host_wait {
@@ -86,6 +89,8 @@ void host_wait_for_rollout(struct host_wait *wait, struct staged_change *change)
 void host_wait_finish(struct host_wait *wait);
 /* Prints result.advice on standard error, unless the progress has just shown it. */
 void host_wait_print_advice(const struct host_wait *wait);
+/* Prints result.warnings on standard error. */
+void host_wait_print_warnings(const struct host_wait *wait);
 void host_wait_release(struct host_wait *wait);
 
 #endif

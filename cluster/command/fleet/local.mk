@@ -34,5 +34,6 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/source_tree.c cluster/command/fleet/source_tree.h \
 	cluster/command/fleet/staged_search.c cluster/command/fleet/staged_search.h \
 	cluster/command/fleet/wait_format.c cluster/command/fleet/wait_format.h \
+	cluster/command/fleet/wait_warnings.c cluster/command/fleet/wait_warnings.h \
 	cluster/command/fleet/wait_output.c cluster/command/fleet/wait_output.h
 EXTRA_DIST += cluster/command/fleet/README.md

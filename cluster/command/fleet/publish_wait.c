@@ -132,6 +132,7 @@ static int wait_or_roll_back(struct invocation *invocation, struct publish_wait 
     if (!options.revision)
         return ending.status;
     options.guard = NULL;
+    options.omits_warnings = true;
     buf_append_format(&text, "revision %" PRId64 ": rolled back to revision %" PRId64,
                       options.revision, wait->rollback.record.base);
     wait_and_print(invocation, wait->plan, options, "rollback", buf_bytes(&text));

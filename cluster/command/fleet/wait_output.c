@@ -95,6 +95,7 @@ static int run_staged(struct host_wait *wait, const struct wait_heading *heading
     print_hosts(wait, result->hosts, "");
     if (result->staged_count)
         print_json(wait, heading);
+    host_wait_print_warnings(wait);
     if (!wait->is_json)
         host_wait_print_advice(wait);
     if (is_pending)
@@ -123,6 +124,7 @@ static int run_unstaged(struct host_wait *wait, const struct wait_heading *headi
     }
     print_hosts(wait, wait->result.hosts, heading ? NULL : "");
     print_json(wait, heading);
+    host_wait_print_warnings(wait);
     print_successor(wait, "all hosts had confirmed it");
     return status_of(wait);
 }

@@ -20,6 +20,8 @@ static const struct notice {
     {"warning", "", ""},
     {STATUS_SYNC_EXPOSED, "", ""},
     {STATUS_SYNC_COPIES, "", ""},
+    {STATUS_SYNC_OUTSIDE, "", ""},
+    {STATUS_JOIN_IGNORED, "", ""},
     {EXPIRY_LIST_FIELD, "", ""},
     {"locked out", "", ""},
     {"callers", "", ""},

@@ -160,6 +160,18 @@ static const char *cause_of(const struct survey_host *host)
     return is_running && !report->has_stopped ? "running" : NULL;
 }
 
+static json_t *warnings_of(const struct survey_host *host)
+{
+    struct cursor list = survey_warnings_of(host);
+    json_t *warnings = json_array();
+    for (struct host_warning warning; host_warnings_next(&list, &warning);) {
+        struct buf text = {0};
+        host_warning_format(&warning, &text);
+        json_array_append_new(warnings, web_take_line(&text));
+    }
+    return warnings;
+}
+
 static json_t *host_of(const struct survey *survey, const struct survey_host *host)
 {
     const struct presence *presence = &host->presence;
@@ -170,7 +182,7 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
     survey_format_id(host, id);
     survey_format_reason(host, &reason);
     return json_pack(
-        "{ss so so so ss ss? so so so so so sb so}", "id", id, "name",
+        "{ss so so so ss ss? so so so so so sb so so}", "id", id, "name",
         web_line(bytes_of_text(host->record.name)), "group",
         web_line(bytes_of_text(host->record.group)), "prefix", web_key(host->prefix->key, false),
         "state", survey_state_of(survey, host), "cause", cause_of(host), "reason",
@@ -179,7 +191,8 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
         number_if(!host->prefix->judged.wanted.is_bound, host->prefix->judged.wanted.revision),
         "lagSeconds", number_if(lag.changes, lag.seconds), "version",
         web_line(bytes_of_text(report ? report->version : "")), "isConnected",
-        presence->is_connected, "seen", web_time(survey_last_seen(survey, host)));
+        presence->is_connected, "seen", web_time(survey_last_seen(survey, host)), "warnings",
+        warnings_of(host));
 }
 
 static json_t *results_of(const struct rollout_record *record)

@@ -138,6 +138,7 @@ export function problemsOfHosts(status, hosts) {
   const absent = hosts.filter(host => host.state === "absent").length;
   const disconnected = hosts.filter(host => host.state === "disconnected").length;
   const lockedOut = hosts.filter(host => host.state === "locked-out").length;
+  const warning = hosts.filter(host => host.warnings.length).length;
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
@@ -160,6 +161,8 @@ export function problemsOfHosts(status, hosts) {
       count: disconnected, link: address("hosts", {state: "disconnected"}),
       advice: "Run \"concordfs status\" there for the cause. If one is gone for good, give its name or id:",
       command: commandFor(status, "host forget NAME")},
+    {isUrgent: false, text: `${counted(warning, "host")} ${warning === 1 ? "has" : "have"} warnings.`, count: warning,
+      link: address("hosts", {find: "warning:"})},
   ].filter(problem => problem.count);
 }
 

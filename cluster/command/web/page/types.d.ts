@@ -69,6 +69,7 @@ interface Host {
   /** Why it is late. */
   cause: "diverged" | "running" | null;
   reason: string;
+  warnings: string[];
   revision: number | null;
   /** The revision that it should have. */
   wanted: number | null;

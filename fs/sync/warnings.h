@@ -1,0 +1,60 @@
+/* Keeps the paths of which a sync client warns the cluster (proto/host_warning.h), each with the
+ * revisions that have brought it. So a wait can tell the warnings of its change from older ones.
+ *
+ * Invariants
+ *   - A path keeps its revisions for as long as it is found.
+ *   - Nothing is stored. What is found at a start counts as part of the last change of the files.
+ *   - Files that are outside the scope at a start cause no warning, because the PATHs were chosen
+ *     with them in view.
+ *
+ * Pure.
+ */
+#ifndef FS_SYNC_WARNINGS_H
+#define FS_SYNC_WARNINGS_H
+
+#include "fs/sync/scope.h"
+#include "proto/base/hash_table.h"
+#include "proto/host_warning.h"
+
+#define WARNINGS_OUTPUTS_MAX 3 /* those of the previous, the installed and the next tree */
+
+/* Zeroed memory has no warning. */
+struct warnings {
+    struct host_warnings list; /* as of warnings_conclude; the newest of each kind come first */
+
+    /* private */
+    struct hash_table paths[HOST_WARNING_KINDS];
+    kv_rev first, last, next;
+    bool is_stale, knows_outside;
+    struct warnings_output {
+        struct file_digest source;
+        struct buf paths;
+    } outputs[WARNINGS_OUTPUTS_MAX]; /* in the order of their use; the last is not installed yet */
+};
+
+void warnings_release(struct warnings *self);
+
+/* Sets the first revision to which the findings after a start belong. */
+void warnings_start(struct warnings *self, kv_rev output_changed);
+/* Notes that the directory has revision. */
+void warnings_advance(struct warnings *self, kv_rev revision);
+
+/* Replaces the paths of kind. Each ends with a NUL. */
+void warnings_set(struct warnings *self, enum host_warning_kind kind, const struct buf *paths);
+
+/* Without a renderer: as export_options.outside. */
+void warnings_note_outside(struct warnings *self, const char *path, bool exists);
+/* Without a renderer: notes that an export has ended. The first one finds no added file. */
+void warnings_note_export(struct warnings *self);
+/* With a renderer: remembers which files of its output for source are outside scope. */
+void warnings_note_output(struct warnings *self, const struct file_set *source,
+                          const struct file_set *output, const struct scope *scope);
+/* With a renderer: notes that the output for source replaces that for previous, which may be NULL.
+ */
+void warnings_use_output(struct warnings *self, const struct file_set *source,
+                         const struct file_set *previous);
+
+/* Dates the new paths, and updates list. */
+void warnings_conclude(struct warnings *self);
+
+#endif
