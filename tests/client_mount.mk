@@ -1,5 +1,6 @@
 # Tests of client mounts.
-CLIENT_MOUNT_TESTS = tests/mount/91-client.sh tests/mount/92-client-faults.sh tests/mount/93-local-reads.sh \
+CLIENT_MOUNT_TESTS = tests/mount/92-client-invitation.sh \
+	tests/mount/91-client.sh tests/mount/92-client-faults.sh tests/mount/93-local-reads.sh \
 	tests/mount/51-events.sh \
 	tests/mount/94-requests.sh tests/mount/92-client-check.sh tests/mount/92-client-jumps.sh \
 	tests/mount/92-client-finished.sh tests/mount/92-client-times.sh \

@@ -16,6 +16,17 @@ UNIT += tests/unit/cluster/test_host_wait
 tests_unit_cluster_test_host_wait_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_host_wait_LDADD = $(CLUSTER_LDADD)
 
+UNIT += tests/unit/cluster/test_wait_warnings
+tests_unit_cluster_test_wait_warnings_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_wait_warnings_LDADD = $(CLUSTER_LDADD)
+
+dist_check_SCRIPTS += tests/script/host-warnings
+TESTS += tests/script/host-warnings
+.PHONY: warnings-check
+warnings-check: concordfs tests/bench/bench_fleet
+	GENERATOR='$(abs_top_builddir)/tests/bench/bench_fleet' BUILDDIR='$(abs_top_builddir)' \
+	    $(abs_top_srcdir)/tests/script/host-warnings
+
 UNIT += tests/unit/fleet/test_wait_timer
 tests_unit_fleet_test_wait_timer_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_wait_timer_LDADD = libcluster.a libbase.a $(CMOCKA_LIBS)

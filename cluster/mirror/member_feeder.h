@@ -2,8 +2,8 @@
  * (member_link.h), and keeps the host's key, its invitation and the members' addresses in
  * DATA/enrolment.
  *
- * DATA/ignored-invitation identifies an invitation that a member has found to be for another prefix.
- * The members forget it when it expires, but the host goes on warning of it.
+ * DATA/ignored-invitation identifies an invitation that a member has found to be for another
+ * prefix. The members forget it when it expires, but the host goes on warning of it.
  *
  * A folder that was copied to a machine with another id gets a new key, and enrols again.
  *

@@ -65,6 +65,14 @@ static void search_folder(const struct exposure_input *input, const char *folder
     }
 }
 
+static bool is_protecting(const struct exposure_input *input, const struct file_entry *entry)
+{
+    if (!entry || entry->kind != FILE_FOLDER || !file_entry_is_private(entry))
+        return false;
+    const struct file_entry *published = file_set_find(input->private_source, entry->path);
+    return !published || file_entry_is_private(published);
+}
+
 /* Appends the paths in the order of the set. */
 static void find_exposed(const struct exposure_input *input, struct buf *ret)
 {
@@ -75,9 +83,8 @@ static void find_exposed(const struct exposure_input *input, struct buf *ret)
     }
     for (size_t i = 0; i < count;) {
         const struct file_entry *entry = file_set_at(input->files, i);
-        bool protects = entry->kind == FILE_FOLDER && file_entry_is_private(entry);
         /* For any other entry the range is empty, so nothing is searched. */
-        size_t next = protects ? skip_tree(input->files, i) : i + 1;
+        size_t next = is_protecting(input, entry) ? skip_tree(input->files, i) : i + 1;
         search_folder(input, entry->path, i + 1, next, ret);
         i = next;
     }
@@ -86,14 +93,15 @@ static void find_exposed(const struct exposure_input *input, struct buf *ret)
 /* ---- reporting ---- */
 
 /* Returns the innermost private folder above path, or NULL for the prefix. */
-static const struct file_entry *find_private_folder(const struct file_set *files, const char *path)
+static const struct file_entry *find_private_folder(const struct exposure_input *input,
+                                                    const char *path)
 {
     const struct file_entry *found = NULL;
     char *folder = mem_xstrdup(path);
     for (char *slash; !found && (slash = strrchr(folder, '/'));) {
         *slash = '\0';
-        const struct file_entry *entry = file_set_find(files, folder);
-        found = file_entry_is_private(entry) ? entry : NULL;
+        const struct file_entry *entry = file_set_find(input->files, folder);
+        found = is_protecting(input, entry) ? entry : NULL;
     }
     free(folder);
     return found;
@@ -102,7 +110,7 @@ static const struct file_entry *find_private_folder(const struct file_set *files
 static void describe(const struct exposure_input *input, const char *path, size_t others,
                      char ret[EXPOSURE_TEXT_SIZE])
 {
-    const struct file_entry *folder = find_private_folder(input->files, path);
+    const struct file_entry *folder = find_private_folder(input, path);
     char more[64] = "", name[256] = "the synced folder";
     if (others)
         (void)snprintf(more, sizeof more, " (and %zu more like it)", others);

@@ -25,6 +25,9 @@ struct exposure_input {
     const char *directory;
     const struct file_set *files; /* that are installed there */
     bool is_prefix_private;
+    /* The source of a renderer with umask 077, or NULL. A folder that is open there is private in
+     * files only because of that umask. */
+    const struct file_set *private_source;
     void (*say)(void *context, enum log_level level, const char *line);
     void *context;
 };

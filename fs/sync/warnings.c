@@ -197,9 +197,9 @@ static bool list_newest(struct host_warnings *list, enum host_warning_kind kind,
     for (; count < backlog->count && compare_dates(paths[0], paths[count]) == 0; count++)
         if (count < HOST_WARNING_NAMES_MAX)
             host_warning_add_name(&names, paths[count]->path);
-    bool fits = host_warnings_add(list, &(struct host_warning){kind, paths[0]->first,
-                                                               paths[0]->last, count,
-                                                               buf_bytes(&names)});
+    bool fits =
+        host_warnings_add(list, &(struct host_warning){kind, paths[0]->first, paths[0]->last, count,
+                                                       buf_bytes(&names)});
     buf_release(&names);
     *backlog = fits ? (struct backlog){paths + count, backlog->count - count} : (struct backlog){0};
     return fits;

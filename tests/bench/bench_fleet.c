@@ -6,6 +6,7 @@
  *       time until all have it; BENCH_ROUNDS=0 leaves this comparison out. The feeds then stay
  *       until standard input ends. They report like mounts with --on-change. If a file gets the
  *       content "broken", the command fails on the last host that receives it.
+ *       With "warn equal" or "warn different", all hosts have a warning of each kind.
  *       OURS and ETCD are the addresses for puts, the list has those for etcd's watches, and
  *       AUTHORITY is the certificate that verifies them.
  *   bench_fleet stat FILE FILE
@@ -245,6 +246,17 @@ static void host_tick(struct host *host)
         host_checkpoint(host);
 }
 
+static void host_warn(struct host *host, const char *path)
+{
+    struct host_warnings *list = &host->report.warnings;
+    struct host_warning warning = {HOST_WARNING_INVITATION, .last = HOST_WARNING_STANDING};
+    for (list->size = 0; warning.kind < HOST_WARNING_KINDS; warning.kind++) {
+        host_warnings_add(list, &warning);
+        warning = (struct host_warning){warning.kind, host->next.revision, host->next.revision, 1,
+                                        bytes_of_text(path)};
+    }
+}
+
 static struct feed_position on_begin(void *context)
 {
     return ((struct host *)context)->position;
@@ -263,6 +275,9 @@ static void on_feed(void *context, struct bytes message)
             host->is_broken = false;
         } else if (item.kind == FEED_PUT && bytes_equal(item.value, BYTES_LITERAL("broken"))) {
             host->is_broken = --unbroken_count == 0;
+        } else if (item.kind == FEED_PUT && bytes_starts_with(item.value, BYTES_LITERAL("warn "))) {
+            host_warn(host,
+                      bytes_equal(item.value, BYTES_LITERAL("warn equal")) ? NAME : host->name);
         } else if (item.kind == FEED_PROGRESS) {
             host->position.point = item.point;
             host_report(host);

@@ -47,9 +47,9 @@ class Test:
         assert server.stdout
         return server, server.stdout.readline().strip()
 
-    def run(self, *words: str) -> None:
+    def run(self, *words: str) -> str:
         command = [str(self.program), words[0], "--data", str(self.work / "a/data"), *words[1:]]
-        subprocess.run(command, check=True, capture_output=True)
+        return subprocess.run(command, check=True, capture_output=True).stdout.decode(errors="replace")
 
     def catch_up(self) -> None:
         """Saves go through member b, and the page does not wait for member a to apply them."""
@@ -436,6 +436,22 @@ class Test:
         assert not page.texts("main img, main script")
         self.open("cluster").wait_for(".problems li", "failed on 1 host", "concordfs host retry")
 
+    def shows_a_warning(self) -> None:
+        invitation = self.run("host", "invite", "synced", "--prefix", "/synced/")
+        folder = self.work / "synced"
+        folder.mkdir()
+        (folder / "invitation").write_text(invitation)
+        data, join = str(folder / "data"), str(folder / "invitation")
+        once = [self.program, "sync", "--once", "--name", "picky", "--data", data, "--join", join]
+        for name in ("in/file", "<img src=x>"):
+            self.run("put", f"/synced/{name}", "text")
+            subprocess.run([*once, str(folder / "out"), "in/"], check=True)
+        self.open("cluster").wait_for(".problems li", "1 host has warnings")
+        page = self.open("hosts?find=warning:")
+        page.wait_for("tbody tr", "picky", "warning: added outside the PATHs", "<img src=x>")
+        assert len(page.texts("tbody tr")) == 1 and not page.texts("main img")
+        self.run("host", "forget", "picky")
+
     def shows_rollouts(self) -> None:
         (self.app / "conf").write_text("port = 80\n")
         self.catch_up()
@@ -487,7 +503,7 @@ class Test:
         text = json.dumps(status)
         problems = self.open("cluster").evaluate(
             f"import('./problems.js').then(module => [module.problemsOf({text}),"
-            f" module.problemsOfHosts({text}, [{{state: 'locked-out'}}])])"
+            f" module.problemsOfHosts({text}, [{{state: 'locked-out', warnings: []}}])])"
         )
         assert "A certificate expires." in str(problems), problems
         assert "1 host is locked out" in str(problems), problems
@@ -573,6 +589,7 @@ def main() -> None:
             test.names_a_member_that_is_low_on_disk,
             test.advises_by_codes,
             test.warns_of_expiry,
+            test.shows_a_warning,
             test.shows_a_disconnected_host,
             test.shows_lost_members,
             test.has_a_clean_console,

@@ -37,7 +37,7 @@ struct host_wait_options {
     int timeout_ms;             /* 0: HOST_WAIT_TIMEOUT_MS; negative: no limit */
     bool ignores_absent;        /* --ignore-absent */
     bool is_unstaged;           /* the caller knows that no policy has staged the change */
-    bool omits_warnings;                /* an earlier wait of the command has printed them */
+    bool omits_warnings;        /* an earlier wait of the command has printed them */
     bool is_interruptible;      /* the caller has called signals_catch (signals.h) */
 };
 
