@@ -136,6 +136,7 @@ BUSY_TESTS = \
 	tests/script/import tests/lossy/test_home.sh tests/history/check.sh tests/mount/82-fleet-kills.sh \
 	tests/mount/62-segments.sh tests/script/package tests/mount/81-power.sh tests/script/client-port \
 	tests/script/scrub tests/mount/30-torn.sh tests/differ/check.sh tests/mount/96-outlive-client.sh \
+	tests/consumers/check.sh \
 	tests/writers/check.sh tests/script/spellings tests/script/manual tests/mount/93-local-reads.sh
 LONG_TESTS = \
 	tests/script/rollout tests/script/rollout-advice tests/script/damage tests/script/damage-check tests/script/backups \
