@@ -33,13 +33,12 @@ class Changes:
     def __init__(self, world: World, chance: random.Random, generator: Generator) -> None:
         self.world, self.chance, self.generator = world, chance, generator
         self.states: list[Files] = []  # that a host may show during the change, in their order
-        self.recreated: list[str] = []
 
     def play(self, change: str) -> None:
-        self.states, self.recreated = [read_files(self.world.local)], []
+        self.states, self.world.recreated = [read_files(self.world.local)], []
         KINDS[change](self, change)
         self.world.settle()
-        self.world.judge_reads(change, self.states, self.recreated)
+        self.world.judge_reads(change, self.states)
 
     def _check_out(self, change: str, files: Files) -> Step:
         self.states.append(files)
@@ -67,7 +66,7 @@ class Changes:
             for folder in world.local, world.folder:
                 run("sh", "-ec", ways[name], "-", world.source / name, folder / name)
             self.states.append(read_files(world.local))
-        self.recreated = [name for name in NAMES if ways[name] == RECREATION]
+        world.recreated = [name for name in NAMES if ways[name] == RECREATION]
         world.observe(world.hosts, world.local_step(change, ways))
 
     def edit(self, change: str) -> None:

@@ -47,6 +47,7 @@ class World:
         self.source, self.local = work / "source", work / "local"
         self.judge = Judge()
         self.patience_s = 30.0
+        self.recreated: list[str] = []  # may be missing, short or private during this change
         self.members: list[Host] = []
         self.clients: list[Host] = []
         self.source.mkdir()
@@ -147,6 +148,9 @@ class World:
         served = host.reload()  # first, so that no read of ours refreshes a cache
         if shows(host, step.files):
             return served
+        for contents in served.values():
+            for name in self.recreated:
+                contents.pop(name, None)
         self.judge.record([x for x in self.judge.compare(host.name, step, served) if x.is_mixture])
         self.end_hooks([host])
         return None
@@ -186,9 +190,9 @@ class World:
                 break
         self.end_hooks(hosts, failing)
 
-    def judge_reads(self, change: str, states: Sequence[Files], ignored: Sequence[str]) -> None:
+    def judge_reads(self, change: str, states: Sequence[Files]) -> None:
         """Judges what the scanners have read since the last call, while the files went through states."""
         for host in self.hosts:
-            reads = [read for read in host.scanner.call("take_reads") if read[0] not in ignored]
+            reads = [read for read in host.scanner.call("take_reads") if read[0] not in self.recreated]
             self.judge.record(list(self.judge.compare_reads(host.name, change, states, reads)))
             self.judge.noticed[Sign.ORDER] += len(reads)
