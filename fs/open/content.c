@@ -14,8 +14,7 @@
 #include "proto/base/mem.h"
 
 #define DISCARD_EXTENTS 8       /* freed in one turn of the loop */
-#define UNUSED_OVERHEAD                                                                            \
-    512 /* bytes of a version's structures, so that small files are bounded too */
+#define UNUSED_OVERHEAD 512     /* bytes of a version's structures, so that small files are bounded too */
 
 /* The pieces of a list count too, because their cached bytes last as long as the list. */
 static uint64_t unused_cost(const struct content *content)
@@ -32,8 +31,8 @@ static void content_leave_unused(struct handles *handles, struct content *conten
 
 struct content *content_get(struct handles *handles, struct bytes key, kv_rev mod_revision)
 {
-    uint64_t hash =
-        hash_bytes((uint64_t)mod_revision, key); /* one revision can have thousands of files */
+    /* One revision can have thousands of files. */
+    uint64_t hash = hash_bytes((uint64_t)mod_revision, key);
     HASH_TABLE_FOR_HASH(link, &handles->contents, hash) {
         struct content *content = container_of(link, struct content, by_version);
         if (!content->is_outdated && content->mod_revision == mod_revision && bytes_equal(content->key, key)) {
