@@ -3,11 +3,13 @@
 #include "fs/open/catch_up.h"
 #include "fs/open/coherence.h"
 #include "fs/open/readers.h"
+#include "fs/open/states.h"
 #include "proto/base/hash.h"
 
 /* SQLite reads exactly this much when it opens a database, and takes no lock before its first
- * statement. */
+ * statement. A database consists of whole pages. */
 #define SQLITE_HEADER_SIZE 100
+#define SQLITE_PAGE_SIZE_MIN 512
 
 enum relation {
     RELATION_CURRENT,  /* the image is the newest version, or continues it */
@@ -31,13 +33,13 @@ static bool may_lock(const struct handle *handle)
     return handle->writable || handle->is_joined || handle->locking != LOCKING_NONE;
 }
 
-/* What a process has open of a file. */
+/* What a process has open of a file. Each handle is the last of its kind, or NULL. */
 struct kept {
-    struct handle *reader; /* the last one that it has opened of those that are not replaced */
-    bool has_replaced;
+    struct handle *locker;
+    struct handle *reader; /* whose version is not replaced */
+    struct handle *replaced;
 };
 
-/* Finds nothing for a caller to which the rules do not apply. */
 static struct kept find_kept(const struct fs_op *op)
 {
     struct kept kept = {0};
@@ -47,29 +49,34 @@ static struct kept find_kept(const struct fs_op *op)
         const struct node *node = container_of(link, struct node, of_open);
         for (struct handle *own = NULL;
              (own = handle_next_own(node, op->request.pid, own)) != NULL;) {
-            if (may_lock(own))
-                return (struct kept){0};
-            if (relation_of(own->image, &op->task.file) == RELATION_REPLACED)
-                kept.has_replaced = true;
-            else if (!kept.reader || own->number > kept.reader->number)
-                kept.reader = own;
+            bool is_replaced = relation_of(own->image, &op->task.file) == RELATION_REPLACED;
+            struct handle **last = may_lock(own) ? &kept.locker
+                                   : is_replaced ? &kept.replaced
+                                                 : &kept.reader;
+            if (!*last || own->number > (*last)->number)
+                *last = own;
         }
     }
-    return kept;
+    return kept.locker ? (struct kept){.locker = kept.locker} : kept;
 }
 
 static uint64_t alias_of(struct kept kept, const struct fs_file *newest)
 {
-    if (kept.reader)
-        return kept.reader->alias;
+    if (kept.locker || kept.reader)
+        return (kept.locker ? kept.locker : kept.reader)->alias;
     /* The top bit marks the numbers in snapshots. */
     uint64_t seed = newest->attr.st_ino ^ hash_u64((uint64_t)newest->generation);
-    return kept.has_replaced ? hash_u64(seed) >> 1 : 0;
+    return kept.replaced ? hash_u64(seed) >> 1 : 0;
 }
 
-uint64_t revalidate_alias(const struct fs_op *op)
+/* BusyBox's tail -F opens the file again, and then drains its old descriptor. If that still
+ * followed the file, the new version would be printed twice. */
+uint64_t revalidate_on_open(const struct fs_op *op)
 {
-    return alias_of(find_kept(op), &op->task.file);
+    struct kept kept = find_kept(op);
+    if (kept.replaced && kept.replaced->reading > READING_AT_END)
+        handle_enter_reading(kept.replaced, READING_AT_END);
+    return (op->request.flags & O_ACCMODE) == O_RDWR ? 0 : alias_of(kept, &op->task.file);
 }
 
 void revalidate_catch_up(struct fs_op *op)
@@ -108,7 +115,8 @@ bool revalidate_has_alias(const struct node *node)
 
 void revalidate_on_read(const struct fs_op *op, struct handle *handle)
 {
-    bool is_header = op->request.offset == 0 && op->request.size == SQLITE_HEADER_SIZE;
+    bool is_header = op->request.offset == 0 && op->request.size == SQLITE_HEADER_SIZE &&
+                     image_size(handle->image) % SQLITE_PAGE_SIZE_MIN == 0;
     enum handle_locking locking = is_header ? LOCKING_EXPECTED : LOCKING_NONE;
     if (handle->locking == LOCKING_SEEN || handle->locking == locking)
         return;

@@ -7,14 +7,14 @@
  *   - If the newest version extends its own, its reader moves along (catch_up.h), and the inode of
  *     that reader grows before the call returns (readers.h).
  *   - Otherwise the newest version has another inode number for that process, an alias, as if a
- *     rename had replaced the file. A reader that it then opens keeps the alias.
+ *     rename had replaced the file. A handle that it then opens keeps the alias.
  *
- * Neither applies to an invisible caller, or to a process that may write or lock the file. SQLite
- * shares the locks of its connections by inode number: with two numbers in a process, one
- * connection would release the locks of the other.
+ * Neither applies to an invisible caller. A process with a handle that may write or lock the file
+ * keeps seeing the number of that handle. SQLite shares the locks of its connections by inode
+ * number: with two numbers in a process, one connection would release the locks of the other.
  *
  * Invariants
- *   - Only a handle that cannot write has an alias.
+ *   - A handle that can be mapped for writing has no alias: it depends on the inode's size.
  *   - The kernel never stores an alias (inode.h), since /proc must show the real number.
  *
  * Loop thread only.
@@ -29,8 +29,8 @@
  * op->task.file, and lets the reader's inode grow. It returns true if step follows. */
 void revalidate_catch_up(struct fs_op *op);
 bool revalidate_prepare(struct fs_op *op, op_step step);
-/* Returns the alias that op->task.file has for the caller of the OPEN op; 0: none. */
-uint64_t revalidate_alias(const struct fs_op *op);
+/* Notes that op opens op->task.file. Returns the alias of the new handle; 0: none. */
+uint64_t revalidate_on_open(const struct fs_op *op);
 /* Puts alias, unless it is 0, into attr, the response to the GETATTR op. */
 void revalidate_show_alias(struct fs_op *op, uint64_t alias, struct stat *attr);
 /* Returns true if a handle at node has an alias. */

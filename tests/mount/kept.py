@@ -22,7 +22,7 @@ APPEND = 'tail -c "+$(($(stat -c %s "$0") + 1))" >>"$0"'
 REPLACE = 'cat >"$0.new" && mv "$0.new" "$0"'
 STEPS = [(REWRITE, b"a" * 14000), (REWRITE, b"b" * 900), (APPEND, b"b" * 900 + b"c" * 9000),
          (APPEND, b"b" * 900 + b"c" * 9000 + b"d"), (REWRITE, b"e" * 9901), (REWRITE, b""),
-         (REWRITE, b"f" * 300), (REPLACE, b"g" * 200), (REWRITE, b"h" * 70000)]
+         (REWRITE, b"f" * 300), (REPLACE, b"g" * 100), (REWRITE, b"h" * 70000)]
 
 
 def change(command: str, name: str, data: bytes) -> None:
@@ -83,7 +83,7 @@ def check_cache(read: Reader, reads_each_version: bool) -> None:
 def check_header_request() -> None:
     """A request for the first 100 bytes looks like SQLite only until the next read."""
     name = f"{os.getpid()}-header"
-    change(REWRITE, name, b"a" * 1000)
+    change(REWRITE, name, b"a" * 1024)
     with (READ / name).open("rb", buffering=0) as file:
         number = os.fstat(file.fileno()).st_ino
         file.read(100)
@@ -104,6 +104,33 @@ def check_attributes() -> None:
         for found in (os.stat(READ / name), os.fstat(file.fileno())):
             if (found.st_mtime, found.st_mode & 0o777) != (1000, 0o640):
                 print(name, found)
+
+
+def check_editor() -> None:
+    """vim refuses to save if the file that it opens has another number than its name had."""
+    name = f"{os.getpid()}-edited"
+    change(REWRITE, name, b"old")
+    with (WRITTEN / name).open("rb"):
+        change(REWRITE, name, b"new")
+        number = os.stat(WRITTEN / name).st_ino
+        with (WRITTEN / name).open("ab") as file:
+            if {os.fstat(file.fileno()).st_ino, os.stat(WRITTEN / name).st_ino} != {number}:
+                print(name, "has another number for its writer")
+
+
+def check_drained() -> None:
+    """BusyBox's tail -F opens a replaced file, and first reads what is left of the old one."""
+    name = f"{os.getpid()}-drained"
+    change(REWRITE, name, b"old\n")
+    with (READ / name).open("rb", buffering=0) as old:
+        for pause in (0, 1.1, 0):  # it follows the file after a second
+            old.read()
+            time.sleep(pause)
+        change(REWRITE, name, b"new\n")
+        os.fstat(old.fileno())
+        with (READ / name).open("rb"):
+            if os.fstat(old.fileno()).st_size != old.tell() or os.pread(old.fileno(), 9, 0) != b"old\n":
+                print(name, "has the new version in both descriptors")
 
 
 def check_follower() -> None:
@@ -128,6 +155,8 @@ def main() -> None:
         check_cache(read, reads_each_version)
     check_header_request()
     check_attributes()
+    check_editor()
+    check_drained()
     check_follower()
 
 
