@@ -314,8 +314,13 @@ void notify_move(struct fs *fs, const struct notify_place *from, const struct no
         }
     }
     push_change(fs, item);
-    if (to->has_ended)
+    if (to->has_ended) {
         push_at_other_nodes(fs, to, 0, REPLAY_EARLIER_NODE);
+    } else if (!is_exchange && to->node && node_has_links(to->node)) {
+        /* It has lost a link. The replay for its other names may come when they are gone too. */
+        push_at(fs, to, KV_CHANGED_META, REPLAY_OTHER_NODE);
+        push_at_other_nodes(fs, to, KV_CHANGED_META, REPLAY_OTHER_NODE);
+    }
 }
 
 /* What is believed for a moment alone needs no note. */

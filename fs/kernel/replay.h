@@ -49,7 +49,7 @@ bool replay_take(struct replay *replay, struct fs_op *op);
 enum replay_origin {
     REPLAY_REMOTE,
     REPLAY_LOCAL_SAVE,                          /* MODIFY, at path and at node */
-    REPLAY_OTHER_NODE,                          /* a local change, only at node */
+    REPLAY_OTHER_NODE,                          /* a local change, or a link that was replaced; only at node */
     REPLAY_EARLIER_NODE,                        /* a remote change, only at node, unless it has got there already */
 };
 

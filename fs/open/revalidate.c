@@ -94,7 +94,7 @@ bool revalidate_prepare(struct fs_op *op, op_step step)
         return false;
     return kept.reader->image == op->node->open->coherent
                ? coherence_update(op, step)
-               : readers_grow(op, kept.reader->node, step);
+               : readers_update(op, kept.reader->node, step);
 }
 
 /* Only SEEK_END names a handle. It shows no number, and needs the kernel to store the size. */

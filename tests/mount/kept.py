@@ -106,6 +106,20 @@ def check_attributes() -> None:
                 print(name, found)
 
 
+def check_in_place() -> None:
+    """On its own host, a change in place reaches a descriptor that is at another node."""
+    name = f"{os.getpid()}-in-place"
+    change(REWRITE, name, b"old")
+    with (WRITTEN / name).open("rb") as file:
+        by_sendfile(file.fileno(), 3)
+        # A truncation that fails gives the name another node, and leaves the version.
+        subprocess.run(["sh", "-c", 'exec >"$0"; echo lost; kill -9 $$', WRITTEN / name], check=False)
+        change('dd of="$0" conv=notrunc status=none', name, b"new")
+        if os.stat(WRITTEN / name).st_ino == os.fstat(file.fileno()).st_ino:
+            if by_sendfile(file.fileno(), 3) != b"new":
+                print(name, "has its old pages")
+
+
 def check_editor() -> None:
     """vim refuses to save if the file that it opens has another number than its name had."""
     name = f"{os.getpid()}-edited"
@@ -155,6 +169,7 @@ def main() -> None:
         check_cache(read, reads_each_version)
     check_header_request()
     check_attributes()
+    check_in_place()
     check_editor()
     check_drained()
     check_follower()
