@@ -88,6 +88,10 @@ static void made_on_stat(struct fs_op *op, enum err_code code)
         return;
     }
     struct node *node = op_entry_node(op, op->node, op->how, op->raw, &op->task.file);
+    /* All names of a file with hard links keep leading to the node that has its watches. */
+    struct node *watched = node_of_file(&fs->nodes, op->task.file.attr.st_ino);
+    if (op->task.file.meta.links && watched && watched != node)
+        node_retire(&fs->nodes, node);
     if (op->request.kind == KERNEL_CREATE)
         (void)op_answer_create(op, node, &op->task.file, &open);
     else

@@ -325,6 +325,17 @@ def watch_beside_reader() -> None:
     watch.take_until("delete_self")
 
 
+def watch_on_replaced_link() -> None:
+    folder, first = Watch("."), Watch("conf")
+    elsewhere("ln conf old; mkdir linked")
+    folder.take_until("create linked")
+    sh("cat conf")
+    first.take()
+    with backlog():
+        elsewhere("echo new >new; mv new conf; rm old")
+    first.take_until("attrib")
+
+
 def watch_follows_into_unknown_folder() -> None:
     watch = Watch("conf")
     elsewhere("mkdir -p far/off; mv conf far/off; echo new >far/off/conf")
@@ -338,7 +349,7 @@ SITUATIONS = {
                mount_below_new_folder, mount_below_renamed_folder, mount_below_replaced_folder,
                removed_folder_reports_its_files, unexposed_tree_costs_nothing,
                replayed_folder_can_be_watched, watch_beside_reader,
-               watch_follows_into_unknown_folder],
+               watch_on_replaced_link, watch_follows_into_unknown_folder],
 }
 
 
