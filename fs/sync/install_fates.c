@@ -53,7 +53,7 @@ bool fates_plan(struct installer *installer, struct install_step *step,
     if (!step->entry || !record || record->fate != FATE_SEED)
         return false;
     if (step->fate == FATE_OVERRIDE) /* a return keeps the loan of the earlier override */
-        step->was_seed = !(installer->undos.is_return && record->loan && record->lent_content);
+        step->was_seed = !(installer->undos.is_return && record->ownership == OWNERSHIP_OWNED);
     else
         step->was_seed = !installer->undos.is_return && !is_unchanged(installer, record);
     return false;

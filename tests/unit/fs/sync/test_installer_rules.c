@@ -310,6 +310,27 @@ static void an_override_gives_a_released_seed_back(void **state)
     assert_dir("f=3");
 }
 
+static void a_seed_that_was_given_back_is_borrowed_again(void **state)
+{
+    (void)state;
+    commit("f seed", "f=1");
+    for (unsigned round = 0; round < 2; round++) {
+        commit("f override", round ? "f=2" : "f=1");
+        commit(NULL, "");
+        assert_dir("f=1");
+    }
+}
+
+static void an_undone_word_seed_leaves_no_original(void **state)
+{
+    (void)state;
+    commit("f override", "f=1");
+    commit("f seed", "f=1");
+    return_to("f override", "f=1");
+    commit(NULL, "");
+    assert_dir("");
+}
+
 static void a_released_file_stays_and_blocks_no_return(void **state)
 {
     (void)state;
@@ -422,6 +443,8 @@ int main(void)
         TEST(a_changed_seed_needs_a_word_or_a_return),
         TEST(a_return_to_a_seed_takes_back_what_has_replaced_it),
         TEST(an_override_gives_a_released_seed_back),
+        TEST(a_seed_that_was_given_back_is_borrowed_again),
+        TEST(an_undone_word_seed_leaves_no_original),
         TEST(a_released_file_stays_and_blocks_no_return),
         TEST(with_delete_only_published_seeds_stay),
         TEST(a_failed_installation_loses_no_owner_and_no_original),
