@@ -322,7 +322,8 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
     bool has_copy = enrolment->hello.position.cluster_id != 0;
     /* A new invitation for another prefix is ignored. The host would reject the files of that
      * prefix, and could not get its old record back if its first invitation is used up. */
-    enrolment->ignores_invitation = refusal != unknown && enrolment->is_known && has_copy &&
+    enrolment->ignores_invitation = refusal != unknown && enrolment->is_known &&
+                                    (has_copy || enrolment->hello.shows_copy) &&
                                     !bytes_equal(invitation.prefix, enrolment->host.prefix);
     if (!refusal && !enrolment->ignores_invitation)
         enrol(enrolment, item, &invitation);

@@ -50,6 +50,7 @@ struct host_hello {
     bool withdraws;
     bool sends_keepalives; /* it sends a request at least every HOST_REQUEST_KEEPALIVE_MS */
     bool accepts_quiet;    /* since release 0.5 */
+    bool shows_copy;       /* it shows a copy although position has none, as after adding --check */
     uint64_t rank_max;     /* the highest rank that it accepts (cluster_choice.h); 0: any */
     struct fleet_role role;
 };

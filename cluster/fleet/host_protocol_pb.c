@@ -24,6 +24,7 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     message.withdraws = hello->withdraws;
     message.sends_keepalives = hello->sends_keepalives;
     message.accepts_quiet = hello->accepts_quiet;
+    message.shows_copy = hello->shows_copy;
     message.rank_max = hello->rank_max;
     message.kind = hello->role.kind;
     message.source = flat_text(hello->role.source);
@@ -43,6 +44,7 @@ static bool hello_decode(struct bytes from, struct host_hello *ret)
     ret->withdraws = message.withdraws;
     ret->sends_keepalives = message.sends_keepalives;
     ret->accepts_quiet = message.accepts_quiet;
+    ret->shows_copy = message.shows_copy;
     ret->rank_max = message.rank_max;
     return feed_position_decode(message_bytes(message.position), &ret->position) &&
            flat_copy_array(message.secret, ret->secret, sizeof ret->secret) &&

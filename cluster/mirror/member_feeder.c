@@ -26,8 +26,8 @@ struct member_feeder {
     struct host_invitation earlier; /* the one that was stored before this start */
     struct buf stored;              /* the text of the file */
     char name[FLEET_NAME_SIZE];
-    uint64_t given;     /* a hash of the secret that is presented to the members */
-    struct buf ignored; /* the text of IGNORED_FILE, if it is about this start */
+    char mark[sizeof "0123456789abcdef\n"]; /* of the invitation, for IGNORED_FILE */
+    bool is_ignored;
     struct member_link *link;
     unsigned busy_rounds;
     bool has_fed; /* on this stream */
@@ -93,54 +93,29 @@ bool member_feeder_is_enrolled(const char *data_path)
 
 /* ---- an ignored invitation ---- */
 
-/* It covers the prefix of the copy, so the warning ends if that is replaced. */
-static void format_ignored(const struct member_feeder *own, struct buf *ret)
-{
-    struct mirror_state copy;
-    mirror_state_get(own->context.mirror, &copy);
-    buf_append_format(ret, "%016" PRIx64 " %016" PRIx64 "\n", hash_bytes(0, copy.source.prefix),
-                      own->given);
-}
-
-static bool is_ignored(const struct member_feeder *own)
-{
-    struct buf text = {0};
-    if (!own->ignored.size)
-        return false;
-    format_ignored(own, &text);
-    bool is_equal = bytes_equal(buf_bytes(&text), buf_bytes(&own->ignored));
-    buf_release(&text);
-    return is_equal;
-}
-
 static void store_ignored(struct member_feeder *own)
 {
     struct err err;
-    buf_clear(&own->ignored);
-    format_ignored(own, &own->ignored);
-    if (textfile_write(own->disk, IGNORED_FILE, buf_bytes(&own->ignored), &err) != ERR_OK)
+    if (textfile_write(own->disk, IGNORED_FILE, bytes_of_text(own->mark), &err) != ERR_OK)
         say(own, LOG_LEVEL_WARNING, "cannot store the enrolment: ", err.text);
 }
 
+/* The mark covers the prefix of the copy, so the warning ends if that is replaced. */
 static void load_ignored(struct member_feeder *own, const struct member_feeder_options *options)
 {
     const struct host_invitation *invitation = &own->identity.invitation;
+    struct buf stored = {0};
     struct err err;
-    own->given = hash_bytes(0, bytes_of(invitation->secret, sizeof invitation->secret));
-    if (textfile_read(own->disk, IGNORED_FILE, &own->ignored, &err) != ERR_OK) {
-        buf_clear(&own->ignored);
-        return;
+    (void)snprintf(own->mark, sizeof own->mark, "%016" PRIx64 "\n",
+                   hash_bytes(hash_bytes(options->shown->has_copy, options->shown->source.prefix),
+                              bytes_of(invitation->secret, sizeof invitation->secret)));
+    if (textfile_read(own->disk, IGNORED_FILE, &stored, &err) == ERR_OK) {
+        own->is_ignored = (options->is_successor && !options->invitation.size) ||
+                          bytes_equal(buf_bytes(&stored), bytes_of_text(own->mark));
+        if (!own->is_ignored && textfile_remove(own->disk, IGNORED_FILE, &err) != ERR_OK)
+            say(own, LOG_LEVEL_WARNING, "", err.text);
     }
-    if (options->is_successor && !options->invitation.size) {
-        char *text = bytes_to_text(buf_bytes(&own->ignored));
-        own->given = strtoull(text + strcspn(text, " "), NULL, 16);
-        free(text);
-    }
-    if (is_ignored(own))
-        return;
-    buf_clear(&own->ignored);
-    if (textfile_remove(own->disk, IGNORED_FILE, &err) != ERR_OK)
-        say(own, LOG_LEVEL_WARNING, "", err.text);
+    buf_release(&stored);
 }
 
 /* ---- the start ---- */
@@ -218,7 +193,7 @@ static void on_welcomed(void *context, const char *group, const struct fleet_dir
 {
     struct member_feeder *own = context;
     /* After a long absence, the host enrols again with its stored invitation. */
-    if (is_ignored(own) && own->earlier.group[0])
+    if (own->is_ignored && own->earlier.group[0])
         own->identity.invitation = own->earlier;
     host_identity_learn(&own->identity, group, directory);
     store_or_warn(own);
@@ -226,8 +201,10 @@ static void on_welcomed(void *context, const char *group, const struct fleet_dir
 
 static void on_ignored(void *context)
 {
-    if (!is_ignored(context))
-        store_ignored(context);
+    struct member_feeder *own = context;
+    if (!own->is_ignored)
+        store_ignored(own);
+    own->is_ignored = true;
 }
 
 static void on_retry(void *context)
@@ -292,7 +269,7 @@ static void identify(struct feeder *feeder, struct feeder_identity *ret)
 static enum feeder_invitation get_invitation(struct feeder *feeder)
 {
     const struct member_feeder *own = own_of(feeder);
-    if (is_ignored(own))
+    if (own->is_ignored)
         return FEEDER_INVITATION_IGNORED;
     return own->identity.has_new_invitation ? FEEDER_INVITATION_NEW : FEEDER_INVITATION_SETTLED;
 }
@@ -326,7 +303,6 @@ static void feeder_free(struct member_feeder *own)
 {
     disk_posix_free(own->disk);
     buf_release(&own->stored);
-    buf_release(&own->ignored);
     free(own);
 }
 
@@ -384,12 +360,15 @@ static void open_link(struct member_feeder *own, const struct member_feeder_opti
                                                      .ignored = on_ignored,
                                                      .retry = on_retry,
                                                      .is_retired = is_retired};
+    struct mirror_state fed;
+    mirror_state_get(own->context.mirror, &fed);
     const struct host_identity *identity = &own->identity;
     struct member_link_options options = {
         .loop = own->context.loop,
         .invitation = &identity->invitation,
         .learned = identity->learned.key_count ? &identity->learned : NULL,
         .has_new_invitation = identity->has_new_invitation,
+        .shows_copy = given->shown->has_copy && !fed.has_copy,
         .key = identity->key,
         .name = own->name,
         .mountpoint = given->mountpoint,

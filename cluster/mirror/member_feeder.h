@@ -23,7 +23,8 @@ struct member_feeder_options {
     const char *name;       /* NULL: the one that was given before, or the host name */
     const char *mountpoint; /* for "host list" */
     bool is_sync;
-    const char *source; /* -o prefix=, or NULL */
+    const char *source;               /* -o prefix=, or NULL */
+    const struct mirror_state *shown; /* of the copy that the host presents */
     bool is_successor; /* it continues the last start, whose invitation may be unreadable by now */
 };
 

@@ -385,6 +385,7 @@ struct member_link *member_link_new(const struct member_link_options *options)
     rand_init(&link->rand, rand_system_seed());
     hello->version = FEED_VERSION;
     hello->sends_keepalives = hello->accepts_quiet = true;
+    hello->shows_copy = options->shows_copy;
     hello->role = options->role;
     memcpy(hello->secret, options->invitation->secret, sizeof hello->secret);
     memcpy(hello->machine, options->machine, sizeof hello->machine);

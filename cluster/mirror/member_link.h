@@ -41,6 +41,7 @@ struct member_link_options {
     /* Until a member has accepted the host, the invitation's addresses come before the learned
      * ones, and the keys of both are accepted. */
     bool has_new_invitation;
+    bool shows_copy;                     /* as in host_hello */
     struct key_secret key;               /* the host's private key, from key_draw */
     uint8_t machine[FLEET_MACHINE_SIZE]; /* a hash of the machine id (host_machine_get) */
     struct fleet_role role;

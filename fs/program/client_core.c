@@ -332,7 +332,10 @@ static enum err_code open_feeder(struct client_core *self, struct bytes invitati
                                            .unreachable = on_unreachable,
                                            .retry = on_retry,
                                            .context = self};
+    struct mirror_state shown;
+    mirror_state_get(self->host.shown, &shown);
     const struct member_feeder_options member = {.invitation = invitation,
+                                                 .shown = &shown,
                                                  .name = self->arguments->start.name,
                                                  .mountpoint = self->directory,
                                                  .is_sync = options->is_of_sync_client,

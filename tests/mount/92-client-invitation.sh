@@ -15,11 +15,12 @@ change_warns() { # content
     is "the file" "$(cat "$web/conf")" "$1"
 }
 start_source
+mount_client "$web" --name web --join "$invitation"
+"$program" umount "$web"
 "$program" host invite prod --prefix /prod/ --data "$mnt" >"$work/prod.inv" 2>/dev/null
 
+# With a new --check, the host fetches a second copy, and so looks like a new host.
 for check in "" --check=true; do
-    mount_client "$web" --name web --join "$invitation" $check
-    "$program" umount "$web"
     start_with "$work/prod.inv" $check
     says "warning: $ignored, and this host still follows \"/app/\""
     holds "the status" "$(field "$web" "join warning")" "$ignored"

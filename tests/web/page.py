@@ -442,7 +442,7 @@ class Test:
         folder.mkdir()
         (folder / "invitation").write_text(invitation)
         data, join = str(folder / "data"), str(folder / "invitation")
-        once = [self.program, "sync", "--once", "--name", "picky", "--data", data, "--join", join]
+        once = [str(self.program), "sync", "--once", "--name=picky", "--data", data, "--join", join]
         for name in ("in/file", "<img src=x>"):
             self.run("put", f"/synced/{name}", "text")
             subprocess.run([*once, str(folder / "out"), "in/"], check=True)
