@@ -398,6 +398,23 @@ static void a_failed_installation_loses_no_owner_and_no_original(void **state)
     }
 }
 
+static void a_failed_return_to_a_seed_is_repeated(void **state)
+{
+    (void)state;
+    shell("printf service >dir/changed");
+    commit("* seed", "changed=1 plain=1");
+    bool has_failed = true;
+    for (unsigned flush = 1; has_failed; flush++) {
+        commit("changed override", "changed=bad plain=bad");
+        installer_set_undos(fixture.installer, &(struct installer_undos){.is_return = true});
+        fixture.failing_flush = flush;
+        has_failed = try_commit("* seed", "changed=1 plain=1");
+        restart();
+        return_to("* seed", "changed=1 plain=1");
+        assert_dir("changed=service plain=1");
+    }
+}
+
 /* ---- the format ---- */
 
 static bool accept_frame(void *context, struct bytes payload)
@@ -448,6 +465,7 @@ int main(void)
         TEST(a_released_file_stays_and_blocks_no_return),
         TEST(with_delete_only_published_seeds_stay),
         TEST(a_failed_installation_loses_no_owner_and_no_original),
+        TEST(a_failed_return_to_a_seed_is_repeated),
         TEST(the_format_rises_with_the_first_word_and_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
