@@ -88,7 +88,7 @@ void warnings_note_output(struct warnings *self, const struct file_set *source,
         if (entry->kind != FILE_FOLDER && !scope_contains(scope, entry->path))
             installer_append_path(&next->paths, entry->path);
     }
-    installer_append_path(&next->paths, ""); /* marks it as known */
+    next->is_known = true;
 }
 
 /* Returns the paths that are outside the scope in the output for source, or NULL if they are
@@ -98,14 +98,14 @@ static const struct buf *take_output(struct warnings *self, const struct file_se
     struct warnings_output *outputs = self->outputs;
     const struct file_digest digest = file_set_digest(source);
     for (size_t i = WARNINGS_OUTPUTS_MAX; i-- > 0;) {
-        if (!outputs[i].paths.size || !file_digest_equal(&outputs[i].source, &digest))
+        if (!outputs[i].is_known || !file_digest_equal(&outputs[i].source, &digest))
             continue;
         if (i == NEXT_OUTPUT - 1)
             return &outputs[i].paths;
         const struct warnings_output used = outputs[i];
         if (i == NEXT_OUTPUT) {
             buf_release(&outputs[0].paths);
-            outputs[i].paths = (struct buf){0};
+            outputs[i] = (struct warnings_output){0};
         }
         outputs[0] = outputs[1];
         outputs[1] = used;
@@ -120,7 +120,7 @@ void warnings_use_output(struct warnings *self, const struct file_set *source,
 {
     const struct buf *paths = take_output(self, source);
     doubt_all(self, HOST_WARNING_OUTSIDE);
-    for (const char *path = NULL; paths && *(path = installer_next_path(paths, path));) {
+    for (const char *path = NULL; paths && (path = installer_next_path(paths, path));) {
         struct warned_path *found = note(self, HOST_WARNING_OUTSIDE, path);
         if (!self->knows_outside &&
             !(previous && file_set_find(source, path) && !file_set_find(previous, path)))

@@ -29,6 +29,7 @@ struct warnings {
     struct warnings_output {
         struct file_digest source;
         struct buf paths;
+        bool is_known;
     } outputs[WARNINGS_OUTPUTS_MAX]; /* in the order of their use; the last is not installed yet */
 };
 
