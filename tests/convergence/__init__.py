@@ -1,0 +1,1 @@
+"""Tests whether sync clients with different histories end equal. See README.md."""
