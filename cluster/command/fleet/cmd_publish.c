@@ -323,6 +323,8 @@ static enum err_code publish(struct publish_command *command, struct err *err)
         code = attempt(command, &may_repeat, err);
     publish_upload_free(command->upload);
     command->upload = NULL;
+    if (!code)
+        publish_rules_warn(&command->plan);
     if (may_repeat)
         return err_wrap(err, ERR_CONFLICT, "nothing was changed in %d attempts", ATTEMPTS_MAX);
     return code;

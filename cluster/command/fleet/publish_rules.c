@@ -1,12 +1,15 @@
 #include "cluster/command/fleet/publish_rules.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/publish_guard.h"
+#include "proto/base/mem.h"
 #include "proto/sync_rules.h"
 
-#define NAMED_MAX 10 /* hosts in one line */
+#define NAMED_MAX 10 /* hosts in one line, and rules without effect */
 #define FIRST_WITH_SYNC "0.5"
 #define FIRST_WITH_RULES "0.8"
 
@@ -18,12 +21,17 @@ static bool is_rules_path(struct bytes path, struct bytes *ret_folder)
     return bytes_equal(bytes_skip(path, ret_folder->size), BYTES_LITERAL(SYNC_RULES_NAME));
 }
 
+static bool writes_content(const struct history_difference *change)
+{
+    return !change->is_directory && change->after.exists &&
+           (change->aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT));
+}
+
 /* ---- the text ---- */
 
-static enum err_code validate_file(const struct source_tree *source,
-                                   const struct source_entry *entry, struct err *err)
+static enum err_code read_rules(const struct source_tree *source, const struct source_entry *entry,
+                                struct sync_rules *ret, struct err *err)
 {
-    struct sync_rules rules = {0};
     struct buf text = {0};
     if (!S_ISREG(entry->status.st_mode))
         return err_set(err, ERR_INVALID, SYNC_RULES_NAME " must be a regular file%s",
@@ -32,8 +40,7 @@ static enum err_code validate_file(const struct source_tree *source,
     if (!code)
         code = source_tree_read(source, entry, 0, (size_t)entry->status.st_size, &text, err);
     if (!code)
-        code = sync_rules_parse(buf_bytes(&text), &rules, err);
-    sync_rules_release(&rules);
+        code = sync_rules_parse(buf_bytes(&text), ret, err);
     buf_release(&text);
     return code;
 }
@@ -45,7 +52,9 @@ enum err_code publish_rules_validate(const struct source_tree *source, struct er
         struct bytes folder;
         if (!is_rules_path(bytes_of_text(source->entries[i].path), &folder))
             continue;
-        enum err_code code = validate_file(source, &source->entries[i], err);
+        struct sync_rules rules = {0};
+        enum err_code code = read_rules(source, &source->entries[i], &rules, err);
+        sync_rules_release(&rules);
         if (code == ERR_INVALID)
             terminal_print_line(stderr, "concordfs publish: %.*s%s", (int)folder.size,
                                 (const char *)folder.data, err->text);
@@ -56,6 +65,70 @@ enum err_code publish_rules_validate(const struct source_tree *source, struct er
     return is_valid ? ERR_OK
                     : err_set(err, ERR_INVALID,
                               "nothing was changed, because sync clients would reject these rules");
+}
+
+/* ---- rules without effect ---- */
+
+static bool is_written(const struct publish_plan *plan, struct bytes path)
+{
+    for (size_t i = 0; i < plan->changes.count; i++) {
+        const struct history_difference *change = &plan->changes.items[i].difference;
+        if (writes_content(change) && change->key.size >= path.size &&
+            bytes_equal(bytes_skip(change->key, change->key.size - path.size), path))
+            return true;
+    }
+    return false;
+}
+
+static bool matches_any(const struct source_tree *source, struct bytes folder,
+                        const struct sync_rule *rule)
+{
+    for (size_t i = 1; i < source->count; i++) {
+        const struct source_entry *entry = &source->entries[i];
+        if (bytes_starts_with(bytes_of_text(entry->path), folder) &&
+            path_pattern_matches(&rule->pattern, entry->path + folder.size,
+                                 S_ISDIR(entry->status.st_mode)))
+            return true;
+    }
+    return false;
+}
+
+static void warn_of_unmatched(const struct source_tree *source, const struct source_entry *entry,
+                              struct bytes folder)
+{
+    struct sync_rules rules = {0};
+    size_t count = 0;
+    if (read_rules(source, entry, &rules, &(struct err){0}) != ERR_OK)
+        return;
+    for (size_t i = 0; i < rules.count && count < NAMED_MAX; i++) {
+        if (matches_any(source, folder, &rules.items[i]))
+            continue;
+        terminal_print_line(stderr,
+                            "concordfs publish: warning: %s, line %u matches nothing that is "
+                            "published; a pattern with / begins at the folder of the rules",
+                            entry->path, rules.items[i].line);
+        count++;
+    }
+    sync_rules_release(&rules);
+}
+
+void publish_rules_warn(const struct publish_plan *plan)
+{
+    const struct source_tree *source = plan->source;
+    bool has_top_rules = false;
+    for (size_t i = 0; i < source->count; i++) {
+        struct bytes path = bytes_of_text(source->entries[i].path), folder;
+        if (!is_rules_path(path, &folder))
+            continue;
+        has_top_rules |= folder.size == 0;
+        if (is_written(plan, path))
+            warn_of_unmatched(source, &source->entries[i], folder);
+    }
+    char *top_rules = mem_xformat("%s/" SYNC_RULES_NAME, source->root);
+    if (!has_top_rules && access(top_rules, F_OK) == 0)
+        terminal_print_line(stderr, "concordfs publish: warning: --exclude leaves out %s",
+                            top_rules);
+    free(top_rules);
 }
 
 /* ---- the hosts ---- */
@@ -156,12 +229,6 @@ static enum err_code find_hosts(const struct publish_plan *plan, struct survey *
     if (!code)
         survey_sort(*ret);
     return code;
-}
-
-static bool writes_content(const struct history_difference *change)
-{
-    return !change->is_directory && change->after.exists &&
-           (change->aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT));
 }
 
 enum err_code publish_rules_check_hosts(const struct invocation *invocation,

@@ -14,6 +14,10 @@
 /* Errors: INVALID if rules have mistakes, or are no regular file; those of source_tree.h. */
 enum err_code publish_rules_validate(const struct source_tree *source, struct err *err) MUST_USE;
 
+/* Warns of rules that are excluded, and of lines that match nothing in rules that plan writes.
+ * Neither is an error: a line may be for a renderer's output, or release a seed. */
+void publish_rules_warn(const struct publish_plan *plan);
+
 /* Looks at the rules that plan adds, or whose content it changes. Errors:
  *   INVALID   an enrolled host would not follow them, or may not; the user may not see the hosts
  *   and those of survey.h */
