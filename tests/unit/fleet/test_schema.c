@@ -151,8 +151,13 @@ static void check_response(struct host_response response, const char *hex)
 static void the_call_keeps_its_bytes(void **state)
 {
     (void)state;
-    struct host_hello hello = {FEED_VERSION, full_position, {1, 2}, {3, 4}, "web1", "/etc/x",
-                               true,         false,         false,  false,  0,      {0}};
+    struct host_hello hello = {.version = FEED_VERSION,
+                               .position = full_position,
+                               .secret = {1, 2},
+                               .machine = {3, 4},
+                               .name = "web1",
+                               .mountpoint = "/etc/x",
+                               .was_displaced = true};
     check_request((struct host_request){0}, "");
     check_request((struct host_request){.has_report = true}, "1200");
     check_request(
