@@ -12,6 +12,8 @@ static enum file_fate find_fate(const struct installer *installer, const struct 
     if (!record || record->ownership < OWNERSHIP_CLAIMED ||
         record->installed.kind == TARGET_FOLDER || strays_cover(installer, step->path))
         return FATE_PLAIN;
+    if (record->fate == FATE_SEED) /* override would give it back, as the host's own file */
+        return FATE_SEED;
     if (record->fate == FATE_OVERRIDE && loans_is_taken_back(installer, record))
         return FATE_OVERRIDE;
     enum file_fate fate = rules ? sync_rules_match(rules, step->path, false).fate : FATE_PLAIN;
