@@ -197,7 +197,9 @@ static void begin_task(struct engine *engine, enum task kind)
                          .revision = input->durable.revision,
                          .fallback = input->fallback},
         .oldest_stored = input->oldest_stored,
-        .undos = {input->undone, engine->state.installed.through, input->durable.revision}};
+        .undos = {.keys = input->undone,
+                  .since = engine->state.installed.through,
+                  .revision = input->durable.revision}};
 }
 
 void engine_check(struct engine *engine, kv_rev revision, bool is_repeat)

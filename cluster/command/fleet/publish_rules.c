@@ -198,8 +198,8 @@ static bool print_obstacles(const struct invocation *invocation, const struct su
         [RULES_OBSTACLE_ABOVE] = "would not be followed by the sync clients of a folder above it",
         [RULES_OBSTACLE_BELOW] = "would not be followed by the sync clients of a folder below it",
         [RULES_OBSTACLE_UNKNOWN] =
-            "needs a report from the hosts that may be older sync clients (start "
-            "them, or use \"concordfs host forget\")"};
+            ("needs a report from the hosts that may be older sync clients (start "
+             "them, or use \"concordfs host forget\")")};
     struct buf line = {0};
     bool has_any = false;
     for (enum rules_obstacle obstacle = 0; obstacle < RULES_OBSTACLE_NONE; obstacle++) {
