@@ -33,7 +33,7 @@
  * longest is dropped, and read again when it is needed. */
 #define CONTENT_BYTES_MAX (128LL * MIB)
 #define UNUSED_CONTENT_BYTES_MAX (16 * MIB) /* of closed versions, kept for the next OPEN */
-#define HANDLES_MAX 65536 /* then ENFILE */
+#define HANDLES_MAX 65536                   /* then ENFILE */
 #define ESTALE_THREADS_MAX 1024
 #define INVISIBLE_WALKS 1024
 
