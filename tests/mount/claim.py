@@ -37,7 +37,10 @@ def main() -> None:
         os.mkdir(f"{FOLDERS[0]}/{name}")
     for job in range(JOBS):
         path = f"{FOLDERS[0]}/new/{job}"
-        (os.mknod if job % 4 else os.mkdir)(path)
+        if job % 4:
+            os.mknod(path)
+        else:
+            os.mkdir(path)
     with context.Pool(len(FOLDERS)) as pool:
         for job, results in enumerate(zip(*pool.map(claim_all, FOLDERS, chunksize=1))):
             if sorted(results) != ["ENOENT"] * (len(FOLDERS) - 1) + ["won"]:
