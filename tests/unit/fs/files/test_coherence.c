@@ -418,6 +418,21 @@ static void lmdb_is_known_by_the_content_of_its_lock_file(void **state)
     }
 }
 
+static bool is_shared_memory(struct sim_mount *mount, const char *key)
+{
+    kv_direct_other_put(&mount->direct, key, "");
+    struct sim_file file = open_as(mount, key + 1, O_RDWR, FIRST);
+    assert_int_equal(lock_range(mount, &file, F_RDLCK, 0, 1), 0);
+    return table_find(mount->fs->locks, node_by_id(&mount->fs->nodes, file.node))->shared != NULL;
+}
+
+static void lock_mdb_is_a_whole_name(void **state)
+{
+    assert_true(is_shared_memory(*state, "/lock.mdb"));
+    assert_true(is_shared_memory(*state, "/clock.mdb-lock")); /* with MDB_NOSUBDIR */
+    assert_false(is_shared_memory(*state, "/timeclock.mdb"));
+}
+
 /* The first OPEN gets ESTALE, which makes the kernel resolve the path again. The kernel does
  * that only once, so the second OPEN has to succeed, with the removed file. */
 static void a_lock_file_that_is_removed_twice_during_an_open_has_no_links(void **state)
@@ -559,6 +574,7 @@ int main(void)
         WITH_FILES(a_held_lock_confirms_a_removed_file),
         WITH_FILES(other_files_are_fenced_by_option_only),
         WITH_FILES(lmdb_is_known_by_the_content_of_its_lock_file),
+        WITH_FILES(lock_mdb_is_a_whole_name),
         WITH_FILES(a_lock_file_that_is_removed_twice_during_an_open_has_no_links),
         WITH_FILES(a_rename_onto_itself_does_nothing),
         WITH_FILES(an_unlock_saves_only_what_its_process_began_under_it),
