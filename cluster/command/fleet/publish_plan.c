@@ -362,8 +362,6 @@ static struct meta new_attributes(const struct planner *planner, const struct so
                         .uid = planner->owner.uid,
                         .gid = planner->owner.gid};
     meta.has_mode = meta.type != META_SYMLINK;
-    if (meta.has_mode)
-        meta.mode = publish_modes_of_copy(entry->status.st_mode, folder);
     /* A new folder keeps its set-ID and sticky bits, unlike a file. A credential may not set the
      * set-ID bits. */
     if (meta.type == META_DIRECTORY)
@@ -372,6 +370,8 @@ static struct meta new_attributes(const struct planner *planner, const struct so
         inherit_group(folder, &meta);
     if (acl.size && meta.has_mode)
         acl_inherit(acl, &planner->plan->arena, &meta);
+    if (meta.has_mode)
+        meta.mode |= publish_modes_of_new(entry->status.st_mode, &meta, folder);
     return meta;
 }
 
@@ -403,9 +403,9 @@ static void narrow_mode(struct planner *planner, const struct source_entry *entr
 {
     if (!planner->plan->narrows_modes || S_ISLNK(entry->status.st_mode))
         return;
-    mode_t allowed = entry->path[0]
-                         ? publish_modes_of_copy(entry->status.st_mode, folder_of(planner, entry))
-                         : publish_modes_of_top(meta);
+    mode_t allowed = entry->path[0] ? publish_modes_of_copy(entry->status.st_mode, meta,
+                                                            folder_of(planner, entry))
+                                    : publish_modes_of_top(meta);
     mode_t removed = 0777 & ~allowed;
     if (!((meta->has_mode ? meta->mode : default_mode(entry)) & removed))
         return;
@@ -472,8 +472,9 @@ static void add_warning(struct planner *planner, struct publish_warning warning)
     plan->warnings[plan->warning_count++] = warning;
 }
 
-/* Adds at most one warning for an entry of the source. The top folder is never called too readable,
- * because its source is often a private temporary folder. */
+/* Adds at most one warning for an entry of the source. The source of the top folder is often a
+ * private temporary folder. So the top is never called too readable, but a new one may be private
+ * by accident. */
 static void find_warning(struct planner *planner, const struct source_entry *entry,
                          const struct history_difference *difference)
 {
@@ -486,6 +487,12 @@ static void find_warning(struct planner *planner, const struct source_entry *ent
         warning.kind = PUBLISH_LINK_LEADS_OUT;
         if (source_tree_link_leads_out(planner->plan->source, entry))
             add_warning(planner, warning);
+        return;
+    }
+    bool is_new_top = !entry->path[0] && !difference->before.exists;
+    if (is_new_top && publish_modes_admits_only_owner(meta)) {
+        warning.kind = PUBLISH_NEW_TOP_IS_PRIVATE;
+        add_warning(planner, warning);
         return;
     }
     if (planner->plan->preserves)

@@ -22,6 +22,7 @@ struct publish_warning {
         PUBLISH_WRITABLE_BY_GROUP, /* unlike its source, and not for the sake of a team */
         PUBLISH_WRITABLE_BY_ALL,
         PUBLISH_EXCLUDED_WRITABLE_BY_ALL, /* no option of the publish would change it */
+        PUBLISH_NEW_TOP_IS_PRIVATE,
         PUBLISH_WARNING_KIND_COUNT
     } kind;
     struct bytes key;

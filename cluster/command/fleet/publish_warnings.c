@@ -27,6 +27,11 @@ static void print_warning(const struct invocation *invocation,
     if (warning->kind == PUBLISH_LINK_LEADS_OUT)
         buf_append_format(&text, "is a link that leads out of the folder, so hosts may lack its "
                                  "target; -L publishes the target");
+    else if (warning->kind == PUBLISH_NEW_TOP_IS_PRIVATE)
+        buf_append_format(&text,
+                          "is created with the mode %04o, so only its owner can enter it; if other "
+                          "users need its files, use chmod on SOURCE and in a member's mount",
+                          mode);
     else if (warning->kind == PUBLISH_MORE_READABLE)
         buf_append_format(&text,
                           "keeps the mode %04o, which is more readable than its source (%04o)",
@@ -36,7 +41,7 @@ static void print_warning(const struct invocation *invocation,
                           warning->kind == PUBLISH_WRITABLE_BY_GROUP ? "its group" : "all users");
     if (warning->kind == PUBLISH_EXCLUDED_WRITABLE_BY_ALL)
         buf_append_format(&text, "; SOURCE does not have it, so use chmod in a member's mount");
-    else if (warning->kind != PUBLISH_LINK_LEADS_OUT)
+    else if (warning->kind != PUBLISH_LINK_LEADS_OUT && warning->kind != PUBLISH_NEW_TOP_IS_PRIVATE)
         buf_append_format(&text, "; --modes takes that away");
     buf_append_u8(&text, '\0');
     invocation_warn(invocation, warning->key, (const char *)text.data);
