@@ -263,6 +263,7 @@ static void note_progress(struct host_wait *wait, const struct staged_change *ch
     ret->is_logged = is_new_stage && phase != ROLLOUT_PHASE_PENDING &&
                      record->state == ROLLOUT_RUNNING && !wait->is_json;
     wait_format_progress(change, &ret->line);
+    wait_format_folder(wait, change, &ret->line);
     if (!wait->is_json)
         note_advice(wait, &change->view, ret);
 }
@@ -290,6 +291,7 @@ static enum err_code poll_rollout(struct host_wait *wait, void *subject, struct 
 
 void host_wait_for_rollout(struct host_wait *wait, struct staged_change *change)
 {
+    buf_clear(&wait->stage);
     wait_timer_start(&wait->timer, deadline_now_ms());
     if (change->state == STAGED_PENDING)
         await(wait, poll_rollout, change);
@@ -328,8 +330,10 @@ static void await_undo(struct host_wait *wait)
         const struct staged_change *change = &wait->result.staged[i];
         kv_rev undo = staged_change_has_outcome(change, ROLLOUT_UNDONE) ? change->result.undo : 0;
         if (undo > change->result.target && undo <= change->view.record.confirmed &&
-            undo > wanted.revision)
+            undo > wanted.revision) {
             wanted.revision = undo;
+            wait->result.undone = change;
+        }
     }
     if (wanted.revision)
         wait->result.rollback = await_hosts(wait, &wanted, true);

@@ -51,8 +51,9 @@ struct wait_result {
     /* Of struct survey_host, only for JSON: those that were seen to fail on a staged change. */
     struct buf failed;
     /* Sorted, and with their verdicts. NULL: not awaited, or there was an error. */
-    struct survey *hosts;    /* those that no rollout has confirmed */
-    struct survey *rollback; /* those of a rollout's undo */
+    struct survey *hosts;               /* those that no rollout has confirmed */
+    struct survey *rollback;            /* those of a rollout's undo */
+    const struct staged_change *undone; /* the change of that rollout */
     struct wait_warnings warnings;
 };
 
@@ -60,7 +61,7 @@ struct host_wait {
     /* filled in by the caller; all else is zeroed */
     struct client *client;
     const char *command;
-    const struct location *location; /* lets advice name folders by their paths; may be NULL */
+    const struct location *location; /* lets output name folders by their paths; may be NULL */
     struct host_wait_options options;
     bool is_json;
 

@@ -4,6 +4,7 @@
 
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/survey_format.h"
+#include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
 
 #define REASONS_MAX 5 /* lines for each standing */
@@ -96,6 +97,21 @@ void wait_format_details(const struct survey *survey, struct buf *ret)
     survey_format_silent_members(survey, ret);
 }
 
+void wait_format_folder(const struct host_wait *wait, const struct staged_change *change,
+                        struct buf *ret)
+{
+    struct bytes key = history_scope_of_directory(change->view.folder).key;
+    struct buf path = {0};
+    if (wait->result.staged_count < 2)
+        return;
+    if (wait->location)
+        location_append_path(wait->location, key, &path);
+    buf_append(ret, BYTES_LITERAL(" (in "));
+    terminal_escape(wait->location ? buf_bytes(&path) : key, TERMINAL_NAME, ret);
+    buf_append_u8(ret, ')');
+    buf_release(&path);
+}
+
 void wait_format_progress(const struct staged_change *change, struct buf *ret)
 {
     const struct rollout_record *record = &change->view.record;
@@ -107,23 +123,32 @@ void wait_format_progress(const struct staged_change *change, struct buf *ret)
         rollout_format_progress(record, clock_wall_ns(clock_system()), ret);
 }
 
-void wait_format_staged(const struct staged_change *change, struct buf *ret)
+static void end_line(const struct host_wait *wait, const struct staged_change *change,
+                     struct buf *ret)
+{
+    wait_format_folder(wait, change, ret);
+    buf_append_u8(ret, '\n');
+}
+
+void wait_format_staged(const struct host_wait *wait, const struct staged_change *change,
+                        struct buf *ret)
 {
     if (change->state == STAGED_PENDING) {
         wait_format_progress(change, ret);
-        buf_append_u8(ret, '\n');
+        end_line(wait, change, ret);
         rollout_format_hosts(&change->view.record.progress, ret);
     } else if (change->state == STAGED_UNTESTED) {
         rollout_format_untested(&change->result, ret);
-        buf_append_u8(ret, '\n');
+        end_line(wait, change, ret);
     } else if (change->state == STAGED_FORGOTTEN) {
         buf_append_format(ret,
                           "revision %" PRId64 ": only the last %d results are kept; \"concordfs "
-                          "log\" shows whether it was undone\n",
+                          "log\" shows whether it was undone",
                           change->revision, ROLLOUT_RESULTS_MAX);
+        end_line(wait, change, ret);
     } else if (change->state == STAGED_DECIDED) {
         rollout_format_result(&change->result, ret);
-        buf_append_u8(ret, '\n');
+        end_line(wait, change, ret);
     }
     /* If later saves have withdrawn an attempt with this change, the confirmation covers only what
      * was left of it, so the withdrawal is shown too. */
@@ -131,7 +156,7 @@ void wait_format_staged(const struct staged_change *change, struct buf *ret)
     if (staged_change_has_outcome(change, ROLLOUT_CONFIRMED) &&
         withdrawn->first <= change->revision && change->revision <= withdrawn->target) {
         rollout_format_withdrawal(withdrawn, ret);
-        buf_append_u8(ret, '\n');
+        end_line(wait, change, ret);
     }
     if (staged_change_has_outcome(change, ROLLOUT_FAILED))
         buf_append_format(ret, "the change stays in the folder, and the next rollout includes it; "

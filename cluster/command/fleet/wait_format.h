@@ -9,9 +9,14 @@ void wait_format_summary(const struct verdict_counts *counts, struct buf *ret);
 /* Appends a bounded number of lines that name silent members, and hosts that are not applied or
  * only with a later state. */
 void wait_format_details(const struct survey *survey, struct buf *ret);
+/* Appends " (in FOLDER)" if wait follows other rollouts than that of change. It belongs at the end
+ * of a line, because scripts match the beginning. */
+void wait_format_folder(const struct host_wait *wait, const struct staged_change *change,
+                        struct buf *ret);
 /* Appends how far a pending change is, without a line end. */
 void wait_format_progress(const struct staged_change *change, struct buf *ret);
 /* Appends whole lines about what has become of change. */
-void wait_format_staged(const struct staged_change *change, struct buf *ret);
+void wait_format_staged(const struct host_wait *wait, const struct staged_change *change,
+                        struct buf *ret);
 
 #endif

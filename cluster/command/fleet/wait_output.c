@@ -41,6 +41,8 @@ static void print_hosts(const struct host_wait *wait, const struct survey *surve
     if (words)
         buf_append_format(&text, "revision %" PRId64 ": %s", survey->options.revision, words);
     wait_format_summary(&survey->verdict.counts, &text);
+    if (survey == wait->result.rollback)
+        wait_format_folder(wait, wait->result.undone, &text);
     buf_append_u8(&text, '\n');
     wait_format_details(survey, &text);
     print(wait, &text, TERMINAL_TEXT);
@@ -86,7 +88,7 @@ static int run_staged(struct host_wait *wait, const struct wait_heading *heading
         struct buf text = {0};
         host_wait_for_rollout(wait, &result->staged[i]);
         is_pending |= result->staged[i].state == STAGED_PENDING;
-        wait_format_staged(&result->staged[i], &text);
+        wait_format_staged(wait, &result->staged[i], &text);
         print(wait, &text, TERMINAL_TEXT);
     }
     host_wait_finish(wait);
