@@ -36,16 +36,6 @@ static enum place place_of(struct fs_op *op, const struct replay_change *expecte
     return place;
 }
 
-static struct fs_file file_of(const struct node *node)
-{
-    return (struct fs_file){.attr = node->told.attr,
-                            .has_key = true,
-                            .create_revision = node->told.create_revision,
-                            .mod_revision = node->told.mod_revision,
-                            .meta_mod_revision = node->told.meta_mod_revision,
-                            .directory_create_revision = node->told.directory_create_revision};
-}
-
 /* Responds to the LOOKUP of a name that is gone or has another file by now, because the replayed
  * call has to find it once more. It gets the old node, id. If that is unknown, it gets a phantom: a
  * removed node with an invented inode number. */
@@ -54,8 +44,7 @@ static void take_gone_lookup(struct fs_op *op, uint64_t id, bool is_directory)
     struct nodes *nodes = &op->task.fs->nodes;
     struct node *node = id ? node_by_id(nodes, id) : NULL;
     if (node && node->told.known) {
-        struct fs_file file = file_of(node);
-        op_answer_entry(op, node, &file);
+        op_answer_alias(op, node, &node->told.attr);
         return;
     }
     struct fs_file file = {0};

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Permissions that root changes on one host count at once for a user on another, whose kernel has not heard of them.
 . "$(dirname "$0")/lib.sh"
-need_command setpriv setfacl
+need_command setpriv setfacl inotifywait
 . "$(dirname "$0")/three.sh"
 # shellcheck disable=SC2034
 options="-o allow_other"
@@ -45,16 +45,20 @@ is "the mode of root's file" "$(stat -c %a "$there/open/tool")" 755
 meanwhile open 'exec 3<.' 'mkdir made; echo x >file; ls' 'chmod 700 .'
 is "names in the closed folder" "$(cd "$there/open" && echo ./* | sed 's#\./##g')" "new tool"
 
-# An ACL still counts when another host has replaced the file.
-echo secret >"$there/tmp/denied"
-setfacl -m u:1000:0 "$there/tmp/denied"
-exec 7<"$here/tmp/denied"
-echo other >"$there/tmp/next"
-mv "$there/tmp/next" "$there/tmp/denied"
-is "the replacement of a file with an ACL" "$(cat "$here/tmp/denied")" other
-! user tmp 'cat /proc/self/fd/7' 2>/dev/null || wrong "the user reopens a replaced file against its ACL"
-is "the replaced file, for root" "$(cat <&7)" secret
-exec 7<&-
+# An ACL still counts when another host has taken the file's name, also after that change was replayed for inotify.
+for change in 'mv next denied' 'mv denied moved' 'rm denied'; do
+    folder=$(mktemp -d "$there/XXXXXX")
+    (cd "$folder" && chmod 755 . && echo secret >denied && setfacl -m u:1000:0 denied && echo other >next)
+    exec 7<"$here/${folder##*/}/denied"
+    : >"$work/events"
+    inotifywait -t "$WAIT_S" -e moved_to,delete "$here/${folder##*/}" >"$work/events" 2>&1 &
+    until_true "the watch begins" grep -q established "$work/events"
+    (cd "$folder" && $change)
+    wait $! || wrong "no event for: $change"
+    fails_with "permission denied" user . "cat /proc/self/fd/7 # after $change"
+    is "the file for root, after $change" "$(cat <&7)" secret
+    exec 7<&-
+done
 
 # Root replaces a file while the user removes it. In either order, root's file must remain, because
 # the folder is sticky.
