@@ -90,11 +90,7 @@ is "after a restart" "$(cat "$mnt/new")" text
 
 # No daemon can start after a crash. The keeper waits, and that counts as no further crash.
 crash_on_full_disk() {
-    rm -f "$data/reserve"
-    kill -STOP "$daemon"
-    crash
-    cat /dev/zero >>"$ballast" 2>/dev/null || true
-    kill -CONT "$daemon"
+    crash_and_fill_disk
     until_true "the keeper waits, time $1" has_waited "$1"
 }
 has_waited() { [ "$(grep -c "the mount waits until" "$log")" = "$1" ]; }
