@@ -9,6 +9,7 @@
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
 #include "cluster/command/options.h"
+#include "cluster/command/terminal.h"
 #include "cluster/platform/datadir.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/fs.h"
@@ -32,6 +33,17 @@ static bool wait_until_free(const char *data)
     while ((is_held = datadir_is_kept(data) || datadir_is_locked(data)) && fs_now_ms() < until)
         nanosleep(&(struct timespec){.tv_nsec = 10 * NS_PER_MS}, NULL);
     return !is_held;
+}
+
+static void warn_of_running_member(const char *data)
+{
+    struct buf word = {0};
+    terminal_shell_word(data, &word);
+    fprintf(stderr,
+            "concordfs umount: unmounted, but the member still runs. A bind mount or a container "
+            "may hold the filesystem: end that, or run \"concordfs stop --data%.*s\"\n",
+            (int)word.size, (const char *)word.data);
+    buf_release(&word);
 }
 
 /* Detaches a mount whose daemon does not respond. It removes final slashes from the path, because
@@ -72,10 +84,7 @@ static int umount_main(void *state, struct command_line *line)
     else if (lazy)
         code = bounded_call(detach_frozen, line->words[0], 0, NULL, &err);
     if (code == ERR_OK && data && !wait_until_free(data) && !lazy)
-        fputs("concordfs umount: unmounted, but the member still runs. A bind mount or a container "
-              "may hold the filesystem: "
-              "end that, or run \"concordfs stop --data DATA\"\n",
-              stderr);
+        warn_of_running_member(data);
     free(data);
     return code == ERR_OK ? CMD_OK : cmd_fail("umount", code, &err);
 }

@@ -124,7 +124,8 @@ static enum err_code check(const struct mount *mount, const struct mount_options
         return err_set(err, ERR_CONFLICT,
                        "the mount stays read-only: without a line in fstab, mount(8) passes rw "
                        "even if it was not given; name the source and all flags: mount -t "
-                       "concordfs -o remount,rw|ro[,FLAG..] concordfs:/ DIR");
+                       "concordfs -o remount,rw|ro[,FLAG..] concordfs:/ %s",
+                       mount->mountpoint);
     if (!mount->is_serving || mount->is_stopping || mount->upgrade.phase != UPGRADE_NONE)
         return err_set(err, ERR_BUSY,
                        "the daemon is starting, stopping or being upgraded; try again later");

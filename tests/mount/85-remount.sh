@@ -87,7 +87,7 @@ start_mount
 mkdir "$work/second"
 mount --bind "$mnt" "$work/second"
 ends 0 "$program" umount "$mnt"
-grep -q "still runs.*concordfs stop" "$work/err" || wrong "umount does not say that the member runs"
+grep -q "still runs.*concordfs stop --data $data\"" "$work/err" || wrong "umount does not say how to stop the member"
 mount -t tmpfs other "$mnt"
 ends 0 "$program" stop --data "$data"
 wait "$daemon" || wrong "the daemon ended with $?"
