@@ -119,6 +119,7 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/sync_client.c fs/program/sync_client.h \
 	fs/program/sync_target.c fs/program/sync_target.h \
 	fs/program/cmd_sync.c fs/program/covered.c fs/program/covered.h \
+	fs/program/request_timeout.c fs/program/request_timeout.h \
 	fs/program/remembered.c fs/program/remembered.h fs/program/standby.c fs/program/standby.h \
 	fs/program/cmd_remount.c fs/program/mount_remount.c fs/program/mount_remount.h \
 	fs/program/oom.c fs/program/oom.h \

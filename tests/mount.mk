@@ -109,7 +109,7 @@ MOUNT_TESTS = \
 	tests/mount/66-locks.sh tests/mount/67-signals.sh \
 	tests/mount/68-boot.sh tests/mount/69-disks.sh tests/mount/70-recover.sh \
 	tests/mount/71-path-changes.sh tests/mount/72-founding.sh tests/mount/73-stops-by-itself.sh \
-	tests/mount/74-metrics.sh \
+	tests/mount/73-request-timeout.sh tests/mount/74-metrics.sh \
 	tests/mount/75-change-costs.sh \
 	tests/mount/79-store.sh tests/mount/25-kept-times.sh tests/mount/26-copy.sh tests/mount/49-removed-folder.sh \
 	tests/mount/76-coherence.sh tests/mount/77-rights.sh tests/mount/77-whole-files.sh \

@@ -19,6 +19,7 @@
 #include "fs/program/mount_note.h"
 #include "fs/program/mountpoint.h"
 #include "fs/program/oom.h"
+#include "fs/program/request_timeout.h"
 #include "fs/tree/fs.h"
 #include "fs/tree/process.h"
 #include "proto/base/libc.h"
@@ -217,6 +218,14 @@ static void unmount(struct keeper *keeper)
     keeper->status = W_EXITCODE(CMD_OK, 0);
 }
 
+/* The mount was unmounted or aborted while it had no daemon. */
+static void on_disconnected(struct keeper *keeper)
+{
+    release_mount(keeper, false);
+    if (mountpoint_is_ours(keeper->handover->mountpoint))
+        (void)request_timeout_report_abort(request_timeout_read(), keeper->daemon);
+}
+
 /* Waits until the next start is due. Returns false if the mount has ended instead. */
 static bool await_space(struct keeper *keeper)
 {
@@ -236,7 +245,7 @@ static bool await_space(struct keeper *keeper)
     if (keeper->stop_signal)
         unmount(keeper);
     else if (!is_connected(keeper))
-        release_mount(keeper, false);
+        on_disconnected(keeper);
     return holds_mount(keeper);
 }
 

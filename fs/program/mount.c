@@ -557,6 +557,8 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
     free(fsname);
     if (code != ERR_OK)
         return code;
+    mount->request_timeout = request_timeout_read();
+    request_timeout_warn(mount->request_timeout, mount->daemon);
     struct err unnoted;
     if (mount_note_write(mount->daemon->data->route, mount->mountpoint, &unnoted) != ERR_OK)
         mount_say(mount, LOG_LEVEL_WARNING, unnoted.text);
@@ -683,6 +685,10 @@ static int run_process(void *context)
     mount_restart_end(mount);
     if (!mount->kernel)
         disconnect(mount);
+    /* This is decided last, because "umount -f" removes the mount only after it has aborted it. */
+    bool is_aborted = status == CMD_OK && !mount->unmounts && is_mounted(mount);
+    if (is_aborted && request_timeout_report_abort(mount->request_timeout, mount->daemon))
+        return CMD_FAILED; /* so that a service manager mounts again */
     return status;
 }
 

@@ -21,6 +21,7 @@
 #include "fs/program/inner_mounts.h"
 #include "fs/program/mount_options.h"
 #include "fs/program/mount_upgrade.h"
+#include "fs/program/request_timeout.h"
 #include "proto/status_report.h"
 
 struct mount;
@@ -68,6 +69,7 @@ struct mount {
     bool is_catching_up, is_asked_to_serve;
     const char *remark; /* of that call */
     struct kernel *kernel;
+    struct request_timeout request_timeout; /* when this daemon connected to the kernel */
     struct fs_loop loop;
     struct event_poll poll;
     struct event_alarm alarm, stop_alarm;

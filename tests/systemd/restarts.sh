@@ -85,6 +85,17 @@ must concordfs stop /var/lib/other
 becomes_healthy $members/b
 until_true "app starts with the mount" app_has_read "8080 8080 8080"
 
+say "so does an abort on a host that limits the time of requests"
+# The real sysctl belongs to the whole machine, so an ordinary file hides it.
+echo 60 | write /sysctls/fuse/max_request_timeout
+must mount --bind /sysctls /proc/sys/fs
+must systemctl restart $mount
+until_true "app starts again" app_has_read "8080 8080 8080 8080"
+holds "the abort" "$(output_of sh -c 'umount -f /mnt/cfg </mnt/cfg')" busy
+until_true "the journal has the cause" journal_has $mount err max_request_timeout=60
+until_true "app reads the new mount" app_has_read "8080 8080 8080 8080 8080"
+must umount /proc/sys/fs
+
 say "a member that was rolled back"
 must systemctl stop $mount
 cp -a "$root$members/cfg" "$root/old"
