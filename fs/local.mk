@@ -44,6 +44,7 @@ libfs_a_SOURCES += \
 libfs_a_SOURCES += \
 	fs/open/attempt.c fs/open/attempt.h fs/open/catch_up.c fs/open/conflict.c fs/open/conflict.h \
 	fs/open/conflict_settle.c fs/open/conflict_store.c fs/open/conflict_store.h fs/open/content.c \
+	fs/open/crossing.c fs/open/crossing.h \
 	fs/open/handle.c fs/open/handle.h fs/open/handle_attr.c fs/open/handles.h \
 	fs/open/estale.c fs/open/image.c fs/open/image.h fs/open/pending.c \
 	fs/open/coherence.c fs/open/coherence.h fs/open/inode.c fs/open/inode.h \

@@ -85,7 +85,7 @@ MOUNT_TESTS = \
 	tests/mount/44-listing.sh \
 	tests/mount/45-names.sh \
 	tests/mount/46-snapshot-permissions.sh \
-	tests/mount/47-permissions-elsewhere.sh \
+	tests/mount/47-later-permissions.sh tests/mount/47-permissions-elsewhere.sh \
 	tests/mount/47-user-namespaces.sh \
 	tests/mount/48-follow.sh \
 	tests/mount/49-modes-elsewhere.sh tests/mount/49-moved-elsewhere.sh \
@@ -131,7 +131,8 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
-	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py
+	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py \
+	tests/mount/permissions.py
 TESTS += $(MOUNT_TESTS)
 
 # The cost of 1,000 small changes in log and quota, for files of each size.

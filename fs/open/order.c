@@ -135,8 +135,7 @@ bool order_await_position(struct fs_op *op, struct image *image, op_step step, u
 
 void order_take_truncation(struct image *rewrite)
 {
-    struct staged_attributes attributes = rewrite->staging.live.attributes;
-    rewrite->staging.live.attributes = (struct staged_attributes){0};
+    struct staged_attributes attributes = staging_take_attributes(&rewrite->staging);
     staging_drop(&rewrite->staging);
     image_begin_empty(rewrite);
     rewrite->staging.live.attributes = attributes;
@@ -152,7 +151,7 @@ static kv_rev newest_known(const struct image *image)
 /* image is about to change, after the bare truncations of other images. Returns true if it has
  * taken one over, and so must be emptied first. A rewrite takes none over, but only marks them as
  * replaced, because it may never be saved. */
-static bool follow_truncations(const struct image *image)
+static bool follow_truncations(struct image *image)
 {
     bool was_saved = image->changer && !image_is_dirty(image) &&
                      image->truncation != TRUNCATION_TAKEN && !image_is_marked_rewrite(image);
@@ -163,6 +162,9 @@ static bool follow_truncations(const struct image *image)
             !is_idle_truncation(other))
             continue;
         kv_rev known = newest_known(image);
+        /* That truncation may never be saved, so its effect on the mode moves to this change. */
+        image->staging.live.attributes.cleared_set_ids |=
+            other->staging.live.attributes.cleared_set_ids;
         image_enter_truncation(other, TRUNCATION_REPLACED);
         if (!is_rewriting) {
             has_taken |= known <= other->changed_after; /* else a later save has replaced it */
@@ -222,7 +224,7 @@ void order_end_rewrite(struct image *image)
     if (image_is_dirty(image) && !image_is_bare(image))
         end_replaced_truncations(image);
     if (image->truncation == TRUNCATION_TAKEN)
-        image_discard(image);
+        image_discard_content(image);
     image_enter_truncation(image, is_idle_truncation(image) ? TRUNCATION_YIELDS : TRUNCATION_FIRM);
     image_enter(image, IMAGE_SHARED);
 }

@@ -34,14 +34,20 @@ static void save_on_moved(struct fs_task *task, enum err_code code)
 void save_yield(struct image *image)
 {
     attempt_close(&image->attempt);
-    if (staging_is_live(&image->staging)) { /* written to meanwhile: it is a rewrite now */
-        staging_thaw(&image->staging);
+    bool was_written = staging_is_live(&image->staging);
+    staging_thaw(&image->staging);
+    if (was_written) { /* meanwhile: it is a rewrite now */
         save_freeze(image);
         save_look_now(image);
         return;
     }
-    image_discard(image);
-    save_end(image, ERR_OK);
+    image_discard_content(image);
+    if (staging_is_live(&image->staging)) {
+        save_freeze(image);
+        save_build(image);
+    } else {
+        save_end(image, ERR_OK);
+    }
 }
 
 /* Lets a new file whose truncation is unsaved continue as a rewrite of the version in save->newest.

@@ -7,8 +7,6 @@
 #include "proto/acl.h"
 #include "fs/tree/capability.h"
 
-#define SET_ID_BITS (S_ISUID | S_ISGID)
-
 /* A right that is unknown is not granted. */
 static bool has_capability(const struct caller *caller, int capability, const struct stat *file)
 {
@@ -99,20 +97,30 @@ static bool may_chown(const struct caller *caller, const struct stat *now,
 static bool only_clears_set_id(const struct stat *now, const struct access_change *change)
 {
     mode_t differing = (now->st_mode ^ change->mode) & 07777;
-    return !(differing & ~(mode_t)SET_ID_BITS) && !(differing & change->mode);
+    return !(differing & ~ACCESS_SET_IDS) && !(differing & change->mode);
+}
+
+static bool may_set_gid_bit(const struct caller *caller, const struct stat *attr)
+{
+    return is_in_group(caller, attr->st_gid) || has_capability(caller, CAP_FSETID, attr);
+}
+
+mode_t access_lost_set_ids(const struct caller *caller, const struct stat *attr)
+{
+    mode_t kept = access_without_set_ids(attr->st_mode);
+    if (kept & S_ISGID && !may_set_gid_bit(caller, attr))
+        kept &= ~(mode_t)S_ISGID;
+    return attr->st_mode & ~kept;
 }
 
 /* For a chown of a file, the kernel also sends its cached mode without the set-id bits. That mode
- * may be old, so they are cleared in the current one instead. Without group execute permission, the
- * set-gid bit stays, unless the kernel has removed it. */
-static void clear_set_id(const struct stat *now, struct access_change *change)
+ * may be old, so they are cleared in the current one instead. */
+static void clear_set_id(const struct caller *caller, const struct stat *now,
+                         struct access_change *change)
 {
-    mode_t kept = now->st_mode & S_IXGRP ? 0 : S_ISGID;
-    if (change->sets_mode)
-        kept &= change->mode;
-    mode_t mode = now->st_mode & 07777 & ~(SET_ID_BITS & ~kept);
-    change->sets_mode = mode != (now->st_mode & 07777);
-    change->mode = mode;
+    mode_t lost = access_lost_set_ids(caller, now);
+    change->sets_mode = lost != 0;
+    change->mode = now->st_mode & 07777 & ~lost;
 }
 
 int access_change(const struct caller *caller, const struct stat *now, struct access_change *change)
@@ -121,12 +129,11 @@ int access_change(const struct caller *caller, const struct stat *now, struct ac
     if (chowns && !may_chown(caller, now, change))
         return EPERM;
     if (chowns && !S_ISDIR(now->st_mode)) {
-        clear_set_id(now, change);
+        clear_set_id(caller, now, change);
     } else if (change->sets_mode && !only_clears_set_id(now, change)) {
         if (!access_owns(caller, now))
             return EPERM;
-        if (change->mode & S_ISGID && !is_in_group(caller, now->st_gid) &&
-            !has_capability(caller, CAP_FSETID, now))
+        if (change->mode & S_ISGID && !may_set_gid_bit(caller, now))
             change->mode &= ~(mode_t)S_ISGID;
     }
     if (change->sets_times && !access_owns(caller, now))

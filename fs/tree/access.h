@@ -45,4 +45,16 @@ struct access_change {
 int access_change(const struct caller *caller, const struct stat *now,
                   struct access_change *change);
 
+#define ACCESS_SET_IDS ((mode_t)(S_ISUID | S_ISGID))
+
+/* Returns what a write or a chown leaves of a file's mode. The set-gid bit stays if the group
+ * cannot execute the file, because it then grants nothing. */
+static inline mode_t access_without_set_ids(mode_t mode)
+{
+    return mode & ~(mode & S_IXGRP ? ACCESS_SET_IDS : (mode_t)S_ISUID);
+}
+/* Returns the bits that a write or a chown by caller clears in attr. Somebody outside the file's
+ * group clears the set-gid bit in any case. */
+mode_t access_lost_set_ids(const struct caller *caller, const struct stat *attr);
+
 #endif

@@ -348,6 +348,123 @@ static void test_change_of_a_file_that_was_replaced(void **state)
     assert_int_equal(mount->attr.st_mode, S_IFREG | 0644);
 }
 
+/* ---- changes that cross staged permissions (fs/open/crossing.h) ---- */
+
+/* Makes /f with mode, and lets USER write to it. Returns its create revision. */
+static kv_rev begin_writing(struct sim_mount *mount, mode_t mode, int flags, struct sim_file *ret)
+{
+    kv_rev created = other_makes(mount, "/f", "x", USER, mode);
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | flags, P1, ret), 0);
+    assert_int_equal(sim_write(mount, ret, 0, "y"), 0);
+    return created;
+}
+
+/* The writer is P1, so the chmod of P2 is committed at once. */
+static void chmod_by(struct sim_mount *mount, pid_t pid, uid_t uid, const struct sim_file *file,
+                     mode_t mode)
+{
+    struct kernel_request request = {.kind = KERNEL_SETATTR,
+                                     .node = file->node,
+                                     .pid = pid,
+                                     .uid = uid,
+                                     .gid = uid,
+                                     .set = KERNEL_SET_MODE,
+                                     .attr.st_mode = mode};
+    assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &request)), 0);
+}
+
+static mode_t mode_after_close(struct sim_mount *mount, struct sim_file *file)
+{
+    assert_int_equal(sim_close(mount, file), 0);
+    assert_value(mount, "/f", "y");
+    found(mount, NODE_ROOT, "f");
+    return mount->attr.st_mode & 07777;
+}
+
+static void test_later_chmod_of_this_host_stands(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    begin_writing(mount, 02775, O_TRUNC, &file);
+    chmod_by(mount, P2, 0, &file, 0640);
+    assert_int_equal(mode_after_close(mount, &file), 0640);
+
+    begin_writing(mount, 0644, O_TRUNC, &file);
+    chmod_by(mount, P1, USER, &file, 0600);
+    chmod_by(mount, P2, 0, &file, 04755);
+    assert_int_equal(mode_after_close(mount, &file), 04755);
+
+    /* chmod o-rx copies a bit that the private write has cleared. */
+    begin_writing(mount, 04755, O_TRUNC, &file);
+    chmod_by(mount, P2, 0, &file, 04750);
+    assert_int_equal(mode_after_close(mount, &file), 0750);
+}
+
+static void test_chmod_of_another_host(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    kv_rev created = begin_writing(mount, 0644, 0, &file);
+    chmod_by(mount, P1, USER, &file, 0666);
+    other_changes(mount, "/f", created, USER, 0750);
+    assert_int_equal(mode_after_close(mount, &file), 0640);
+
+    created = begin_writing(mount, 0644, 0, &file);
+    other_changes(mount, "/f", created, USER, 0600);
+    sim_mount_settle(mount);
+    chmod_by(mount, P1, USER, &file, 0755);
+    assert_int_equal(mode_after_close(mount, &file), 0755);
+
+    created = begin_writing(mount, 0755, O_TRUNC, &file);
+    other_changes(mount, "/f", created, 0, 04755);
+    assert_int_equal(mode_after_close(mount, &file), 0755);
+}
+
+static void test_owner_cannot_open_a_file_that_is_being_taken(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    begin_writing(mount, 0644, O_TRUNC, &file);
+    assert_int_equal(set_as(mount, 0, file.node, KERNEL_SET_UID, (struct stat){.st_uid = 0}), 0);
+    chmod_by(mount, P2, 0, &file, 0700);
+    chmod_by(mount, P2, USER, &file, 04777);
+    assert_int_equal(mode_after_close(mount, &file), 0700);
+    assert_int_equal(mount->attr.st_uid, 0);
+}
+
+static void test_own_save_does_not_cross(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    begin_writing(mount, 0644, 0, &file);
+    chmod_by(mount, P1, USER, &file, 0600);
+    struct kernel_request fsync = {.kind = KERNEL_FSYNC,
+                                   .node = file.node,
+                                   .pid = P1,
+                                   .has_handle = true,
+                                   .handle = file.handle};
+    mount->direct.hold_writes = true;
+    struct sim_call *call = sim_mount_send(mount, &fsync);
+    chmod_by(mount, P1, USER, &file, 0755);
+    assert_false(call->answered);
+    mount->direct.hold_writes = false;
+    assert_int_equal(sim_mount_wait(mount, call), 0);
+    assert_int_equal(mode_after_close(mount, &file), 0755);
+}
+
+static void test_chmod_outlasts_a_replaced_truncation(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file idle, writer;
+    other_makes(mount, "/f", "x", USER, 0644);
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_TRUNC, P1, &idle), 0);
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_TRUNC, P2, &writer), 0);
+    assert_int_equal(sim_write(mount, &writer, 0, "y"), 0);
+    chmod_by(mount, P1, USER, &idle, 0600);
+    assert_int_equal(sim_close(mount, &writer), 0);
+    assert_int_equal(mode_after_close(mount, &idle), 0600);
+}
+
 static void test_what_an_open_needs(void **state)
 {
     (void)state;
@@ -438,6 +555,11 @@ int main(void)
         WITH_MOUNT(test_former_owner),
         WITH_MOUNT(test_former_owner_with_unsaved_data),
         WITH_MOUNT(test_change_of_a_file_that_was_replaced),
+        WITH_MOUNT(test_later_chmod_of_this_host_stands),
+        WITH_MOUNT(test_chmod_of_another_host),
+        WITH_MOUNT(test_owner_cannot_open_a_file_that_is_being_taken),
+        WITH_MOUNT(test_own_save_does_not_cross),
+        WITH_MOUNT(test_chmod_outlasts_a_replaced_truncation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,212 @@
+#include "fs/open/crossing.h"
+
+#include "fs/open/handles.h"
+#include "fs/open/permits.h"
+#include "fs/open/shown.h"
+#include "proto/acl.h"
+#include "proto/xattr.h"
+
+enum kind { KIND_MODE = 1, KIND_UID = 2, KIND_GID = 4, KIND_ACL = 8 };
+
+/* Returns the kinds of permissions that request sets. The mode that comes with a chown or a size is
+ * not the caller's: the kernel sends it to clear the set-ID bits. */
+static unsigned kinds_of(const struct kernel_request *request)
+{
+    if (request->kind != KERNEL_SETATTR) {
+        if (!bytes_equal(request->name, ACL_ACCESS))
+            return 0;
+        return request->data.size ? KIND_ACL | KIND_MODE : KIND_ACL;
+    }
+    unsigned owner = (request->set & KERNEL_SET_UID ? KIND_UID : 0) |
+                     (request->set & KERNEL_SET_GID ? KIND_GID : 0);
+    if (owner || request->set & KERNEL_SET_SIZE)
+        return owner;
+    return request->set & KERNEL_SET_MODE ? KIND_MODE : 0;
+}
+
+static void forget(struct staged_attributes *staged, unsigned kinds)
+{
+    if (kinds & KIND_MODE) {
+        staged->has_mode = false;
+        staged->cleared_set_ids = 0;
+    }
+    if (kinds & KIND_UID)
+        staged->has_uid = false;
+    if (kinds & KIND_GID)
+        staged->has_gid = false;
+    if (kinds & (KIND_UID | KIND_GID))
+        staged->mode = access_without_set_ids(staged->mode);
+    if (kinds & KIND_ACL)
+        staged_attributes_forget_xattr(staged, ACL_ACCESS);
+}
+
+/* ---- changes that this host stages ---- */
+
+static void on_looked_up(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK)
+        handle_on_attr(op->node, &op->task.file);
+    op->keep.crossing(op, ERR_OK);
+}
+
+/* A read barrier would cost cp -p a round trip for each call. Without one, a change that has not
+ * reached this host yet counts as the later one. */
+void crossing_prepare(struct fs_op *op, op_step step)
+{
+    const struct handle *handle =
+        kinds_of(&op->request) ? shown_staging_handle(op->node, op->request.pid) : NULL;
+    bool is_stored = handle && !op->node->pending && !handle->image->removed;
+    op->keep.crossing = step;
+    if (is_stored && op->task.fs->changed_revision > handle->image->store_revision)
+        handle_look(op, op->node, false, on_looked_up);
+    else
+        step(op, ERR_OK);
+}
+
+/* The other writers' modes are older, but may be saved later. They cannot be dropped, because they
+ * protect content that may be saved first. */
+void crossing_stage_mode(struct image *image, uint32_t mode)
+{
+    LIST_FOR_EACH(link, &image->node->open->images)
+        container_of(link, struct image, of_file)->staging.live.attributes.mode &= mode;
+    staged_attributes_set_mode(&image->staging.live.attributes, mode);
+}
+
+bool crossing_clear_set_ids(const struct fs_op *op, struct image *image)
+{
+    struct caller caller = caller_of(op);
+    struct stat attr;
+    image_attr(image, &attr);
+    mode_t lost = access_lost_set_ids(&caller, &attr);
+    LIST_FOR_EACH(link, &image->node->open->images) {
+        struct staged_attributes *staged =
+            &container_of(link, struct image, of_file)->staging.live.attributes;
+        staged->mode = access_without_set_ids(staged->mode) & ~lost;
+    }
+    image->staging.live.attributes.cleared_set_ids |= lost | S_ISUID;
+    return lost != 0;
+}
+
+/* ---- changes that this host commits ---- */
+
+/* Lets the change of op replace what image has staged. A new mode is often made from the old one,
+ * as by `chmod o-r`; copied has the set-ID bits that may have come from there. */
+static void replace(const struct fs_op *op, struct image *image, const struct stat *before,
+                    uint32_t copied)
+{
+    struct staging *staging = &image->staging;
+    struct caller caller = caller_of(op);
+    struct stat shown = *before;
+    unsigned kinds = kinds_of(&op->request);
+    image_lay_attributes_over(image, &shown);
+    if (image->removed || !access_owns(&caller, &shown))
+        return;
+    forget(&staging->frozen.attributes, kinds);
+    forget(&staging->live.attributes, kinds);
+
+    /* The stored mode will not do if it has bits that the writer has cleared, or if it is in the
+     * hands of somebody from whom the writer takes the file. */
+    uint32_t stored = op->task.file.attr.st_mode & 07777;
+    uint32_t mode = stored & ~(copied & ~shown.st_mode);
+    bool needs_own_mode =
+        mode != stored || shown.st_uid != before->st_uid || shown.st_gid != before->st_gid;
+    struct staging_list *next = staging->is_frozen ? &staging->frozen : &staging->live;
+    if (kinds & KIND_MODE && needs_own_mode)
+        staged_attributes_set_mode(&next->attributes, mode);
+}
+
+void crossing_on_committed(const struct fs_op *op, const struct stat *before)
+{
+    struct fs_file seen = op->task.file;
+    seen.attr = *before;
+    if (op->request.kind == KERNEL_SETATTR) /* an ACL takes those bits from the stored mode */
+        image_overlay(op->task.fs, op->node, &seen);
+    LIST_FOR_EACH(link, &op->node->open->images)
+        replace(op, container_of(link, struct image, of_file), before,
+                seen.attr.st_mode & ACCESS_SET_IDS);
+}
+
+/* ---- any other change ---- */
+
+struct permissions {
+    uint32_t mode, uid, gid;
+    struct bytes acl;
+};
+
+static bool are_equal(struct permissions one, struct permissions other)
+{
+    return one.mode == other.mode && one.uid == other.uid && one.gid == other.gid &&
+           bytes_equal(one.acl, other.acl);
+}
+
+static struct permissions lay_over(struct permissions stored,
+                                   const struct staged_attributes *staged)
+{
+    const struct staged_xattr *acl = staged_attributes_find_xattr(staged, ACL_ACCESS);
+    if (acl)
+        stored.acl = acl->removed ? BYTES_EMPTY : buf_bytes(&acl->value);
+    return (struct permissions){staged_attributes_mode(staged, stored.mode),
+                                staged->has_uid ? staged->uid : stored.uid,
+                                staged->has_gid ? staged->gid : stored.gid, stored.acl};
+}
+
+/* Returns a mode with which the ACL stored grants nobody more than wanted does. */
+static uint32_t mode_within(struct permissions wanted, struct bytes stored)
+{
+    uint32_t mask = wanted.mode >> 3 & 7, group = mask, others = wanted.mode & 7;
+    for (size_t i = 0; i < acl_count(wanted.acl); i++) {
+        struct acl_entry entry = acl_entry_at(wanted.acl, i);
+        bool is_named = entry.tag == ACL_NAMED_USER || entry.tag == ACL_NAMED_GROUP;
+        if (is_named || entry.tag == ACL_OWNING_GROUP)
+            group &= entry.rights;
+        if (is_named)
+            others &= entry.rights & mask;
+    }
+    if (stored.size) /* whoever it names may be one of the others for wanted */
+        group &= others;
+    return (wanted.mode & 07700) | group << 3 | others;
+}
+
+/* Reduces staged to what it takes away, now that the stored permissions differ from before. */
+static void give_way(struct staged_attributes *staged, struct permissions before,
+                     struct permissions now)
+{
+    bool has_new_owner = now.uid != before.uid;
+    bool has_new_acl = !bytes_equal(now.acl, before.acl);
+    /* An owner who loses the file to a staged chown does not get to choose its group. */
+    bool takes_file = staged->has_uid && staged->uid != now.uid;
+    if (has_new_owner)
+        forget(staged, KIND_UID | KIND_GID);
+    else if (now.gid != before.gid && !takes_file)
+        forget(staged, KIND_GID);
+    if (has_new_owner || has_new_acl || now.mode != before.mode)
+        staged->mode &= now.mode;
+    if (!has_new_owner && !has_new_acl)
+        return;
+    /* A new ACL replaces the staged one. But the staged one's restrictions outlast a change of the
+     * owner, whichever side has made that. */
+    struct permissions wanted = lay_over(now, staged);
+    if ((has_new_owner || takes_file) && !bytes_equal(wanted.acl, now.acl)) {
+        staged->has_mode = true;
+        staged->mode = mode_within(wanted, now.acl);
+    }
+    forget(staged, KIND_ACL);
+}
+
+void crossing_on_stored(struct image *image, const struct fs_file *file)
+{
+    struct crossing *met = &image->crossing;
+    kv_rev revision = file->meta_mod_revision ? file->meta_mod_revision : file->mod_revision;
+    if (met->revision && revision <= met->revision)
+        return;
+    struct permissions before = {met->mode, met->uid, met->gid, buf_bytes(&met->acl)};
+    struct permissions now = {file->attr.st_mode & 07777, file->attr.st_uid, file->attr.st_gid,
+                              xattr_get(&file->meta, ACL_ACCESS)};
+    bool is_own_save = are_equal(now, lay_over(before, &image->staging.frozen.attributes));
+    if (!is_own_save) {
+        give_way(&image->staging.frozen.attributes, before, now);
+        give_way(&image->staging.live.attributes, before, now);
+    }
+    *met = (struct crossing){revision, now.mode, now.uid, now.gid, met->acl};
+    buf_assign(&met->acl, now.acl);
+}

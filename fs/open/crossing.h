@@ -1,0 +1,48 @@
+/* What becomes of staged permissions when another change of the same file crosses them.
+ *
+ * A mode, owner or ACL that a writer sets is staged, and saved with its content. Committing it at
+ * once would expose the old content. So its save can follow changes that were made after it:
+ *
+ *     writer   write   fchmod 664                close
+ *     root                          chmod 600             the file must stay 600
+ *
+ * Three rules keep such a save from giving rights back:
+ *   - A change that this host commits replaces the staged one of its kind, if its caller owns the
+ *     file as the writer sees it.
+ *   - After any other change, staged permissions can only take rights away. A stored record does
+ *     not say who has changed it, nor how long that change had been staged itself.
+ *   - A write or a chown clears the set-ID bits of whichever mode the file has at the save.
+ *
+ * Loop thread only.
+ */
+#ifndef FS_CROSSING_H
+#define FS_CROSSING_H
+
+#include "fs/tree/op.h"
+
+struct image;
+
+/* The newest stored permissions that an image has met. Its file can be older, during a save. */
+struct crossing {
+    kv_rev revision;
+    uint32_t mode, uid, gid;
+    struct buf acl;
+};
+
+/* Calls step for op, a SETATTR, SETXATTR or REMOVEXATTR. If op will be staged, first reads the
+ * stored permissions, so that an earlier change of them does not count as crossing it. */
+void crossing_prepare(struct fs_op *op, op_step step);
+
+/* Stages mode in image. */
+void crossing_stage_mode(struct image *image, uint32_t mode);
+/* Stages the removal of the set-ID bits in image, for the write or chown op. Returns true if that
+ * changes the mode that image shows. */
+bool crossing_clear_set_ids(const struct fs_op *op, struct image *image);
+
+/* Notes that op has committed its change of a file that had the attributes before, and is now
+ * op->task.file. Call it before the images meet that file. */
+void crossing_on_committed(const struct fs_op *op, const struct stat *before);
+/* Notes that file is a stored state of the file of image. Ignores one that is not new to it. */
+void crossing_on_stored(struct image *image, const struct fs_file *file);
+
+#endif
