@@ -147,6 +147,23 @@ bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE])
     return voters > VOTERS_ADVISED_MAX;
 }
 
+const char *status_even_voters_warning(size_t voters)
+{
+    if (voters == 2)
+        return "with two voters, the cluster stops if either is down: add a third, or \"concordfs "
+               "member demote\" this one";
+    if (voters == 4)
+        return "with four voters, the cluster stops if any two are down, as with three: add a "
+               "fifth, or "
+               "\"concordfs member demote\" this one";
+    return NULL;
+}
+
+const char *status_new_voter_warning(size_t voters, char room[ERR_TEXT_SIZE])
+{
+    return status_advise_on_voters(voters, room) ? room : status_even_voters_warning(voters);
+}
+
 static void format_advice(const struct status_writer *to, const struct kv_status *status)
 {
     char advice[ERR_TEXT_SIZE];

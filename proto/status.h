@@ -12,6 +12,7 @@
 #define STATUS_FMASK "fmask" /* lines of a mount whose mask keeps other users out */
 #define STATUS_DMASK "dmask"
 #define STATUS_KEEPER_LOST "off, because the keeper has ended" /* begins the line "restart" */
+#define STATUS_CERTIFICATE "certificate" /* the name of a warning about the --peer-* options */
 #define STATUS_CLIENT_KEYS "client keys" /* the name of a line that kv_status.is_guarded adds */
 #define STATUS_EXPOSED                                                                             \
     "clients need a certificate, but every local user can read their keys on a mount: "            \
@@ -37,6 +38,12 @@ void status_write(const struct status_writer *to, const struct kv_status *status
 
 /* Returns true if a cluster with that many voters has more than are advisable, and writes the advice to ret. */
 bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE]);
+/* Returns a warning about the member that is the last of so many voters, if it adds a risk and no
+ * tolerance; else NULL. */
+const char *status_even_voters_warning(size_t voters);
+/* Returns either of these for the user who has added that voter, or NULL. The result may point into
+ * room. */
+const char *status_new_voter_warning(size_t voters, char room[ERR_TEXT_SIZE]);
 
 /* Appends how many conflicts there are, and the command for them; nothing when there are none. */
 void status_format_conflicts(struct buf *ret, size_t count);

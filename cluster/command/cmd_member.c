@@ -10,6 +10,7 @@
 #include "cluster/command/terminal.h"
 #include "cluster/membership/first_members.h"
 #include "cluster/serve/member_call.h"
+#include "proto/status.h"
 
 static const char help[] =
     "usage: concordfs member [OPTION..] list [--json]\n"
@@ -91,6 +92,32 @@ static const struct status_report *members_of(const struct socket_response *resp
     return response->report ? response->report : report_parse_members(response->status, &client->arena);
 }
 
+static bool is_named(const struct status_member *member, const char *word)
+{
+    char id[17];
+    snprintf(id, sizeof id, "%016" PRIx64, member->id);
+    return bytes_equal(member->name, bytes_of_text(word)) || strcasecmp(id, word) == 0;
+}
+
+/* The promotion has succeeded, so a missing list is no error. A follower may still list the
+ * promoted member as a learner. */
+static void warn_of_voters(struct client *client, const char *promoted)
+{
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    struct socket_response response;
+    struct err ignored = {0};
+    char room[ERR_TEXT_SIZE];
+    size_t voters = 0;
+    if (client_call(client, &request, &response, &ignored) != ERR_OK)
+        return;
+    for (const struct status_member *member = members_of(&response, client)->members; member;
+         member = member->next)
+        voters += member->is_voter || is_named(member, promoted);
+    const char *warning = status_new_voter_warning(voters, room);
+    if (warning)
+        terminal_print_line(stderr, "concordfs member: warning: %s", warning);
+}
+
 /* An unknown name is no error, because scripts repeat "invite --replace" after the removal. */
 static enum err_code warn_if_unknown(struct client *client, const char *word, struct err *err)
 {
@@ -102,9 +129,7 @@ static enum err_code warn_if_unknown(struct client *client, const char *word, st
     if (code != ERR_OK)
         return code;
     for (const struct status_member *member = members_of(&response, client)->members; member; member = member->next) {
-        char id[17];
-        snprintf(id, sizeof id, "%016" PRIx64, member->id);
-        is_known |= bytes_equal(member->name, bytes_of_text(word)) || strcasecmp(id, word) == 0;
+        is_known |= is_named(member, word);
         buf_append_u8(&names, ' ');
         buf_append(&names, member->name);
     }
@@ -143,6 +168,8 @@ static int ask(const struct remote_options *where, const struct action *action, 
         err_set(&err, code, "the running member is too old for \"member %s\": upgrade and restart all members", action->name);
     if (code == ERR_OK && action->action == SOCKET_MEMBER_KEY && member->target[0])
         warn_unless_revoked(member->target, response.status);
+    if (code == ERR_OK && action->action == SOCKET_MEMBER_PROMOTE)
+        warn_of_voters(&client, member->target);
     if (code == ERR_OK && action->done && member->target[0])
         terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)

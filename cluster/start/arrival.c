@@ -67,17 +67,6 @@ bool arrival_is_behind(const struct arrival *arrival)
 
 /* ---- what is said ---- */
 
-/* Returns NULL unless the last of so many voters adds a risk, and no tolerance. */
-static const char *even_voters_warning(size_t voters)
-{
-    if (voters == 2)
-        return "with two voters, the cluster stops if either is down: add a third, or \"concordfs member demote\" this one";
-    if (voters == 4)
-        return "with four voters, the cluster stops if any two are down, as with three: add a fifth, or "
-               "\"concordfs member demote\" this one";
-    return NULL;
-}
-
 static size_t count_voters_with_self(const struct arrival *arrival)
 {
     const struct membership *membership = node_membership(arrival->options.node);
@@ -89,7 +78,7 @@ const char *arrival_warning(struct arrival *arrival)
     size_t voters = count_voters_with_self(arrival);
     if (arrival->began_as_voter || !wants_vote(arrival))
         return NULL;
-    return status_advise_on_voters(voters, arrival->warning) ? arrival->warning : even_voters_warning(voters);
+    return status_new_voter_warning(voters, arrival->warning);
 }
 
 static void say(struct arrival *arrival, enum log_level level, const char *line)
@@ -180,7 +169,7 @@ static void on_asked(struct node_ask *ask, enum err_code code)
                  ask->err.text);
     if (!arrival->is_stopping && ask->kind != NODE_ASK_PUBLISH)
         say(arrival, code == ERR_OK ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING, line);
-    const char *warning = even_voters_warning(count_voters_with_self(arrival));
+    const char *warning = status_even_voters_warning(count_voters_with_self(arrival));
     if (code == ERR_OK && is_vote && warning)
         say(arrival, LOG_LEVEL_WARNING, warning);     /* nobody waits for the start of a unit */
 }
