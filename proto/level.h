@@ -69,6 +69,8 @@ enum level {
     /* a file keeps its set-ID bits if a credential only takes permissions from it
      * (mvcc/store/publishers.h) */
     LEVEL_NARROWING = LEVEL_RESTARTS,
+    /* members with and without certificates can connect (cluster/net/tls_identity.h) */
+    LEVEL_MIXED_CERTIFICATES = LEVEL_RESTARTS,
 
     LEVEL_KNOWN = LEVEL_RESTARTS /* the highest one that this program knows */
 };

@@ -142,7 +142,7 @@ BUSY_TESTS = \
 LONG_TESTS = \
 	tests/script/rollout tests/script/rollout-advice tests/script/damage tests/script/damage-check tests/script/backups \
 	tests/script/sync-engine tests/script/sync-fleet tests/script/guide-sync tests/mount/92-client-check.sh \
-	tests/script/certificates tests/script/outage tests/script/host-warnings \
+	tests/script/certificates tests/script/guide-certificates tests/script/outage tests/script/host-warnings \
 	tests/script/trust tests/mount/69-disks.sh tests/soak/check.sh tests/mount/63-like-ext4.sh \
 	tests/convergence/check.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \

@@ -8,7 +8,7 @@
 #include "cluster/command/terminal.h"
 
 static const char help[] =
-    "usage: concordfs health [--timeout TIME] [--max-age TIME] [--json] [DIR]\n"
+    "usage: concordfs health [--all] [--timeout TIME] [--max-age TIME] [--json] [DIR]\n"
     "\n"
     "Prints one line that begins with \"healthy\" or \"unhealthy\". A member is healthy if it "
     "answers a read\n"
@@ -23,7 +23,7 @@ static const char help[] =
 
 struct health {
     struct flags flags;
-    int timeout_ms, age_max_ms;
+    struct health_demands demands;
     bool is_json;
 };
 
@@ -36,11 +36,13 @@ static int take_timeout(const struct option_use *use)
 }
 
 static const struct option_row options[] = {
+    {"all", 0, NULL, "also wait for encrypted connections to and from each other member",
+     OPTION_FLAG(struct health, demands.needs_all)},
     {"max-age", 0, "TIME",
      "the longest time since a client's source last confirmed its copy; default: 60s",
-     OPTION_TIME(struct health, age_max_ms)},
+     OPTION_TIME(struct health, demands.age_max_ms)},
     {"timeout", 0, "TIME", "unhealthy after this time without an answer; default: 3s",
-     OPTION_CALL(struct health, timeout_ms, take_timeout)},
+     OPTION_CALL(struct health, demands.timeout_ms, take_timeout)},
     {OPTION_JSON(struct health, is_json)},
     FLAGS(struct health, flags),
     {0},
@@ -74,8 +76,7 @@ static int check(const struct health *health)
 {
     struct health_verdict verdict;
     struct err err = {0};
-    enum err_code code =
-        health_check(&health->flags.remote, health->timeout_ms, health->age_max_ms, &verdict, &err);
+    enum err_code code = health_check(&health->flags.remote, &health->demands, &verdict, &err);
     if (code)
         return cmd_fail_reading("health", code, &err);
     if (health->is_json)
@@ -90,11 +91,14 @@ static int health_main(void *state, struct command_line *line)
 {
     struct health *health = state;
     int status = flags_complete(&health->flags, line);
+    if (status == CMD_OK && health->demands.needs_all && health->flags.remote.endpoints)
+        return cmd_usage("health",
+                         "--all does not work with --endpoints: run it on the member's host");
     return status == CMD_OK ? check(health) : status;
 }
 
 COMMAND(health, CMD_GROUP_MONITORING, "[DIR]", "check that a member serves requests", help, options,
         health_main,
-        CMD_DEFAULTS(struct health, .timeout_ms = HEALTH_TIMEOUT_MS,
-                     .age_max_ms = HEALTH_AGE_MAX_MS),
+        CMD_DEFAULTS(struct health, .demands.timeout_ms = HEALTH_TIMEOUT_MS,
+                     .demands.age_max_ms = HEALTH_AGE_MAX_MS),
         CMD_PLACE);

@@ -333,6 +333,22 @@ static enum err_code try_certificates(const struct start *start, struct err *err
     return code;
 }
 
+/* Only a start that changes the options is this strict: a member that has worked so far must come
+ * back after a reboot. */
+static enum err_code try_changed_peer_files(const struct start *start, struct err *err)
+{
+    const struct tls_member own = own_key_shown(NULL, start);
+    struct tls_context *context = NULL;
+    if (!start->changes_peer_files || !start->peer_certificate[0])
+        return ERR_OK;
+    enum err_code code = tls_context_new_member(&context, &own, true, NULL, NULL, err);
+    const char *flaw = code == ERR_OK ? tls_context_validity(context).flaw : NULL;
+    if (flaw)
+        code = err_set(err, ERR_INVALID, "%s", flaw);
+    tls_context_free(context);
+    return code ? err_wrap(err, code, "--peer-cert") : ERR_OK;
+}
+
 enum err_code daemon_try_running(int folder_fd, const char *name, struct err *err)
 {
     struct datadir folder;
@@ -390,6 +406,8 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
         code = try_access(start, err);
     if (code == ERR_OK)
         code = own_key_require_algorithms(start, err);
+    if (code == ERR_OK)
+        code = try_changed_peer_files(start, err);
     if (code != ERR_OK && folder.has_identity)
         log_refusal(&folder, err->text);
     if (code == ERR_OK && folder.has_identity && options->join)

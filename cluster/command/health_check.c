@@ -21,6 +21,7 @@
 #include "proto/status.h"
 
 #define PACKET_SIZE 65536
+#define POLL_MS 50
 #define HEALTHY "healthy: "
 #define UNHEALTHY "unhealthy: "
 #define WAITING "waiting: " /* begins a packet of the child that explains a later timeout */
@@ -159,8 +160,48 @@ static void announce_fields(const struct status_report *report)
     buf_release(&packet);
 }
 
+/* Appends what the member still lacks for needs_all. It learns of its leader only after it has
+ * connected, so that counts too. */
+static void list_unconnected(const struct status_report *list, struct buf *ret)
+{
+    bool has_leader = false;
+    for (const struct status_member *member = list->members; member; member = member->next) {
+        has_leader |= member->is_leader;
+        if (member->is_self || !member->has_joined || member->is_encrypted)
+            continue;
+        buf_append_format(ret, "%s", ret->size ? ", " : "no encrypted connection with ");
+        buf_append(ret, member->name);
+    }
+    if (!ret->size && !has_leader)
+        buf_append_format(ret, "no leader");
+}
+
+/* Waits until the member is connected with all others, or the parent ends this process. */
+static enum err_code await_members(struct client *client, struct err *err)
+{
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    for (;;) {
+        struct socket_response response;
+        struct buf lacking = {0};
+        enum err_code code = client_call(client, &request, &response, err);
+        if (code != ERR_OK)
+            return code;
+        list_unconnected(response.report ? response.report
+                                         : report_parse_members(response.status, &client->arena),
+                         &lacking);
+        if (!lacking.size)
+            return ERR_OK;
+        int sent = dprintf(STDOUT_FILENO, WAITING "%.*s; see the members' logs", (int)lacking.size,
+                           (const char *)lacking.data);
+        buf_release(&lacking);
+        if (sent < 0)
+            return err_set(err, ERR_CANCELED, "the check was interrupted");
+        (void)poll(NULL, 0, POLL_MS);
+    }
+}
+
 /* Asks the member, and writes each line to standard output in one piece. */
-static void probe(const struct remote_options *where, int age_max_ms)
+static void probe(const struct remote_options *where, const struct health_demands *demands)
 {
     struct client client = {0};
     struct socket_response response;
@@ -169,12 +210,14 @@ static void probe(const struct remote_options *where, int age_max_ms)
     struct err err = {0};
     struct buf facts = {0};
     enum err_code code = client_open_at(&client, where, &err);
+    if (code == ERR_OK && demands->needs_all)
+        code = await_members(&client, &err);
     if (code == ERR_OK)
         code =
             client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
     const struct status_report *report =
         code ? NULL : report_with_codes(response.report, response.status, &client.arena);
-    bool is_healthy = report && judge(response.status, report, age_max_ms, &facts);
+    bool is_healthy = report && judge(response.status, report, demands->age_max_ms, &facts);
     if (report) {
         announce_fields(report);
         warn_of_lost_keeper(&facts, report);
@@ -232,7 +275,7 @@ static void await_verdict(int fd, int timeout_ms, char line[HEALTH_LINE_SIZE], s
     snprintf(line, HEALTH_LINE_SIZE, UNHEALTHY "no answer within %d ms%s", timeout_ms, reason);
 }
 
-enum err_code health_check(const struct remote_options *where, int timeout_ms, int age_max_ms,
+enum err_code health_check(const struct remote_options *where, const struct health_demands *demands,
                            struct health_verdict *ret, struct err *err)
 {
     char line[HEALTH_LINE_SIZE];
@@ -241,15 +284,16 @@ enum err_code health_check(const struct remote_options *where, int timeout_ms, i
     if (child < 0)
         return err_set_errno(err, errno, "cannot start the check");
     if (child == 0) { /* if it hangs, it must not keep the caller's pipes open */
+        close(ends[0]);
         dup2(ends[1], STDOUT_FILENO);
         dup2(ends[1], STDERR_FILENO);
-        probe(where, age_max_ms);
+        probe(where, demands);
         _exit(0);
     }
     close(ends[1]);
     *ret = (struct health_verdict){0};
     format_fields(NULL, &ret->fields);
-    await_verdict(ends[0], timeout_ms, line, &ret->fields);
+    await_verdict(ends[0], demands->timeout_ms, line, &ret->fields);
     close(ends[0]);
     kill(child, SIGKILL);
     ret->is_healthy = after(line, HEALTHY) != NULL;

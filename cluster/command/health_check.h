@@ -12,6 +12,11 @@
 #define HEALTH_AGE_MAX_MS 60000
 #define HEALTH_LINE_SIZE 1024
 
+struct health_demands {
+    int timeout_ms, age_max_ms;
+    bool needs_all; /* it waits for encrypted connections to and from each other member */
+};
+
 struct health_verdict {
     bool is_healthy;
     char reason[HEALTH_LINE_SIZE]; /* not escaped */
@@ -20,7 +25,7 @@ struct health_verdict {
 
 /* Returns within timeout_ms. It forks, because a frozen mount blocks each process that accesses it.
  * The caller releases ret->fields. It fails only if the child cannot be started. */
-enum err_code health_check(const struct remote_options *where, int timeout_ms, int age_max_ms,
+enum err_code health_check(const struct remote_options *where, const struct health_demands *demands,
                            struct health_verdict *ret, struct err *err) MUST_USE;
 
 #endif

@@ -44,12 +44,25 @@ static char *advise_on_stranger(const struct common *common, const char *name)
                        name, name, common->identity.name, name);
 }
 
+/* A member cannot tell a stranger from a peer whose new key it has missed. */
+static char *advise_on_unknown_key(const struct common *common, const char *name)
+{
+    char *otherwise = advise_on_stranger(common, name);
+    char *advice = mem_xformat(
+        "If \"%s\" has a new key, as after certificates were added, run \"concordfs member key %s "
+        "KEY\" here, with the output of \"concordfs member key\" there. %s",
+        name, name, otherwise);
+    free(otherwise);
+    return advice;
+}
+
 static char *advise(const struct common *common, const char *name,
                     const struct peer_mismatch *mismatch)
 {
     const char *self = common->identity.name;
     if (is_stranger(mismatch))
-        return advise_on_stranger(common, name);
+        return mismatch->why == PEER_REFUSED_KEY ? advise_on_unknown_key(common, name)
+                                                 : advise_on_stranger(common, name);
     switch (mismatch->why) {
     case PEER_REFUSED_VERSION:
         return mem_xstrdup("Compare \"concordfs --version\" on both hosts, and upgrade the older");

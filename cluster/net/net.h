@@ -144,8 +144,9 @@ static inline MUST_USE enum err_code net_connect(struct net *net, const char *ad
 {
     return net->calls->connect(net, address, handler, ret_stream, err);
 }
-/* Connects that way. On a net that knows no keys, as net_connect. If the other side does not speak TLS, closed tells
- * NOT_CAPABLE; if it proves another key, DENIED. */
+/* Connects that way. On a net that knows no keys, as net_connect. If the other side does not speak
+ * TLS, closed tells NOT_CAPABLE; if it proves another key, DENIED; if it does not trust the issuer
+ * of this side's certificate, INVALID. */
 static inline MUST_USE enum err_code net_connect_way(struct net *net, const char *address,
                                                      const struct net_way *way,
                                                      const struct net_handler *handler,

@@ -220,9 +220,20 @@ static void refuse_for(struct tls_stream *stream, const char *why)
     give_up(stream, why);
 }
 
+/* Ends an outgoing stream with its own code (net.h) if OpenSSL's last error is the alert of a
+ * member that requires another authority. In TLS 1.3, that arrives after this side has finished its
+ * handshake. */
+static void give_up_if_untrusted(struct tls_stream *stream)
+{
+    bool is_untrusted = ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_TLSV1_ALERT_UNKNOWN_CA;
+    if (is_untrusted && stream->tls->identity && !SSL_is_server(stream->ssl))
+        give_up_for(stream, ERR_INVALID, "it requires a certificate from its authority");
+}
+
 static void refuse(struct tls_stream *stream)
 {
     char why[256];
+    give_up_if_untrusted(stream);
     tls_explain(stream->ssl, why, sizeof(why));
     refuse_for(stream, why);
 }
@@ -365,6 +376,7 @@ static void deliver(struct tls_stream *stream)
                       net_address(stream->tls->below, stream->below));
         net_close(stream->tls->below, stream->below);
     } else if (why != SSL_ERROR_WANT_READ) {
+        give_up_if_untrusted(stream);
         give_up(stream, "a TLS alert or an invalid TLS record was received");
     }
 }

@@ -75,3 +75,53 @@ enum err_code tls_check_authority(SSL_CTX *context, const char *path, struct err
     return err_set(err, ERR_INVALID,
                    "\"%s\" has no unexpired certificate: renew the CA certificate", path);
 }
+
+static int tolerate_early_clock(int is_valid, X509_STORE_CTX *verification)
+{
+    return is_valid || X509_STORE_CTX_get_error(verification) == X509_V_ERR_CERT_NOT_YET_VALID;
+}
+
+/* Verifies the certificate of context as the other side of a handshake does. Returns X509_V_OK or
+ * the reason. */
+static int verify_own(SSL_CTX *context, bool has_authority, int purpose)
+{
+    X509 *certificate = SSL_CTX_get0_certificate(context);
+    if (!has_authority)
+        return X509_check_purpose(certificate, purpose, 0) == 1 ? X509_V_OK
+                                                                : X509_V_ERR_INVALID_PURPOSE;
+    STACK_OF(X509) *chain = NULL;
+    (void)SSL_CTX_get0_chain_certs(context, &chain);
+    X509_STORE_CTX *verification = X509_STORE_CTX_new();
+    CHECK(verification);
+    CHECK(X509_STORE_CTX_init(verification, SSL_CTX_get_cert_store(context), certificate, chain));
+    CHECK(X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(verification),
+                                 SSL_CTX_get0_param(context)));
+    CHECK(X509_STORE_CTX_set_purpose(verification, purpose));
+    X509_STORE_CTX_set_verify_cb(verification, tolerate_early_clock);
+    int verdict =
+        X509_verify_cert(verification) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(verification);
+    X509_STORE_CTX_free(verification);
+    return verdict;
+}
+
+enum err_code tls_check_member(SSL_CTX *context, const char *path, const char *authority_path,
+                               struct err *err)
+{
+    enum err_code code = tls_check_certificate(context, true, path, err);
+    if (code != ERR_OK)
+        return code;
+    int verdict = verify_own(context, authority_path != NULL, X509_PURPOSE_SSL_SERVER);
+    if (verdict == X509_V_OK)
+        verdict = verify_own(context, authority_path != NULL, X509_PURPOSE_SSL_CLIENT);
+    if (verdict == X509_V_OK)
+        return ERR_OK;
+    if (verdict == X509_V_ERR_INVALID_PURPOSE)
+        return err_set(err, ERR_INVALID,
+                       "the certificate in \"%s\", or its issuer, is not valid for both serverAuth "
+                       "and clientAuth",
+                       path);
+    return err_set(err, ERR_INVALID,
+                   "the certificate in \"%s\" fails against the authority in \"%s\" (%s): use one "
+                   "from that authority, followed by its intermediate certificates",
+                   path, authority_path, X509_verify_cert_error_string(verdict));
+}

@@ -17,5 +17,9 @@ enum err_code tls_check_certificate(SSL_CTX *context, bool is_client_too, const 
                                     struct err *err) MUST_USE;
 /* Checks that context trusts a certificate that has not expired. */
 enum err_code tls_check_authority(SSL_CTX *context, const char *path, struct err *err) MUST_USE;
+/* Checks that members would accept the certificate of context in both directions, if they trust the
+ * same authorities. authority_path names those. If it is NULL, any issuer passes. */
+enum err_code tls_check_member(SSL_CTX *context, const char *path, const char *authority_path,
+                               struct err *err) MUST_USE;
 
 #endif

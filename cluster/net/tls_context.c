@@ -32,6 +32,7 @@ struct tls_context {
     bool is_server, is_member;
     struct key_secret secret; /* of a member */
     SSL_CTX *openssl;
+    struct err flaw; /* of a member's certificate in openssl */
     void (*say)(void *context, const char *line);
     void *say_context;
 };
@@ -209,7 +210,21 @@ static void set_up_member(const struct tls_context *context, SSL_CTX *openssl)
         SSL_CTX_set_cert_verify_callback(openssl, take_any, NULL);
 }
 
-static enum err_code make(const struct tls_context *context, SSL_CTX **ret, struct err *err)
+/* A flaw does not prevent the use of a certificate, because the other members may trust other
+ * authorities, or require none. */
+static void install(struct tls_context *context, SSL_CTX *openssl)
+{
+    const char *certificate = context->paths[FILE_CERTIFICATE];
+    SSL_CTX_free(context->openssl);
+    context->openssl = openssl;
+    context->flaw = (struct err){0};
+    if (context->is_member && context->is_server && certificate)
+        (void)!tls_check_member(openssl, certificate, context->paths[FILE_AUTHORITY],
+                                &context->flaw);
+}
+
+/* Loads the files. After an error, context is unchanged. */
+static enum err_code make(struct tls_context *context, struct err *err)
 {
     enum err_code code = algorithm_require_basics(err);
     if (code != ERR_OK)
@@ -238,7 +253,7 @@ static enum err_code make(const struct tls_context *context, SSL_CTX **ret, stru
     if (code == ERR_OK)
         code = check(context, openssl, err);
     if (code == ERR_OK)
-        *ret = openssl;
+        install(context, openssl);
     else
         SSL_CTX_free(openssl);
     return code;
@@ -257,7 +272,7 @@ static enum err_code open_context(struct tls_context **ret, const struct tls_con
     take_stamps(context, context->stamps);
     enum err_code code =
         !files->certificate == !files->key
-            ? make(context, &context->openssl, err)
+            ? make(context, err)
             : err_set(err, ERR_INVALID, "a certificate and its key must be given together");
     if (code == ERR_OK)
         *ret = context;
@@ -311,7 +326,6 @@ SSL_CTX *tls_context_get(struct tls_context *context)
 {
     struct stamp stamps[FILE_COUNT];
     struct err err = {0};
-    SSL_CTX *fresh = NULL;
     take_stamps(context, stamps);
     bool has_changed = !is_same(stamps, context->stamps);
     /* The cause may end without a change: a wrong owner, or a lack of descriptors. */
@@ -319,12 +333,9 @@ SSL_CTX *tls_context_get(struct tls_context *context)
     if (!has_changed && !is_retry_due)
         return context->openssl;
     memcpy(context->stamps, stamps, sizeof(stamps));
-    bool is_loaded = make(context, &fresh, &err) == ERR_OK;
+    bool is_loaded = make(context, &err) == ERR_OK;
     context->failed_at = is_loaded ? 0 : time(NULL);
-    if (is_loaded) {
-        SSL_CTX_free(context->openssl);
-        context->openssl = fresh;
-    } else if (has_changed && context->say) {
+    if (!is_loaded && has_changed && context->say) {
         char line[sizeof(err.text) + 80];
         snprintf(line, sizeof(line),
                  "cannot reload the TLS files, so the previous certificate is still used: %s",
@@ -338,7 +349,8 @@ struct tls_validity tls_context_validity(struct tls_context *context)
 {
     SSL_CTX *openssl = tls_context_get(context);
     struct tls_validity validity = {.certificate_path = context->paths[FILE_CERTIFICATE],
-                                    .authority_path = context->paths[FILE_AUTHORITY]};
+                                    .authority_path = context->paths[FILE_AUTHORITY],
+                                    .flaw = context->flaw.code ? context->flaw.text : NULL};
     if (context->paths[FILE_CERTIFICATE])
         validity.certificate = tls_validity_of_certificate(openssl);
     if (context->paths[FILE_AUTHORITY])

@@ -18,6 +18,9 @@
 struct tls_validity {
     struct validity certificate, authority;
     const char *certificate_path, *authority_path; /* borrowed from the context */
+    /* Why members would refuse this member's certificate (tls_check_member); NULL: they would not.
+     * Borrowed until the context is used again. */
+    const char *flaw;
 };
 
 /* context must have a certificate. Its chain counts too. */

@@ -416,7 +416,9 @@ static bool is_news(const struct connection *connection)
            !(peer && peer->incoming[connection->channel]);
 }
 
-/* A member that expects another key here ends its connection between the handshake and its hello. */
+/* A member that expects another key here ends its connection between the handshake and its hello. A
+ * peer that is not connected may be that member, with a new key; the outgoing connection reports
+ * that as a mismatch. */
 static void report_silent_stranger(const struct connection *connection)
 {
     const struct peers *peers = connection->peers;
@@ -424,9 +426,12 @@ static void report_silent_stranger(const struct connection *connection)
     struct net_keys keys;
     if (!handler->stranger || !net_peer_keys(peers->options.net, connection->stream, &keys))
         return;
-    for (size_t i = 0; i < peers->count; i++)
-        if (!member_key_is_set(&peers->table[i]->key) || net_keys_have(&keys, &peers->table[i]->key))
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct peer *peer = peers->table[i];
+        if (!peer->incoming[PEER_RAFT] || !member_key_is_set(&peer->key) ||
+            net_keys_have(&keys, &peer->key))
             return;
+    }
     /* Releases up to 0.5 cannot verify the lasting key that an invitation names. */
     const struct net_keys own = net_own_keys(peers->options.net);
     bool is_older = member_key_is_set(&own.lasting) && !member_key_is_set(&keys.lasting);

@@ -9,6 +9,7 @@
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "proto/base/mem.h"
+#include "proto/status.h"
 
 #define OPEN_FILES_WANTED 65536 /* enough for all clients and the reserves */
 #define RECORD_PAUSE_MAX_MS 1000
@@ -293,9 +294,27 @@ static void write_missing_address(struct member *member, const struct status_wri
     free(text);
 }
 
+static void write_certificate_warning(const struct member *member, const struct status_writer *to)
+{
+    const struct tls_validity files = net_tls_validity(member->encrypted);
+    if (files.flaw) {
+        char *text =
+            mem_xformat("members with --peer-ca may refuse this one, because %s", files.flaw);
+        status_write_text(to, STATUS_CERTIFICATE, text);
+        free(text);
+    } else if (files.certificate_path && !files.authority_path) {
+        status_write_text(
+            to, STATUS_CERTIFICATE,
+            "this member has \"--peer-ca none\", so it requires no certificate from "
+                          "the others: finish adding or removing the certificates, as in "
+                          "security.md");
+    }
+}
+
 void member_write_status(struct member *member, const struct status_writer *to)
 {
     write_missing_address(member, to);
+    write_certificate_warning(member, to);
     expiry_monitor_write_status(&member->expiry_monitor, to);
 }
 

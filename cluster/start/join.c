@@ -154,6 +154,12 @@ static void on_closed(void *context, const struct err *why)
     snprintf(join->failed_address, sizeof join->failed_address, "%s", join->address);
     if (why->code != ERR_OK && !join->is_over)
         err_set(&join->err, ERR_IO, "%s", why->text);
+    if (why->code == ERR_INVALID && !join->is_over) {
+        err_set(&join->err, ERR_DENIED,
+                "%s: join with --peer-cert, --peer-key and --peer-ca, as the members have them",
+                why->text);
+        end(join, ERR_DENIED);
+    }
     if (!join->is_over)
         learn(join, why->code);
     if (join->is_over)

@@ -26,7 +26,8 @@ struct join_options {
     /* A line on who does not answer and why; NULL: nothing is said. */
     void (*say)(void *context, const char *line);
     /* Once, from the net or from join_turn; join is freed after it. Errors:
-     *   DENIED   refused, for good: the sentence is that of the asked member; or no member of the ticket has its key
+     *   DENIED   refused, for good: the sentence is that of the asked member; or no member of the
+     *            ticket has its key; or a member requires a certificate that this host lacks
      *   TIMEOUT  no answer within JOIN_PATIENCE_MS; asking again is the same request
      *   CONFLICT of an inquiry: the invitation is unused, and for another cluster
      *   INVALID  not an address */

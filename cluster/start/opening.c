@@ -10,6 +10,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/level.h"
 
 static void say(struct opening *opening, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -45,7 +46,9 @@ static bool needs_inquiry(const struct start *start)
 /* A switch of certificates is kept only when the store is open, and switch_certificates allows it. */
 static enum err_code keep_options(const struct opening *opening, struct err *err)
 {
-    return opening->start.switches_certificates ? ERR_OK : start_keep(&opening->start, opening->options.folder, err);
+    return opening->start.certificate_switch
+               ? ERR_OK
+               : start_keep(&opening->start, opening->options.folder, err);
 }
 
 enum err_code opening_begin(struct opening *opening, const struct opening_options *options,
@@ -370,7 +373,7 @@ enum err_code opening_log_and_store(struct opening *opening, struct wal_recovery
 }
 
 /* A member that is still known by the key of its handshake takes back a switch that an earlier release has allowed. */
-static bool is_cut_off_by_switch(const struct node_options *options)
+static bool is_cut_off_by_switch(enum certificate_switch kind, const struct node_options *options)
 {
     if (!options->store || !options->net || !options->net->key_calls)
         return false;
@@ -380,7 +383,10 @@ static bool is_cut_off_by_switch(const struct node_options *options)
     store_configuration(options->store, &encoded);
     bool is_read = membership_decode(buf_bytes(&encoded), membership, NULL) == ERR_OK;
     const struct membership_member *self = is_read ? membership_find(membership, options->identity.member_id) : NULL;
-    bool is_cut_off = self && membership->count > 1 && membership->encryption >= ENCRYPTION_PREFER &&
+    bool others_follow =
+        kind == CERTIFICATE_SWITCH_FIRST_ROUND && membership->level >= LEVEL_MIXED_CERTIFICATES;
+    bool is_cut_off = self && !others_follow && membership->count > 1 &&
+                      membership->encryption >= ENCRYPTION_PREFER &&
                       !member_key_equal(&self->key, &keys.handshake);
     buf_release(&encoded);
     membership_release(membership);
@@ -392,8 +398,15 @@ static bool is_cut_off_by_switch(const struct node_options *options)
  * to the other through "--peer-ca none", in which a member connects with both. */
 static enum err_code switch_certificates(const struct opening *opening, const struct node_options *options, struct err *err)
 {
-    if (!is_cut_off_by_switch(options))
+    if (!is_cut_off_by_switch(opening->start.certificate_switch, options))
         return start_keep(&opening->start, opening->options.folder, err);
+    if (opening->start.certificate_switch == CERTIFICATE_SWITCH_FIRST_ROUND)
+        return err_set(err, ERR_INVALID,
+                       "adding --peer-cert needs feature level %d, because members before release "
+                       "0.7 would refuse this one. Start it without the --peer-* options, upgrade "
+                       "all members, including learners, and do not pin the level. Try again when "
+                       "\"concordfs status\" shows that level here",
+                       LEVEL_MIXED_CERTIFICATES);
     if (opening->start.peer_certificate[0])
         return err_set(err, ERR_INVALID,
                        "adding --peer-cert and --peer-ca at once would cut this member off. Once all members run this release, "
@@ -429,7 +442,7 @@ static enum err_code open_node(struct opening *opening, const struct node_option
     options.data_path = opening->options.folder->path;
     options.trace = opening->options.trace;
     enum err_code code = opening_log_and_store(opening, &recovery, &options, err);
-    if (code == ERR_OK && start->switches_certificates) {
+    if (code == ERR_OK && start->certificate_switch) {
         code = switch_certificates(opening, &options, err);
         if (code != ERR_OK) {
             store_close(options.store);

@@ -64,10 +64,11 @@ bool opening_is_asking(const struct opening *opening);
 void opening_turn(struct opening *opening);
 int64_t opening_next_wake_ns(const struct opening *opening);
 
-/* Nobody is asked any more. Of with, the caller fills in what is its own: clock, worker, home, net, seed, wake,
- * say, limits; the rest is filled in here. Errors: of a joiner those of join.h; as wal_open, store_open and
- * node_open; CORRUPT, IO, NO_SPACE of the folder's files; INVALID if start.switches_certificates would cut the member
- * off, which leaves its stored options as they were. */
+/* Nobody is asked any more. Of with, the caller fills in what is its own: clock, worker, home, net,
+ * seed, wake, say, limits; the rest is filled in here. Errors: of a joiner those of join.h; as
+ * wal_open, store_open and node_open; CORRUPT, IO, NO_SPACE of the folder's files; INVALID if
+ * start.certificate_switch would cut the member off, which leaves its stored options as they were.
+ */
 enum err_code opening_finish(struct opening *opening, const struct node_options *with,
                              struct node **ret, struct err *err) MUST_USE;
 /* Makes the folder that of a new cluster's only member, in place of opening_finish. backend, which is taken, is the current

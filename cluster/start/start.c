@@ -332,11 +332,31 @@ static enum err_code take_certificates(struct start *start, const struct start_o
     return code;
 }
 
+/* A link that has moved is no change. Neither is a link to the stored file: releases up to 0.5
+ * stored only its target. */
+static bool changes_peer_file(const char *path, const char *resolved, const char *link)
+{
+    char given[PATH_SIZE_MAX];
+    if (!path || take_file("", path, given, NULL) != ERR_OK)
+        return false;
+    char *target = realpath(given, NULL);
+    bool is_same = strcmp(given, link[0] ? link : resolved) == 0 ||
+                   (!link[0] && target && strcmp(target, resolved) == 0);
+    free(target);
+    return !is_same;
+}
+
 static enum err_code take_peer_certificates(struct start *start, const struct start_options *options, struct err *err)
 {
     if (options->is_successor && (start->peer_certificate_link[0] || start->peer_key_link[0]))
         return ERR_OK;
     const bool had_certificate = start->peer_certificate[0], had_authority = start->peer_authority[0];
+    start->changes_peer_files =
+        changes_peer_file(options->peer_certificate, start->peer_certificate,
+                          start->peer_certificate_link) ||
+        changes_peer_file(options->peer_key, start->peer_key, start->peer_key_link) ||
+        changes_peer_file(options->peer_authority, start->peer_authority,
+                          start->peer_authority_link);
     enum err_code code = take_peer_file("--peer-cert", options->peer_certificate, start->peer_certificate,
                                         start->peer_certificate_link, err);
     if (code == ERR_OK)
@@ -347,8 +367,12 @@ static enum err_code take_peer_certificates(struct start *start, const struct st
     /* Only an explicit "--peer-ca none" waives the authority. */
     bool goes_together = has_certificate == (start->peer_key[0] != '\0') &&
                          (has_certificate ? had_certificate || options->peer_authority : !has_authority);
-    start->switches_certificates = start->kind == START_AGAIN && start->has_options &&
-                                   has_certificate != had_certificate && has_authority != had_authority;
+    bool switches =
+        start->kind == START_AGAIN && start->has_options && has_certificate != had_certificate;
+    if (switches && has_authority != had_authority)
+        start->certificate_switch = CERTIFICATE_SWITCH_AT_ONCE;
+    else if (switches && has_certificate)
+        start->certificate_switch = CERTIFICATE_SWITCH_FIRST_ROUND;
     if (code == ERR_OK && !goes_together)
         code = err_set(err, ERR_INVALID, "--peer-cert, --peer-key and --peer-ca must be given together");
     return code;

@@ -56,6 +56,13 @@ enum start_kind {
     START_AGAIN,    /* the folder is a member's */
 };
 
+/* The changes of the --peer-* options that can cut a member off from its cluster. */
+enum certificate_switch {
+    CERTIFICATE_SWITCH_NONE,
+    CERTIFICATE_SWITCH_FIRST_ROUND, /* it adds --peer-cert, with "--peer-ca none" */
+    CERTIFICATE_SWITCH_AT_ONCE,     /* it adds or removes both --peer-cert and --peer-ca */
+};
+
 struct start {
     enum start_kind kind;
     char name[MEMBER_NAME_SIZE];
@@ -79,7 +86,8 @@ struct start {
     bool learner;
     uint64_t first_cluster_id;              /* of a folder that was recovered or has joined again; else 0 */
     bool has_options;                       /* an earlier start has kept some */
-    bool switches_certificates;             /* AGAIN: it adds or removes --peer-cert and --peer-ca at once */
+    bool changes_peer_files;                /* a --peer-* option differs from the stored one */
+    enum certificate_switch certificate_switch; /* AGAIN */
     bool has_new_address;                   /* to listen on: one that they do not have */
     struct first_members first;             /* FORM; AGAIN: of --cluster */
     bool has_later_list;                    /* AGAIN: the cluster was not created with that list, so the node checks it */

@@ -23,6 +23,7 @@ static const struct notice {
     {STATUS_SYNC_OUTSIDE, "", ""},
     {STATUS_JOIN_IGNORED, "", ""},
     {EXPIRY_LIST_FIELD, "", ""},
+    {STATUS_CERTIFICATE, "", ""},
     {"locked out", "", ""},
     {"callers", "", ""},
     {"no address", "", ""},

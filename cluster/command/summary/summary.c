@@ -110,7 +110,9 @@ static bool gather(struct summary *summary, struct client *client,
     summary_find_facts(summary);
     summary_find_problems(summary);
     /* A status alone does not prove that reads work, and the verdict must be that of "health". */
-    if (health_check(where, HEALTH_TIMEOUT_MS, HEALTH_AGE_MAX_MS, &verdict, &err) != ERR_OK) {
+    const struct health_demands demands = {.timeout_ms = HEALTH_TIMEOUT_MS,
+                                           .age_max_ms = HEALTH_AGE_MAX_MS};
+    if (health_check(where, &demands, &verdict, &err) != ERR_OK) {
         summary_add_problem(summary, SUMMARY_ERROR, "%s", err.text);
         return false;
     }
