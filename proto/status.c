@@ -154,8 +154,7 @@ const char *status_even_voters_warning(size_t voters)
                "member demote\" this one";
     if (voters == 4)
         return "with four voters, the cluster stops if any two are down, as with three: add a "
-               "fifth, or "
-               "\"concordfs member demote\" this one";
+               "fifth, or \"concordfs member demote\" this one";
     return NULL;
 }
 
